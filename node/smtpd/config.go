@@ -47,6 +47,9 @@ type Config struct {
 	// angle brackets, and blanks after "FROM:" and "TO:" (RFC 5321 section 3.3
 	// allows neither).
 	StrictPaths bool
+	// LocalDomain completes senders and recipients that have no domain, as programs on
+	// the host give them. Empty: they are refused, but for the recipient postmaster.
+	LocalDomain string
 	// StrictHello refuses HELO and EHLO with a name that is neither a domain nor an
 	// address literal.
 	StrictHello bool

@@ -88,6 +88,8 @@ func (s *settings) apply(t *testing.T, line string) {
 		s.recipients = n
 	case "strict-paths":
 		s.config.StrictPaths = true
+	case "local-domain":
+		s.config.LocalDomain = value
 	case "plain":
 		s.config.Without = ^smtpd.Extensions(0)
 	case "without":

@@ -88,7 +88,7 @@ func (c *Conn) mail(arg string) reply {
 	if !found {
 		return syntax("Syntax: MAIL FROM:<address>")
 	}
-	p, rest, err := parsePath(rest, c.cfg.StrictPaths)
+	p, rest, err := parsePath(rest, c.cfg.StrictPaths, c.cfg.LocalDomain)
 	if err != nil {
 		return badPath(enhSender, err)
 	}
@@ -161,7 +161,7 @@ func (c *Conn) rcpt(arg string) reply {
 	if !found {
 		return syntax("Syntax: RCPT TO:<address>")
 	}
-	p, rest, err := parsePath(rest, c.cfg.StrictPaths)
+	p, rest, err := parsePath(rest, c.cfg.StrictPaths, c.cfg.LocalDomain)
 	if err != nil {
 		return badPath(enhRecipient, err)
 	}

@@ -22,7 +22,7 @@ func FuzzPath(f *testing.F) {
 		f.Add(s, false)
 	}
 	f.Fuzz(func(t *testing.T, s string, strict bool) {
-		p, rest, err := parsePath(s, strict)
+		p, rest, err := parsePath(s, strict, "")
 		if err != nil {
 			return
 		}
@@ -43,7 +43,7 @@ func FuzzPath(f *testing.F) {
 				t.Error(err)
 			}
 		}
-		again, _, err := parsePath("<"+p.mailbox+">", true)
+		again, _, err := parsePath("<"+p.mailbox+">", true, "")
 		if err != nil || again != p {
 			t.Errorf("%q became %+v, that again %+v %v", s, p, again, err)
 		}

@@ -26,8 +26,9 @@ var (
 
 // parsePath reads a path and returns what follows it without leading blanks. A
 // source route is checked and dropped (RFC 5321 section 4.1.1.3 and appendix C), so
-// that only the mailbox's own domain decides on relaying.
-func parsePath(s string, strict bool) (p path, rest string, err error) {
+// that only the mailbox's own domain decides on relaying. A name without a domain gets
+// localDomain, if there is one.
+func parsePath(s string, strict bool, localDomain string) (p path, rest string, err error) {
 	if !strict {
 		s = strings.TrimLeft(s, " \t")
 	}
@@ -46,6 +47,10 @@ func parsePath(s string, strict bool) (p path, rest string, err error) {
 		if inner, err = dropRoute(inner); err != nil {
 			return path{}, "", err
 		}
+	}
+	// An "@" within quotes belongs to the name.
+	if localDomain != "" && strings.LastIndexByte(inner, '@') <= strings.LastIndexByte(inner, '"') {
+		inner += "@" + localDomain
 	}
 	for i := range len(inner) {
 		if inner[i] >= utf8.RuneSelf {
