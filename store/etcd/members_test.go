@@ -138,6 +138,10 @@ func TestSpaceIsKept(t *testing.T) {
 	dir := t.TempDir()
 	start := func(quota int64) (*Embedded, *spaceKeeper, *Directory) {
 		e := startEtcd(t, EmbedConfig{Dir: dir, Quota: quota})
+		if quota == leastQuota { // the test's keeper works in place of the server's own
+			e.leave()
+			e.attended.Wait()
+		}
 		d, err := Open(t.Context(), Config{Endpoints: e.Endpoints(), RequestTimeout: 30 * time.Second})
 		if err != nil {
 			t.Fatal(err)

@@ -113,6 +113,7 @@ func (k *spaceKeeper) keep(ctx context.Context) {
 
 func (k *spaceKeeper) use() spaceUse {
 	b := k.s.Backend()
+	b.ForceCommit() // sizes are those of the last commit, and a fast disk takes megabytes between two
 	u := spaceUse{size: b.Size(), inUse: b.SizeInUse(), quota: k.s.Cfg.QuotaBackendBytes, full: len(k.alarms()) > 0}
 	k.compacted = min(k.compacted, u.inUse) // what a compaction frees shows a moment later
 	u.compacted = k.compacted
