@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 	netmail "net/mail"
+	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/postroad/postroad/node/mail"
 )
@@ -27,12 +30,12 @@ func Addresses(value string) ([]Mailbox, error) {
 	var all []Mailbox
 	var before []string // what came before a comma that belongs to the name
 	for _, item := range items(value) {
-		m, found, err := mailbox(item)
+		m, found, err := mailbox(item.text)
 		if err != nil {
 			return nil, err
 		}
 		if !found {
-			before = append(before, item)
+			before = append(before, item.text)
 			continue
 		}
 		m.Name = Text(strings.TrimSpace(strings.Join(append(before, m.Name), " ")))
@@ -45,6 +48,43 @@ func Addresses(value string) ([]Mailbox, error) {
 		return nil, errNoAddress
 	}
 	return all, nil
+}
+
+// Qualify gives a domain to the addresses of a field that are names of users alone, as programs
+// of a host write them: "root", "<ada>", "root (Cron Daemon)". All else stays, octet for octet.
+//
+// A word in front of a name can be either: "Martin, Alice <alice@x>" is one person, "root, Alice
+// <alice@x>" are two. The capital letter tells.
+func Qualify(value, domain string) string {
+	var places []int
+	named := false // the next address has a name, which may have begun already
+	for _, it := range slices.Backward(items(value)) {
+		text := strings.TrimRight(it.text, ",; \t\r\n")
+		if i := opening(text); i >= 0 {
+			if named = i > 0; isUser(text[i+1 : len(text)-1]) {
+				places = append(places, it.end-1)
+			}
+			continue
+		}
+		if _, member, ok := strings.Cut(text, ":"); ok && !named && !strings.Contains(text, "@") { // of a group
+			text = strings.TrimSpace(member)
+		}
+		if first, _ := utf8.DecodeRuneInString(text); isUser(text) && (!named || unicode.IsLower(first)) {
+			places, named = append(places, it.end), false
+		}
+		named = named && !strings.Contains(text, "@")
+	}
+	var b strings.Builder
+	from := 0
+	for _, at := range slices.Backward(places) {
+		b.WriteString(value[from:at] + "@" + domain)
+		from = at
+	}
+	return b.String() + value[from:]
+}
+
+func isUser(s string) bool {
+	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || strings.ContainsRune(`@:="()<>[]`, r) })
 }
 
 func byTheLetter(value string) ([]Mailbox, bool) {
@@ -65,14 +105,21 @@ func byTheLetter(value string) ([]Mailbox, bool) {
 	return all, true
 }
 
+// item is an address with its name, or a part of a name.
+type item struct {
+	text string // without comments, with the separator
+	end  int    // where its last word ends in the field
+}
+
 // items cuts a field at the commas and semicolons that stand outside of quotes, comments
 // and angle brackets, and drops the comments. A quote or a bracket without its partner is text.
-func items(s string) (all []string) {
+func items(s string) (all []item) {
 	var b strings.Builder
 	var ends Ends
 	last := strings.LastIndexByte(s, '>')
+	wordEnd := 0
 	end := func() {
-		all = append(all, strings.TrimSpace(b.String()))
+		all = append(all, item{strings.TrimSpace(b.String()), wordEnd})
 		b.Reset()
 	}
 	for i := 0; i < len(s); i++ {
@@ -80,7 +127,7 @@ func items(s string) (all []string) {
 		case c == '"':
 			n := ends.Quoted(s[i:])
 			b.WriteString(s[i : i+n])
-			i += n - 1
+			i, wordEnd = i+n-1, i+n
 		case c == '(':
 			if n := ends.Comment(s[i:]); n > 0 {
 				i += n - 1
@@ -90,7 +137,7 @@ func items(s string) (all []string) {
 		case c == '<' && i < last:
 			n := bracketed(s[i:], &ends)
 			b.WriteString(s[i : i+n])
-			i += n - 1
+			i, wordEnd = i+n-1, i+n
 			// Some leave the comma out: "<a@x> <b@x>".
 			for i+1 < len(s) && strings.IndexByte(" \t,;", s[i+1]) >= 0 {
 				i++
@@ -101,6 +148,9 @@ func items(s string) (all []string) {
 			end()
 		default:
 			b.WriteByte(c)
+			if c > ' ' {
+				wordEnd = i + 1
+			}
 		}
 	}
 	end()

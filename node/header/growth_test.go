@@ -12,6 +12,7 @@ func TestOpenEnds(t *testing.T) {
 		field := strings.Repeat(open, 1<<18/len(open))
 		for _, value := range []string{field, `"` + field, field + ">"} {
 			_, _ = Addresses(value)
+			_ = Qualify(value, "localhost")
 		}
 	}
 	if all, err := Addresses(`"Ada (at work <ada@example.com>, bob@example.com`); err != nil || len(all) != 2 {

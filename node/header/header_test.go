@@ -138,3 +138,36 @@ func TestMendIsBounded(t *testing.T) {
 		t.Errorf("%d lines mended, want %d", n, maxMended)
 	}
 }
+
+func TestQualify(t *testing.T) {
+	for in, want := range map[string]string{
+		"root":                            "root@localhost",
+		" root (Cron Daemon)\r\n":         " root@localhost (Cron Daemon)\r\n",
+		"(ada, at work) ada, bob;carl":    "(ada, at work) ada@localhost, bob@localhost;carl@localhost",
+		"Ada L <ada>, <bob>":              "Ada L <ada@localhost>, <bob@localhost>",
+		"Martin, Alice <alice@x.test>":    "Martin, Alice <alice@x.test>",
+		`"root, the" <root>, a@x.test`:    `"root, the" <root@localhost>, a@x.test`,
+		"undisclosed-recipients:;":        "undisclosed-recipients:;",
+		"root, Alice <alice@x.test>":      "root@localhost, Alice <alice@x.test>",
+		"Root, <alice@x.test>":            "Root@localhost, <alice@x.test>",
+		"King, Martin, Jr. <m@x.test>":    "King, Martin, Jr. <m@x.test>",
+		"Admins: root,\r\n ada;":          "Admins: root@localhost,\r\n ada@localhost;",
+		"a@[IPv6:::1]":                    "a@[IPv6:::1]",
+		"<>":                              "<>",
+		"":                                "",
+		`"b c"@x.test, =?utf-8?q?a?= <x>`: `"b c"@x.test, =?utf-8?q?a?= <x@localhost>`,
+	} {
+		if got := Qualify(in, "localhost"); got != want {
+			t.Errorf("%q: %q, want %q", in, got, want)
+		}
+	}
+}
+
+func FuzzQualify(f *testing.F) {
+	f.Add("Ada (x) <ada>, bob; \"c")
+	f.Fuzz(func(t *testing.T, s string) {
+		if got := strings.ReplaceAll(Qualify(s, "localhost"), "@localhost", ""); got != strings.ReplaceAll(s, "@localhost", "") {
+			t.Errorf("%q became %q", s, got)
+		}
+	})
+}

@@ -2,20 +2,24 @@ package pickup
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"mime"
+	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/postroad/postroad/node/header"
 	"github.com/postroad/postroad/node/mail"
 )
 
 // Compose writes what a program of the host submits, as Read reads it. A missing
 // From field is added, with name if there is one; Bcc is taken out. Recipients are
-// those of e and, with fromHeader, those of To, Cc and Bcc too; all get the
-// reports that notify says. Text without a header gets an empty one.
+// those of e and, with fromHeader, those of To, Cc and Bcc too; notify is for
+// those who have none of their own. Text without a header gets an empty one.
 func Compose(w io.Writer, e *mail.Envelope, notify mail.Notify, name string, fromHeader bool, content io.Reader) error {
-	in := bufio.NewReaderSize(&lineEnds{r: content}, 32<<10)
+	in := bufio.NewReaderSize(Lines(decoded(content)), 32<<10)
 	fields, end, err := readHeader(in)
 	if err != nil {
 		return err
@@ -24,12 +28,12 @@ func Compose(w io.Writer, e *mail.Envelope, notify mail.Notify, name string, fro
 		end = "\r\n" + end
 	}
 	qualifyFields(fields)
-	listed, fields, err := headerRecipients(fields)
-	if err != nil && fromHeader {
-		return err
-	}
 	to := e.Recipients
 	if fromHeader {
+		listed, err := headerRecipients(fields)
+		if err != nil {
+			return err
+		}
 		addresses := make([]mail.Address, 0, len(to)+len(listed))
 		for _, r := range to {
 			addresses = append(addresses, r.Address)
@@ -40,21 +44,17 @@ func Compose(w io.Writer, e *mail.Envelope, notify mail.Notify, name string, fro
 		return errNobody
 	}
 	for i := range to {
-		to[i].Notify = notify
+		to[i].Notify = cmp.Or(to[i].Notify, notify)
 	}
-	if !has(fields, "from") {
-		fields = append(fields, from(name, e.From))
+	fields = withoutBcc(fields)
+	author := slices.IndexFunc(fields, named("from"))
+	if author < 0 {
+		author, fields = len(fields), append(fields, from(name, e.From))
+	}
+	if named(fieldSender, fieldReceiver, fieldEnvelope)(fields[0]) { // it would pass for the envelope's
+		fields = slices.Concat(fields[author:author+1], fields[:author], fields[author+1:])
 	}
 	return Write(w, e, to, io.MultiReader(strings.NewReader(strings.Join(fields, "")+end), in))
-}
-
-func has(fields []string, wanted string) bool {
-	for _, f := range fields {
-		if name, _ := split(f); name == wanted {
-			return true
-		}
-	}
-	return false
 }
 
 func from(name string, a mail.Address) string {
@@ -64,5 +64,11 @@ func from(name string, a mail.Address) string {
 	if name == "" {
 		return fmt.Sprintf("From: %s\r\n", a)
 	}
-	return fmt.Sprintf("From: %s <%s>\r\n", mime.QEncoding.Encode("utf-8", strings.NewReplacer("\r", " ", "\n", " ").Replace(name)), a)
+	name = header.Raw(strings.Join(strings.Fields(name), " "))
+	if encoded := mime.BEncoding.Encode("utf-8", name); encoded != name {
+		name = encoded
+	} else if strings.ContainsAny(name, `()<>[]:;@\,."`) {
+		name = strconv.Quote(name) // printable ASCII: Go quotes it as RFC 5322 does
+	}
+	return fmt.Sprintf("From: %s <%s>\r\n", name, a)
 }

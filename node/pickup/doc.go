@@ -5,8 +5,9 @@
 //
 // # Files
 //
-// A file holds one message as RFC 5322 has it; lines end in CRLF or LF. It is
-// taken when its name ends in ".eml" and does not begin with a dot: write it
+// A file holds one message as RFC 5322 has it; lines end in CRLF or LF, and a
+// byte-order mark may say that it is UTF-8 or UTF-16. It is taken when its name
+// ends in ".eml", in any letter case, and does not begin with a dot: write it
 // under another name and rename it. In front of the header may stand, in this
 // order or any other:
 //

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/node/header"
@@ -36,7 +37,7 @@ type Letter struct {
 // Read reads the envelope of a file and leaves its content to be read. Errors
 // name what is wrong with the file, in words for whoever wrote it.
 func Read(r io.Reader) (*Letter, error) {
-	in := bufio.NewReaderSize(&lineEnds{r: r}, 32<<10)
+	in := bufio.NewReaderSize(&lineEnds{r: decoded(r)}, 32<<10)
 	fields, end, err := readHeader(in)
 	if err != nil {
 		return nil, err
@@ -45,7 +46,7 @@ func Read(r io.Reader) (*Letter, error) {
 		return nil, fmt.Errorf("line %d is %.40q: a file begins with header fields, such as \"To: ada@example.com\", and an empty line ends them",
 			len(fields)+1, strings.TrimSpace(end))
 	}
-	if !has(fields, fieldEnvelope) { // written by hand, or by a program
+	if !slices.ContainsFunc(fields, named(fieldEnvelope)) { // written by hand, or by a program
 		qualifyFields(fields)
 	}
 	l := &Letter{Envelope: &mail.Envelope{}}
@@ -61,42 +62,43 @@ func Read(r io.Reader) (*Letter, error) {
 // after them: the empty line, one that is no field, or nothing if the file ends.
 func readHeader(in *bufio.Reader) (fields []string, end string, err error) {
 	var mender header.Mender
+	var field strings.Builder // the last one, which may go on
+	finish := func() []string {
+		if field.Len() > 0 {
+			fields = append(fields, field.String())
+			field.Reset()
+		}
+		return fields
+	}
 	for size := 0; ; {
 		line, err := in.ReadString('\n')
 		if err != nil && err != io.EOF {
 			return nil, "", err
 		}
+		switch _, _, ok := header.Field([]byte(line)); {
+		case line == "" || line == "\r\n":
+			return finish(), line, nil
+		case (line[0] == ' ' || line[0] == '\t') && size > 0:
+		case ok:
+			finish()
+		default:
+			next, _ := in.Peek(header.LookAhead) // an error comes again
+			prefix, ok := mender.Mend([]byte(line), size == 0, next)
+			if !ok {
+				return finish(), line, nil
+			}
+			field.WriteString(prefix)
+		}
 		if size += len(line); size > maxHeader {
 			return nil, "", fmt.Errorf("the header has more than %d octets", maxHeader)
 		}
-		switch _, _, ok := header.Field([]byte(line)); {
-		case line == "" || line == "\r\n":
-			return fields, line, nil
-		case (line[0] == ' ' || line[0] == '\t') && len(fields) > 0:
-			fields[len(fields)-1] += line
-		case ok:
-			fields = append(fields, line)
-		default:
-			next, _ := in.Peek(header.LookAhead) // an error comes again
-			prefix, ok := mender.Mend([]byte(line), len(fields) == 0, next)
-			switch {
-			case !ok:
-				return fields, line, nil
-			case len(fields) == 0:
-				fields = append(fields, prefix+line)
-			default:
-				fields[len(fields)-1] += prefix + line
-			}
-		}
-		if err == io.EOF {
-			return fields, "", nil
-		}
+		field.WriteString(line)
 	}
 }
 
 func split(field string) (name, value string) {
 	name, value, _ = strings.Cut(field, ":")
-	value = strings.NewReplacer("\r\n", "", "\n", "").Replace(value)
+	value = strings.ReplaceAll(value, "\r\n", "")
 	return strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
 }
 
@@ -135,9 +137,10 @@ func (l *Letter) addressed(fields []string) (rest []string, err error) {
 		}
 	}
 	if receivers == nil {
-		if receivers, rest, err = headerRecipients(rest); err != nil {
+		if receivers, err = headerRecipients(rest); err != nil {
 			return nil, err
 		}
+		rest = withoutBcc(rest)
 	}
 	if e.Recipients = recipients(e.Recipients, receivers); len(e.Recipients) == 0 {
 		return nil, errNobody
@@ -190,29 +193,34 @@ func recipients(known []mail.Recipient, addresses []mail.Address) (all []mail.Re
 	return all
 }
 
-// headerRecipients reads To, Cc and Bcc, or the Resent ones, and takes Bcc out.
-func headerRecipients(fields []string) (all []mail.Address, rest []string, err error) {
-	resent := false
-	for _, f := range fields {
-		name, _ := split(f)
-		resent = resent || name == "resent-to" || name == "resent-cc" || name == "resent-bcc"
-	}
+// headerRecipients reads To, Cc and Bcc, or the Resent ones.
+func headerRecipients(fields []string) (all []mail.Address, err error) {
+	resent := slices.ContainsFunc(fields, named("resent-to", "resent-cc", "resent-bcc"))
 	for _, f := range fields {
 		name, value := split(f)
 		plain, isResent := strings.CutPrefix(name, "resent-")
-		if plain != "bcc" {
-			rest = append(rest, f)
-		}
 		if isResent != resent || plain != "to" && plain != "cc" && plain != "bcc" || value == "" {
 			continue
 		}
 		list, err := addresses(value)
 		if err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", name, err)
+			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		all = append(all, list...)
 	}
-	return all, rest, nil
+	return all, nil
+}
+
+func withoutBcc(fields []string) []string {
+	return slices.DeleteFunc(fields, named("bcc", "resent-bcc"))
+}
+
+// named says of a field whether it has one of these names, which are in lower case.
+func named(names ...string) func(field string) bool {
+	return func(field string) bool {
+		name, _ := split(field)
+		return slices.Contains(names, name)
+	}
 }
 
 // headerSender obeys RFC 5322 section 3.6.2: Sender, if it is there, sent it.
@@ -232,7 +240,10 @@ func headerSender(fields []string) (*mail.Address, error) {
 		return nil, errors.New("it has no sender: write X-Sender or From (X-Sender: <> for none)")
 	}
 	list, err := addresses(from)
-	if err != nil || len(list) == 0 {
+	if err == nil && len(list) == 0 {
+		err = errors.New("it names no address; write X-Sender in front of the header")
+	}
+	if err != nil {
 		return nil, fmt.Errorf("sender %q: %w", from, err)
 	}
 	return &list[0], nil

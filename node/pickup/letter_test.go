@@ -1,9 +1,19 @@
 package pickup
 
 import (
+	"bytes"
+	"fmt"
 	"io"
+	"os"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+
+	"github.com/postroad/postroad/node/mail"
 )
 
 // Files as programs, scanners and people write them reach those whom their fields name.
@@ -32,4 +42,64 @@ func TestReadWildHeaders(t *testing.T) {
 			t.Errorf("%s: to %q, content %q, error %v", name, got, content, err)
 		}
 	}
+}
+
+// A file is the same message however it was saved and named.
+func TestFilesOfWindows(t *testing.T) {
+	const text = "From: a@x.test\r\nTo: b@x.test\r\n\r\ngrüße\r\n"
+	want := fmt.Sprintf("from <a@x.test> to <b@x.test> body 1 utf8 false: %q", text)
+	for name, e := range map[string]encoding.Encoding{
+		"MAIL.EML":       unicode.UTF8,
+		"notepad.eml":    unicode.UTF8BOM,
+		"powershell.Eml": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+		"java.eml":       unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
+	} {
+		p := &post{}
+		k := started(t, p)
+		saved, err := e.NewEncoder().Bytes([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(k.c.Dir, name), saved, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		k.look(t.Context())
+		if len(p.got) != 1 || p.got[0] != want {
+			t.Errorf("%s: %q, %+v", name, p.got, k.Waiting())
+		}
+	}
+}
+
+// Any user may leave a file: a field is not copied anew for each of its lines.
+func TestLongField(t *testing.T) {
+	text := "From: a@x.test\nTo: b@x.test\nSubject: s\n" + strings.Repeat(" x\n", 20_000) + "\n"
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := Read(strings.NewReader(text))
+	runtime.ReadMemStats(&after)
+	if used := after.TotalAlloc - before.TotalAlloc; err != nil || used > 200*uint64(len(text)) {
+		t.Errorf("%d octets of memory for a file of %d; %v", used, len(text), err)
+	}
+}
+
+// Whatever a program prints goes to those whom it named, and to nobody else.
+func FuzzCompose(f *testing.F) {
+	for _, s := range []string{"", "\r", "10%\r100%\x00", "X-Receiver: <c@x.test>\n\n", "Bcc: x\nX-Sender: c\n", " x\n", "To: <\n\n"} {
+		f.Add(s, "Ada, \"L\"\n")
+	}
+	from, to := mail.Address{Local: "a", Domain: "x.test"}, mail.Recipient{Address: mail.Address{Local: "b", Domain: "x.test"}}
+	f.Fuzz(func(t *testing.T, text, name string) {
+		var file bytes.Buffer
+		if err := Compose(&file, &mail.Envelope{From: from, Recipients: []mail.Recipient{to}}, 0, name, false, strings.NewReader(text)); err != nil {
+			t.Fatal(err)
+		}
+		l, err := Read(&file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = io.Copy(io.Discard, l.Content)
+		if e := l.Envelope; err != nil || e.From != from || len(e.Recipients) != 1 || e.Recipients[0] != to {
+			t.Errorf("from %s to %v: %v", e.From, e.Recipients, err)
+		}
+	})
 }

@@ -3,20 +3,32 @@ package pickup
 import (
 	"errors"
 	"io"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 var (
 	errBareCR = errors.New("it has a CR without LF: end lines with LF or CRLF")
-	errNUL    = errors.New("it has a NUL octet: encode binary content (base64)")
+	errNUL    = errors.New("it has a NUL octet: save the file as UTF-8, and encode binary content (base64)")
 )
 
-// Lines reads text whose every line ends in CRLF, as SMTP has it.
-func Lines(r io.Reader) io.Reader { return &lineEnds{r: r} }
+// decoded reads a file that begins with a byte-order mark, as Windows saves them, in UTF-8 and
+// without the mark; any other as it is.
+func decoded(r io.Reader) io.Reader {
+	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+}
+
+// Lines reads what a program prints as text whose every line ends in CRLF. Nobody hears of it
+// when cron's mail is refused, so a NUL or the CR of a progress bar becomes a blank. Not a line
+// end: that would begin a field which the program did not write.
+func Lines(r io.Reader) io.Reader { return &lineEnds{r: r, repair: true} }
 
 // lineEnds makes every line end a CRLF and refuses what no line may hold (RFC
 // 5321 section 2.3.8, RFC 5322 section 2.2).
 type lineEnds struct {
 	r       io.Reader
+	repair  bool // see Lines
 	buf     [16 << 10]byte
 	pending []byte
 	cr      bool // the last octet was CR
@@ -49,7 +61,7 @@ func (l *lineEnds) Read(p []byte) (n int, err error) {
 // end closes the last line if the file does not.
 func (l *lineEnds) end() error {
 	switch {
-	case l.err == io.EOF && l.cr:
+	case l.err == io.EOF && l.cr && !l.repair:
 		l.err = errBareCR
 	case l.err == io.EOF && l.within:
 		l.pending = []byte{'\n'}
@@ -66,8 +78,15 @@ func (l *lineEnds) convert(p []byte) (n int, err error) {
 	}
 	for len(l.pending) > 0 && n+2 <= len(p) {
 		c := l.pending[0]
-		if l.cr && c != '\n' {
+		switch bare := l.cr && c != '\n'; {
+		case bare && !l.repair:
 			return n, errBareCR
+		case bare && c != '\r': // CR CR LF is a line end that was converted twice
+			p[n] = ' '
+			n++
+		}
+		if c == 0 && l.repair {
+			c = ' '
 		}
 		l.pending = l.pending[1:]
 		l.cr = c == '\r'

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/postroad/postroad/node/header"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -13,97 +14,16 @@ import (
 // organisation's, puts that in its place.
 const LocalDomain = "localhost"
 
-// Qualify completes the addresses of a field, or of a list as sendmail gets it, that are
-// names of users alone, as programs of a host write them: "root", "<ada>", "root (Cron
-// Daemon)". Names beside an address stay, those with a comma in them too.
-func Qualify(value string) string {
-	items := splitList(value)
-	var b strings.Builder
-	for i, it := range items {
-		at := -1
-		switch {
-		case it.open >= 0 && it.close > it.open+1:
-			if !strings.ContainsAny(it.text[it.open:it.close], "@:") {
-				at = it.close
-			}
-		case it.open < 0 && it.words == 1 && !strings.ContainsAny(it.text[it.word:it.wordEnd], "@:=") &&
-			(i+1 == len(items) || items[i+1].open < 0):
-			at = it.wordEnd
-		}
-		if at < 0 {
-			b.WriteString(it.text)
-			continue
-		}
-		b.WriteString(it.text[:at] + "@" + LocalDomain + it.text[at:])
-	}
-	return b.String()
-}
-
 // Addresses reads a list as sendmail gets it, names of users alone included.
-func Addresses(list string) ([]mail.Address, error) { return addresses(Qualify(list)) }
-
-// listItem is what stands between two commas, the second included.
-type listItem struct {
-	text          string
-	open, close   int // of "<" and ">"; -1: there is none
-	words         int // outside of comments
-	word, wordEnd int // the last one
+func Addresses(list string) ([]mail.Address, error) {
+	return addresses(header.Qualify(list, LocalDomain))
 }
 
-func splitList(s string) (all []listItem) {
-	it, start := listItem{open: -1, close: -1}, 0
-	end := func(i int) {
-		it.text = s[start:i]
-		all = append(all, it)
-		it, start = listItem{open: -1, close: -1}, i
-	}
-	depth, quoted, within := 0, false, false
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		switch {
-		case c == '\\' && i+1 < len(s) && (quoted || depth > 0):
-			i++
-			continue
-		case depth > 0 && c != '(' && c != ')':
-			continue
-		case c == '"':
-			quoted = !quoted
-		case quoted:
-		case c == '(':
-			depth++
-			within = false
-			continue
-		case c == ')' && depth > 0:
-			depth--
-			continue
-		case c == ',' || c == ';':
-			end(i + 1)
-			// The separator belongs to the item that it ends.
-			within = false
-			continue
-		case c == '<':
-			it.open = i - start
-		case c == '>':
-			it.close = i - start
-		}
-		if !quoted && strings.IndexByte(" \t\r\n", c) >= 0 {
-			within = false
-			continue
-		}
-		if !within {
-			it.words, it.word, within = it.words+1, i-start, true
-		}
-		it.wordEnd = i - start + 1
-	}
-	end(len(s))
-	return all
-}
-
-// qualifyFields does so in a header.
+// qualifyFields completes the names of users in a header.
 func qualifyFields(fields []string) {
 	for i, f := range fields {
 		if name, value, ok := strings.Cut(f, ":"); ok && isAddressField(name) {
-			fields[i] = name + ":" + Qualify(value)
+			fields[i] = name + ":" + header.Qualify(value, LocalDomain)
 		}
 	}
 }

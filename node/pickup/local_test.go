@@ -10,34 +10,6 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-func TestQualify(t *testing.T) {
-	for in, want := range map[string]string{
-		"root":                            "root@localhost",
-		" root (Cron Daemon)\r\n":         " root@localhost (Cron Daemon)\r\n",
-		"(ada, at work) ada, bob;carl":    "(ada, at work) ada@localhost, bob@localhost;carl@localhost",
-		"Ada L <ada>, <bob>":              "Ada L <ada@localhost>, <bob@localhost>",
-		"Martin, Alice <alice@x.test>":    "Martin, Alice <alice@x.test>",
-		`"root, the" <root>, a@x.test`:    `"root, the" <root@localhost>, a@x.test`,
-		"undisclosed-recipients:;":        "undisclosed-recipients:;",
-		"<>":                              "<>",
-		"":                                "",
-		`"b c"@x.test, =?utf-8?q?a?= <x>`: `"b c"@x.test, =?utf-8?q?a?= <x@localhost>`,
-	} {
-		if got := Qualify(in); got != want {
-			t.Errorf("%q: %q, want %q", in, got, want)
-		}
-	}
-}
-
-func FuzzQualify(f *testing.F) {
-	f.Add("Ada (x) <ada>, bob; \"c")
-	f.Fuzz(func(t *testing.T, s string) {
-		if got := strings.ReplaceAll(Qualify(s), "@"+LocalDomain, ""); got != strings.ReplaceAll(s, "@"+LocalDomain, "") {
-			t.Errorf("%q became %q", s, got)
-		}
-	})
-}
-
 // What programs address to the host itself is the organisation's.
 func TestHostNames(t *testing.T) {
 	p := &post{}

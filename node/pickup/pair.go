@@ -73,10 +73,10 @@ func readPair(b []byte) (*mail.Envelope, string, error) {
 		return nil, "", fmt.Errorf("the envelope has more than %d octets", maxPair)
 	}
 	var d pair
-	if err := json.NewDecoder(bytes.NewReader(b)).Decode(&d); err != nil {
+	if err := json.NewDecoder(decoded(bytes.NewReader(b))).Decode(&d); err != nil {
 		return nil, "", fmt.Errorf("the envelope is not JSON: %w", err)
 	}
-	if d.Content == "" || filepath.Base(d.Content) != d.Content || !strings.HasSuffix(d.Content, suffix) {
+	if d.Content == "" || filepath.Base(d.Content) != d.Content || !endsIn(d.Content, suffix) {
 		return nil, "", fmt.Errorf("content: %q must be the name of a file beside this one, ending in %s", d.Content, suffix)
 	}
 	e := &mail.Envelope{EnvelopeID: d.EnvelopeID, Return: d.Return, Priority: priorityOf(d.Priority)}

@@ -119,12 +119,15 @@ func (p *Pickup) look(ctx context.Context) {
 func (p *Pickup) list() (names []string, err error) {
 	entries, err := os.ReadDir(p.c.Dir)
 	for _, e := range entries {
-		if e.Type().IsRegular() && strings.HasSuffix(e.Name(), p.trigger()) && !strings.HasPrefix(e.Name(), ".") {
+		if e.Type().IsRegular() && endsIn(e.Name(), p.trigger()) && !strings.HasPrefix(e.Name(), ".") {
 			names = append(names, e.Name())
 		}
 	}
 	return names, err
 }
+
+// endsIn takes MAIL.EML too.
+func endsIn(name, suffix string) bool { return strings.EqualFold(filepath.Ext(name), suffix) }
 
 // trigger is the end of the name of a file that says that a message is there.
 func (p *Pickup) trigger() string {
@@ -249,7 +252,7 @@ func (p *Pickup) submit(name string, f *os.File, l *Letter) (refused, err error)
 	if err != nil {
 		return nil, err
 	}
-	eight, wide, err := inspect(f)
+	eight, wide, err := inspect(decoded(f))
 	if err != nil {
 		return sort(err)
 	}
@@ -257,7 +260,7 @@ func (p *Pickup) submit(name string, f *os.File, l *Letter) (refused, err error)
 		return nil, err
 	}
 	if l != nil {
-		l.Content = &lineEnds{r: f}
+		l.Content = &lineEnds{r: decoded(f)}
 	} else if l, err = Read(f); err != nil {
 		return sort(err)
 	}

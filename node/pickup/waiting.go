@@ -52,7 +52,7 @@ func (p *Pickup) Waiting() Waiting {
 		}
 		message := path
 		if p.c.Pairs { // two files are one message
-			message = strings.TrimSuffix(strings.TrimSuffix(path, pairSuffix), suffix)
+			message = strings.TrimSuffix(path, filepath.Ext(path))
 		}
 		if !counted[message] {
 			counted[message] = true
@@ -94,7 +94,7 @@ func (p *Pickup) why(path string, refused bool, info fs.FileInfo) string {
 		return "its writer died; delete it"
 	case !info.Mode().IsRegular():
 		return "it is no file; put a copy of what it stands for"
-	case !strings.HasSuffix(name, suffix) && !strings.HasSuffix(name, pairSuffix) && time.Since(info.ModTime()) > time.Minute:
+	case !endsIn(name, suffix) && !endsIn(name, p.trigger()) && time.Since(info.ModTime()) > time.Minute:
 		return "a message is taken when its name ends in " + suffix
 	}
 	return ""
