@@ -33,6 +33,9 @@ func main() {
 	}()
 	if err := root.ExecuteContext(ctx); err != nil {
 		complain(os.Stderr, err)
+		if e, ok := errors.AsType[*sysexit](err); ok && isLink(os.Args[0]) {
+			os.Exit(e.code)
+		}
 		os.Exit(exitCode(err))
 	}
 }
@@ -78,10 +81,7 @@ const (
 )
 
 func exitCode(err error) int {
-	var e *sysexit
 	switch {
-	case errors.As(err, &e):
-		return e.code
 	case errors.Is(err, spool.ErrFailed):
 		return exitStorage
 	case errors.As(err, new(configError)):

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -49,6 +52,7 @@ type letterOptions struct {
 	options            []string
 	notify, ret, envid string
 	mode               string
+	aliases            bool // -I
 	null               bool // -f ""
 }
 
@@ -66,13 +70,14 @@ the host's own name, get the organisation's domain.
 Links to this program with the names sendmail, mailq and newaliases behave as programs
 expect of those.
 
-Exit codes: 0 the message is safe; 64 an option or address is wrong; 65 the message is;
-69 the node does not answer (-bp); 75 the message could not be left, try again.`,
+Exit code 0 says that the message is safe, 1 that it is not. The links have sendmail's
+codes in place of 1: 64 an option or address is wrong; 65 the message is; 69 the node does
+not answer (-bp, -bv); 75 the message could not be left, try again.`,
 		Example: `  postroad sendmail -f ada@example.com bob@example.net < message.eml
   postroad sendmail -t -i < message.eml
   postroad sendmail -bp`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.null = cmd.Flags().Changed("sender") && strings.Trim(o.sender, "<> ") == ""
+			o.null = (cmd.Flags().Changed("sender") || cmd.Flags().Changed("sender-too")) && strings.Trim(o.sender, "<> ") == ""
 			return failWith(exitUsage, o.run(cmd, args))
 		},
 	}
@@ -88,15 +93,16 @@ Exit codes: 0 the message is safe; 64 an option or address is wrong; 65 the mess
 	f.StringVarP(&o.ret, "return", "R", "", "what reports return: full or hdrs")
 	f.StringVarP(&o.envid, "envelope-id", "V", "", "envelope identifier in reports")
 	f.StringArrayVarP(&o.options, "option", "o", nil, "-oi is -i; others have no effect")
-	f.StringVarP(&o.mode, "mode", "b", "m", "-bm: submit; -bs: speak SMTP; -bp: list what waits on this node; -bi: nothing")
+	f.StringVarP(&o.mode, "mode", "b", "m", "-bm: submit; -bs: speak SMTP; -bp: list what waits on this node; -bv: say where mail would go; -bi: nothing")
 	f.StringP("body", "B", "", "has no effect: the content says what it is")
 	// What programs pass because some sendmail wanted it once.
 	for _, c := range "eACLOXpq" {
 		f.StringP("ignored-"+string(c), string(c), "", "")
 	}
-	for _, c := range "vUGnmI" {
+	for _, c := range "vUGnmcx" {
 		f.BoolP("ignored-"+string(c), string(c), false, "")
 	}
+	f.BoolVarP(&o.aliases, "ignored-I", "I", false, "")
 	f.VisitAll(func(flag *pflag.Flag) {
 		flag.Hidden = flag.Hidden || strings.HasPrefix(flag.Name, "ignored-")
 	})
@@ -105,16 +111,21 @@ Exit codes: 0 the message is safe; 64 an option or address is wrong; 65 the mess
 }
 
 func (o *letterOptions) run(cmd *cobra.Command, args []string) error {
+	if o.aliases {
+		o.mode = "i"
+	}
 	switch o.mode {
 	case "m":
 	case "s":
-		return o.serve(cmd.InOrStdin(), cmd.OutOrStdout())
+		return o.serve(input(cmd), cmd.OutOrStdout())
 	case "p":
-		return listWaiting(cmd)
+		return o.show(cmd, []string{"queue", "list", "--one"}, []string{"queue", "messages", "--one"})
+	case "v":
+		return o.verify(cmd, args)
 	case "i": // Aliases are in the directory.
 		return nil
 	default:
-		return fmt.Errorf("-b%s: must be -bm, -bs, -bp or -bi; the node itself listens for SMTP", o.mode)
+		return fmt.Errorf("-b%s: must be -bm, -bs, -bp, -bv or -bi; the node itself listens for SMTP", o.mode)
 	}
 	e, err := o.envelope(args)
 	if err != nil {
@@ -124,7 +135,7 @@ func (o *letterOptions) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	r := bufio.NewReader(cmd.InOrStdin())
+	r := bufio.NewReader(input(cmd))
 	for _, option := range o.options {
 		o.oneDot = o.oneDot || option == "i"
 	}
@@ -134,14 +145,33 @@ func (o *letterOptions) run(cmd *cobra.Command, args []string) error {
 	return o.leave(e, notify, &untilDot{r: r})
 }
 
+// input ends with an error at Ctrl-C or SIGTERM: half a message is not sent.
+func input(cmd *cobra.Command) io.Reader {
+	r, w := io.Pipe()
+	stop := context.AfterFunc(cmd.Context(), func() { w.CloseWithError(errInterrupted) })
+	go func() {
+		_, err := io.Copy(w, cmd.InOrStdin())
+		if stop() {
+			w.CloseWithError(err)
+		}
+	}()
+	return r
+}
+
+var errInterrupted = failWith(exitTemporary, errors.New("interrupted: nothing was sent"))
+
 func (o *letterOptions) envelope(args []string) (*mail.Envelope, error) {
 	e := &mail.Envelope{EnvelopeID: o.envid}
-	var err error
 	if !o.null {
-		sender := cmp.Or(strings.Trim(o.sender, "<> "), userName())
-		if e.From, err = mail.ParseAddress(pickup.Qualify(sender)); err != nil {
+		sender := cmp.Or(o.sender, userName())
+		list, err := pickup.Addresses(sender)
+		if err == nil && len(list) != 1 {
+			err = errors.New("must be one address")
+		}
+		if err != nil {
 			return nil, fmt.Errorf("-f %s: %w", sender, err)
 		}
+		e.From = list[0]
 	}
 	switch e.Return = strings.ToUpper(o.ret); e.Return {
 	case "", "FULL", "HDRS":
@@ -197,16 +227,38 @@ func (o *letterOptions) leave(e *mail.Envelope, notify mail.Notify, content io.R
 	return failWith(exitTemporary, err)
 }
 
-// listWaiting has postroadctl, which stands beside this program, show this node's mail.
-func listWaiting(cmd *cobra.Command) error {
+// verify says where mail for the recipients would go.
+func (o *letterOptions) verify(cmd *cobra.Command, args []string) error {
+	e, err := o.envelope(args)
+	if err != nil {
+		return err
+	}
+	var questions [][]string
+	for _, r := range e.Recipients {
+		if r.Address.Domain == pickup.LocalDomain {
+			return fmt.Errorf("-bv %s: write the address with its domain", r.Address.Local)
+		}
+		questions = append(questions, []string{"route", "explain", "--", r.Address.String()})
+	}
+	return o.show(cmd, questions...)
+}
+
+// show has postroadctl, which stands beside this program, ask the node.
+func (o *letterOptions) show(cmd *cobra.Command, questions ...[]string) error {
 	name := "postroadctl"
 	if self, err := os.Executable(); err == nil {
 		if beside := filepath.Join(filepath.Dir(self), name); isFile(beside) {
 			name = beside
 		}
 	}
-	for _, list := range []string{"list", "messages"} {
-		c := exec.CommandContext(cmd.Context(), name, "queue", list, "--one")
+	// Not the ./data of a `postroad up`, in whatever folder mailq is called.
+	where := []string{"--data", o.data}
+	socket := filepath.Join(o.data, "admin.sock")
+	if _, err := os.Stat(socket); err == nil {
+		where = []string{"--endpoint", "unix:" + socket}
+	}
+	for _, question := range questions {
+		c := exec.CommandContext(cmd.Context(), name, slices.Concat(where, question)...)
 		c.Stdout, c.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
 		if err := c.Run(); err != nil {
 			return failWith(exitUnavailable, fmt.Errorf("%s: %w", c, err))
@@ -236,7 +288,32 @@ func calledAs(args []string) []string {
 	if len(args) == 2 && args[0] == "sendmail" && strings.HasPrefix(args[1], "-q") {
 		return []string{"sendmail", "-bi"}
 	}
+	if len(args) > 0 && args[0] == "sendmail" {
+		return withoutHopCount(args)
+	}
 	return args
+}
+
+var hopCount = regexp.MustCompile(`^-h[0-9]+$`)
+
+// withoutHopCount takes -h NUMBER out, which would ask for help and leave the message unsent.
+func withoutHopCount(args []string) []string {
+	for i, a := range args {
+		switch {
+		case a == "--":
+			return args
+		case hopCount.MatchString(a):
+			return slices.Concat(args[:i], args[i+1:])
+		case a == "-h" && i+1 < len(args) && hopCount.MatchString(a+args[i+1]):
+			return slices.Concat(args[:i], args[i+2:])
+		}
+	}
+	return args
+}
+
+// isLink says whether this program was called by one of sendmail's names.
+func isLink(program string) bool {
+	return slices.Contains([]string{"sendmail", "mailq", "newaliases"}, filepath.Base(program))
 }
 
 // untilDot ends at a line with a single dot.

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 
 	"github.com/emersion/go-smtp"
@@ -21,8 +23,12 @@ func (o *letterOptions) serve(in io.Reader, out io.Writer) error {
 	if err != nil {
 		host = pickup.LocalDomain
 	}
-	s := smtpd.New(smtpd.Config{Hostname: host, LineEnds: smtpd.LineEndsRepair}, smtpd.BackendFunc(func(*smtpd.Conn) (smtpd.Session, error) {
-		return &stdioSession{o: o}, nil
+	s := smtpd.New(smtpd.Config{
+		Hostname: host, LocalDomain: pickup.LocalDomain,
+		// Line ends are mended below, so octets cannot be counted.
+		Without: smtpd.ExtChunking | smtpd.ExtBinaryMIME,
+	}, smtpd.BackendFunc(func(c *smtpd.Conn) (smtpd.Session, error) {
+		return &stdioSession{o: o, conn: c}, nil
 	}), zap.NewNop())
 	program, server, err := socketPair()
 	if err != nil {
@@ -59,8 +65,9 @@ func socketPair() (a, b *net.UnixConn, err error) {
 
 // stdioSession is one conversation.
 type stdioSession struct {
-	o *letterOptions
-	e mail.Envelope
+	o    *letterOptions
+	conn *smtpd.Conn
+	e    mail.Envelope
 }
 
 func (s *stdioSession) Reset()        { s.e = mail.Envelope{} }
@@ -76,14 +83,31 @@ func (s *stdioSession) Mail(from string, opts *smtp.MailOptions) (err error) {
 	return err
 }
 
-func (s *stdioSession) Rcpt(to string, _ *smtp.RcptOptions) error {
-	a, err := mail.ParseAddress(pickup.Qualify(to))
-	if err == nil {
-		s.e.Recipients = append(s.e.Recipients, mail.Recipient{Address: a})
+func (s *stdioSession) Rcpt(to string, opts *smtp.RcptOptions) error {
+	if !strings.Contains(to, "@") { // <postmaster>
+		to += "@" + pickup.LocalDomain
 	}
-	return err
+	a, err := mail.ParseAddress(to)
+	if err != nil {
+		return &smtp.SMTPError{Code: 501, EnhancedCode: smtp.EnhancedCode{5, 1, 3}, Message: err.Error()}
+	}
+	r := mail.Recipient{Address: a, Original: s.conn.OriginalRecipient()}
+	for _, word := range opts.Notify {
+		n, _ := mail.ParseNotify(string(word)) // smtpd has checked it
+		r.Notify |= n
+	}
+	s.e.Recipients = append(s.e.Recipients, r)
+	return nil
 }
 
+// Data tells the program why a message was not taken: there is no log to look into.
 func (s *stdioSession) Data(r io.Reader) error {
-	return s.o.leave(&s.e, 0, r)
+	err := s.o.leave(&s.e, 0, r)
+	switch e, ok := errors.AsType[*sysexit](err); {
+	case !ok:
+		return err
+	case e.code == exitData:
+		return &smtp.SMTPError{Code: 554, EnhancedCode: smtp.EnhancedCode{5, 6, 0}, Message: err.Error()}
+	}
+	return &smtp.SMTPError{Code: 451, EnhancedCode: smtp.EnhancedCode{4, 3, 0}, Message: err.Error()}
 }

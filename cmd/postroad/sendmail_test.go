@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -68,6 +70,16 @@ func TestSendmail(t *testing.T) {
 			"b@x.test", "From: a@x.test\r\n\r\nhello\r\n"},
 		{"SMTP by hand, cut off", "EHLO x\nMAIL FROM:<a@x.test>\nRCPT TO:<b@x.test>\nDATA\nFrom: a@x.test\n\nhello\n.\nDATA\n", []string{"-bs"},
 			"b@x.test", "From: a@x.test\r\n\r\nhello\r\n"},
+		{"SMTP, names of users", "EHLO x\nMAIL FROM:<a@x.test>\nRCPT TO:<root>\nRCPT TO:<postmaster>\nDATA\nFrom: a@x.test\n\nhello\n.\n", []string{"-bs"},
+			"root@localhost postmaster@localhost", "From: a@x.test\r\n\r\nhello\r\n"},
+		{"a To that nobody can read", "To: all of you\nBcc: b@x.test\nSubject: s\n\nhello\n", []string{"-f", "Ada <a@x.test>", "b@x.test"},
+			"b@x.test", "To: all of you\r\nSubject: s\r\nFrom: a@x.test\r\n\r\nhello\r\n"},
+		{"progress bar", "Subject: s\rBcc: c@x.test\r\r\nTo: b@x.test\n\n10%\r100%\x00\r", []string{"-t", "-fa@x.test"},
+			"b@x.test", "Subject: s Bcc: c@x.test\r\nTo: b@x.test\r\nFrom: a@x.test\r\n\r\n10% 100% \r\n"},
+		{"byte-order mark", "\ufeffTo: b@x.test\n\n", []string{"-t", "-fa@x.test", "-F", "Lovelace, Ada"},
+			"b@x.test", "To: b@x.test\r\nFrom: \"Lovelace, Ada\" <a@x.test>\r\n\r\n"},
+		{"fields with the names of the envelope's", "X-Sender: z@x.test\nX-Receiver: c@x.test\n\n", []string{"-fa@x.test", "b@x.test"},
+			"b@x.test", "From: a@x.test\r\nX-Sender: z@x.test\r\nX-Receiver: c@x.test\r\n\r\n"},
 		{"no header", "just text\n", []string{"-bm", "-i", "-f", "a@x.test", "b@x.test"},
 			"b@x.test", "From: a@x.test\r\n\r\njust text\r\n"},
 	} {
@@ -92,13 +104,41 @@ func TestSendmail(t *testing.T) {
 }
 
 func TestSendmailReports(t *testing.T) {
-	l, err := sendmail(t, "Subject: s\n\nhello\n", "-f", "<>", "-N", "success,failure", "-R", "hdrs", "-V", "q1", "b@x.test")
-	if err != nil {
+	for input, args := range map[string]string{
+		"Subject: s\n\nhello\n": "-f <> -N success,failure -R hdrs -V q1 b@x.test",
+		"To: b@x.test\n\n":      "-r <> -N success,failure -R hdrs -V q1 -t",
+		"EHLO x\nMAIL FROM:<> RET=HDRS ENVID=q1\nRCPT TO:<b@x.test> NOTIFY=SUCCESS,FAILURE\nDATA\nhello\n.\n": "-bs",
+	} {
+		l, err := sendmail(t, input, strings.Fields(args)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		e := l.Envelope
+		if !e.Null() || e.Return != "HDRS" || e.EnvelopeID != "q1" || e.Recipients[0].Notify != mail.NotifySuccess|mail.NotifyFailure {
+			t.Errorf("%s: %+v", args, e)
+		}
+	}
+}
+
+// Ctrl-C in the middle of a message takes it back.
+func TestSendmailInterrupted(t *testing.T) {
+	folder := filepath.Join(t.TempDir(), pickup.Folder)
+	if err := os.Mkdir(folder, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	e := l.Envelope
-	if !e.Null() || e.Return != "HDRS" || e.EnvelopeID != "q1" || e.Recipients[0].Notify != mail.NotifySuccess|mail.NotifyFailure {
-		t.Errorf("%+v", e)
+	ctx, interrupt := context.WithCancel(t.Context())
+	stdin, keyboard := io.Pipe()
+	go func() {
+		_, _ = io.WriteString(keyboard, "Subject: s\n\nI resign\n")
+		interrupt()
+		keyboard.Close()
+	}()
+	cmd := newRoot()
+	cmd.SetIn(stdin)
+	cmd.SetArgs([]string{"sendmail", "--data", filepath.Dir(folder), "b@x.test"})
+	err := cmd.ExecuteContext(ctx)
+	if left, _ := os.ReadDir(folder); !errors.Is(err, errInterrupted) || len(left) > 0 {
+		t.Errorf("%v, left %v", err, left)
 	}
 }
 
@@ -109,7 +149,7 @@ func TestSendmailRefuses(t *testing.T) {
 		"-f a@":                 {"-f", "a@", "b@x.test"},
 		"must be NEVER alone":   {"-N", "never,success", "b@x.test"},
 		"must be full":          {"-R", "some", "b@x.test"},
-		"must be -bm":           {"-bv"},
+		"must be -bm":           {"-bd"},
 		"X-Receiver, To, Cc":    {"-t", "-f", "a@x.test"},
 		"no node has run there": {"--data", "/nowhere", "-f", "a@x.test", "b@x.test"},
 	} {
@@ -126,6 +166,9 @@ func TestCalledAs(t *testing.T) {
 		"/usr/sbin/sendmail -q":              "sendmail -bi",
 		"/usr/bin/postroad sendmail -q15m":   "sendmail -bi",
 		"/usr/sbin/sendmail -t -q":           "sendmail -t -q",
+		"sendmail -h 5 -i root":              "sendmail -i root",
+		"sendmail -i -h12 root":              "sendmail -i root",
+		"sendmail -h":                        "sendmail -h",
 		"mailq":                              "sendmail -bp",
 		"/usr/bin/newaliases":                "sendmail -bi",
 		"/usr/bin/postroad up --data /srv/x": "up --data /srv/x",
