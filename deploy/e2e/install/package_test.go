@@ -32,7 +32,7 @@ func on(t *testing.T, packages, script string) harness.Result {
 		t.Fatal("packages are installed by root; run the tests as root")
 	}
 	cmd := exec.Command("/bin/sh", "-c", copyOfRoot, "copy", t.TempDir(), packages, script)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET | syscall.CLONE_NEWUTS}
 	cmd.Env = append(os.Environ(), "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive", "LC_ALL=C")
 	var out, errs strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -43,15 +43,31 @@ func on(t *testing.T, packages, script string) harness.Result {
 	return harness.Result{Stdout: out.String(), Stderr: errs.String(), Code: cmd.ProcessState.ExitCode()}
 }
 
+// build gives a folder with the packages of these versions.
+func build(t *testing.T, versions ...string) string {
+	t.Helper()
+	packages := t.TempDir()
+	for _, version := range versions {
+		harness.Command(t, "", "env", "COMPRESSION=none", filepath.Join(harness.Root(t), "deploy", "debian", "build.sh"), version, packages).OK(t)
+	}
+	return packages
+}
+
+// said reads the lines "KEY: VALUE" of a script.
+func said(r harness.Result) map[string]string {
+	got := map[string]string{}
+	for line := range strings.Lines(r.Stdout) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		got[key] = strings.TrimSpace(value)
+	}
+	return got
+}
+
 // The package is installed, upgraded with the administrator's changes kept, and removed
 // without the mail; its units are what systemd understands, and confined.
 func TestPackage(t *testing.T) {
 	t.Parallel()
-	packages := t.TempDir()
-	for _, version := range []string{"v1.0.0", "1.0.1"} {
-		harness.Command(t, "", "env", "COMPRESSION=none", filepath.Join(harness.Root(t), "deploy", "debian", "build.sh"), version, packages).OK(t)
-	}
-	r := on(t, packages, `
+	r := on(t, build(t, "v1.0.0", "1.0.1"), `
 as_node() { setpriv --reuid=postroad --regid=postroad --clear-groups "$@"; }
 say() { echo "$1: $2"; }
 dpkg -P postroad >/dev/null 2>&1 # this machine may have it
@@ -76,7 +92,7 @@ apt-get install -y -q /packages/postroad-mta_1.0.1_all.deb >/dev/null 2>&1 # in 
 say mta "$(dpkg-query -W -f '${db:Status-Status}' postfix 2>/dev/null | grep -cx installed) $(readlink -f /usr/sbin/sendmail /usr/lib/sendmail | tr '\n' ' ')"
 printf 'Subject: disk\n\nfull\n' | setpriv --reuid=nobody --regid=nogroup --clear-groups /usr/sbin/sendmail -i root 2>&1
 say mailed "$? $(ls /var/lib/postroad/pickup | grep -vc '^bad$')"
-dpkg -P postroad-mta >/dev/null
+dpkg -P --force-depends postroad-mta >/dev/null 2>&1 # mailx and others want an MTA
 rm -rf /var/lib/postroad/pickup/*
 rm /etc/postroad/node.yaml # an administrator may keep it elsewhere, and it stays so
 dpkg -i /packages/postroad_1.0.1_*.deb >/dev/null
@@ -84,11 +100,7 @@ say deleted "$(dpkg-query -W -f '${Status}' postroad), $(stat -c '%U:%G %a' /etc
 dpkg -P postroad >/dev/null
 say purged "$(ls -d /usr/bin/postroad /etc/postroad /var/lib/postroad/mail 2>/dev/null)"
 `).OK(t)
-	got := map[string]string{}
-	for line := range strings.Lines(r.Stdout) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
-		got[key] = strings.TrimSpace(value)
-	}
+	got := said(r)
 	for key, want := range map[string]string{
 		"user":     "postroad /var/lib/postroad:/usr/sbin/nologin",
 		"folders":  "/etc/postroad root:postroad 750 /etc/postroad/node.yaml root:postroad 640 /var/lib/postroad postroad:postroad 711",
