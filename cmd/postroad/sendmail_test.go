@@ -143,6 +143,9 @@ func TestSendmailInterrupted(t *testing.T) {
 }
 
 func TestSendmailRefuses(t *testing.T) {
+	if _, err := sendmail(t, "To: b@x.test\r\rhello\r", "-t"); err == nil || !strings.Contains(err.Error(), "end lines with LF") {
+		t.Errorf("lines that end in CR: %v", err)
+	}
 	for says, args := range map[string][]string{
 		"no recipients":         {"-f", "a@x.test"},
 		"recipient b@":          {"b@"},

@@ -2,6 +2,7 @@ package pickup
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -19,7 +20,15 @@ import (
 // those of e and, with fromHeader, those of To, Cc and Bcc too; notify is for
 // those who have none of their own. Text without a header gets an empty one.
 func Compose(w io.Writer, e *mail.Envelope, notify mail.Notify, name string, fromHeader bool, content io.Reader) error {
-	in := bufio.NewReaderSize(Lines(decoded(content)), 32<<10)
+	raw := bufio.NewReader(decoded(content))
+	head, err := raw.Peek(raw.Size())
+	if err != nil && err != io.EOF {
+		return err
+	}
+	if _, _, ok := header.Field(head); ok && bytes.Contains(head, []byte("\r\r")) && !bytes.ContainsRune(head, '\n') {
+		return errBareCR // it ends all lines, and the whole message would become one field
+	}
+	in := bufio.NewReaderSize(Lines(raw), 32<<10)
 	fields, end, err := readHeader(in)
 	if err != nil {
 		return err

@@ -90,7 +90,9 @@ func FuzzCompose(f *testing.F) {
 	from, to := mail.Address{Local: "a", Domain: "x.test"}, mail.Recipient{Address: mail.Address{Local: "b", Domain: "x.test"}}
 	f.Fuzz(func(t *testing.T, text, name string) {
 		var file bytes.Buffer
-		if err := Compose(&file, &mail.Envelope{From: from, Recipients: []mail.Recipient{to}}, 0, name, false, strings.NewReader(text)); err != nil {
+		if err := Compose(&file, &mail.Envelope{From: from, Recipients: []mail.Recipient{to}}, 0, name, false, strings.NewReader(text)); err == errBareCR {
+			return
+		} else if err != nil {
 			t.Fatal(err)
 		}
 		l, err := Read(&file)
