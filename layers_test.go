@@ -40,7 +40,7 @@ var rules = []rule{
 	// directory is what nodes and people know of the configuration; etcd keeps it.
 	{pkg: "store/directory", imports: []string{"filter", "node/mail", "proto/", "store/textfile", "syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
 	// textfile is text as people save it: organisation files, node.yaml, passwords.
-	{pkg: "store/textfile", not: impure},
+	{pkg: "store/textfile", imports: []string{"syntax"}, not: impure},
 	{pkg: "store/etcd", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/spool", imports: []string{"store/spool/disk", "store/spool/salvage"}},
@@ -81,7 +81,7 @@ var rules = []rule{
 	{pkg: "node/badmail", imports: []string{"node/mail"}},
 	// pressure measures and judges; who refuses mail for it asks by a function of its own.
 	{pkg: "node/pressure"},
-	{pkg: "node/track", imports: []string{"node/mail"}},
+	{pkg: "node/track", imports: []string{"node/mail", "syntax"}},
 	// load keeps its counts on disk in the form of the schema.
 	{pkg: "node/load", imports: []string{"proto/"}, not: impure},
 	// history keeps on disk what tables were made of, in the form of the schema.

@@ -3,6 +3,8 @@ package filter
 import (
 	"strings"
 	"unicode"
+
+	"github.com/postroad/postroad/syntax"
 )
 
 // Record is what a filter judges. It is asked for the fields that the filter names,
@@ -134,22 +136,7 @@ func (c Compare) text(values []string) bool {
 // domain says whether the filter names the domain of an address: "@shop.example" or
 // "*@shop.example", and "*.shop.example" for those below it.
 func (c Compare) domain(address string) bool {
-	if c.Field != Sender && c.Field != Recipient {
-		return false
-	}
-	pattern, named := strings.CutPrefix(strings.TrimPrefix(c.Text, "*"), "@")
-	if !named && !strings.HasPrefix(c.Text, "*.") {
-		return false
-	}
-	if !named {
-		pattern = c.Text
-	}
-	of := strings.LastIndexByte(address, '@')
-	if below, ok := strings.CutPrefix(pattern, "*."); ok && of >= 0 {
-		end := len(address) - len(below)
-		return end > of+1 && address[end-1] == '.' && strings.EqualFold(address[end:], below)
-	}
-	return of >= 0 && strings.EqualFold(address[of+1:], pattern)
+	return (c.Field == Sender || c.Field == Recipient) && syntax.InDomain(c.Text, address)
 }
 
 // glob says whether the whole text is like the pattern. It takes time in proportion

@@ -216,14 +216,10 @@ func (p *parser) comparison() (Expr, error) {
 // strayIn finds what a word processor or a web page has put into a value: with it, "sender !="
 // would mean every message. Free text may have it, within quotes.
 func strayIn(f Field, value string, quoted bool) string {
-	if quoted && f.spec().form == formText {
+	if quoted && (f == Error || f == Reason) {
 		return ""
 	}
-	stray := syntax.Stray(value)
-	if quoted && strings.HasSuffix(stray, "quote") {
-		return ""
-	}
-	return stray
+	return syntax.Stray(value)
 }
 
 // operand takes what should be a field's name.
@@ -348,7 +344,24 @@ func (p *parser) value(f Field, op Op) (string, error) {
 	if v == "" || keyword(v) {
 		return "", p.fail(start, fmt.Sprintf("%s %s has no value", f, op), `write one; the empty text is "", and a keyword needs quotes`)
 	}
-	return v, nil
+	return p.asListed(f, v), nil
+}
+
+// asListed takes the further words of a value that lists print with blanks: "1.5 MiB",
+// "SMTP:shop.example over internet".
+func (p *parser) asListed(f Field, v string) string {
+	back := p.pos
+	if f == Destination && p.take("over") {
+		if connector := p.ahead(); connector != "" && p.take(connector) {
+			return v + " over " + connector
+		}
+	} else if unit := p.ahead(); f.Numeric() && unit != "" {
+		if _, bad := parseValue(f, Less, v+" "+unit); bad == nil && p.take(unit) {
+			return v + " " + unit
+		}
+	}
+	p.pos = back
+	return v
 }
 
 // quoted takes a text in quotes. A backslash counts only before a quote or another

@@ -35,7 +35,9 @@ func parseValue(f Field, op Op, text string) (Compare, *SyntaxError) {
 	var ok bool
 	switch sp.form {
 	case formAddress:
-		c.Text = unbracket(text)
+		if c.Text = unbracket(text); f != MessageID && strings.Contains(text, ":") {
+			c.Text = syntax.BareAddress(c.Text)
+		}
 	case formWord:
 		c.Text = strings.ToLower(text)
 		if !slices.Contains(sp.words, c.Text) {

@@ -1,4 +1,4 @@
-// Package syntax reads sizes, times and dates as people write them: in organisation files,
+// Package syntax reads sizes, times, dates and addresses as people write them: in organisation files,
 // node.yaml, flags and filters alike. The page docs/reference/syntax.md has examples.
 package syntax
 
@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 )
 
 type unit struct {
@@ -152,19 +151,4 @@ func ParseDate(s string, place *time.Location) (time.Time, error) {
 		}
 	}
 	return time.Time{}, ErrDate
-}
-
-// Stray finds a character that people do not see or did not mean to type: typographic quotes,
-// which word processors put in place of " and ', and characters without a shape. It says what it
-// is, or nothing.
-func Stray(s string) string {
-	for _, r := range s {
-		switch {
-		case strings.ContainsRune("“”„‟«»‘’‚‛′″", r):
-			return fmt.Sprintf("%c (U+%04X), a typographic quote", r, r)
-		case r != ' ' && r != '\t' && r != '\n' && r != '\r' && (unicode.Is(unicode.Cf, r) || unicode.IsSpace(r)):
-			return fmt.Sprintf("U+%04X, which is invisible", r)
-		}
-	}
-	return ""
 }

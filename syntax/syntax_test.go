@@ -86,7 +86,7 @@ func TestParseDate(t *testing.T) {
 
 func TestStray(t *testing.T) {
 	for text, want := range map[string]string{
-		"ada@example.test": "", "Zoë Müller": "", `"a b"`: "",
+		"ada@example.test": "", "Zoë Müller": "", `"a b"`: "", "O’Neil": "", "O’Neil’": "’ (U+2019), a typographic quote",
 		"“x”": "“ (U+201C), a typographic quote", "a\u200bb": "U+200B, which is invisible", "\u00a0x": "U+00A0, which is invisible",
 	} {
 		if got := Stray(text); got != want {

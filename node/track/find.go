@@ -3,6 +3,7 @@ package track
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/syntax"
 )
 
 // MaxScan bounds the octets that one Find reads.
@@ -25,7 +27,8 @@ const DefaultLimit = 1000
 type Query struct {
 	// Message is a queue ID, an origin ID or a header Message-ID, with or without
 	// its brackets; reports linked with the message are found too.
-	Message   string
+	Message string
+	// Sender and Recipient are addresses or patterns of domains; "<>" is the null sender.
 	Sender    string
 	Recipient string
 	Since     time.Time
@@ -93,7 +96,7 @@ func newMatcher(q Query) *matcher {
 		m.limit = DefaultLimit
 	}
 	for _, w := range []string{q.Message, q.Sender, q.Recipient} {
-		if w != "" {
+		if w, _ = syntax.Domain(syntax.BareAddress(w)); w != "" && w != nullSender {
 			quoted := appendString(nil, w)
 			m.words = append(m.words, appendLower(nil, quoted[1:len(quoted)-1]))
 		}
@@ -159,14 +162,21 @@ func (m *matcher) match(line []byte) (mail.Event, bool) {
 
 func (m *matcher) fits(e *mail.Event) bool {
 	q := &m.q
-	if e.At.Before(q.Since) || q.Sender != "" && !strings.EqualFold(e.Sender, q.Sender) {
+	if e.At.Before(q.Since) || q.Sender != "" && !means(q.Sender, e.Sender) {
 		return false
 	}
-	if q.Recipient != "" && !slices.ContainsFunc(e.Recipients, func(r string) bool { return strings.EqualFold(r, q.Recipient) }) {
+	if q.Recipient != "" && !slices.ContainsFunc(e.Recipients, func(r string) bool { return means(q.Recipient, r) }) {
 		return false
 	}
 	return q.Message == "" || strings.EqualFold(e.MessageID, q.Message) ||
 		slices.ContainsFunc([]mail.ID{e.ID, e.Origin, e.Linked}, func(id mail.ID) bool { return strings.EqualFold(id.String(), q.Message) })
+}
+
+const nullSender = "<>"
+
+func means(typed, address string) bool {
+	pattern := syntax.BareAddress(typed)
+	return strings.EqualFold(typed, address) || strings.EqualFold(pattern, cmp.Or(address, nullSender)) || syntax.InDomain(pattern, address)
 }
 
 // appendLower lowers ASCII letters only; others must match as they are.

@@ -281,6 +281,7 @@ func drawEvent(t *rapid.T) mail.Event {
 func TestRecordsComeBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		e := drawEvent(t)
+		e.ID[0] |= 1 // a zero ID is not written
 		line := appendRecord(nil, &e)
 		if strings.Count(string(line), "\n") != 1 || !json.Valid(line) {
 			t.Fatalf("not one line of JSON: %q", line)
@@ -386,5 +387,18 @@ func BenchmarkSay(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		l.say(&e)
+	}
+}
+
+func TestFindByAddressForms(t *testing.T) {
+	line := appendRecord(nil, &mail.Event{At: time.Unix(1, 0), Kind: mail.EventReceive, Recipients: []string{"ada@eu.shop.example"}})
+	for q, want := range map[Query]bool{
+		{Sender: "<>"}: true, {Sender: "@eu.shop.example"}: false, {Recipient: "<>"}: false,
+		{Recipient: "<Ada@eu.shop.example>"}: true, {Recipient: "*@EU.shop.example"}: true,
+		{Recipient: "*.shop.example"}: true, {Recipient: "@shop.example"}: false, {Recipient: "*.eu.shop.example"}: false,
+	} {
+		if _, got := newMatcher(q).match(line); got != want {
+			t.Errorf("%+v: %v", q, got)
+		}
 	}
 }

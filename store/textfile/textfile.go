@@ -7,12 +7,15 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/postroad/postroad/syntax"
 )
 
 const mark = "\uFEFF"
@@ -46,13 +49,37 @@ func utf16(head []byte) encoding.Encoding {
 	return nil
 }
 
-// Unmark gives the text of a file with a byte-order mark in UTF-8, and every other file as it
-// is: a password may be in any encoding.
+// Unmark gives the text of a file in UTF-16 or with a byte-order mark in UTF-8, and every other
+// file as it is: a password may be in any encoding.
 func Unmark(b []byte) []byte {
-	if text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), b); err == nil {
+	var unmarked transform.Transformer = transform.Nop
+	if e := utf16(b); e != nil {
+		unmarked = e.NewDecoder()
+	}
+	if text, _, err := transform.Bytes(unicode.BOMOverride(unmarked), b); err == nil {
 		return text
 	}
 	return b
+}
+
+// Password gives what a password file holds, without the line end and empty lines behind it.
+// Doubt is what it has that is hardly meant, to be told if the password is refused.
+func Password(file []byte) (password, doubt string) {
+	password = strings.TrimRight(string(Unmark(file)), "\r\n")
+	if i := strings.IndexAny(password, "\r\n"); i >= 0 && strings.TrimSpace(password[i:]) == "" {
+		password = password[:i]
+	}
+	switch {
+	case password == "":
+		doubt = "no text"
+	case strings.ContainsAny(password, "\r\n"):
+		doubt = "several lines"
+	case strings.Trim(password, " \t") != password:
+		doubt = "blanks around the password"
+	case syntax.Stray(password) != "": // which one is not said: senders read it in reports
+		doubt = "a typographic quote or an invisible character"
+	}
+	return password, doubt
 }
 
 // cleaner checks UTF-8 and unifies the ends of lines. A mark within a text is left where files

@@ -69,6 +69,7 @@ func TestUnmark(t *testing.T) {
 		"secret\r\n":        "secret\r\n",
 		mark + "secret\r\n": "secret\r\n",
 		recode(t, "secret", unicode.LittleEndian, unicode.UseBOM): "secret",
+		recode(t, "secret", unicode.BigEndian, unicode.IgnoreBOM): "secret",
 		"Zo\xeb": "Zo\xeb",
 		"":       "",
 		"\xef":   "\xef",
@@ -92,4 +93,19 @@ func FuzzReader(f *testing.F) {
 			t.Errorf("%q", whole)
 		}
 	})
+}
+
+func TestPassword(t *testing.T) {
+	for file, want := range map[string][2]string{
+		mark + "a b\r\n": {"a b", ""},
+		"a\n  \n":        {"a", ""},
+		"a \r\n":         {"a ", "blanks around the password"},
+		"a\nb\n":         {"a\nb", "several lines"},
+		"“a”\n":          {"“a”", "a typographic quote or an invisible character"},
+		"\n":             {"", "no text"},
+	} {
+		if password, doubt := Password([]byte(file)); [2]string{password, doubt} != want {
+			t.Errorf("%q: %q, %q", file, password, doubt)
+		}
+	}
 }
