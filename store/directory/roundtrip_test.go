@@ -17,7 +17,6 @@ import (
 	"pgregory.net/rapid"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
-	"github.com/postroad/postroad/syntax"
 )
 
 // Whatever the schema can say, the written form can say, and says it back, in whichever way it
@@ -71,11 +70,6 @@ func drawObject(t *rapid.T) *directoryv1.Object {
 	return o
 }
 
-// visible are texts that are not refused in an address for what nobody sees or means.
-func visible() *rapid.Generator[string] {
-	return rapid.String().Filter(func(s string) bool { return !strings.Contains(s, "@") || syntax.Stray(s) == "" })
-}
-
 // drawMessage fills any subset of the fields.
 func drawMessage(t *rapid.T, msg protoreflect.Message) {
 	switch m := msg.Interface().(type) {
@@ -113,11 +107,14 @@ func drawValue(t *rapid.T, fd protoreflect.FieldDescriptor, empty protoreflect.V
 		return empty
 	case protoreflect.StringKind:
 		text := rapid.OneOf(
-			visible(),
+			rapid.String(),
 			rapid.SampledFrom([]string{"yes", "null", "~", "12", "1e3", "- a", "a: b", "#", "a\nb", " x ", "\x00", "22:00", "<<", "|", "é"}),
 		).Draw(t, "text")
 		if fd.Name() == "local_bridgeheads" {
 			text = strings.ReplaceAll(text, "/", "") // there it says who the virtual server is
+		}
+		if stored, err := canonical(fd, text); err != nil || stored != text {
+			text = "a@example.test" // what is refused, or stored in another form, does not come back
 		}
 		return protoreflect.ValueOfString(text)
 	case protoreflect.BytesKind:
