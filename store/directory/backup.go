@@ -75,7 +75,7 @@ func (b *backupMarks) decode(e rawObject) (*directoryv1.Object, error) {
 	}
 	m, _ := e.value.(map[string]any)
 	if m["kind"] != kindBackup || e.document > 1 {
-		return decodeObject(e.value)
+		return decodeObject(e.value, b.origin != nil)
 	}
 	spec, _ := m["spec"].(map[string]any)
 	if version := fmt.Sprint(spec["format"]); version != fmt.Sprint(backupFormat) {

@@ -29,7 +29,8 @@ func canonical(fd protoreflect.FieldDescriptor, text string) (string, error) {
 			return hours, nil
 		}
 		return text, nil
-	case "MessageFilter.senders", "RecipientFilter.refused", "Account.send_as", "Restrictions.accept_from", "Restrictions.reject_from":
+	case "MessageFilter.senders", "RecipientFilter.refused", "BlockLists.exempt_recipients",
+		"Account.send_as", "Restrictions.accept_from", "Restrictions.reject_from":
 		return readable(text, AddressPattern(text))
 	case "Recipient.addresses", "Contact.target_address", "Mailbox.forward_to", "Organization.postmaster", "VirtualServer.ndr_copy_to":
 		return readable(text, bareAddress(text))
@@ -40,28 +41,22 @@ func canonical(fd protoreflect.FieldDescriptor, text string) (string, error) {
 // readable gives the short form of an address if it is one. With a character that nobody sees it
 // would be another address than the one that was meant.
 func readable(text, short string) (string, error) {
-	if _, err := ParseSender(short); err != nil {
-		return text, nil
-	}
-	if stray := syntax.Stray(short); stray != "" && strings.Contains(short, "@") && !strings.HasPrefix(stray, "’") {
+	_, err := ParseSender(short)
+	switch stray := syntax.Stray(short); {
+	case stray != "" && strings.Contains(short, "@"):
 		return "", fmt.Errorf("%q has %s; type the address again", text, stray)
+	case err != nil:
+		return text, nil
 	}
 	return short, nil
 }
 
-// bareAddress takes off an address what programs put around it: "mailto:" and angle brackets.
+// bareAddress is [syntax.BareAddress], but keeps a type: it may mark the primary address.
 func bareAddress(s string) string {
-	if !strings.Contains(s, "@") && !strings.Contains(s, "*.") {
-		return s
+	if typ, rest, ok := strings.Cut(strings.TrimSpace(s), ":"); ok && strings.EqualFold(typ, TypeSMTP) {
+		return typ + ":" + syntax.BareAddress(rest)
 	}
-	s = strings.TrimSpace(s)
-	if inner, ok := strings.CutPrefix(s, "<"); ok && strings.HasSuffix(inner, ">") && len(inner) > 1 {
-		s = inner[:len(inner)-1]
-	}
-	if len(s) > len("mailto:") && strings.EqualFold(s[:len("mailto:")], "mailto:") {
-		s = s[len("mailto:"):]
-	}
-	return s
+	return syntax.BareAddress(s)
 }
 
 // AddressPattern gives an entry of a list of addresses and domains in the form "x@example.com",
@@ -101,19 +96,26 @@ func openingHours(s string) string {
 // address is the primary one.
 func primaryFirst(r *directoryv1.Recipient) {
 	list := r.GetAddresses()
-	marked, others := -1, false
-	for i, a := range list {
-		switch {
-		case strings.HasPrefix(a, "smtp:"):
-			others = true
-		case strings.HasPrefix(a, TypeSMTP+":") && marked >= 0:
-			return // all are written so
-		case strings.HasPrefix(a, TypeSMTP+":"):
-			marked = i
-		}
+	if i := marked(list); i > 0 && slices.ContainsFunc(list, func(a string) bool { return strings.HasPrefix(a, "smtp:") }) {
+		a := list[i]
+		r.Addresses = slices.Insert(slices.Delete(list, i, i+1), 0, a)
 	}
-	if marked > 0 && others {
-		a := list[marked]
-		r.Addresses = slices.Insert(slices.Delete(list, marked, marked+1), 0, a)
+}
+
+// marked is the place of the only address with "SMTP:" in capitals; else -1.
+func marked(list []string) int {
+	capitals := func(a string) bool { return strings.HasPrefix(a, TypeSMTP+":") }
+	i := slices.IndexFunc(list, capitals)
+	if slices.ContainsFunc(list[i+1:], capitals) {
+		return -1
+	}
+	return i
+}
+
+// primary warns of a mark that primaryFirst did not obey.
+func (c *checker) primary(r *directoryv1.Recipient) {
+	list := r.GetAddresses()
+	if i := marked(list); i > 0 && AddressKey(list[i]) != PrimaryKey(r) {
+		c.warnf(item("addresses", i), "%s is not the primary address, %s is; put it first or write smtp: before the others to make it so, or leave SMTP: out", list[i], PrimaryKey(r))
 	}
 }

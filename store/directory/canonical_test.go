@@ -22,11 +22,13 @@ func TestAddressPatterns(t *testing.T) {
 				"{kind: MessageFilter, name: a, spec: {senders: [%q]}}",
 				"{kind: Account, name: a, spec: {sendAs: [%q]}}",
 				"{kind: VirtualServer, name: a, spec: {recipientFilter: {refused: [%q]}}}",
+				"{kind: VirtualServer, name: a, spec: {blockLists: {exemptRecipients: [%q]}}}",
 				"{kind: SMTPConnector, name: a, spec: {restrictions: {acceptFrom: [%q]}}}",
 				"{kind: ForeignConnector, name: a, spec: {restrictions: {rejectFrom: [%q]}}}",
 			} {
 				o := decodeOne(t, fmt.Sprintf(kind, text))
 				got := slices.Concat(o.GetMessageFilter().GetSenders(), o.GetAccount().GetSendAs(), o.GetVirtualServer().GetRecipientFilter().GetRefused(),
+					o.GetVirtualServer().GetBlockLists().GetExemptRecipients(),
 					o.GetSmtpConnector().GetRestrictions().GetAcceptFrom(), o.GetForeignConnector().GetRestrictions().GetRejectFrom())
 				if !slices.Equal(got, []string{want}) {
 					t.Errorf("%s with %q: %q, want %q", KindOf(o), text, got, want)

@@ -189,6 +189,8 @@ type Stored struct {
 	// AddressOwner names the recipient that has an address, GUIDOwner the object
 	// that has a GUID, as "Kind/name"; "": nobody.
 	AddressOwner, GUIDOwner func(string) string
+	// Spelling, if it is set, finds the name of a recipient in any letter case; "": there is none.
+	Spelling func(recipient string) string
 }
 
 // Validate checks the organisation as it would be after the changes. The stored
@@ -231,10 +233,11 @@ func (s Stored) Validate(changes []Change) (warnings []Problem, err error) {
 		o := after[name]
 		return o.GetRecipient(), o != nil
 	}
+	c.spelling = s.Spelling
+	c.identities(append(all, list...))
 	if configChanges {
 		c.configuration()
 	}
-	c.identities(append(all, list...))
 	c.recipients(list, c.find)
 	c.addresses(list)
 	s.owners(c, changes, after)

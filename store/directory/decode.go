@@ -39,12 +39,13 @@ func DecodeYAML(r io.Reader, name string) ([]*directoryv1.Object, error) {
 	return objs, err
 }
 
-func decodeObject(v any) (*directoryv1.Object, error) {
+func decodeObject(v any, verbatim bool) (*directoryv1.Object, error) {
 	m, ok := v.(map[string]any)
 	if !ok {
 		return nil, errors.New("must have the fields kind, name and spec")
 	}
-	d := decoder{}
+	d := decoder{verbatim: verbatim}
+	respell(m)
 	d.kind, _ = m["kind"].(string)
 	d.name, _ = m["name"].(string)
 	o := &directoryv1.Object{Metadata: &directoryv1.Metadata{}}
@@ -67,8 +68,39 @@ func decodeObject(v any) (*directoryv1.Object, error) {
 		return nil, errors.Join(d.errs...)
 	}
 	splitBridgeheads(o)
-	primaryFirst(o.GetRecipient())
+	if !verbatim {
+		primaryFirst(o.GetRecipient())
+	}
 	return o, nil
+}
+
+// respell corrects the letter case of a document's own fields, and of its kind.
+func respell(m map[string]any) {
+	for key, v := range m {
+		lower := strings.ToLower(key)
+		if _, has := m[lower]; !has && slices.Contains([]string{"kind", "name", "guid", "revision", "added", "spec"}, lower) {
+			m[lower] = v
+			delete(m, key)
+		}
+	}
+	if kind, _ := m["kind"].(string); specField(kind) == nil {
+		for _, k := range Kinds() {
+			if strings.EqualFold(k, kind) {
+				m["kind"] = k
+			}
+		}
+	}
+}
+
+// fieldNamed finds a field in camelCase or snake_case, in any letter case: .NET and Go write "HomeServer".
+func fieldNamed(fields protoreflect.FieldDescriptors, key string) protoreflect.FieldDescriptor {
+	fd := fields.ByJSONName(key)
+	for i := 0; fd == nil && i < fields.Len(); i++ {
+		if f := fields.Get(i); strings.EqualFold(key, f.JSONName()) || strings.EqualFold(key, f.TextName()) {
+			fd = f
+		}
+	}
+	return fd
 }
 
 func (d *decoder) header(m map[string]any, meta *directoryv1.Metadata) {
@@ -82,8 +114,9 @@ func (d *decoder) header(m map[string]any, meta *directoryv1.Metadata) {
 			d.fail(key, "there is no such field; a document has kind, name, guid, revision and spec")
 			continue
 		}
-		fd := fields.Descriptor().Fields().ByJSONName(key)
-		d.field(key, fields, fd, m[key])
+		if m[key] != nil {
+			d.field(key, fields, fields.Descriptor().Fields().ByJSONName(key), m[key])
+		}
 	}
 	if d.name == "" {
 		d.fail("name", "is missing; give the object a name in quotes or plain text")
@@ -94,11 +127,12 @@ func (d *decoder) header(m map[string]any, meta *directoryv1.Metadata) {
 // wrong with it. It walks the schema, so a new field needs no code here.
 type decoder struct {
 	kind, name string
+	verbatim   bool // of a backup: what was stored comes back as it was
 	errs       []error
 }
 
 func (d *decoder) fail(path, format string, args ...any) {
-	d.errs = append(d.errs, Problem{d.kind, d.name, path, fmt.Sprintf(format, args...)})
+	d.errs = append(d.errs, problem(Key{d.kind, d.name}, path, format, args...))
 }
 
 func sortedKeys(m map[string]any) []string { return slices.Sorted(maps.Keys(m)) }
@@ -109,10 +143,7 @@ func (d *decoder) message(path string, msg protoreflect.Message, m map[string]an
 	fields := msg.Descriptor().Fields()
 	for _, key := range sortedKeys(m) {
 		at := join(path, key)
-		fd := fields.ByJSONName(key)
-		if fd == nil {
-			fd = fields.ByTextName(key)
-		}
+		fd := fieldNamed(fields, key)
 		if fd == nil {
 			if stray := syntax.Stray(key); stray != "" {
 				d.fail(at, "there is no such field: the name has %s; type it again", stray)
@@ -188,7 +219,7 @@ func (d *decoder) value(path string, fd protoreflect.FieldDescriptor, v any, emp
 		val = empty()
 		return val, d.submessage(path, val.Message(), v)
 	case protoreflect.StringKind:
-		if val, err = textValue(v); err == nil {
+		if val, err = textValue(v); err == nil && !d.verbatim {
 			var text string
 			text, err = canonical(fd, val.String())
 			val = protoreflect.ValueOfString(text)
@@ -219,7 +250,8 @@ func (d *decoder) value(path string, fd protoreflect.FieldDescriptor, v any, emp
 		err = fmt.Errorf("has the type %s, which the written form does not know", fd.Kind())
 	}
 	if err != nil {
-		d.fail(path, "%s", err)
+		text, _ := v.(string)
+		d.fail(path, "%s", syntax.Blame(err, text))
 	}
 	return val, err == nil
 }
@@ -231,7 +263,7 @@ func (d *decoder) submessage(path string, msg protoreflect.Message, v any) bool 
 	case msg.Descriptor().FullName() == "google.protobuf.Duration":
 		dur, err := syntax.ParseTime(text)
 		if err != nil || !isText {
-			d.fail(path, "%s", cmp.Or(err, syntax.ErrTime))
+			d.fail(path, "%s", syntax.Blame(cmp.Or(err, syntax.ErrTime), text))
 			return false
 		}
 		proto := durationpb.New(dur).ProtoReflect()
@@ -288,6 +320,10 @@ func bytesValue(v any) (protoreflect.Value, error) {
 
 func intValue(v any, low, high int64) (int64, error) {
 	n, ok := v.(json.Number)
+	if s, isText := v.(string); isText { // from a table, or from the JSON of protocol buffers
+		_, err := strconv.ParseInt(s, 10, 64)
+		n, ok = json.Number(s), err == nil
+	}
 	i, err := strconv.ParseInt(n.String(), 10, 64)
 	if f, _ := n.Float64(); err != nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 {
 		i, err = int64(f), nil // languages without whole numbers write 1.0 and 1e3

@@ -19,6 +19,7 @@ import (
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/textfile"
+	"github.com/postroad/postroad/syntax"
 )
 
 // readFile reads one document after the other, so that no more than one is in memory
@@ -144,6 +145,8 @@ func (d *documents) next() ([]byte, error) {
 			d.doc.Write(d.rest)
 			d.first = d.line - 1
 			blank = isBlank(d.rest)
+		case isMarker(text, "...") && !isBlank(text[3:]):
+			return nil, fmt.Errorf("line %d has text behind the ... that ends a document; begin a new line", d.line)
 		case isMarker(text, "...") && !blank:
 			d.rest, d.begun, d.ended = nil, true, true
 			return d.doc.Bytes(), nil
@@ -203,11 +206,11 @@ func values(text []byte) iter.Seq2[any, error] {
 		var all []any
 		for {
 			v, err := r.value()
-			if syntax := (*json.SyntaxError)(nil); errors.As(err, &syntax) {
+			if errors.As(err, new(*json.SyntaxError)) {
 				// YAML has braces too, with fewer quotes.
 				yamlValues(text, func(v any, wrong error) bool {
 					if wrong != nil && quotedKey.Match(text) {
-						wrong = r.fail("%v", err)
+						wrong = r.fail("%v%s", err, syntax.Foreign(text))
 					}
 					return yield(v, wrong)
 				})
@@ -318,7 +321,7 @@ func yamlValues(text []byte, yield func(any, error) bool) {
 			v, err = plain(v)
 		}
 		if err != nil {
-			yield(nil, syntaxError{"YAML", strings.TrimPrefix(err.Error(), "yaml: ")})
+			yield(nil, syntaxError{"YAML", strings.TrimPrefix(err.Error(), "yaml: ") + syntax.Foreign(text)})
 			return
 		}
 		if !yield(v, nil) {

@@ -3,7 +3,6 @@ package directory
 import (
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -56,24 +55,42 @@ func filesOf(paths []string) (files []string, err error) {
 			files = append(files, path) // to open it says what is wrong
 			continue
 		}
-		before := len(files)
-		err := filepath.WalkDir(path, func(file string, e fs.DirEntry, err error) error {
-			switch hidden := strings.HasPrefix(e.Name(), ".") && file != path; {
-			case err != nil:
-				return err
-			case e.IsDir() && hidden:
-				return fs.SkipDir
-			case !e.IsDir() && !hidden && inFolder.MatchString(file):
-				files = append(files, file)
-			}
-			return nil
-		})
+		more, err := filesBelow(path, map[string]bool{})
 		if err != nil {
 			return nil, err
 		}
-		if len(files) == before {
+		if len(more) == 0 {
 			return nil, fmt.Errorf("%s: has no file that ends in .yaml, .yml or .json; name the file itself", path)
 		}
+		files = append(files, more...)
 	}
 	return files, nil
+}
+
+// filesBelow follows links to folders, which filepath.WalkDir would pass over in silence.
+func filesBelow(folder string, seen map[string]bool) (files []string, err error) {
+	target, err := filepath.Abs(folder)
+	if err == nil {
+		target, err = filepath.EvalSymlinks(target)
+	}
+	if err != nil || seen[target] {
+		return nil, err
+	}
+	seen[target] = true
+	entries, err := os.ReadDir(folder)
+	for _, e := range entries {
+		path := filepath.Join(folder, e.Name())
+		switch info, err := os.Stat(path); {
+		case strings.HasPrefix(e.Name(), "."):
+		case err == nil && info.IsDir():
+			more, err := filesBelow(path, seen)
+			if err != nil {
+				return nil, err
+			}
+			files = append(files, more...)
+		case inFolder.MatchString(path):
+			files = append(files, path)
+		}
+	}
+	return files, err
 }

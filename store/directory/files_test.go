@@ -33,9 +33,15 @@ func TestDecodeFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	for link, to := range map[string]string{"current": "comma", "comma/more": "../other", "comma/self": "."} {
+		if err := os.Symlink(to, filepath.Join(dir, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for _, c := range []struct{ paths, want, err string }{
 		{paths: "site", want: "a b c d"},
 		{paths: "site/a.yaml other - comma/paris,oslo.yaml", want: "a e stdin h"},
+		{paths: "current", want: "e h"},
 		{paths: "bad", err: "bad/g.yaml: holds no object"},
 		{paths: "notes", err: "notes: has no file that ends in .yaml"},
 		{paths: "other missing", err: "missing: no such file"},

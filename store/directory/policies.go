@@ -156,11 +156,17 @@ func (c *checker) ruleWay(to string) {
 		}
 		return
 	}
-	for _, kind := range [...]string{KindSMTPConnector, KindRoutingGroupConnector, KindForeignConnector} {
+	kinds := [...]string{KindSMTPConnector, KindRoutingGroupConnector, KindForeignConnector}
+	for _, kind := range kinds {
 		for _, o := range c.byKind[kind] {
 			if o.GetMetadata().GetName() == name {
 				return
 			}
+		}
+	}
+	for _, kind := range kinds {
+		if c.misspelled("to", kind, name) {
+			return
 		}
 	}
 	c.failf("to", "no connector is called %q; create it, or correct the name", name)

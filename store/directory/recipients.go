@@ -26,6 +26,7 @@ func (c *checker) recipient(r *directoryv1.Recipient, find func(string) (*direct
 	for i, a := range r.GetAddresses() {
 		c.address(item("addresses", i), a)
 	}
+	c.primary(r)
 	switch t := r.GetType().(type) {
 	case *directoryv1.Recipient_Mailbox:
 		c.mailbox(r, t.Mailbox)

@@ -136,3 +136,11 @@ func requireEqual(t testing.TB, want, got []*directoryv1.Object) {
 		}
 	}
 }
+
+// The file for real hosts is ready to be edited: nothing in it is wrong or doubtful.
+func TestHostsScenario(t *testing.T) {
+	objs, _, err := DecodeFiles([]string{"../../deploy/scenarios/hosts.yaml"}, nil)
+	if found := append(Validate(objs), Warnings(objs)...); err != nil || len(found) > 0 {
+		t.Errorf("%v, %v", found, err)
+	}
+}

@@ -170,7 +170,7 @@ func (c *checker) opening(g scheduledSpec) {
 }
 
 func (c *checker) scheduleNamed(field, name string) {
-	if !isScheduleWord(name) && c.schedules[name] == nil {
+	if !isScheduleWord(name) && c.schedules[name] == nil && !c.misspelled(field, KindSchedule, name) {
 		c.failf(field, "%s/%s does not exist; create it, correct the name, or write always or never", KindSchedule, name)
 	}
 }

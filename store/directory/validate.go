@@ -49,8 +49,8 @@ func check(all []*Object) (problems, warnings []Problem) {
 		r, ok := known[name]
 		return r, ok
 	}
-	c.configuration()
 	c.identities(all)
+	c.configuration()
 	c.recipients(recipients, c.find)
 	c.addresses(recipients)
 	if a := PostmasterOf(config); a != "" {
@@ -80,6 +80,9 @@ type checker struct {
 	// find looks up any recipient of the organisation, those being checked first;
 	// nil where recipients are not at hand and references to them go unchecked.
 	find func(name string) (*directoryv1.Recipient, bool)
+
+	names    map[Key]string                // by the name in lower case
+	spelling func(recipient string) string // see [Stored]
 }
 
 func newChecker(config []*Object) *checker {
@@ -164,6 +167,7 @@ func each[S any](c *checker, kind string, spec func(*Object) S, rule func(S)) {
 // identities checks kinds, names and GUIDs of all objects against each other.
 func (c *checker) identities(all []*Object) {
 	names := make(map[Key]string, len(all)) // by folded name
+	c.names = names
 	guids := map[string]Key{}
 	for _, o := range all {
 		c.at = KeyOf(o)
@@ -172,7 +176,7 @@ func (c *checker) identities(all []*Object) {
 		if other, taken := names[folded]; taken && other == c.at.Name {
 			c.failf("name", "occurs twice; remove one of the two")
 		} else if taken {
-			c.failf("name", "differs only in case from %s; choose another name", other)
+			c.failf("name", "differs only in case from %s; write both alike if they are one object, or choose another name", other)
 		}
 		names[folded] = c.at.Name
 		if guid := strings.ToLower(o.GetMetadata().GetGuid()); guid != "" {
@@ -221,7 +225,7 @@ func ValidName(name string) bool {
 }
 
 func (c *checker) failf(field, format string, args ...any) {
-	c.problems = append(c.problems, Problem{c.at.Kind, c.at.Name, field, fmt.Sprintf(format, args...)})
+	c.problems = append(c.problems, problem(c.at, field, format, args...))
 }
 
 func (c *checker) warnf(field, format string, args ...any) {
@@ -268,7 +272,7 @@ func (c *checker) references(field, kind, name string, exists bool) bool {
 	switch {
 	case name == "":
 		c.failf(field, "is missing; write the name of a %s", kind)
-	case !exists:
+	case !exists && !c.misspelled(field, kind, name):
 		c.failf(field, "%s/%s does not exist; create it or correct the name", kind, name)
 	}
 	return name != "" && exists

@@ -53,6 +53,7 @@ func (d *Directory) apply(ctx context.Context, objs []*directoryv1.Object, dryRu
 			return nil, 0, nil, err
 		}
 		p.recall(earlier)
+		p.warnings = append(p.warnings, directory.Strays(objs)...)
 		if dryRun || !p.isChanged() {
 			return p.changes, p.revision, p.warnings, nil
 		}
@@ -227,7 +228,7 @@ func (d *Directory) plan(ctx context.Context, want []*directoryv1.Object) (*plan
 		}
 	}
 	directory.NumberAdded(p.changes, p.config)
-	return p, p.validate()
+	return p, d.validate(ctx, p)
 }
 
 func (p *plan) current(key directory.Key) *directoryv1.Object {
@@ -318,11 +319,12 @@ func (p *plan) guardKeys(want []*directoryv1.Object) map[string]bool {
 	return keys
 }
 
-func (p *plan) validate() (err error) {
+func (d *Directory) validate(ctx context.Context, p *plan) (err error) {
 	p.warnings, err = directory.Stored{
 		Config: p.config, Recipients: p.recipients,
 		AddressOwner: func(a string) string { return p.owner(p.keys.address(a)) },
 		GUIDOwner:    func(g string) string { return p.owner(p.keys.guid(g)) },
+		Spelling:     func(name string) string { return d.Spelling(ctx, directory.KindRecipient, name) },
 	}.Validate(p.changes)
 	return err
 }

@@ -164,7 +164,7 @@ func (d *Directory) RemoveMember(ctx context.Context, name string) (*directoryv1
 	for _, m := range list.Members {
 		is := member(m)
 		known = append(known, cmp.Or(is.GetName(), is.GetId()))
-		if name != "" && (is.GetName() == name || is.GetId() == name) {
+		if name != "" && (strings.EqualFold(is.GetName(), name) || strings.EqualFold(is.GetId(), name)) {
 			found = append(found, m)
 		}
 	}

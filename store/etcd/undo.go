@@ -193,7 +193,7 @@ func (d *Directory) planUndo(ctx context.Context, revision int64, logged []direc
 	if p.guards, err = d.getAll(ctx, p.guardKeys(back), s.revision); err != nil {
 		return nil, err
 	}
-	return p, p.validate()
+	return p, d.validate(ctx, p)
 }
 
 // same says whether two objects differ in nothing but their revision; nil is none.
