@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	yamlv2 "go.yaml.in/yaml/v2"
 	"sigs.k8s.io/yaml"
 
 	"github.com/postroad/postroad/node/trust"
@@ -91,6 +93,9 @@ type Octets uint64
 
 // UnmarshalJSON reads a number, or a text with a unit.
 func (o *Octets) UnmarshalJSON(text []byte) error {
+	if string(text) == "null" {
+		return nil
+	}
 	n, err := syntax.ParseSize(strings.Trim(string(text), `"`))
 	if err != nil {
 		return fmt.Errorf("minFree: %w", err)
@@ -115,16 +120,20 @@ func LoadConfig(path string) (Config, error) {
 		return Config{}, fmt.Errorf("node configuration %s: %w", path, err)
 	}
 	var c Config
+	b = directive.ReplaceAll(b, nil)
 	if err := yaml.UnmarshalStrict(b, &c); err != nil {
-		return Config{}, fmt.Errorf("node configuration %s: %w", path, inWords(err))
+		return Config{}, fmt.Errorf("node configuration %s: %w%s", path, inWords(err), syntax.Foreign(b))
 	}
-	if secondDocument.Match(b) {
+	if secondDocument(b) {
 		return Config{}, fmt.Errorf("node configuration %s: has a second document behind --- or ...; write one", path)
 	}
 	dir := filepath.Dir(path)
 	paths := []*string{&c.Data, &c.TLS.CA, &c.TLS.Cert, &c.TLS.Key, &c.AdminSocket}
 	if f := c.Etcd.TLS; f != nil {
 		paths = append(paths, &f.CA, &f.Cert, &f.Key)
+	}
+	if err := c.strays(paths); err != nil {
+		return Config{}, fmt.Errorf("node configuration %s: %w", path, err)
 	}
 	for _, p := range paths {
 		if *p, err = atHome(*p); err != nil {
@@ -140,8 +149,36 @@ func LoadConfig(path string) (Config, error) {
 	return c, nil
 }
 
+// strays refuses what would make another name or folder of a value than the one that people see.
+func (c *Config) strays(paths []*string) error {
+	var errs []error
+	note := func(value, stray string) {
+		if stray != "" {
+			errs = append(errs, fmt.Errorf("%q has %s; type it again", value, stray))
+		}
+	}
+	for _, v := range append([]string{c.Name, c.Organization, c.Gossip, c.Admin, c.Metrics, c.Log.Level, c.Log.Format, c.DiskTimeout}, c.Etcd.Endpoints...) {
+		note(v, syntax.Stray(v))
+	}
+	for _, p := range paths {
+		note(*p, syntax.StrayAround(*p))
+	}
+	return errors.Join(errs...)
+}
+
 // secondDocument: the library reads the first one only.
-var secondDocument = regexp.MustCompile(`(?m)^[^-#%\s](.*\n)+(---|\.\.\.)(\s+(#.*)?)*[^\s#]`)
+func secondDocument(text []byte) bool {
+	dec := yamlv2.NewDecoder(bytes.NewReader(text))
+	for first := true; ; first = false {
+		var v any
+		if err := dec.Decode(&v); err != nil || v != nil && !first {
+			return err != io.EOF
+		}
+	}
+}
+
+// directive: the library refuses %YAML 1.2, of which we need no more than of 1.1.
+var directive = regexp.MustCompile(`(?m)^%YAML .*`)
 
 // atHome gives a path that begins with "~" as a shell would.
 func atHome(path string) (string, error) {

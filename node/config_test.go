@@ -75,6 +75,9 @@ func TestBadConfig(t *testing.T) {
 		"wrong type":     {minimal + "minFree: plenty\n", []string{"minFree: must be octets"}},
 		"two documents":  {minimal + "---\nmetrics: off\n", []string{"has a second document"}},
 		"home of others": {minimal + "adminSocket: ~ada/admin.sock\n", []string{"~ada/admin.sock: the home folder is not known here; write the whole path"}},
+		"quotes":         {minimal + "adminSocket: “/run/a.sock”\n", []string{"a typographic quote"}},
+		"invisible":      {minimal + "admin: paris\u200b:6910\n", []string{"U+200B, which is invisible"}},
+		"indentation":    {minimal + "log:\n\u00a0 level: info\n", []string{"U+00A0, which is invisible"}},
 		"wrong group":    {minimal + "etcd: https://etcd:2379\n", []string{"etcd: is a string, must be a group of endpoints, tls.ca"}},
 		"wrong list":     {minimal + "etcd: {endpoints: https://etcd:2379}\n", []string{"etcd.endpoints: is a string, must be a list"}},
 		"log level":      {minimal + "log: {level: loud}\n", []string{"log.level", "loud", "debug, info, warn or error"}},
@@ -118,6 +121,7 @@ func TestConfigForms(t *testing.T) {
 	for text, want := range map[string]Octets{
 		minimal + "minFree: 1073741824": 1 << 30, minimal + "minFree: 1 GiB": 1 << 30, minimal + "minFree: 1g": 1 << 30, utf16: 1 << 30,
 		"---\n" + minimal + "minFree: 1G\n...\n": 1 << 30, minimal + "diskTimeout: 1 min": 0,
+		minimal + "minFree:\n": 0, minimal + "---\n# the “end”\n": 0, "%YAML 1.2\n---\n" + minimal: 0,
 	} {
 		c, err := LoadConfig(writeConfig(t, text))
 		if err != nil || c.MinFree != want {
