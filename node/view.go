@@ -120,5 +120,8 @@ func (v catalogView) Objects(kind, name string) ([]*directoryv1.Object, int64, i
 	return objs, v.c.Revision(), v.c.Age(time.Now()).Milliseconds(), err
 }
 
+// Names implements admin.Catalog.
+func (v catalogView) Names(kind string) []string { return v.c.Config().Names(kind) }
+
 // Identity implements admin.Catalog.
 func (v catalogView) Identity() string { return v.c.Identity() }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/buildinfo"
 	"github.com/postroad/postroad/store/spool"
+	"github.com/postroad/postroad/syntax"
 )
 
 // version is set by the linker.
@@ -32,7 +33,7 @@ func main() {
 		stop() // a second signal ends the process at once
 	}()
 	if err := root.ExecuteContext(ctx); err != nil {
-		complain(os.Stderr, err)
+		complain(os.Stderr, syntax.Blame(err, os.Args[1:]...))
 		os.Exit(exitCode(err))
 	}
 }

@@ -59,6 +59,9 @@ A filter names fields of messages, as 'state = retry and age > 2h' or 'sender ~ 
 written there is in docs/reference/syntax.md.`
 )
 
+const aboutMessageIDs = `
+An ID is a queue ID ('queue messages' shows them), or a Message-ID, which means all messages that have it.`
+
 func queueFreeze(c *client) *cobra.Command {
 	return actCommand(c, queuev1.Action_ACTION_FREEZE, false, &cobra.Command{
 		Use:   "freeze [QUEUE-ID...]",
@@ -108,15 +111,14 @@ func messageCommand(c *client) *cobra.Command {
 		actCommand(c, queuev1.Action_ACTION_FREEZE, true, &cobra.Command{
 			Use:   "freeze [ID...]",
 			Short: "Hold messages back; they do not expire meanwhile",
-			Long: `Hold messages back until 'message thaw', over restarts too. They do not expire, and no delay notice is sent, meanwhile.
-'queue messages' shows the IDs.` + aboutMessageFilters,
+			Long:  `Hold messages back until 'message thaw', over restarts too. They do not expire, and no delay notice is sent, meanwhile.` + aboutMessageIDs + aboutMessageFilters,
 		}),
 		actCommand(c, queuev1.Action_ACTION_THAW, true, &cobra.Command{
 			Use: "thaw [ID...]", Short: "Let messages go that were frozen, by hand or by a rule",
 		}),
 		actCommand(c, queuev1.Action_ACTION_DELETE, true, &cobra.Command{
 			Use: "delete [ID...]", Short: "Delete messages, with (--ndr) or without (--no-ndr) a report to the sender",
-			Long: "Delete messages, with (--ndr) or without (--no-ndr) a report to the sender. One in flight is deleted after the\nattempt, if it is still there, though the node restarts meanwhile." + aboutMessageFilters + "\nThe reason of --reason is for logs, tracking and lists; with --ndr senders read it too.",
+			Long: "Delete messages, with (--ndr) or without (--no-ndr) a report to the sender. One in flight is deleted after the\nattempt, if it is still there, though the node restarts meanwhile." + aboutMessageIDs + aboutMessageFilters + "\nThe reason of --reason is for logs, tracking and lists; with --ndr senders read it too.",
 		}),
 		actCommand(c, queuev1.Action_ACTION_REDIRECT, true, &cobra.Command{
 			Use: "redirect [ID...] --to connector:NAME|HOST[:PORT]|auto", Short: "Send messages another way",
@@ -377,7 +379,7 @@ func notFound(m *queuev1.ActResponse, req *queuev1.ActRequest) error {
 	for _, id := range slices.Concat(req.GetQueues(), req.GetMessages()) {
 		nowhere := len(m.GetResults()) > 0
 		for _, r := range m.GetResults() {
-			nowhere = nowhere && slices.Contains(r.GetUnknown(), id)
+			nowhere = nowhere && slices.ContainsFunc(r.GetUnknown(), func(u string) bool { return strings.EqualFold(u, id) })
 		}
 		if nowhere {
 			none = append(none, id)

@@ -50,7 +50,7 @@ type client struct {
 // passedOn is the node of --node, if it is not the one that is asked already: beside a
 // running 'postroad up' dial goes to it; elsewhere who is asked passes a question on.
 func (c *client) passedOn() string {
-	if c.node == c.asked {
+	if strings.EqualFold(c.node, c.asked) {
 		return ""
 	}
 	return c.node
@@ -63,7 +63,7 @@ func (c *client) itself(ctx context.Context, conn grpc.ClientConnInterface) erro
 		return nil
 	}
 	s, err := nodev1.NewNodeServiceClient(conn).Status(ctx, &nodev1.StatusRequest{})
-	if err == nil && s.GetName() != c.node {
+	if err == nil && !strings.EqualFold(s.GetName(), c.node) {
 		err = &failure{fmt.Errorf("--node %s: it is %s that answers, and this is not passed on; name a socket or an address of %s with --endpoint", c.node, s.GetName(), c.node), exitUsage}
 	}
 	return err
@@ -188,7 +188,7 @@ func (c *client) dial(ctx context.Context) (*grpc.ClientConn, error) {
 			return nil, err
 		}
 		for _, n := range f.Nodes {
-			if c.node != "" && c.node != n.Name {
+			if c.node != "" && !strings.EqualFold(c.node, n.Name) {
 				continue
 			}
 			if conn := answering(ctx, n.AdminSocket, signing(by, n.Name)...); conn != nil {

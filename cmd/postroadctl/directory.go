@@ -107,9 +107,7 @@ func getCommand(c *client) *cobra.Command {
 		Args:  cobra.MaximumNArgs(2),
 		RunE: c.run(func(_ context.Context, cmd *cobra.Command, conn grpc.ClientConnInterface, args []string) error {
 			req := &directoryv1.GetRequest{}
-			if len(args) == 1 {
-				args = strings.SplitN(args[0], "/", 2) // as apply and get write it
-			}
+			args = kindAndName(args)
 			if len(args) > 0 {
 				var err error
 				if req.Kind, err = kindNamed(args[0]); err != nil {
@@ -135,6 +133,14 @@ func getCommand(c *client) *cobra.Command {
 			return c.objects(cmd.OutOrStdout(), resp.GetObjects(), states)
 		}),
 	}
+}
+
+// kindAndName takes "Kind/name", as apply and get print it, for two arguments.
+func kindAndName(args []string) []string {
+	if len(args) == 1 {
+		return strings.SplitN(args[0], "/", 2)
+	}
+	return args
 }
 
 // kindNamed forgives letter case and a plural.
@@ -229,8 +235,9 @@ func deleteCommand(c *client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete KIND NAME",
 		Short: "Remove an object; refused while others refer to it",
-		Args:  needs("KIND", "NAME"),
+		Args:  func(cmd *cobra.Command, args []string) error { return needs("KIND", "NAME")(cmd, kindAndName(args)) },
 		RunE: c.run(func(ctx context.Context, cmd *cobra.Command, conn grpc.ClientConnInterface, args []string) error {
+			args = kindAndName(args)
 			var err error
 			if req.Kind, err = kindNamed(args[0]); err != nil {
 				return err

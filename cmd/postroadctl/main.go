@@ -16,6 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/postroad/postroad/cmd/buildinfo"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/syntax"
 )
 
 // version is set by the linker.
@@ -39,7 +41,7 @@ func execute(ctx context.Context, args []string, stdin io.Reader, stdout, stderr
 	if err == nil {
 		return exitOK
 	}
-	fmt.Fprintf(stderr, "postroadctl: %v\n", err)
+	fmt.Fprintf(stderr, "postroadctl: %v\n", syntax.Blame(err, args...))
 	var f *failure
 	if errors.As(err, &f) {
 		return f.code
@@ -65,6 +67,10 @@ Tables are for people and may change; -o json and -o yaml are for programs.`,
 		Version:       buildinfo.Version(version),
 		SilenceUsage:  true,
 		SilenceErrors: true,
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			c.node, c.format = directory.TrimKind(directory.KindServer, c.node), strings.ToLower(c.format)
+			return strays(cmd, args)
+		},
 	}
 	c.flags(root.PersistentFlags())
 	root.AddCommand(
@@ -84,6 +90,29 @@ Tables are for people and may change; -o json and -o yaml are for programs.`,
 		group("connector", "Connectors, one by one", connectorDrain(c), connectorUndrain(c), connectorDequeue(c)),
 	)
 	return root
+}
+
+// strays refuses typographic quotes and invisible characters in addresses and patterns, which
+// would match nothing in silence. A name with one is not found, and then execute tells why.
+func strays(cmd *cobra.Command, args []string) error {
+	if cmd.Name() == "thaw" {
+		return nil // what an earlier version froze so must be thawed so
+	}
+	var values []string
+	if cmd.HasParent() && cmd.Parent().Name() == "route" {
+		values = append(values, args...)
+	}
+	for _, name := range []string{"sender", "recipient", "destination", "next-hop", "connector", "to"} {
+		if f := cmd.Flag(name); f != nil {
+			values = append(values, f.Value.String())
+		}
+	}
+	for _, v := range values {
+		if stray := syntax.Stray(v); stray != "" {
+			return fmt.Errorf("%q has %s; type it again", v, stray)
+		}
+	}
+	return nil
 }
 
 func group(noun, short string, verbs ...*cobra.Command) *cobra.Command {

@@ -65,7 +65,7 @@ always has all.
 				// A frozen one is there to be thawed, whatever is in it.
 				return q.GetMessages() == 0 && (busy || short && q.GetState() != queuev1.State_STATE_FROZEN)
 			})
-			if err := c.queues(cmd, m); err != nil {
+			if err := c.queues(cmd, req, m); err != nil {
 				return err
 			}
 			c.freezes(cmd.OutOrStdout(), m.GetFreezes())
@@ -124,7 +124,7 @@ func onward(w io.Writer, what, token string) {
 	}
 }
 
-func (c *client) queues(cmd *cobra.Command, m *queuev1.ListResponse) error {
+func (c *client) queues(cmd *cobra.Command, req *queuev1.ListRequest, m *queuev1.ListResponse) error {
 	now := time.Now()
 	var rows [][]string
 	for _, q := range m.GetQueues() {
@@ -142,12 +142,14 @@ func (c *client) queues(cmd *cobra.Command, m *queuev1.ListResponse) error {
 	if len(rows) == 0 && c.format == "table" {
 		text := "no mail waits; --empty shows the empty queues"
 		switch {
-		case cmd.Flag("filter").Changed:
-			text = "no queue is like the filter"
 		case len(m.GetMissing()) > 0:
-			text = "no mail waits on the nodes that answered"
-		case c.node != "" || !cmd.Flag("all-nodes").Changed && cmd.Flag("one").Changed:
-			text = "no mail waits on this node; without --one and --node all are asked"
+			text = "not known: mail may wait on " + some(sortedKeys(m.GetMissing()), ", ") + "; the others have nothing to show"
+		case req.GetPageToken() != "" || m.GetNextPageToken() != "":
+			text = "the queues of this page are empty"
+		case req.GetFilter() != "":
+			text = "no queue is like the filter"
+		case !req.GetAllNodes():
+			text = "the queues of this node are empty; without --one and --node all are asked"
 		}
 		fmt.Fprintln(cmd.OutOrStdout(), text)
 		return nil

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc"
 
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/syntax"
 )
 
 // resolveTimeout is longer than that of other commands: silent name servers are what
@@ -36,7 +38,7 @@ Exit code 0: there is a host; 1: there is none, or DNS does not say.`,
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), within)
 			defer cancel()
-			req.Domain = args[0][strings.LastIndexByte(args[0], '@')+1:]
+			req.Domain = domainOf(args[0])
 			m, err := topologyv1.NewTopologyServiceClient(conn).Resolve(ctx, req)
 			if err != nil {
 				return err
@@ -94,4 +96,13 @@ func answerWords(q *topologyv1.DNSQuestion) string {
 		return fmt.Sprintf("%s, from the cache, %s old, asked again in %s; by %s", s, age(q.GetAgeMs()), age(q.GetLeftMs()), q.GetServer())
 	}
 	return fmt.Sprintf("%s, kept for %s; by %s", s, age(q.GetLeftMs()), q.GetServer())
+}
+
+// domainOf takes a domain, an address, or a destination as `queue list` prints it.
+func domainOf(s string) string {
+	if typ, rest := directory.AddressType(syntax.BareAddress(s)); typ == directory.TypeSMTP {
+		s = rest
+	}
+	s, _, _ = strings.Cut(s[strings.LastIndexByte(s, '@')+1:], " over ")
+	return s
 }

@@ -31,7 +31,7 @@ says which is the oldest. What the address means (its mailbox, the members of a 
 			"  postroadctl route explain someone@example.net --sender trainee@example.test\n  postroadctl route explain olav@example.test --at 90m",
 		Args: needs("ADDRESS"),
 		RunE: c.run(func(ctx context.Context, cmd *cobra.Command, conn grpc.ClientConnInterface, args []string) error {
-			req.Address = args[0]
+			req.Address, req.Sender = syntax.BareAddress(args[0]), syntax.BareAddress(req.Sender)
 			if err := setAt(req, at, time.Now()); err != nil {
 				return &failure{err, exitUsage}
 			}
@@ -78,7 +78,7 @@ func setAt(req *topologyv1.ExplainRequest, at string, now time.Time) error {
 
 // moment reads a time that has been.
 func moment(s string, now time.Time) (time.Time, error) {
-	if d, err := syntax.ParseTime(s); err == nil && d >= 0 {
+	if d, err := syntax.ParseTime(strings.TrimSuffix(s, " ago")); err == nil && d >= 0 {
 		return now.Add(-d), nil
 	}
 	if t, err := syntax.ParseDate(s, now.Location()); err == nil {
@@ -87,7 +87,7 @@ func moment(s string, now time.Time) (time.Time, error) {
 	for _, layout := range []string{time.TimeOnly, "15:04"} {
 		if t, err := time.ParseInLocation(layout, s, now.Location()); err == nil {
 			y, m, d := now.Date()
-			return time.Date(y, m, d, t.Hour(), t.Minute(), t.Second(), 0, now.Location()), nil
+			return time.Date(y, m, d, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), now.Location()), nil
 		}
 	}
 	return time.Time{}, fmt.Errorf("--at %s: must be a version (871), a time (2026-05-04T12:30:00Z, \"2026-05-04 12:30\", 12:30) or how long ago (90m)", s)

@@ -41,15 +41,20 @@ func trackFollow(c *client) *cobra.Command {
 
 func trackFind(c *client) *cobra.Command {
 	req := &trackingv1.FindRequest{}
-	since := time.Hour
-	var server string
+	var server, since string
 	cmd := &cobra.Command{
 		Use:   "find",
 		Short: "Search the events of all nodes, or of one",
 		Args:  needs(),
 		RunE: c.run(func(ctx context.Context, cmd *cobra.Command, conn grpc.ClientConnInterface, _ []string) error {
 			req.Node, req.AllNodes = c.meant(server)
-			req.SinceUnixUs = time.Now().Add(-since).UnixMicro()
+			from, err := moment(since, time.Now())
+			if d, wrong := syntax.ParseTime(since); wrong == nil { // also one below 0, for clocks that are ahead
+				from = time.Now().Add(-d)
+			} else if err != nil {
+				return &failure{fmt.Errorf(`--since %s: must be how long ago (90m, 2d) or a time ("2026-05-04 12:30", 12:30)`, since), exitUsage}
+			}
+			req.SinceUnixUs = from.UnixMicro()
 			m, err := trackingv1.NewTrackingServiceClient(conn).Find(ctx, req)
 			if err != nil {
 				return err
@@ -61,9 +66,9 @@ func trackFind(c *client) *cobra.Command {
 		}),
 	}
 	f := cmd.Flags()
-	f.StringVar(&req.Sender, "sender", "", "sender's address")
-	f.StringVar(&req.Recipient, "recipient", "", "recipient's address")
-	f.Var(syntax.Time(&since), "since", "how far back")
+	f.StringVar(&req.Sender, "sender", "", "sender's address, @domain or *.domain")
+	f.StringVar(&req.Recipient, "recipient", "", "recipient's address, @domain or *.domain")
+	f.StringVar(&since, "since", "1h", "how far back, or from which date and time")
 	f.Int32Var(&req.Limit, "limit", 1000, "at most this many, the latest")
 	c.serverFlag(cmd, &server)
 	return cmd

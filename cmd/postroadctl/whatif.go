@@ -14,6 +14,7 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/syntax"
 )
 
 func topologyWhatIf(c *client) *cobra.Command {
@@ -44,7 +45,7 @@ last 24 hours are those of all mail.`,
 			if err != nil {
 				return &failure{err, exitUsage}
 			}
-			req.Sender, req.Priority, req.System, req.Limit = meant.Sender, meant.Priority, meant.System, meant.Limit
+			req.Sender, req.Priority, req.System, req.Limit = syntax.BareAddress(meant.Sender), meant.Priority, meant.System, meant.Limit
 			if req.Size, err = octets(size); err != nil {
 				return &failure{err, exitUsage}
 			}
@@ -92,7 +93,7 @@ func whatIfRequest(down, costs, drains []string) (*topologyv1.WhatIfRequest, err
 	}
 	for _, s := range drains {
 		name, mode, given := strings.Cut(s, "=")
-		if name == "" || given && mode != "soft" && mode != "hard" {
+		if mode = strings.ToLower(mode); name == "" || given && mode != "soft" && mode != "hard" {
 			return nil, fmt.Errorf("--drain %s: must be NAME, NAME=soft or NAME=hard", s)
 		}
 		req.Drains = append(req.Drains, &topologyv1.NewDrain{Name: name, Mode: mode})

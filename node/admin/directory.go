@@ -136,7 +136,7 @@ func (d *directoryService) list(ctx context.Context, req *directoryv1.GetRequest
 	if errors.Is(err, directory.ErrUnavailable) && !begun {
 		known := &directoryv1.GetResponse{FromCatalog: true}
 		var objs []*directoryv1.Object
-		objs, known.Revision, known.CatalogAgeMs, err = d.s.cfg.Catalog.Objects(req.GetKind(), req.GetName())
+		objs, known.Revision, known.CatalogAgeMs, err = d.s.cfg.Catalog.Objects(req.GetKind(), d.s.spell(req.GetName(), req.GetKind()))
 		if err == nil && req.GetName() != "" && len(objs) == 0 {
 			err = fmt.Errorf("%s/%s: %w", req.GetKind(), req.GetName(), directory.ErrNotFound)
 		}
@@ -155,11 +155,13 @@ func (d *directoryService) fromEtcd(ctx context.Context, req *directoryv1.GetReq
 		_, err := d.s.cfg.Directory.Read(ctx, req.GetKind(), 0, fn)
 		return err
 	}
-	o, err := d.s.cfg.Directory.Get(ctx, req.GetKind(), req.GetName())
-	if err != nil {
-		return err
-	}
-	return fn([]*directoryv1.Object{o}, o.GetMetadata().GetRevision())
+	return d.s.inAnyCase(ctx, req.GetKind(), req.GetName(), func(name string) error {
+		o, err := d.s.cfg.Directory.Get(ctx, req.GetKind(), name)
+		if err != nil {
+			return err
+		}
+		return fn([]*directoryv1.Object{o}, o.GetMetadata().GetRevision())
+	})
 }
 
 // hideSecrets keeps derived keys from being shown: they allow guessing offline.
@@ -174,7 +176,12 @@ func (d *directoryService) Delete(ctx context.Context, req *directoryv1.DeleteRe
 	if err != nil {
 		return nil, err
 	}
-	c, revision, err := d.s.cfg.Directory.Delete(ctx, req.GetKind(), req.GetName(), req.GetRevision(), req.GetDryRun())
+	var c directory.Change
+	var revision int64
+	err = d.s.inAnyCase(ctx, req.GetKind(), req.GetName(), func(name string) (err error) {
+		c, revision, err = d.s.cfg.Directory.Delete(ctx, req.GetKind(), name, req.GetRevision(), req.GetDryRun())
+		return err
+	})
 	if err != nil {
 		return nil, grpcError(err)
 	}

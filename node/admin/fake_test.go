@@ -325,3 +325,7 @@ func (f *fakeCatalog) Objects(kind, name string) ([]*directoryv1.Object, int64, 
 	}
 	return all, 6, 90_000, f.err
 }
+
+func (f *fakeCatalog) Names(string) []string { return nil }
+
+func (f *fakeDirectory) Spelling(context.Context, string, string) string { return "" }

@@ -88,11 +88,11 @@ func New(cfg Config) (*Server, error) {
 			return nil, err
 		}
 		s.add(l, grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.Creds(socketCredentials{}),
-			grpc.ChainUnaryInterceptor(passSigned, s.logged), grpc.ChainStreamInterceptor(passSignedStream, s.loggedStream)))
+			grpc.ChainUnaryInterceptor(passSigned, s.spelled, s.logged), grpc.ChainStreamInterceptor(passSignedStream, s.loggedStream)))
 	}
 	if cfg.Listener != nil {
 		s.add(cfg.Listener, grpc.NewServer(
-			grpc.MaxRecvMsgSize(maxRequest), grpc.Creds(credentials.NewTLS(cfg.TLS)), grpc.ChainUnaryInterceptor(s.authorized, s.logged),
+			grpc.MaxRecvMsgSize(maxRequest), grpc.Creds(credentials.NewTLS(cfg.TLS)), grpc.ChainUnaryInterceptor(s.authorized, s.spelled, s.logged),
 			grpc.ChainStreamInterceptor(s.authorizedStream, s.loggedStream)))
 	}
 	return s, nil

@@ -79,6 +79,8 @@ type Peer struct{ Name, Address string }
 type Directory interface {
 	Apply(ctx context.Context, objs []*directoryv1.Object, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
 	Get(ctx context.Context, kind, name string) (*directoryv1.Object, error)
+	// Spelling is the name of the one object that is called so in any letter case; "": there is none.
+	Spelling(ctx context.Context, kind, name string) string
 	// Read gives all objects of a kind, or with "" everything, in pages of one revision.
 	Read(ctx context.Context, kind string, revision int64, fn func(page []*directoryv1.Object, revision int64) error) (int64, error)
 	Delete(ctx context.Context, kind, name string, revision int64, dryRun bool) (directory.Change, int64, error)
@@ -106,6 +108,8 @@ type Directory interface {
 // Catalog answers in the directory's place while etcd does not.
 type Catalog interface {
 	Objects(kind, name string) (objs []*directoryv1.Object, revision int64, ageMS int64, err error)
+	// Names are those of all servers, virtual servers, or connectors of a kind.
+	Names(kind string) []string
 	// Identity is that of the directory which it is a replica of.
 	Identity() string
 }

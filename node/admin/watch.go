@@ -16,6 +16,7 @@ import (
 // the table that it was told of last: while it does not read, changes add up, and
 // it misses states in between, never the last one.
 func (l *linkStateService) Watch(req *linkstatev1.WatchRequest, stream grpc.ServerStreamingServer[linkstatev1.WatchResponse]) error {
+	l.s.spellRequest(req)
 	if err := l.watchable(req); err != nil {
 		return err
 	}

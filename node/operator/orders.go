@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -202,7 +203,7 @@ func (qs *mailQueues) actOnPattern(req *queuev1.ActRequest, like schedule.QueueP
 	case like.Kind != "" && like.Kind != schedule.IDLocal && like.Kind != schedule.IDDeferred:
 		return fmt.Errorf("like: kind must be %s or %s", schedule.IDLocal, schedule.IDDeferred)
 	}
-	stands := slices.ContainsFunc(qs.runner.FreezePatterns(), func(s queue.FreezePatternInfo) bool { return s.Pattern == like })
+	like, stands := qs.standing(like)
 	if o.Verb == queue.VerbThaw && !stands {
 		res.Unknown = append(res.Unknown, like.String())
 		return nil
@@ -223,6 +224,17 @@ func (qs *mailQueues) actOnPattern(req *queuev1.ActRequest, like schedule.QueueP
 		res.Error = err.Error()
 	}
 	return nil
+}
+
+// standing gives a pattern in the letter case in which it is frozen, if it is.
+func (qs *mailQueues) standing(like schedule.QueuePattern) (as schedule.QueuePattern, stands bool) {
+	as = like
+	for _, s := range qs.runner.FreezePatterns() {
+		if s.Pattern == like || !stands && strings.EqualFold(s.Pattern.Flags(), like.Flags()) {
+			as, stands = s.Pattern, true
+		}
+	}
+	return as, stands
 }
 
 // namedQueues are the queues that a request names or whose filter matches.
@@ -261,15 +273,16 @@ func (qs *mailQueues) actOnMessages(ctx context.Context, req *queuev1.ActRequest
 		}
 		sel.Match = qs.orders.Match(f)
 	}
-	for _, text := range req.GetMessages() {
-		id, err := mail.ParseID(text)
-		if err != nil {
-			return fmt.Errorf("message %q: this is no queue ID; `postroadctl queue messages` shows them", text)
-		}
-		sel.IDs = append(sel.IDs, id)
+	var err error
+	if sel.IDs, res.Unknown, err = qs.messagesNamed(ctx, req.GetMessages()); err != nil {
+		return err
+	}
+	if len(req.GetMessages()) > 0 && len(sel.IDs) == 0 {
+		return nil // a selection without IDs would mean all
 	}
 	if len(sel.Queues) > 0 {
-		_, res.Unknown = qs.runner.QueueNames(sel.Queues)
+		_, unknown := qs.runner.QueueNames(sel.Queues)
+		res.Unknown = append(res.Unknown, unknown...)
 		if slices.Contains(sel.Queues, schedule.IDQuarantine) {
 			unaffected(res, schedule.IDQuarantine, "what is in it was set aside; `queue quarantine release` and `delete` are for it")
 		}
@@ -292,6 +305,58 @@ func (qs *mailQueues) actOnMessages(ctx context.Context, req *queuev1.ActRequest
 		res.Error = err.Error()
 	}
 	return nil
+}
+
+// messagesNamed reads queue IDs and Message-IDs. Unknown are the Message-IDs that no message has.
+func (qs *mailQueues) messagesNamed(ctx context.Context, names []string) (ids []mail.ID, unknown []string, err error) {
+	var headers []string
+	for _, name := range names {
+		if id, err := mail.ParseID(name); err == nil {
+			ids = append(ids, id)
+		} else if strings.ContainsAny(name, "<@") && messageKey(name) != "" {
+			headers = append(headers, name)
+		} else {
+			return nil, nil, fmt.Errorf("message %q: this is no queue ID and no <Message-ID>; `postroadctl queue messages -o wide` shows both", name)
+		}
+	}
+	if len(headers) == 0 {
+		return ids, nil, nil
+	}
+	copies, err := qs.copiesOf(ctx, headers)
+	for _, name := range headers {
+		found := copies[messageKey(name)]
+		if ids = append(ids, found...); len(found) == 0 {
+			unknown = append(unknown, name)
+		}
+	}
+	slices.SortFunc(ids, func(a, b mail.ID) int { return bytes.Compare(a[:], b[:]) })
+	return slices.Compact(ids), unknown, err
+}
+
+// copiesOf finds all messages with one of the Message-IDs, by messageKey, in one pass.
+func (qs *mailQueues) copiesOf(ctx context.Context, headers []string) (map[string][]mail.ID, error) {
+	copies := map[string][]mail.ID{}
+	for _, name := range headers {
+		copies[messageKey(name)] = nil
+	}
+	search := queue.Search{Limit: 10_000, Budget: showBudget}
+	if len(headers) == 1 {
+		search.Filter, _ = withMessageID(headers[0]) // it only saves time
+	}
+	for ctx.Err() == nil {
+		page, err := qs.runner.Find(search)
+		for _, m := range page.Messages {
+			key := messageKey(m.MessageID)
+			if ids, wanted := copies[key]; wanted {
+				copies[key] = append(ids, m.ID)
+			}
+		}
+		if err != nil || page.Next == nil {
+			return copies, err
+		}
+		search.After = *page.Next
+	}
+	return nil, ctx.Err()
 }
 
 // Acted counts the messages that administrators touched since the start, by what

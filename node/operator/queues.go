@@ -224,8 +224,7 @@ func (qs *mailQueues) messagesCalled(text string) ([]mail.ID, error) {
 	if id, err := mail.ParseID(text); err == nil {
 		return []mail.ID{id}, nil
 	}
-	text = strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(text), "<"), ">")
-	f, err := filter.Parse(filter.Messages, filter.Compare{Field: filter.MessageID, Op: filter.Equal, Text: text}.String())
+	f, err := withMessageID(text)
 	if err != nil {
 		return nil, err
 	}
@@ -237,6 +236,15 @@ func (qs *mailQueues) messagesCalled(text string) ([]mail.ID, error) {
 		}
 	}
 	return ids, err
+}
+
+// messageKey is a Message-ID as it is compared.
+func messageKey(text string) string {
+	return strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(text), "<"), ">"))
+}
+
+func withMessageID(text string) (*filter.Filter, error) {
+	return filter.Parse(filter.Messages, filter.Compare{Field: filter.MessageID, Op: filter.Equal, Text: messageKey(text)}.String())
 }
 
 func (qs *mailQueues) outlook(o *queue.Forecast) *queuev1.Outlook {
