@@ -55,7 +55,7 @@ proto-check: $(TOOLS)/buf $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## 
 	@diff -r -x '*.proto' -x schema.go -x tools -x 'released*' proto $(TOOLS)/_generated/proto || \
 		{ echo "generated code is stale: run 'make proto' and commit"; exit 1; }
 
-# Go packages that other projects may import. They need the standard library only.
+# Go packages that other projects may import. They need no other module.
 PACKAGES := linkstate routing filter
 
 packages-check: $(TOOLS)/apidiff ## Go packages for others: compatible with the last release

@@ -17,8 +17,14 @@ const (
 
 // Parse reads a filter. The error is a *[SyntaxError]. An empty text is an error:
 // "everything" is meant by leaving the filter out, never by accident.
-func Parse(s Subject, text string) (*Filter, error) {
-	p := &parser{subject: s, text: []rune(text)}
+func Parse(s Subject, text string) (*Filter, error) { return parse(s, text, false) }
+
+// ParseStored is [Parse] for a filter that is in force already: typographic quotes and invisible
+// characters are part of its values, as they were for the version that accepted it.
+func ParseStored(s Subject, text string) (*Filter, error) { return parse(s, text, true) }
+
+func parse(s Subject, text string, stored bool) (*Filter, error) {
+	p := &parser{subject: s, text: []rune(text), stored: stored}
 	switch {
 	case len(text) > maxLength:
 		return nil, &SyntaxError{maxLength + 1, fmt.Sprintf("the filter has more than %d octets", maxLength), "write a shorter one"}
@@ -49,6 +55,7 @@ type parser struct {
 	subject Subject
 	text    []rune
 	pos     int
+	stored  bool
 }
 
 func (p *parser) fail(at int, rule, cure string) *SyntaxError {
@@ -203,7 +210,7 @@ func (p *parser) comparison() (Expr, error) {
 		return nil, err
 	}
 	c, bad := parseValue(f, op, value)
-	if stray := strayIn(f, value, p.text[at] == '"'); bad == nil && stray != "" {
+	if stray := strayIn(f, value, p.text[at] == '"'); bad == nil && stray != "" && !p.stored {
 		bad = &SyntaxError{Rule: fmt.Sprintf("%q has %s", value, stray), Cure: `type the value again; around one with blanks write "`}
 	}
 	if bad != nil {

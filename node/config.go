@@ -132,15 +132,12 @@ func LoadConfig(path string) (Config, error) {
 	if f := c.Etcd.TLS; f != nil {
 		paths = append(paths, &f.CA, &f.Cert, &f.Key)
 	}
-	if err := c.strays(paths); err != nil {
+	if err := c.strays(); err != nil {
 		return Config{}, fmt.Errorf("node configuration %s: %w", path, err)
 	}
 	for _, p := range paths {
-		if *p, err = atHome(*p); err != nil {
+		if *p, err = locate(dir, *p); err != nil {
 			return Config{}, fmt.Errorf("node configuration %s: %w", path, err)
-		}
-		if *p != "" && !filepath.IsAbs(*p) {
-			*p = filepath.Join(dir, *p)
 		}
 	}
 	if err := c.check(); err != nil {
@@ -149,19 +146,13 @@ func LoadConfig(path string) (Config, error) {
 	return c, nil
 }
 
-// strays refuses what would make another name or folder of a value than the one that people see.
-func (c *Config) strays(paths []*string) error {
+// strays refuses what would make another name of a value than the one that people see.
+func (c *Config) strays() error {
 	var errs []error
-	note := func(value, stray string) {
-		if stray != "" {
-			errs = append(errs, fmt.Errorf("%q has %s; type it again", value, stray))
-		}
-	}
 	for _, v := range append([]string{c.Name, c.Organization, c.Gossip, c.Admin, c.Metrics, c.Log.Level, c.Log.Format, c.DiskTimeout}, c.Etcd.Endpoints...) {
-		note(v, syntax.Stray(v))
-	}
-	for _, p := range paths {
-		note(*p, syntax.StrayAround(*p))
+		if stray := syntax.Stray(v); stray != "" {
+			errs = append(errs, fmt.Errorf("%q has %s; type it again", v, stray))
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -180,11 +171,25 @@ func secondDocument(text []byte) bool {
 // directive: the library refuses %YAML 1.2, of which we need no more than of 1.1.
 var directive = regexp.MustCompile(`(?m)^%YAML .*`)
 
-// atHome gives a path that begins with "~" as a shell would.
-func atHome(path string) (string, error) {
+// locate reads a path of the file in dir, "~" as a shell would. What exists as it is written is
+// meant so, however odd: an earlier version has put mail there.
+func locate(dir, path string) (string, error) {
+	literal := path
+	if path != "" && !filepath.IsAbs(path) {
+		literal = filepath.Join(dir, path)
+	}
+	if _, err := os.Lstat(literal); err == nil {
+		return literal, nil
+	}
+	if stray := syntax.StrayAround(path); stray != "" {
+		return "", fmt.Errorf("%q has %s; type it again", path, stray)
+	}
 	rest, ok := strings.CutPrefix(path, "~")
 	if !ok {
-		return path, nil
+		return literal, nil
+	}
+	if _, err := os.Lstat(filepath.Dir(literal)); err == nil && strings.Contains(rest, "/") { // the socket's folder
+		return literal, nil
 	}
 	home, err := os.UserHomeDir()
 	if err != nil || rest != "" && rest[0] != '/' {

@@ -179,3 +179,20 @@ func TestCertificateOfAnotherNode(t *testing.T) {
 		}
 	}
 }
+
+// A data folder that 0.2.0 made under the very name in the file is not left behind with its mail.
+func TestOddDataFolderStays(t *testing.T) {
+	for _, name := range []string{"~", "~/mail", "~ada/mail", "“data”", "data\u200b"} {
+		path := writeConfig(t, strings.Replace(minimal, "data: data", "data: '"+name+"'", 1))
+		want := filepath.Join(filepath.Dir(path), name)
+		if c, _ := LoadConfig(path); c.Data == want {
+			t.Errorf("%q would be made", want)
+		}
+		if err := os.MkdirAll(want, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if c, err := LoadConfig(path); err != nil || c.Data != want {
+			t.Errorf("%q: %q, %v", name, c.Data, err)
+		}
+	}
+}

@@ -44,7 +44,7 @@ func (o *Orders) rules(conf *directory.Configuration) []queue.Rule {
 }
 
 func (o *Orders) rule(r directory.MailRule) (queue.Rule, error) {
-	f, err := filter.Parse(filter.Messages, r.Spec.GetMatch())
+	f, err := filter.ParseStored(filter.Messages, r.Spec.GetMatch())
 	if err != nil {
 		return queue.Rule{}, err
 	}

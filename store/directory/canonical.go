@@ -24,6 +24,8 @@ func canonical(fd protoreflect.FieldDescriptor, text string) (string, error) {
 			return text, nil
 		}
 		return t.Format(time.RFC3339), nil
+	case "MailRule.match":
+		return text, strayInFilter(text)
 	case "Schedule.open":
 		if hours := openingHours(text); new(Week).add(hours) {
 			return hours, nil

@@ -78,3 +78,17 @@ func TestOpeningHoursForms(t *testing.T) {
 		}
 	}
 }
+
+// A file with typographic quotes in a rule is refused; a rule that is stored so stays in force.
+func TestStrayInRule(t *testing.T) {
+	const match = "sender = ada@x.example or sender = “bob@x.example”"
+	_, err := DecodeYAML(strings.NewReader("{kind: MailRule, name: a, spec: {action: hold, match: '"+match+"'}}"), "a.yaml")
+	if err == nil || !strings.Contains(err.Error(), "typographic quote") {
+		t.Errorf("in a file: %v", err)
+	}
+	c := newChecker(nil)
+	c.mailRule(&directoryv1.MailRule{Match: match, Action: directoryv1.MailRuleAction_MAIL_RULE_ACTION_HOLD, Reason: "spam"})
+	if len(c.problems) > 0 || !strings.Contains(fmt.Sprint(c.warnings), "typographic quote") {
+		t.Errorf("stored: problems %v, warnings %v", c.problems, c.warnings)
+	}
+}

@@ -119,12 +119,23 @@ func RuleEnd(r *directoryv1.MailRule) (time.Time, error) {
 	return at, nil
 }
 
+// strayInFilter names the typographic quote or invisible character of a filter that has no other fault.
+func strayInFilter(text string) error {
+	if _, err := filter.ParseStored(filter.Messages, text); err != nil {
+		return nil
+	}
+	_, err := filter.Parse(filter.Messages, text)
+	return err
+}
+
 func (c *checker) mailRule(r *directoryv1.MailRule) {
 	if len(c.at.Name) > maxRuleName {
 		c.failf("name", "has %d octets, must have at most %d", len(c.at.Name), maxRuleName)
 	}
-	if _, err := filter.Parse(filter.Messages, r.GetMatch()); err != nil {
+	if _, err := filter.ParseStored(filter.Messages, r.GetMatch()); err != nil {
 		c.failf("match", "%s", err)
+	} else if err := strayInFilter(r.GetMatch()); err != nil {
+		c.warnf("match", "%s", err) // a rule that is in force does not stop other changes
 	}
 	redirects := r.GetAction() == directoryv1.MailRuleAction_MAIL_RULE_ACTION_REDIRECT
 	switch {
