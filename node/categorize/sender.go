@@ -40,7 +40,7 @@ func (c *Categorizer) senders() *senders {
 }
 
 // Sender says which entries of the connectors' sender lists name a sender: by
-// its address, its domain, as a recipient, or as a member of a group, however
+// its address with or without a tag, its domain, as a recipient, or as a member of a group, however
 // deep. Not every such entry is given, but one of each list that has any. An
 // error is temporary.
 func (c *Categorizer) Sender(from mail.Address) (mail.Sender, error) {
@@ -58,7 +58,7 @@ func (c *Categorizer) Sender(from mail.Address) (mail.Sender, error) {
 	if ok {
 		return found, nil
 	}
-	ids, err := c.named(s.lists, key)
+	ids, err := c.named(s.lists, from)
 	if err != nil {
 		return "", fmt.Errorf("looking up the sender %s: %w", from, err)
 	}
@@ -75,13 +75,20 @@ func (c *Categorizer) Sender(from mail.Address) (mail.Sender, error) {
 // named collects all entries that name the address. It goes up from the sender
 // to the groups it is in, not down from the listed groups to their members:
 // groups may be large, and a person is in few.
-func (c *Categorizer) named(lists *directory.SenderLists, key string) ([]uint64, error) {
-	ids := lists.Address(key)
-	if !lists.Recipients() {
-		return ids, nil
+func (c *Categorizer) named(lists *directory.SenderLists, from mail.Address) ([]uint64, error) {
+	conf := c.dir.Config()
+	if ours, _ := conf.Domain(from.Domain); !ours && !lists.Recipients() {
+		return lists.Address(from.Key()), nil
 	}
-	o, found, err := c.dir.Lookup(key)
-	if err != nil || !found {
+	var ids []uint64
+	o, found, err := conf.Find(from, func(key string) (*directory.Object, bool, error) {
+		if key == directory.CatchAll(from.Domain) && key != from.Key() {
+			return nil, false, nil // it gets the mail of others, but is not they
+		}
+		ids = append(ids, lists.Address(key)...)
+		return c.dir.Lookup(key)
+	})
+	if err != nil || !found || !lists.Recipients() {
 		return ids, err
 	}
 	queue := []string{o.GetMetadata().GetName()}

@@ -52,12 +52,6 @@ func (b *blockLists) concern(c client) bool {
 	return len(b.lists) > 0 && c.stranger() && c.ip.IsValid() && !inNetworks(b.exempt, c.ip)
 }
 
-// spares says whether a recipient gets mail from listed clients too: whoever is
-// listed by mistake must be able to say so.
-func (b *blockLists) spares(a mail.Address) bool {
-	return strings.EqualFold(a.Local, "postmaster") || b.exemptRecipients.has(a)
-}
-
 // question is the name to look up (RFC 5782 sections 2.1 and 2.4).
 func (l *blockList) question(ip netip.Addr) string {
 	if ip = ip.Unmap(); ip.Is4() {

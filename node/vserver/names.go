@@ -133,12 +133,13 @@ func nameList(value string, name nameOf) (string, bool) {
 	changed := false
 	parts := make([]string, len(list))
 	for i, m := range list {
-		if m.Address.IsASCII() {
-			if n := name(m.Address); n != "" && n != m.Name {
-				m.Name, changed = n, true
-			}
+		if n := name(m.Address); n != "" && n != m.Name {
+			m.Name, changed = n, true
 		}
 		parts[i] = (&netmail.Address{Name: m.Name, Address: m.Address.Local + "@" + m.Address.Domain}).String()
+	}
+	if changed && strings.HasSuffix(value, ",") {
+		parts[len(parts)-1] += "," // the list may go on in a line that lacks its blank
 	}
 	return strings.Join(parts, ",\r\n "), changed
 }

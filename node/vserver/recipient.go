@@ -32,18 +32,24 @@ func newRecipientRules(v *directoryv1.VirtualServer) recipientRules {
 // ours needs no permission, what is not ours is refused before anybody learns
 // whether it exists.
 func (r *rules) accept(dir Directory, c client, a mail.Address) error {
+	if a.Domain == "" {
+		return nil // the engine lets only postmaster come without a domain
+	}
+	if c.stranger() {
+		if refused, err := r.recipient.refused.covers(dir, a); err != nil {
+			return directoryDown(err)
+		} else if refused {
+			return recipientDenied(a)
+		}
+	}
 	conf := dir.Config()
 	ours, shared := conf.Domain(a.Domain)
 	var allowed bool
 	var unsure error
 	switch {
-	case a.Domain == "":
-		return nil // the engine lets only postmaster come without a domain
-	case c.stranger() && r.recipient.refused.has(a):
-		return recipientDenied(a)
 	case shared:
 		return nil
-	case !ours && strings.EqualFold(a.Local, "postmaster") && isServer(conf, a.Domain):
+	case !ours && isPostmaster(a) && isServer(conf, a.Domain):
 		return nil // RFC 5321 section 4.5.1: where reports come from, somebody answers
 	case !ours:
 		if allowed, unsure = r.relay.allows(c, a.Domain); allowed {
@@ -55,7 +61,7 @@ func (r *rules) accept(dir Directory, c client, a mail.Address) error {
 		return directoryDown(err)
 	}
 	if ours {
-		if found || r.recipient.unknown || strings.EqualFold(a.Local, "postmaster") {
+		if found || r.recipient.unknown || isPostmaster(a) {
 			return nil
 		}
 		// The node before knew the recipient, by a catalog newer than this one.
@@ -73,6 +79,22 @@ func (r *rules) accept(dir Directory, c client, a mail.Address) error {
 	}
 	return relayDenied(a)
 }
+
+// owner is the recipient who has an address, or else has it without its tag; nil if nobody
+// has. key is the form that was asked for last. A catch-all gets the mail of other addresses,
+// but they are not its own.
+func owner(dir Directory, a mail.Address) (o *directory.Object, key string, err error) {
+	o, _, err = dir.Config().Find(a, func(form string) (*directory.Object, bool, error) {
+		if key != "" && form == directory.CatchAll(a.Domain) {
+			return nil, false, nil
+		}
+		key = form
+		return dir.Lookup(form)
+	})
+	return o, key, err
+}
+
+func isPostmaster(a mail.Address) bool { return strings.EqualFold(a.Local, "postmaster") }
 
 // isOwnLiteral says whether a domain is the address that the client has connected to:
 // a host must know itself by it (RFC 1123 section 5.2.17). Mail for it is for the first

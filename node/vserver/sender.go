@@ -47,6 +47,16 @@ func (s addressSet) has(a mail.Address) bool {
 	return false
 }
 
+// covers is has, and follows tags: an entry staff@ also means staff+x@, unless that is
+// somebody's own address.
+func (s addressSet) covers(dir Directory, a mail.Address) (bool, error) {
+	if has := s.has(a); has || len(s) == 0 {
+		return has, nil
+	}
+	_, key, err := owner(dir, a)
+	return s[key], err
+}
+
 // messageFilter is one MessageFilter of the directory.
 type messageFilter struct {
 	name    string
@@ -89,17 +99,32 @@ func newFilters(u *directoryv1.FilterUse, conf *directory.Configuration) filters
 	return f
 }
 
-// match is the first filter, by name, that a sender is caught by.
-func (f *filters) match(sender mail.Address, binding string) *messageFilter {
-	if f.unfiltered[binding] {
-		return nil
+// match is the first filter, by name, that a sender is caught by, with or without its tag.
+func (f *filters) match(dir Directory, sender mail.Address, binding string) (*messageFilter, error) {
+	if len(f.list) == 0 || f.unfiltered[binding] {
+		return nil, nil
+	}
+	key, err := untagged(dir, sender)
+	if err != nil {
+		return nil, err
 	}
 	for i := range f.list {
-		if m := &f.list[i]; m.senders.has(sender) || m.blank && sender.IsZero() {
-			return m
+		if m := &f.list[i]; m.senders.has(sender) || m.senders[key] || m.blank && sender.IsZero() {
+			return m, nil
 		}
 	}
-	return nil
+	return nil, nil
+}
+
+// untagged is the key of a sender without its tag. In the domains of others a tag is taken to
+// begin with "+", as nearly everywhere.
+func untagged(dir Directory, a mail.Address) (string, error) {
+	if ours, _ := dir.Config().Domain(a.Domain); ours {
+		_, key, err := owner(dir, a)
+		return key, err
+	}
+	a.Local, _, _ = strings.Cut(a.Local, "+")
+	return a.Key(), nil
 }
 
 // verdict is what the client is told; nil lets it believe that all is well.
@@ -171,13 +196,13 @@ func (r *rules) maySendAs(dir Directory, u user, a mail.Address) (bool, error) {
 		return true, nil
 	}
 	if len(u.sendAs) > 0 {
-		return newAddressSet(u.sendAs).has(a), nil
+		return newAddressSet(u.sendAs).covers(dir, a)
 	}
 	if !r.sender.ownOnly {
 		return true, nil
 	}
-	o, found, err := dir.Config().Find(a, dir.Lookup)
-	if err != nil || !found {
+	o, _, err := owner(dir, a)
+	if err != nil || o == nil {
 		return false, err
 	}
 	return u.owns(o), nil

@@ -122,7 +122,10 @@ func (s *session) maySend(r *rules, sender mail.Address) (*messageFilter, error)
 		return nil, nil
 	}
 	conf := s.v.deps.Directory.Config()
-	filter := r.filters.match(sender, s.v.bindingAt(s.conn.LocalAddr()))
+	filter, err := r.filters.match(s.v.deps.Directory, sender, s.v.bindingAt(s.conn.LocalAddr()))
+	if err != nil {
+		return nil, directoryDown(err)
+	}
 	if filter != nil && !filter.takes() {
 		return nil, filter.verdict()
 	}
@@ -196,9 +199,15 @@ func (s *session) hopeless(r *rules, a mail.Address) error {
 	return foreseen(*o)
 }
 
-// listed refuses a recipient to a client that is on a block list.
+// listed refuses a recipient to a client that is on a block list. The postmaster is
+// there to hear of mistakes (RFC 5321 section 4.5.1).
 func (s *session) listed(r *rules, a mail.Address) error {
-	if s.listing == nil || r.lists.spares(a) {
+	if s.listing == nil || isPostmaster(a) {
+		return nil
+	}
+	if exempt, err := r.lists.exemptRecipients.covers(s.v.deps.Directory, a); err != nil {
+		return directoryDown(err)
+	} else if exempt {
 		return nil
 	}
 	hit, dry := s.listing.first()
@@ -305,8 +314,8 @@ func newID() mail.ID {
 // nameOf is the display name of a recipient of the directory. A directory that
 // does not answer costs the name, not the message.
 func (s *session) nameOf(a mail.Address) string {
-	o, found, err := s.v.deps.Directory.Lookup(a.Key())
-	if err != nil || !found {
+	o, _, err := owner(s.v.deps.Directory, a)
+	if err != nil {
 		return ""
 	}
 	return o.GetRecipient().GetDisplayName()

@@ -20,10 +20,18 @@ func (s verifyingSession) Verify(arg string) (string, error) {
 		return "", badAddress(mail.StatusBadSyntax)
 	}
 	text, found, err := s.introduce(a)
-	if err == nil && !found {
-		err = unknownUser(a)
+	if err != nil || found {
+		return text, err
 	}
-	return text, err
+	// Nobody has the address, but a catch-all or the postmaster may get its mail.
+	conf := s.v.deps.Directory.Config()
+	if _, found, err = conf.Find(a, s.v.deps.Directory.Lookup); err != nil {
+		return "", directoryDown(err)
+	}
+	if ours, _ := conf.Domain(a.Domain); found || ours && isPostmaster(a) {
+		return "<" + a.String() + ">", nil
+	}
+	return "", unknownUser(a)
 }
 
 // verifyName looks for a user name in the domains that are ours (RFC 5321 section
@@ -58,11 +66,11 @@ func (s verifyingSession) verifyName(name string) (string, error) {
 
 // introduce is "Full Name <address>" (RFC 5321 section 3.5.1).
 func (s verifyingSession) introduce(a mail.Address) (text string, found bool, err error) {
-	o, found, err := s.v.deps.Directory.Lookup(a.Key())
+	o, _, err := owner(s.v.deps.Directory, a)
 	if err != nil {
 		return "", false, directoryDown(err)
 	}
-	if !found {
+	if o == nil {
 		return "", false, nil
 	}
 	text = "<" + a.String() + ">"
