@@ -2,6 +2,7 @@ package categorize
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 
 	"github.com/postroad/postroad/node/mail"
@@ -97,6 +98,16 @@ func (c *Categorizer) Foresee(from, to mail.Address) (Result, error) {
 		r.Result.Sender, err = c.Sender(from)
 	}
 	return r.Result, err
+}
+
+// Waits says whether a recipient is a postmaster who cannot be resolved now. A message is
+// resolved as a whole, so such a recipient needs a copy of its own to wait with.
+func (c *Categorizer) Waits(to mail.Recipient) bool {
+	if !strings.EqualFold(to.Address.Local, "postmaster") {
+		return false
+	}
+	_, err := c.Foresee(mail.Address{}, to.Address)
+	return err != nil
 }
 
 // limit refuses a message with too many recipients as a whole, expanded groups

@@ -25,6 +25,7 @@ type run struct {
 	index     int    // the recipient being resolved
 	results   int    // targets, duplicates and failures it led to
 	looped    bool
+	others    bool                             // a recipient was seen who is not the postmaster
 	glance    bool                             // one target is enough
 	say       func(format string, args ...any) // nil unless somebody wants to know
 }
@@ -133,9 +134,13 @@ func (r *run) isPostmaster(a mail.Address) bool {
 
 // nobodyIsPostmaster lets a message wait until somebody has the postmaster's address:
 // hosts refuse mail from a domain whose postmaster is refused. Reports of our own do not
-// wait, and no other recipient waits with them.
+// wait, and no other recipient waits with them: see [Categorizer.Waits].
 func (r *run) nobodyIsPostmaster(a mail.Address) error {
-	if r.env.System || len(r.env.Recipients) > 1 || !r.isPostmaster(r.env.Recipients[0].Address) {
+	if r.env.System || r.others {
+		return nil
+	}
+	r.others = slices.ContainsFunc(r.env.Recipients, func(to mail.Recipient) bool { return !r.isPostmaster(to.Address) })
+	if r.others {
 		return nil
 	}
 	return incomplete(mail.StatusUnknownUser, "nobody has the address %s: give it to a recipient, or name the organisation's postmaster", a)

@@ -129,6 +129,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Node:  p.member.guid(),
 		Group: func() mail.GUID { return groupOf(c.Catalog.Config(), p.member.guid()) },
 		Next:  p.accepted,
+		Waits: func(r mail.Recipient) bool { return p.Category.Waits(r) },
 	})
 	p.DNS = &Resolvers{config: c.Catalog.Config, self: c.Self, log: c.Logger}
 	if c.Metrics != nil {

@@ -13,7 +13,8 @@
 // asks for it, Date and Message-ID are added at the end of the header when they
 // are missing. A message whose first lines are no header gets the empty line
 // that must stand between header and body, for otherwise the text would become
-// part of the trace header. Nothing else.
+// part of the trace header. An mbox line or a stray line within a header is
+// mended so that the header goes on. Nothing else.
 //
 // # Visited groups
 //

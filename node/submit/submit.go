@@ -3,6 +3,7 @@ package submit
 import (
 	"crypto/rand"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +29,9 @@ type Config struct {
 	// Next is called once for each accepted message, after it is durable. It
 	// must not block: the client's 250 waits for it.
 	Next func(*mail.Envelope)
+	// Waits says whether a recipient would hold up the others of its message. Those who would
+	// get a copy of their own. nil: nobody would.
+	Waits func(mail.Recipient) bool
 	// Now is the clock; nil: time.Now.
 	Now func() time.Time
 	// Random gives the random part of IDs and may not fail; nil: crypto/rand.
@@ -58,6 +62,9 @@ func New(c Config) *Submitter {
 // returns a *[Refusal], or whatever error content gave; then nothing was
 // accepted.
 func (t *Submitter) Submit(s *mail.Submission, content io.Reader) error {
+	if ready, waiting := t.divide(s.Envelope.Recipients); len(ready) > 0 && len(waiting) > 0 {
+		return t.split(s, content, ready, waiting)
+	}
 	in, err := t.Prepare(s, content)
 	if err != nil {
 		return err
@@ -70,35 +77,82 @@ func (t *Submitter) Submit(s *mail.Submission, content io.Reader) error {
 	return nil
 }
 
+func (t *Submitter) divide(all []mail.Recipient) (ready, waiting []mail.Recipient) {
+	if len(all) < 2 || t.c.Waits == nil || !slices.ContainsFunc(all, t.c.Waits) {
+		return all, nil
+	}
+	for _, r := range all {
+		if t.c.Waits(r) {
+			waiting = append(waiting, r)
+		} else {
+			ready = append(ready, r)
+		}
+	}
+	return ready, waiting
+}
+
+// split is Submit for two messages with the same content: both are accepted, or neither.
+func (t *Submitter) split(s *mail.Submission, content io.Reader, ready, waiting []mail.Recipient) error {
+	first, second := t.c.Store.NewBody(), t.c.Store.NewBody()
+	defer first.Discard()
+	defer second.Discard()
+	if err := t.write(io.MultiWriter(first, second), s, content); err != nil {
+		return err
+	}
+	now, later := *s.Envelope, *s.Envelope
+	now.Recipients, later.Recipients, later.Origin = ready, waiting, mail.ID{}
+	t.name(&later)
+	if err := t.c.Store.Accept(incoming(&now, first), incoming(&later, second)); err != nil {
+		return storage(err)
+	}
+	*s.Envelope = now
+	t.Announce(s.Envelope)
+	t.Announce(&later)
+	return nil
+}
+
 // Prepare does all that Submit does but accepting and announcing. The caller
 // either has the spool accept what it gets, in whatever transaction, and then
 // calls Announce, or calls Discard on its Body.
 func (t *Submitter) Prepare(s *mail.Submission, content io.Reader) (spool.Incoming, error) {
-	t.name(s.Envelope)
 	body, whole := t.c.Store.NewBody(), false
 	defer func() { // also after a panic in content: its connection ends, the node goes on
 		if !whole {
 			body.Discard()
 		}
 	}()
+	if err := t.write(body, s, content); err != nil {
+		return spool.Incoming{}, err
+	}
+	whole = true
+	return incoming(s.Envelope, body), nil
+}
+
+// write names a message, copies it to body and notes in the envelope what it is like.
+func (t *Submitter) write(body io.Writer, s *mail.Submission, content io.Reader) error {
+	t.name(s.Envelope)
 	st := t.streams.Get().(*stream)
 	h, err := st.run(body, s, content, t.mark)
 	st.content.Reset(nil)
 	st.limited, st.out = limited{}, writer{}
 	t.streams.Put(st)
 	if err != nil {
-		return spool.Incoming{}, err
+		return err
 	}
-	whole = true
 	e := s.Envelope
-	e.Hops, e.Returns, e.Size, e.LongLines = h.received, h.own, body.Size(), h.nature.long
+	e.Hops, e.Returns, e.LongLines = h.received, h.own, h.nature.long
 	if e.Body == mail.Body7Bit && h.nature.eightBit {
 		e.Body = mail.Body8BitMIME // not declared, and so all the same
 	}
 	if e.FromNode.IsZero() && e.Priority == mail.PriorityNormal {
 		e.Priority = h.priority // an earlier node's word counts more than the header
 	}
-	return spool.Incoming{ID: spool.ID(e.ID), Body: body, Envelope: codec.EncodeEnvelope(e), Recipients: len(e.Recipients)}, nil
+	return nil
+}
+
+func incoming(e *mail.Envelope, body *spool.Body) spool.Incoming {
+	e.Size = body.Size()
+	return spool.Incoming{ID: spool.ID(e.ID), Body: body, Envelope: codec.EncodeEnvelope(e), Recipients: len(e.Recipients)}
 }
 
 // Announce hands an accepted message to the next stage.

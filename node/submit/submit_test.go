@@ -337,3 +337,29 @@ func TestPrepareAcceptsNothing(t *testing.T) {
 		t.Errorf("%q, %d announced", got, len(d.next))
 	}
 }
+
+func TestWhoWaitsGetsACopy(t *testing.T) {
+	d, s := newDesk(t), submission()
+	d.Submitter = submit.New(submit.Config{
+		Store: d.spool, Next: func(e *mail.Envelope) { d.next = append(d.next, e) },
+		Waits: func(r mail.Recipient) bool { return r.Address.Local == "postmaster" },
+	})
+	s.Envelope.Recipients = append(s.Envelope.Recipients, mail.Recipient{Address: mail.Address{Local: "postmaster"}})
+	if err := d.Submit(s, iotest.ErrReader(io.ErrUnexpectedEOF)); err == nil || len(d.next) != 0 {
+		t.Fatalf("of content that broke off: %d messages, %v", len(d.next), err)
+	}
+	text := "Subject: s\r\n\r\n" + strings.Repeat("text\r\n", 300_000)
+	if err := d.Submit(s, strings.NewReader(text)); err != nil || len(d.next) != 2 {
+		t.Fatalf("%d messages, %v", len(d.next), err)
+	}
+	for i, want := range []string{"bob", "postmaster"} {
+		e, body := d.next[i], d.body(t, d.next[i].ID)
+		if len(e.Recipients) != 1 || e.Recipients[0].Address.Local != want || e.Size != int64(len(body)) {
+			t.Errorf("for %s: %+v", want, e)
+		}
+		// The trace field names neither: each may be a blind copy.
+		if !strings.HasSuffix(body, text) || strings.Contains(body, "for <") {
+			t.Errorf("for %s: %.200q", want, body)
+		}
+	}
+}
