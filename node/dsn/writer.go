@@ -102,12 +102,12 @@ func (w *writer) message() []byte {
 
 func (w *writer) header() {
 	in := w.in
-	from := in.Postmaster
-	if from.IsZero() || !from.IsASCII() && !w.global {
+	from := withALabels(in.Postmaster)
+	if from.IsZero() || !from.IsASCII() && isASCII(w.to.Local) {
 		from = mail.Address{Local: "postmaster", Domain: in.ReportingMTA}
 	}
 	w.line("From: Mail Delivery System <%s>", from)
-	w.line("To: %s", w.to)
+	w.line("To: %s", withALabels(w.to))
 	w.line("Subject: %s", w.subject())
 	w.line("Date: %s", date(in.Now))
 	w.line("Message-ID: <%s>", w.messageID())
@@ -122,6 +122,15 @@ func (w *writer) header() {
 	w.line("")
 	w.line("This is a report about a message, in the format of RFC 6522.")
 	w.line("")
+}
+
+// withALabels writes an address in ASCII if only its domain is not, so that the header can
+// go wherever the envelope can.
+func withALabels(a mail.Address) mail.Address {
+	if isASCII(a.Local) && !isASCII(a.Domain) {
+		a.Domain = mail.DomainKey(a.Domain)
+	}
+	return a
 }
 
 func (w *writer) reportType() string {

@@ -37,6 +37,7 @@ type entity struct {
 	mime     bool   // says something of MIME
 	version  bool   // has MIME-Version
 	dkim     bool
+	report   bool // multipart/report
 	seals    bool // multipart/signed
 	sealed   bool // inside one
 	eightBit bool // a field is not ASCII
@@ -89,6 +90,7 @@ func (e *entity) classify(contentType string) {
 		// RFC 2045 section 6.4 forbids it for composite types; it can only be kept.
 	case strings.HasPrefix(typ, "multipart/") && params["boundary"] != "":
 		e.kind, e.boundary, e.seals = multipart, params["boundary"], typ == "multipart/signed"
+		e.report = typ == "multipart/report"
 	case strings.HasPrefix(typ, "multipart/"):
 		e.opaque = true
 	case typ == "message/rfc822":

@@ -2,7 +2,9 @@ package recode
 
 import (
 	"bytes"
+	"encoding/base64"
 	"mime"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -48,22 +50,44 @@ func asciiField(f []byte) ([]byte, bool) {
 	if !ok || !isASCII(name) {
 		return nil, false
 	}
-	text := strings.TrimSpace(strings.ReplaceAll(string(value), "\r\n", ""))
+	text := strings.TrimSpace(strings.NewReplacer("\r\n\t", " ", "\r\n", "").Replace(string(value)))
 	switch strings.ToLower(string(bytes.TrimRight(name, " \t"))) {
 	case "from", "sender", "reply-to", "to", "cc", "bcc", "disposition-notification-to", "return-receipt-to",
-		"resent-from", "resent-sender", "resent-to", "resent-cc", "resent-bcc":
+		"resent-from", "resent-sender", "resent-to", "resent-cc", "resent-bcc",
+		"mail-followup-to", "mail-reply-to", "errors-to":
 		text, ok = asciiAddresses(text)
 	case "content-type", "content-disposition":
 		text, ok = asciiParameters(text)
-	case "received", "return-path", "message-id", "in-reply-to", "references", "content-id":
+	case "received", "return-path", "message-id", "in-reply-to", "references", "content-id",
+		"date", "resent-date", "mime-version", "content-transfer-encoding":
 		return questioned(f), true // for programs; what is not ASCII there is a comment or a mistake
 	default:
 		text = asciiText(text)
 	}
-	return append(append(append(bytes.Clone(name), ": "...), text...), crlf...), ok && isASCII([]byte(text))
+	return fold(append(bytes.Clone(name), ':'), text), ok && isASCII([]byte(text))
 }
 
-// asciiText encodes the words that need it, and what stands between two of them.
+// maxFolded is how long a line with encoded words should be (RFC 2047 section 2).
+const maxFolded = 76
+
+// fold appends a value to the name of its field. Long lines are broken before a blank.
+func fold(field []byte, value string) []byte {
+	name, line := len(field), 0 // line: where the last one begins
+	for word := range strings.SplitSeq(value, " ") {
+		last := field[len(field)-1]
+		if n := len(strings.TrimSpace(word)); n > 0 && last != '\n' && len(field) > name && len(field)-line+n >= maxFolded {
+			field = append(field, crlf...)
+		}
+		if field[len(field)-1] == '\n' {
+			line = len(field)
+		}
+		field = append(append(field, ' '), word...)
+	}
+	return append(field, crlf...)
+}
+
+// asciiText encodes the words that need it, and what stands between two of them. Words that
+// are encoded already stay; the blank beside one is encoded too, or readers would drop it.
 func asciiText(s string) string {
 	words := strings.Split(s, " ")
 	var out []string
@@ -73,15 +97,26 @@ func asciiText(s string) string {
 			continue
 		}
 		last := i
-		for j := i; j < len(words); j++ {
+		for j := i; j < len(words) && !isEncoded(words[j]); j++ {
 			if !isASCII([]byte(words[j])) {
 				last = j
 			}
 		}
-		out = append(out, encodedWords(strings.Join(words[i:last+1], " ")))
+		text := strings.Join(words[i:last+1], " ")
+		if i > 0 && isEncoded(words[i-1]) {
+			text = " " + text
+		}
+		if last+1 < len(words) && isEncoded(words[last+1]) {
+			text += " "
+		}
+		out = append(out, encodedWords(text))
 		i = last
 	}
 	return strings.Join(out, " ")
+}
+
+func isEncoded(word string) bool {
+	return strings.HasPrefix(word, "=?") && strings.HasSuffix(word, "?=") && isASCII([]byte(word))
 }
 
 // encodedWords are those of RFC 2047, one a line, in base64, which may stand anywhere.
@@ -93,10 +128,7 @@ func encodedWords(s string) string {
 	var list []string
 	for len(s) > 0 {
 		n := min(len(s), 40)
-		w := mime.BEncoding.Encode("unknown-8bit", s[:n])
-		if isASCII([]byte(s[:n])) {
-			w = "=?unknown-8bit?q?" + strings.NewReplacer(" ", "_", "=", "=3D", "?", "=3F", "_", "=5F", `"`, "=22", "(", "=28", ")", "=29", ",", "=2C", "<", "=3C", ">", "=3E").Replace(s[:n]) + "?="
-		}
+		w := "=?unknown-8bit?b?" + base64.StdEncoding.EncodeToString([]byte(s[:n])) + "?="
 		list, s = append(list, w), s[n:]
 	}
 	return strings.Join(list, "\r\n ")
@@ -108,7 +140,13 @@ func asciiAddresses(s string) (out string, ok bool) {
 	var b strings.Builder
 	var ends header.Ends
 	name := 0 // where the words of a name begin that is not written yet
+	ok = true
 	flush := func(end int) {
+		if !strings.HasPrefix(s[end:], "<") { // before that even an address is only a name
+			for word := range strings.FieldsSeq(s[name:end]) {
+				ok = ok && (isASCII([]byte(word)) || !strings.Contains(word, "@"))
+			}
+		}
 		b.WriteString(asciiPhrase(s[name:end]))
 		name = end
 	}
@@ -143,6 +181,9 @@ func asciiAddresses(s string) (out string, ok bool) {
 				return "", false
 			}
 			flush(i)
+			if strings.HasSuffix(b.String(), "?=") {
+				b.WriteByte(' ') // an encoded word must stand alone
+			}
 			b.WriteString(s[i : i+n])
 			i += n - 1
 			name = i + 1
@@ -150,18 +191,10 @@ func asciiAddresses(s string) (out string, ok bool) {
 			flush(i)
 			b.WriteByte(s[i])
 			name = i + 1
-		case '@':
-			end := len(s)
-			if n := strings.IndexAny(s[i:], " ,;("); n >= 0 {
-				end = i + n
-			}
-			if !isASCII([]byte(s[name:end])) {
-				return "", false
-			}
 		}
 	}
 	flush(len(s))
-	return b.String(), true
+	return b.String(), ok
 }
 
 // asciiPhrase keeps the blanks around what it encodes.
@@ -174,17 +207,16 @@ func asciiPhrase(s string) string {
 	return s[:at] + asciiText(inner) + s[at+len(inner):]
 }
 
+// unquoted is a parameter whose value is not ASCII and lacks its quotes.
+var unquoted = regexp.MustCompile(`(;\s*[\w-]+=)([^";]*[^[:ascii:]][^";]*)`)
+
 // asciiParameters writes names of files and the like as RFC 2231 does.
 func asciiParameters(s string) (string, bool) {
+	s = header.Raw(s)
 	typ, params, err := mime.ParseMediaType(s)
 	if err != nil {
-		return "", false
-	}
-	for k, v := range params {
-		if !utf8.ValidString(v) {
-			params[k] = string(questioned([]byte(v)))
-		}
+		typ, params, err = mime.ParseMediaType(unquoted.ReplaceAllString(s, `$1"$2"`))
 	}
 	text := mime.FormatMediaType(typ, params)
-	return strings.ReplaceAll(text, "; ", ";\r\n\t"), text != "" && isASCII([]byte(text))
+	return text, err == nil && text != ""
 }

@@ -11,6 +11,7 @@ import (
 // What a reader decodes from the field is what was there.
 func TestASCIIHeader(t *testing.T) {
 	words := mime.WordDecoder{CharsetReader: func(_ string, in io.Reader) (io.Reader, error) { return in, nil }}
+	many := strings.Repeat("a@x.test,\r\n\t", 200)
 	for in, want := range map[string]string{
 		"Subject: Grüße":                            "Grüße",
 		"Subject: plain Grüße aus Köln today":       "plain Grüße aus Köln today",
@@ -23,6 +24,12 @@ func TestASCIIHeader(t *testing.T) {
 		`To: "Plain" <a@x.test>, Jörg <j@x.test>`:   `"Plain" <a@x.test>, Jörg <j@x.test>`,
 		"Cc: j@x.test (Jörg)":                       "j@x.test (Jörg)",
 		"Received: from x (Jörg) by y":              "from x (J??rg) by y",
+		"Subject: für =?utf-8?q?J=C3=B6rg?= Müller": "für Jörg Müller",
+		`From: "Jörg"<j@x.test>`:                    "Jörg <j@x.test>",
+		"From: jörg@x.test <j@x.test>":              "jörg@x.test <j@x.test>",
+		"Date: 2 Mar 2026 10:00 +0100 (\xe9t\xe9)":  "2 Mar 2026 10:00 +0100 (?t?)",
+		"Content-Type: a/b; name=Ma\xdf 1.txt":      "a/b; name*=utf-8''Ma%C3%9F%201.txt",
+		"To: " + many + "Jörg <j@x.test>":           strings.ReplaceAll(many, "\r\n\t", " ") + "Jörg <j@x.test>",
 		"From: jörg@x.test":                         "",
 		"From: Jörg <jörg@x.test>":                  "",
 		`From: "jörg"@x.test`:                       "",

@@ -1,6 +1,7 @@
 package recode
 
 import (
+	"errors"
 	"io"
 )
 
@@ -40,6 +41,7 @@ type Plan struct {
 	Signed bool
 
 	form      Form
+	wrap      bool // see [walker]
 	decisions []decision
 }
 
@@ -64,9 +66,19 @@ const (
 )
 
 // Survey reads a content and plans how to bring it into a form. open is called
-// twice. An error is a *[Refusal] or one of reading.
+// more than once. An error is a *[Refusal] or one of reading.
 func Survey(open func() (io.ReadCloser, error), form Form) (*Plan, error) {
 	s := &surveyor{plan: &Plan{form: form}}
+	p, err := s.survey(open)
+	if no := (*Refusal)(nil); s.report && errors.As(err, &no) {
+		// A report must arrive, and most of all the one about a message that could not be converted.
+		s = &surveyor{plan: &Plan{form: form, wrap: true}}
+		return s.survey(open)
+	}
+	return p, err
+}
+
+func (s *surveyor) survey(open func() (io.ReadCloser, error)) (*Plan, error) {
 	if err := walk(open, s); err != nil {
 		return nil, err
 	}
@@ -86,13 +98,13 @@ func Survey(open func() (io.ReadCloser, error), form Form) (*Plan, error) {
 	return p, err
 }
 
-func walk(open func() (io.ReadCloser, error), h handler) error {
+func walk(open func() (io.ReadCloser, error), s *surveyor) error {
 	rc, err := open()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = rc.Close() }()
-	w := newWalker(rc, h)
+	w := newWalker(rc, s, s.plan.wrap)
 	for err == nil {
 		err = w.step()
 	}
@@ -107,6 +119,7 @@ type surveyor struct {
 	plan   *Plan
 	now    *entity
 	counts counts
+	report bool // a multipart/report was met
 }
 
 // counts is the nature of a leaf's body.
@@ -150,7 +163,11 @@ func (c *counts) add(b []byte, end bool) {
 func (s *surveyor) header(e *entity) error {
 	encoded := e.eightBit && s.plan.form == SevenBit
 	quoted := len(s.plan.decisions) > 0
+	s.report = s.report || e.report
 	if encoded {
+		if !isASCII([]byte(e.boundary)) {
+			return refuse("has a boundary between its parts that is not ASCII")
+		}
 		if e.sealed {
 			return refuse(sealedReason)
 		}

@@ -134,12 +134,17 @@ func TestRefused(t *testing.T) {
 		head + "Content-Transfer-Encoding: x-uue\r\n\r\n\xe9\r\n":                                                                                            "encoding is not known",
 		head + "Content-Type: multipart/mixed\r\n\r\n\xe9\r\n":                                                                                               "must not be encoded",
 		"Subject: " + strings.Repeat("x", maxLine) + "\r\n\r\n\xe9\r\n":                                                                                      "too long",
+		head + "Content-Type: multipart/mixed; boundary=\"é\"\r\n\r\n--é\r\n\r\nx\r\n--é--\r\n":                                                              "boundary",
 		nested(maxDepth + 1): "nested too deeply",
 	} {
 		_, _, err := convert(in, SevenBit)
 		var r *Refusal
 		if !errors.As(err, &r) || !strings.Contains(r.Reason, want) {
 			t.Errorf("%.60q: %v, want a refusal: %s", in, err, want)
+		}
+		report := head + "Content-Type: multipart/report; boundary=r\r\n\r\n--r\r\nContent-Type: message/rfc822\r\n\r\n" + in + "\r\n--r--\r\n"
+		if out, p, err := convert(report, SevenBit); err != nil || !isASCII([]byte(out)) || p.Size != int64(len(out)) {
+			t.Errorf("the report about %.60q: %.300q, %v", in, out, err)
 		}
 	}
 }

@@ -51,16 +51,20 @@ type walker struct {
 	raw     []byte // header so far
 	count   int
 	message bool // the next header begins a message
+	// wrap makes the message that a report returns a message/global: unlike message/rfc822
+	// that may be encoded as a whole (RFC 6532 section 3.7), whatever is in it.
+	wrap bool
 }
 
 // level is a multipart that is open.
 type level struct {
 	boundary string
 	sealed   bool // a signature covers what is inside
+	report   bool
 }
 
-func newWalker(r io.Reader, h handler) *walker {
-	return &walker{in: lines{bufio.NewReaderSize(r, maxLine)}, h: h, message: true}
+func newWalker(r io.Reader, h handler, wrap bool) *walker {
+	return &walker{in: lines{bufio.NewReaderSize(r, maxLine)}, h: h, message: true, wrap: wrap}
 }
 
 // step takes one line. It returns io.EOF after the last.
@@ -181,6 +185,9 @@ func (w *walker) headerDone() error {
 		return refuse("the message has too many parts")
 	}
 	e, err := parseEntity(w.raw, w.message)
+	if err == nil && w.wrap && e.kind == enclosed && len(w.stack) == 1 && w.stack[0].report {
+		e, err = parseEntity([]byte("Content-Type: message/global\r\n\r\n"), false)
+	}
 	if err != nil {
 		return err
 	}
@@ -191,7 +198,7 @@ func (w *walker) headerDone() error {
 		if len(w.stack) >= maxDepth {
 			return refuse("the message's parts are nested too deeply")
 		}
-		w.stack = append(w.stack, level{e.boundary, e.sealed || e.seals})
+		w.stack = append(w.stack, level{e.boundary, e.sealed || e.seals, e.report})
 		w.state = inFiller
 	case enclosed:
 		w.state, w.message, w.raw = inHeader, true, []byte{}

@@ -12,7 +12,7 @@ func (p *Plan) Reader(r io.Reader) io.Reader {
 		return r
 	}
 	w := &rewriter{plan: p}
-	w.walk = newWalker(r, w)
+	w.walk = newWalker(r, w, p.wrap)
 	return w
 }
 
