@@ -19,6 +19,9 @@ import (
 // fileName is that of the file which says whose the folders are.
 const fileName = ".mailboxes"
 
+// maxName is the longest name that file systems take, in octets.
+const maxName = 255
+
 // Recipient is the owner of a mailbox. The GUID decides; the name does where a recipient was
 // deleted and written again, or all of the directory was restored, which gives other GUIDs.
 type Recipient struct {
@@ -116,6 +119,9 @@ func (r *Root) find(who Recipient) (name string, his bool, err error) {
 	}
 	// What somebody else has is not touched; only a folder that is gone is free again.
 	first := url.PathEscape(who.Address)
+	if len(first) > maxName {
+		first = first[:maxName-len("~1000000")]
+	}
 	for name, n := first, 2; ; name, n = first+"~"+strconv.Itoa(n), n+1 {
 		owner, taken := r.owner[name]
 		if !taken || owner.GUID == who.GUID {

@@ -186,3 +186,11 @@ func TestUnreadable(t *testing.T) {
 		t.Errorf("took %q", f)
 	}
 }
+
+func TestAddressLongerThanAFileName(t *testing.T) {
+	r, long := newRoot(t), strings.Repeat("a", 250)
+	for range 2 {
+		r.expect(person(1, "one", long+"1@example.test"), long[:247])
+		r.expect(person(2, "two", long+"2@example.test"), long[:247]+"~2")
+	}
+}
