@@ -44,7 +44,17 @@ func (a *Agent) authenticate(p *peer, limit time.Duration) error {
 	if err != nil {
 		return refuse(mail.Defer(statusCredentials, "the connector's password cannot be read: "+err.Error()))
 	}
-	secret := strings.TrimRight(string(textfile.Unmark(password)), "\r\n")
+	secret, doubt := textfile.Password(password)
+	err = p.logIn(secret, limit)
+	if e := (*ConnectError)(nil); doubt != "" && errors.As(err, &e) {
+		e.Outcome.Text += "; the password file has " + doubt + ": write it again"
+	}
+	return err
+}
+
+// logIn uses the first mechanism that the host offers.
+func (p *peer) logIn(secret string, limit time.Duration) error {
+	o := p.hop.Options
 	switch {
 	case p.ext.offersAuth(sasl.Plain):
 		return p.auth(sasl.NewPlainClient("", o.Account, secret), limit)

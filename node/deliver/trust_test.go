@@ -279,6 +279,7 @@ func TestAccount(t *testing.T) {
 		"a mark":      {"AUTH PLAIN", marked, mail.TLSRequired, "PLAIN AHVzZXIAczNjcmV0", true},
 		"neither":     {"AUTH GSSAPI", file, mail.TLSRequired, "none of AUTH PLAIN, LOGIN and CRAM-MD5", false},
 		"no TLS":      {"AUTH PLAIN", file, mail.TLSNone, "not sent in the clear", false},
+		"empty file":  {"AUTH GSSAPI", os.DevNull, mail.TLSRequired, "the password file has no text", false},
 		"no password": {"AUTH PLAIN", file + "x", mail.TLSRequired, "cannot be read", false},
 	} {
 		t.Run(name, func(t *testing.T) {
