@@ -21,6 +21,7 @@ import (
 	"github.com/postroad/postroad/deploy/scenarios"
 	"github.com/postroad/postroad/node/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd"
@@ -78,7 +79,26 @@ func startCluster(t *testing.T) *cluster {
 	for _, name := range c.names() {
 		c.awaitReady(name)
 	}
+	for _, name := range c.names() {
+		c.awaitSound(name)
+	}
 	return c
+}
+
+// awaitSound waits until a node knows that all servers live: it is ready before it has
+// heard of them, and their coming would pass for the effect of a test.
+func (c *cluster) awaitSound(name string) {
+	c.t.Helper()
+	links := linkstatev1.NewLinkStateServiceClient(c.api(name))
+	eventually(c.t, patience, func() error {
+		m, err := links.Validate(c.t.Context(), &linkstatev1.ValidateRequest{})
+		for _, check := range m.GetChecks() {
+			if check.GetResult() == linkstatev1.CheckResult_CHECK_RESULT_FAIL {
+				return fmt.Errorf("%s: %v", name, check)
+			}
+		}
+		return err
+	})
 }
 
 // hurry makes the organisation's timers as short as a loaded machine with the

@@ -15,7 +15,18 @@ func TestWhatIfComesTrue(t *testing.T) {
 	c.awaitRoute("paris-1", "olav@example.test", []string{"paris", "berlin", "oslo"}, patience)
 	client := topologyv1.NewTopologyServiceClient(c.api("paris-1"))
 
+	// News is gathered for the next table. A change that moves nothing takes that of the start along.
 	link := c.object("RoutingGroupConnector", "paris-oslo")
+	link.GetRoutingGroupConnector().Cost = 25
+	c.apply(link)
+	eventually(t, patience, func() error {
+		m, err := client.Show(t.Context(), &topologyv1.ShowRequest{})
+		if !slices.ContainsFunc(m.GetConnectors(), func(k *topologyv1.Connector) bool { return k.GetCost() == 25 }) {
+			return fmt.Errorf("no table has the cost yet: %v, %v", m, err)
+		}
+		return nil
+	})
+
 	link.GetRoutingGroupConnector().Cost = 15
 	asked, err := client.WhatIf(t.Context(), &topologyv1.WhatIfRequest{Costs: []*topologyv1.NewCost{{Connector: "paris-oslo", Cost: 15}}})
 	if err != nil {
@@ -47,7 +58,7 @@ func TestWhatIfComesTrue(t *testing.T) {
 			return err
 		}
 		for _, k := range m.GetChanges() {
-			if slices.Contains(k.GetTriggers(), "connector paris-oslo: cost 15, was 30") {
+			if slices.Contains(k.GetTriggers(), "connector paris-oslo: cost 15, was 25") {
 				if k.GetMoved() != 1 || k.GetDestinations() != 6 || len(k.GetExamples()) != 1 {
 					t.Errorf("%v, want that only oslo-1 moved, of five servers and one address space", k)
 				}
