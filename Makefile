@@ -9,6 +9,10 @@ LDFLAGS := -X main.version=$(VERSION)
 # Static binaries; and one build cache for building, testing and vetting alike.
 export CGO_ENABLED = 0
 
+# One commit, one verdict: property tests draw the same cases here. `make nightly` and a plain
+# `go test` draw new ones.
+test unit race: export RAPID_SEED ?= 1
+
 # The end-to-end folders start real processes; the race run covers the rest.
 UNIT = $(shell $(GO) list ./... | grep -v -e /deploy/e2e -e /deploy/bench)
 
@@ -99,7 +103,9 @@ cover: ## statement coverage of the unit tests
 SEEDS ?= 50000
 KILLS ?= 5000
 ACCIDENTS ?= 20
+CHECKS ?= 5000
 nightly: ## random worlds, killed processes and cut lines, many more than in test; a failing seed is in the text
+	RAPID_CHECKS=$(CHECKS) $(GO) test -count 1 -timeout 0 $(UNIT)
 	$(GO) test ./linkstate/sim ./node/topo/mailsim -timeout 0 -seeds $(SEEDS)
 	$(GO) test ./store/spool -run TestKilledAgainAndAgain -timeout 0 -v -args -kills $(KILLS)
 	$(GO) test ./store/spool -run 'EveryOperation' -timeout 0 -args -each
