@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	netmail "net/mail"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -222,7 +223,7 @@ func mailbox(item string) (m Mailbox, found bool, err error) {
 		text = rest
 	}
 	if i := opening(text); i >= 0 {
-		m.Name = strings.TrimSpace(text[:i])
+		m.Name = unquoted(strings.TrimSpace(text[:i]))
 		text = strings.TrimSpace(text[i+1 : len(text)-1])
 		if text == "" {
 			return m, false, nil // "<>"
@@ -245,6 +246,16 @@ func mailbox(item string) (m Mailbox, found bool, err error) {
 	}
 	return m, err == nil, err
 }
+
+// unquoted is the text of a name that is one quoted string.
+func unquoted(name string) string {
+	if len(name) < 2 || name[0] != '"' || new(Ends).Quoted(name) != len(name) {
+		return name
+	}
+	return quotedPair.ReplaceAllString(name[1:len(name)-1], "$1")
+}
+
+var quotedPair = regexp.MustCompile(`\\(.)`)
 
 // opening is where the address in brackets begins with which text ends; -1: there is none.
 func opening(text string) int {

@@ -19,6 +19,7 @@ func TestAddresses(t *testing.T) {
 		{"Bob <bob@x.test>; Carl <carl@x.test>;", "Bob <bob@x.test>|Carl <carl@x.test>"},
 		{"<bob@x.test> <carl@x.test>", "<bob@x.test>|<carl@x.test>"},
 		{"bob@x.test (Bob, the boss), carl@x.test (Carl (jr.))", "Bob, the boss <bob@x.test>|Carl (jr.) <carl@x.test>"},
+		{`"Pat \"P\"" <p@x.test>; a@x.test`, `Pat "P" <p@x.test>|<a@x.test>`},
 		{"Bob :( <bob@x.test>", "Bob :( <bob@x.test>"},
 		{`Bob "the boss <bob@x.test>`, `Bob "the boss <bob@x.test>`},
 		{"'bob@x.test'", "<bob@x.test>"},

@@ -127,7 +127,7 @@ func nameList(value string, name nameOf) (string, bool) {
 		return "", false
 	}
 	list, err := header.Addresses(value)
-	if err != nil {
+	if err != nil || header.Qualify(value, "") != value { // "root" would pass for a part of the next name
 		return "", false
 	}
 	changed := false

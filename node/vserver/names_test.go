@@ -113,3 +113,10 @@ func TestWhoseNamesAreResolved(t *testing.T) {
 		})
 	}
 }
+
+// A name of a user beside an address is not lost for a display name.
+func TestBareNameStays(t *testing.T) {
+	if list, changed := nameList("root, ada@example.test", func(mail.Address) string { return "Ada" }); changed {
+		t.Errorf("became %q", list)
+	}
+}

@@ -116,14 +116,13 @@ func (f *filters) match(dir Directory, sender mail.Address, binding string) (*me
 	return nil, nil
 }
 
-// untagged is the key of a sender without its tag. In the domains of others a tag is taken to
-// begin with "+", as nearly everywhere.
+// untagged is the key of a sender without its tag. What a "+" means in the domains of others
+// is theirs to say (RFC 5321 section 2.3.11).
 func untagged(dir Directory, a mail.Address) (string, error) {
 	if ours, _ := dir.Config().Domain(a.Domain); ours {
 		_, key, err := owner(dir, a)
 		return key, err
 	}
-	a.Local, _, _ = strings.Cut(a.Local, "+")
 	return a.Key(), nil
 }
 
