@@ -7,7 +7,7 @@ await() { # three minutes at most
 		sleep 0.2
 	done
 	echo "waited in vain for: $*" >&2
-	cat /root/*.log >&2
+	cat /run/*.log >&2
 	return 1
 }
 
@@ -41,7 +41,7 @@ install -m 640 -g postroad ca/mail.crt /etc/postroad/node.crt
 install -m 640 -g postroad ca/mail.key /etc/postroad/node.key
 sed -i -e 's/^name: ""/name: mail/' -e 's/^organization: ""/organization: example/' \
 	-e 's,endpoints: \[\],endpoints: [https://127.0.0.1:2379],' /etc/postroad/node.yaml
-postroad etcd --data etcd --ca ca/ca.crt --cert ca/etcd.crt --key ca/etcd.key >/root/etcd.log 2>&1 &
+postroad etcd --data etcd --ca ca/ca.crt --cert ca/etcd.crt --key ca/etcd.key >/run/etcd.log 2>&1 &
 await postroad import --file org.yaml --organization example --etcd https://127.0.0.1:2379 \
 	--ca ca/ca.crt --cert ca/bob.crt --key ca/bob.key
 cd /home/ada
@@ -50,7 +50,7 @@ start_node() { # as its unit does
 	install -d -o postroad -g postroad -m 750 /run/postroad
 	umask 077
 	as postroad --inh-caps +net_bind_service --ambient-caps +net_bind_service \
-		postroad node --config /etc/postroad/node.yaml >/root/node.log 2>&1 &
+		postroad node --config /etc/postroad/node.yaml >/run/node.log 2>&1 &
 }
 
 # received NAME says the message with the subject "by NAME" in bob's mailbox.
