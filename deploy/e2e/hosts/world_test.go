@@ -85,10 +85,13 @@ func start(t *testing.T, m atlas, before func(*wan.Network)) *world {
 
 	w.write("atlas.yaml", m.yaml(hosts))
 	load := w.process(etcd, append([]string{"import", "--file", w.path("atlas.yaml"), "--organization", organization, "--etcd", "https://" + address}, w.identity("ada")...)...)
-	load.start()
-	if err := load.wait(30 * time.Second); err != nil {
-		t.Fatalf("import: %v\n%s", err, tail(load.log))
-	}
+	harness.Eventually(t, 30*time.Second, func() error { // etcd may take longer to start than import waits
+		load.start()
+		if err := load.wait(time.Minute); err != nil {
+			return fmt.Errorf("import: %v\n%s", err, tail(load.log))
+		}
+		return nil
+	})
 
 	for _, h := range hosts {
 		ca("issue", "--server", h.Name)
