@@ -106,12 +106,17 @@ func (l *load) send(node, id, body string, to ...string) {
 // quiet ends the load and says how much it was.
 func (l *load) quiet() {
 	l.w.t.Helper()
+	harness.Eventually(l.w.t, 10*time.Second, func() error {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if len(l.acked) < 100 {
+			return fmt.Errorf("%d messages are too few for a verdict", len(l.acked))
+		}
+		return nil
+	})
 	l.stop.Store(true)
 	l.wg.Wait()
 	l.w.t.Logf("%d messages acknowledged, %d in doubt", len(l.acked), len(l.unsure))
-	if len(l.acked) < 100 {
-		l.w.t.Errorf("too few for a verdict")
-	}
 }
 
 var messageID = regexp.MustCompile(`(?m)^Message-ID: <([^>]+@hosts\.test)>`)
