@@ -148,7 +148,10 @@ func (f *folder) openPebble(set func(*pebble.Options)) (*pebble.DB, error) {
 	if err != nil && pebble.IsCorruptionError(err) {
 		return nil, fmt.Errorf("%w: %w; restore the folder or name another", ErrCorrupt, err)
 	}
-	return db, err
+	if err != nil {
+		return nil, err // a call that was left behind may still write db
+	}
+	return db, nil
 }
 
 // pebbleOptions: small bodies are most of the octets; they are written once, read
