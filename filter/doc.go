@@ -1,5 +1,5 @@
-// Package filter is the language in which an administrator says which queues or
-// which messages are meant. It is pure: text goes in, an [Expr] comes out, and
+// Package filter is the language in which an administrator says which queues, messages
+// or recipients are meant. It is pure: text goes in, an [Expr] comes out, and
 // that judges a [Record].
 //
 //	state = retry and oldest > 2h

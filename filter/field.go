@@ -9,12 +9,16 @@ type Subject uint8
 const (
 	Messages Subject = iota + 1
 	Queues
+	Recipients
 )
 
-// String is "messages" or "queues".
+// String is "messages", "queues" or "recipients".
 func (s Subject) String() string {
-	if s == Queues {
+	switch s {
+	case Queues:
 		return "queues"
+	case Recipients:
+		return "recipients"
 	}
 	return "messages"
 }
@@ -47,6 +51,23 @@ const (
 	Class
 	Reason
 
+	Name
+	Type
+	Address
+	Alias
+	DisplayName
+	GivenName
+	Surname
+	Company
+	Department
+	Office
+	Title
+	City
+	Country
+	Server
+	Source
+	DN
+
 	fieldCount
 )
 
@@ -66,11 +87,12 @@ const (
 func (f form) numeric() bool { return f >= formSize }
 
 type spec struct {
-	name     string
-	form     form
-	messages bool
-	queues   bool
-	words    []string
+	name       string
+	form       form
+	messages   bool
+	queues     bool
+	recipients bool
+	words      []string
 }
 
 // QueueState is the state of a queue as lists show it and filters see it: one that is ready,
@@ -82,36 +104,50 @@ func QueueState(state string, messages int64, waitingFor string) string {
 	return state
 }
 
-// table has every field, in the order of the constants.
-func table() [fieldCount]spec {
-	states := []string{"active", "ready", "waiting", "retry", "scheduled", "remote", "frozen"}
-	return [fieldCount]spec{
-		Node:        {name: "node", messages: true, queues: true},
-		Queue:       {name: "queue", messages: true, queues: true},
-		Kind:        {name: "kind", messages: true, queues: true},
-		Destination: {name: "destination", messages: true, queues: true},
-		NextHop:     {name: "nexthop", messages: true, queues: true},
-		Connector:   {name: "connector", messages: true, queues: true},
-		State:       {name: "state", form: formWord, messages: true, queues: true, words: states},
-		Error:       {name: "error", messages: true, queues: true},
+// table has every field, in the order of the constants. It is never written.
+var table = [fieldCount]spec{
+	Node:        {name: "node", messages: true, queues: true},
+	Queue:       {name: "queue", messages: true, queues: true},
+	Kind:        {name: "kind", messages: true, queues: true},
+	Destination: {name: "destination", messages: true, queues: true},
+	NextHop:     {name: "nexthop", messages: true, queues: true},
+	Connector:   {name: "connector", messages: true, queues: true},
+	State:       {name: "state", form: formWord, messages: true, queues: true, words: []string{"active", "ready", "waiting", "retry", "scheduled", "remote", "frozen"}},
+	Error:       {name: "error", messages: true, queues: true},
 
-		Sender:    {name: "sender", form: formAddress, messages: true},
-		Recipient: {name: "recipient", form: formAddress, messages: true},
-		Size:      {name: "size", form: formSize, messages: true},
-		Age:       {name: "age", form: formAge, messages: true},
-		Priority:  {name: "priority", form: formWord, messages: true, words: []string{"high", "normal", "low"}},
-		Attempts:  {name: "attempts", form: formNumber, messages: true},
-		MessageID: {name: "message-id", form: formAddress, messages: true},
+	Sender:    {name: "sender", form: formAddress, messages: true},
+	Recipient: {name: "recipient", form: formAddress, messages: true},
+	Size:      {name: "size", form: formSize, messages: true},
+	Age:       {name: "age", form: formAge, messages: true},
+	Priority:  {name: "priority", form: formWord, messages: true, words: []string{"high", "normal", "low"}},
+	Attempts:  {name: "attempts", form: formNumber, messages: true},
+	MessageID: {name: "message-id", form: formAddress, messages: true},
 
-		Count:  {name: "messages", form: formNumber, queues: true},
-		Bytes:  {name: "bytes", form: formSize, queues: true},
-		Oldest: {name: "oldest", form: formAge, queues: true},
-		Class:  {name: "class", queues: true},
-		Reason: {name: "reason", queues: true},
-	}
+	Count:  {name: "messages", form: formNumber, queues: true},
+	Bytes:  {name: "bytes", form: formSize, queues: true},
+	Oldest: {name: "oldest", form: formAge, queues: true},
+	Class:  {name: "class", queues: true},
+	Reason: {name: "reason", queues: true},
+
+	Name:        {name: "name", recipients: true},
+	Type:        {name: "type", form: formWord, recipients: true, words: []string{"mailbox", "contact", "group"}},
+	Address:     {name: "address", form: formAddress, recipients: true},
+	Alias:       {name: "alias", recipients: true},
+	DisplayName: {name: "displayName", recipients: true},
+	GivenName:   {name: "givenName", recipients: true},
+	Surname:     {name: "surname", recipients: true},
+	Company:     {name: "company", recipients: true},
+	Department:  {name: "department", recipients: true},
+	Office:      {name: "office", recipients: true},
+	Title:       {name: "title", recipients: true},
+	City:        {name: "city", recipients: true},
+	Country:     {name: "country", recipients: true},
+	Server:      {name: "server", recipients: true},
+	Source:      {name: "source", recipients: true},
+	DN:          {name: "dn", recipients: true},
 }
 
-func (f Field) spec() spec { return table()[f] }
+func (f Field) spec() spec { return table[f] }
 
 // String is the name of the field, as it is written in a filter.
 func (f Field) String() string {
@@ -125,8 +161,11 @@ func (f Field) String() string {
 func (f Field) Numeric() bool { return f < fieldCount && f.spec().form.numeric() }
 
 func (s spec) of(subject Subject) bool {
-	if subject == Queues {
+	switch subject {
+	case Queues:
 		return s.queues
+	case Recipients:
+		return s.recipients
 	}
 	return s.messages
 }
@@ -134,7 +173,7 @@ func (s spec) of(subject Subject) bool {
 // Fields lists the fields of a subject.
 func Fields(s Subject) []Field {
 	var out []Field
-	for f, sp := range table() {
+	for f, sp := range table {
 		if sp.of(s) {
 			out = append(out, Field(f))
 		}
@@ -152,7 +191,7 @@ func names(s Subject) string {
 
 // named finds a field of any subject.
 func named(name string) (Field, bool) {
-	for f, sp := range table() {
+	for f, sp := range table {
 		if strings.EqualFold(sp.name, name) {
 			return Field(f), true
 		}

@@ -223,7 +223,7 @@ func (p *parser) comparison() (Expr, error) {
 // strayIn finds what a word processor or a web page has put into a value: with it, "sender !="
 // would mean every message. Free text may have it, within quotes.
 func strayIn(f Field, value string, quoted bool) string {
-	if quoted && (f == Error || f == Reason) {
+	if quoted && (f == Error || f == Reason || f.spec().recipients && f != Address) {
 		return ""
 	}
 	return syntax.Stray(value)
@@ -252,8 +252,11 @@ func (p *parser) missing(start int, name string) *SyntaxError {
 }
 
 func example(s Subject) string {
-	if s == Queues {
+	switch s {
+	case Queues:
 		return "state = retry"
+	case Recipients:
+		return "department = Sales"
 	}
 	return "sender ~ *@domain.example"
 }
@@ -266,6 +269,7 @@ func (p *parser) alone(start int, name string) *SyntaxError {
 		return p.fail(start, fmt.Sprintf("the field %s is compared with nothing", f), "write an operator and a value behind it: =, !=, ~, <, <=, > or >=")
 	}
 	switch isState := containsFold(State.spec().words, name); {
+	case p.subject == Recipients:
 	case isState:
 		cure = "write state = " + strings.ToLower(name)
 	case p.subject == Queues && strings.Contains(name, "."):
@@ -289,10 +293,11 @@ func containsFold(list []string, s string) bool {
 
 func (p *parser) noField(start int, name string, other bool) *SyntaxError {
 	rule := fmt.Sprintf("%s have no field %q", p.subject, name)
-	switch {
-	case other && p.subject == Messages:
+	switch f, _ := named(name); {
+	case !other || p.subject == Recipients || f.spec().recipients:
+	case p.subject == Messages:
 		rule += ", only queues have"
-	case other:
+	default:
 		rule += ", only messages have"
 	}
 	return p.fail(start, rule, "fields are "+names(p.subject))

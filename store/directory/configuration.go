@@ -36,6 +36,7 @@ type (
 	Account               = Entry[*directoryv1.Account]
 	Schedule              = Entry[*directoryv1.Schedule]
 	MailRule              = Entry[*directoryv1.MailRule]
+	Source                = Entry[*directoryv1.DirectorySource]
 )
 
 // Configuration is an immutable snapshot of everything but the recipients,
@@ -57,6 +58,7 @@ type Configuration struct {
 	accounts       set[*directoryv1.Account]
 	schedules      set[*directoryv1.Schedule]
 	mailRules      set[*directoryv1.MailRule]
+	sources        set[*directoryv1.DirectorySource]
 
 	virtualServersOf map[string][]VirtualServer // by name of the server
 	domains          map[string]bool            // DomainKey -> shared
@@ -84,7 +86,7 @@ func NewConfiguration(revision int64, objs []*Object) (*Configuration, error) {
 	}
 	for _, s := range []interface{ index() error }{
 		&c.groups, &c.servers, &c.virtualServers, &c.rgcs, &c.smtpConnectors, &c.foreign,
-		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules,
+		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules, &c.sources,
 	} {
 		if err := s.index(); err != nil {
 			return nil, err
@@ -139,6 +141,8 @@ func (c *Configuration) add(o *Object, guids map[GUID]Key) error {
 		c.schedules.add(guid, o, o.GetSchedule())
 	case *directoryv1.Object_MailRule:
 		c.mailRules.add(guid, o, o.GetMailRule())
+	case *directoryv1.Object_DirectorySource:
+		c.sources.add(guid, o, o.GetDirectorySource())
 	}
 	return nil
 }
@@ -427,6 +431,9 @@ func (c *Configuration) Schedules() []Schedule { return c.schedules.list }
 
 // MailRules lists the rules.
 func (c *Configuration) MailRules() []MailRule { return c.mailRules.list }
+
+// Sources lists the directory sources.
+func (c *Configuration) Sources() []Source { return c.sources.list }
 
 // Schedule finds a schedule by name.
 func (c *Configuration) Schedule(name string) (Schedule, bool) { return c.schedules.named(name) }

@@ -31,6 +31,7 @@ const (
 	KindAccount               = "Account"
 	KindSchedule              = "Schedule"
 	KindMailRule              = "MailRule"
+	KindDirectorySource       = "DirectorySource"
 )
 
 // Kinds lists all kinds in the order of the schema, in which each kind mostly

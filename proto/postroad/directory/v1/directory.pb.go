@@ -867,7 +867,14 @@ type Metadata struct {
 	Revision int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Counts up with the virtual servers that are added later: of several the oldest one sends
 	// for their server. The directory gives it; a file has it for a directory without any.
-	Added         int64 `protobuf:"varint,5,opt,name=added,proto3" json:"added,omitempty"`
+	Added int64 `protobuf:"varint,5,opt,name=added,proto3" json:"added,omitempty"`
+	// Names the objects that are applied together: `postroadctl apply --label L --prune` deletes
+	// those that have L and are no longer in the files. It stays when it is left out.
+	Label string `protobuf:"bytes,6,opt,name=label,proto3" json:"label,omitempty"`
+	// Of a recipient that was imported. It stays when it is left out.
+	Source *Provenance `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
+	// The addresses of a recipient that policies have made. They stay when they are left out.
+	Generated     []string `protobuf:"bytes,8,rep,name=generated,proto3" json:"generated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -937,6 +944,100 @@ func (x *Metadata) GetAdded() int64 {
 	return 0
 }
 
+func (x *Metadata) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *Metadata) GetSource() *Provenance {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *Metadata) GetGenerated() []string {
+	if x != nil {
+		return x.Generated
+	}
+	return nil
+}
+
+// Where a recipient was imported from.
+type Provenance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// That of a DirectorySource, or what `postroadctl import-recipients --source` said.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// What the source knows it by through renames and moves, if anything.
+	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// Its distinguished name there.
+	Dn string `protobuf:"bytes,3,opt,name=dn,proto3" json:"dn,omitempty"`
+	// What was set by hand and outlasts imports: "FIELD", or "FIELD=ENTRY" of a list.
+	Edited        []string `protobuf:"bytes,4,rep,name=edited,proto3" json:"edited,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Provenance) Reset() {
+	*x = Provenance{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Provenance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Provenance) ProtoMessage() {}
+
+func (x *Provenance) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Provenance.ProtoReflect.Descriptor instead.
+func (*Provenance) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Provenance) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Provenance) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Provenance) GetDn() string {
+	if x != nil {
+		return x.Dn
+	}
+	return ""
+}
+
+func (x *Provenance) GetEdited() []string {
+	if x != nil {
+		return x.Edited
+	}
+	return nil
+}
+
 // One entry of the directory.
 type Object struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -957,6 +1058,7 @@ type Object struct {
 	//	*Object_Account
 	//	*Object_Schedule
 	//	*Object_MailRule
+	//	*Object_DirectorySource
 	Spec          isObject_Spec `protobuf_oneof:"spec"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -964,7 +1066,7 @@ type Object struct {
 
 func (x *Object) Reset() {
 	*x = Object{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[1]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1078,7 @@ func (x *Object) String() string {
 func (*Object) ProtoMessage() {}
 
 func (x *Object) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[1]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1091,7 @@ func (x *Object) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Object.ProtoReflect.Descriptor instead.
 func (*Object) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{1}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Object) GetMetadata() *Metadata {
@@ -1132,6 +1234,15 @@ func (x *Object) GetMailRule() *MailRule {
 	return nil
 }
 
+func (x *Object) GetDirectorySource() *DirectorySource {
+	if x != nil {
+		if x, ok := x.Spec.(*Object_DirectorySource); ok {
+			return x.DirectorySource
+		}
+	}
+	return nil
+}
+
 type isObject_Spec interface {
 	isObject_Spec()
 }
@@ -1192,6 +1303,10 @@ type Object_MailRule struct {
 	MailRule *MailRule `protobuf:"bytes,23,opt,name=mail_rule,json=mailRule,proto3,oneof"`
 }
 
+type Object_DirectorySource struct {
+	DirectorySource *DirectorySource `protobuf:"bytes,24,opt,name=directory_source,json=directorySource,proto3,oneof"`
+}
+
 func (*Object_Organization) isObject_Spec() {}
 
 func (*Object_RoutingGroup) isObject_Spec() {}
@@ -1219,6 +1334,8 @@ func (*Object_Account) isObject_Spec() {}
 func (*Object_Schedule) isObject_Spec() {}
 
 func (*Object_MailRule) isObject_Spec() {}
+
+func (*Object_DirectorySource) isObject_Spec() {}
 
 // The organisation as a whole. There is exactly one.
 // Example: {postmaster: postmaster@example.test, maxMessageSize: 50MiB}.
@@ -1251,7 +1368,7 @@ type Organization struct {
 
 func (x *Organization) Reset() {
 	*x = Organization{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[2]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1380,7 @@ func (x *Organization) String() string {
 func (*Organization) ProtoMessage() {}
 
 func (x *Organization) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[2]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1393,7 @@ func (x *Organization) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Organization.ProtoReflect.Descriptor instead.
 func (*Organization) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{2}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Organization) GetPostmaster() string {
@@ -1347,7 +1464,7 @@ type ReportLimits struct {
 
 func (x *ReportLimits) Reset() {
 	*x = ReportLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[3]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1359,7 +1476,7 @@ func (x *ReportLimits) String() string {
 func (*ReportLimits) ProtoMessage() {}
 
 func (x *ReportLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[3]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1372,7 +1489,7 @@ func (x *ReportLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportLimits.ProtoReflect.Descriptor instead.
 func (*ReportLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{3}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReportLimits) GetPerSender() int32 {
@@ -1421,7 +1538,7 @@ type LinkStateTimings struct {
 
 func (x *LinkStateTimings) Reset() {
 	*x = LinkStateTimings{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[4]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1433,7 +1550,7 @@ func (x *LinkStateTimings) String() string {
 func (*LinkStateTimings) ProtoMessage() {}
 
 func (x *LinkStateTimings) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[4]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1446,7 +1563,7 @@ func (x *LinkStateTimings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStateTimings.ProtoReflect.Descriptor instead.
 func (*LinkStateTimings) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{4}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LinkStateTimings) GetKeepalive() *durationpb.Duration {
@@ -1498,7 +1615,7 @@ type RoutingGroup struct {
 
 func (x *RoutingGroup) Reset() {
 	*x = RoutingGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[5]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1627,7 @@ func (x *RoutingGroup) String() string {
 func (*RoutingGroup) ProtoMessage() {}
 
 func (x *RoutingGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[5]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1640,7 @@ func (x *RoutingGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingGroup.ProtoReflect.Descriptor instead.
 func (*RoutingGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{5}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RoutingGroup) GetDescription() string {
@@ -1567,7 +1684,7 @@ type BackPressure struct {
 
 func (x *BackPressure) Reset() {
 	*x = BackPressure{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[6]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1579,7 +1696,7 @@ func (x *BackPressure) String() string {
 func (*BackPressure) ProtoMessage() {}
 
 func (x *BackPressure) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[6]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1592,7 +1709,7 @@ func (x *BackPressure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackPressure.ProtoReflect.Descriptor instead.
 func (*BackPressure) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{6}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackPressure) GetDiskSizeMedium() int64 {
@@ -1686,7 +1803,7 @@ type Server struct {
 
 func (x *Server) Reset() {
 	*x = Server{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[7]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1815,7 @@ func (x *Server) String() string {
 func (*Server) ProtoMessage() {}
 
 func (x *Server) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[7]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1828,7 @@ func (x *Server) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Server.ProtoReflect.Descriptor instead.
 func (*Server) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{7}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Server) GetRoutingGroup() string {
@@ -1797,7 +1914,7 @@ type ServerOutbound struct {
 
 func (x *ServerOutbound) Reset() {
 	*x = ServerOutbound{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[8]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1809,7 +1926,7 @@ func (x *ServerOutbound) String() string {
 func (*ServerOutbound) ProtoMessage() {}
 
 func (x *ServerOutbound) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[8]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1822,7 +1939,7 @@ func (x *ServerOutbound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerOutbound.ProtoReflect.Descriptor instead.
 func (*ServerOutbound) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{8}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ServerOutbound) GetMaxConnections() int32 {
@@ -1850,7 +1967,7 @@ type DrainNote struct {
 
 func (x *DrainNote) Reset() {
 	*x = DrainNote{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[9]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +1979,7 @@ func (x *DrainNote) String() string {
 func (*DrainNote) ProtoMessage() {}
 
 func (x *DrainNote) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[9]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +1992,7 @@ func (x *DrainNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainNote.ProtoReflect.Descriptor instead.
 func (*DrainNote) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{9}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DrainNote) GetBy() string {
@@ -1914,7 +2031,7 @@ type LocalDelivery struct {
 
 func (x *LocalDelivery) Reset() {
 	*x = LocalDelivery{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[10]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1926,7 +2043,7 @@ func (x *LocalDelivery) String() string {
 func (*LocalDelivery) ProtoMessage() {}
 
 func (x *LocalDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[10]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1939,7 +2056,7 @@ func (x *LocalDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalDelivery.ProtoReflect.Descriptor instead.
 func (*LocalDelivery) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{10}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LocalDelivery) GetStore() isLocalDelivery_Store {
@@ -1995,7 +2112,7 @@ type Maildir struct {
 
 func (x *Maildir) Reset() {
 	*x = Maildir{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[11]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2124,7 @@ func (x *Maildir) String() string {
 func (*Maildir) ProtoMessage() {}
 
 func (x *Maildir) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[11]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2020,7 +2137,7 @@ func (x *Maildir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Maildir.ProtoReflect.Descriptor instead.
 func (*Maildir) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{11}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Maildir) GetRoot() string {
@@ -2042,7 +2159,7 @@ type LMTP struct {
 
 func (x *LMTP) Reset() {
 	*x = LMTP{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[12]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2171,7 @@ func (x *LMTP) String() string {
 func (*LMTP) ProtoMessage() {}
 
 func (x *LMTP) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[12]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2184,7 @@ func (x *LMTP) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LMTP.ProtoReflect.Descriptor instead.
 func (*LMTP) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{12}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LMTP) GetAddress() string {
@@ -2156,7 +2273,7 @@ type VirtualServer struct {
 
 func (x *VirtualServer) Reset() {
 	*x = VirtualServer{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[13]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2285,7 @@ func (x *VirtualServer) String() string {
 func (*VirtualServer) ProtoMessage() {}
 
 func (x *VirtualServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[13]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2298,7 @@ func (x *VirtualServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualServer.ProtoReflect.Descriptor instead.
 func (*VirtualServer) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{13}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VirtualServer) GetServer() string {
@@ -2405,7 +2522,7 @@ type ConnectionControl struct {
 
 func (x *ConnectionControl) Reset() {
 	*x = ConnectionControl{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[14]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2417,7 +2534,7 @@ func (x *ConnectionControl) String() string {
 func (*ConnectionControl) ProtoMessage() {}
 
 func (x *ConnectionControl) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[14]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2430,7 +2547,7 @@ func (x *ConnectionControl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionControl.ProtoReflect.Descriptor instead.
 func (*ConnectionControl) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{14}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ConnectionControl) GetOnly() bool {
@@ -2494,7 +2611,7 @@ type ProtocolPolicy struct {
 
 func (x *ProtocolPolicy) Reset() {
 	*x = ProtocolPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[15]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2623,7 @@ func (x *ProtocolPolicy) String() string {
 func (*ProtocolPolicy) ProtoMessage() {}
 
 func (x *ProtocolPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[15]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2636,7 @@ func (x *ProtocolPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProtocolPolicy.ProtoReflect.Descriptor instead.
 func (*ProtocolPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{15}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ProtocolPolicy) GetStrictPaths() bool {
@@ -2611,14 +2728,17 @@ type SenderPolicy struct {
 	// Accounts without sendAs may use only the addresses of their recipient. Otherwise any.
 	OwnAddressesOnly bool `protobuf:"varint,3,opt,name=own_addresses_only,json=ownAddressesOnly,proto3" json:"own_addresses_only,omitempty"`
 	// Refuses senders whose domain takes no mail (null MX, RFC 7505): no report could reach them.
-	RefuseNullMx  bool `protobuf:"varint,4,opt,name=refuse_null_mx,json=refuseNullMx,proto3" json:"refuse_null_mx,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RefuseNullMx bool `protobuf:"varint,4,opt,name=refuse_null_mx,json=refuseNullMx,proto3" json:"refuse_null_mx,omitempty"`
+	// Mail from another address of a mailbox goes on with its primary address, in the envelope
+	// and in From. Only for clients that are authenticated or allowed to relay.
+	UsePrimaryAddress bool `protobuf:"varint,5,opt,name=use_primary_address,json=usePrimaryAddress,proto3" json:"use_primary_address,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SenderPolicy) Reset() {
 	*x = SenderPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +2750,7 @@ func (x *SenderPolicy) String() string {
 func (*SenderPolicy) ProtoMessage() {}
 
 func (x *SenderPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[16]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +2763,7 @@ func (x *SenderPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderPolicy.ProtoReflect.Descriptor instead.
 func (*SenderPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{16}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SenderPolicy) GetRefuseOwnDomains() bool {
@@ -2674,6 +2794,13 @@ func (x *SenderPolicy) GetRefuseNullMx() bool {
 	return false
 }
 
+func (x *SenderPolicy) GetUsePrimaryAddress() bool {
+	if x != nil {
+		return x.UsePrimaryAddress
+	}
+	return false
+}
+
 // Which recipients are refused before a message is sent.
 type RecipientFilter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2693,7 +2820,7 @@ type RecipientFilter struct {
 
 func (x *RecipientFilter) Reset() {
 	*x = RecipientFilter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2705,7 +2832,7 @@ func (x *RecipientFilter) String() string {
 func (*RecipientFilter) ProtoMessage() {}
 
 func (x *RecipientFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[17]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2718,7 +2845,7 @@ func (x *RecipientFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientFilter.ProtoReflect.Descriptor instead.
 func (*RecipientFilter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{17}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RecipientFilter) GetAcceptUnknown() bool {
@@ -2759,7 +2886,7 @@ type FilterUse struct {
 
 func (x *FilterUse) Reset() {
 	*x = FilterUse{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +2898,7 @@ func (x *FilterUse) String() string {
 func (*FilterUse) ProtoMessage() {}
 
 func (x *FilterUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[18]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +2911,7 @@ func (x *FilterUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterUse.ProtoReflect.Descriptor instead.
 func (*FilterUse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{18}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FilterUse) GetDisabled() bool {
@@ -2829,7 +2956,7 @@ type BlockLists struct {
 
 func (x *BlockLists) Reset() {
 	*x = BlockLists{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2841,7 +2968,7 @@ func (x *BlockLists) String() string {
 func (*BlockLists) ProtoMessage() {}
 
 func (x *BlockLists) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2854,7 +2981,7 @@ func (x *BlockLists) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLists.ProtoReflect.Descriptor instead.
 func (*BlockLists) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{19}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BlockLists) GetLists() []*BlockList {
@@ -2907,7 +3034,7 @@ type BlockList struct {
 
 func (x *BlockList) Reset() {
 	*x = BlockList{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2919,7 +3046,7 @@ func (x *BlockList) String() string {
 func (*BlockList) ProtoMessage() {}
 
 func (x *BlockList) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2932,7 +3059,7 @@ func (x *BlockList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockList.ProtoReflect.Descriptor instead.
 func (*BlockList) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{20}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BlockList) GetZone() string {
@@ -2993,7 +3120,7 @@ type ProtocolLog struct {
 
 func (x *ProtocolLog) Reset() {
 	*x = ProtocolLog{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3005,7 +3132,7 @@ func (x *ProtocolLog) String() string {
 func (*ProtocolLog) ProtoMessage() {}
 
 func (x *ProtocolLog) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3018,7 +3145,7 @@ func (x *ProtocolLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProtocolLog.ProtoReflect.Descriptor instead.
 func (*ProtocolLog) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{21}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ProtocolLog) GetEnabled() bool {
@@ -3082,7 +3209,7 @@ type DisplayNames struct {
 
 func (x *DisplayNames) Reset() {
 	*x = DisplayNames{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3094,7 +3221,7 @@ func (x *DisplayNames) String() string {
 func (*DisplayNames) ProtoMessage() {}
 
 func (x *DisplayNames) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3107,7 +3234,7 @@ func (x *DisplayNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisplayNames.ProtoReflect.Descriptor instead.
 func (*DisplayNames) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{22}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DisplayNames) GetFrom() bool {
@@ -3159,7 +3286,7 @@ type ServerTLS struct {
 
 func (x *ServerTLS) Reset() {
 	*x = ServerTLS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3171,7 +3298,7 @@ func (x *ServerTLS) String() string {
 func (*ServerTLS) ProtoMessage() {}
 
 func (x *ServerTLS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3184,7 +3311,7 @@ func (x *ServerTLS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerTLS.ProtoReflect.Descriptor instead.
 func (*ServerTLS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ServerTLS) GetCertificateFile() string {
@@ -3238,7 +3365,7 @@ type CertificateFiles struct {
 
 func (x *CertificateFiles) Reset() {
 	*x = CertificateFiles{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3250,7 +3377,7 @@ func (x *CertificateFiles) String() string {
 func (*CertificateFiles) ProtoMessage() {}
 
 func (x *CertificateFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3263,7 +3390,7 @@ func (x *CertificateFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFiles.ProtoReflect.Descriptor instead.
 func (*CertificateFiles) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{24}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CertificateFiles) GetCertificateFile() string {
@@ -3300,7 +3427,7 @@ type ServerAuthentication struct {
 
 func (x *ServerAuthentication) Reset() {
 	*x = ServerAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3312,7 +3439,7 @@ func (x *ServerAuthentication) String() string {
 func (*ServerAuthentication) ProtoMessage() {}
 
 func (x *ServerAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3325,7 +3452,7 @@ func (x *ServerAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAuthentication.ProtoReflect.Descriptor instead.
 func (*ServerAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{25}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ServerAuthentication) GetRequired() bool {
@@ -3385,7 +3512,7 @@ type RelayPolicy struct {
 
 func (x *RelayPolicy) Reset() {
 	*x = RelayPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3524,7 @@ func (x *RelayPolicy) String() string {
 func (*RelayPolicy) ProtoMessage() {}
 
 func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3537,7 @@ func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayPolicy.ProtoReflect.Descriptor instead.
 func (*RelayPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{26}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RelayPolicy) GetNetworks() []string {
@@ -3519,7 +3646,7 @@ type InboundLimits struct {
 
 func (x *InboundLimits) Reset() {
 	*x = InboundLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3531,7 +3658,7 @@ func (x *InboundLimits) String() string {
 func (*InboundLimits) ProtoMessage() {}
 
 func (x *InboundLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3671,7 @@ func (x *InboundLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundLimits.ProtoReflect.Descriptor instead.
 func (*InboundLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{27}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InboundLimits) GetMaxMessageSize() int64 {
@@ -3728,7 +3855,7 @@ type RetryClock struct {
 
 func (x *RetryClock) Reset() {
 	*x = RetryClock{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3740,7 +3867,7 @@ func (x *RetryClock) String() string {
 func (*RetryClock) ProtoMessage() {}
 
 func (x *RetryClock) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3753,7 +3880,7 @@ func (x *RetryClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryClock.ProtoReflect.Descriptor instead.
 func (*RetryClock) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{28}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RetryClock) GetFirst() *durationpb.Duration {
@@ -3848,7 +3975,7 @@ type PriorityTimes struct {
 
 func (x *PriorityTimes) Reset() {
 	*x = PriorityTimes{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +3987,7 @@ func (x *PriorityTimes) String() string {
 func (*PriorityTimes) ProtoMessage() {}
 
 func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +4000,7 @@ func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PriorityTimes.ProtoReflect.Descriptor instead.
 func (*PriorityTimes) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{29}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PriorityTimes) GetDelayNotice() *durationpb.Duration {
@@ -3944,7 +4071,7 @@ type Outbound struct {
 
 func (x *Outbound) Reset() {
 	*x = Outbound{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3956,7 +4083,7 @@ func (x *Outbound) String() string {
 func (*Outbound) ProtoMessage() {}
 
 func (x *Outbound) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3969,7 +4096,7 @@ func (x *Outbound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outbound.ProtoReflect.Descriptor instead.
 func (*Outbound) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Outbound) GetMaxConnections() int32 {
@@ -4107,7 +4234,7 @@ type OutboundTimeouts struct {
 
 func (x *OutboundTimeouts) Reset() {
 	*x = OutboundTimeouts{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4119,7 +4246,7 @@ func (x *OutboundTimeouts) String() string {
 func (*OutboundTimeouts) ProtoMessage() {}
 
 func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4132,7 +4259,7 @@ func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundTimeouts.ProtoReflect.Descriptor instead.
 func (*OutboundTimeouts) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OutboundTimeouts) GetConnect() *durationpb.Duration {
@@ -4211,7 +4338,7 @@ type Detection struct {
 
 func (x *Detection) Reset() {
 	*x = Detection{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4223,7 +4350,7 @@ func (x *Detection) String() string {
 func (*Detection) ProtoMessage() {}
 
 func (x *Detection) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4236,7 +4363,7 @@ func (x *Detection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detection.ProtoReflect.Descriptor instead.
 func (*Detection) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Detection) GetGlitchRetries() int32 {
@@ -4309,7 +4436,7 @@ type Damping struct {
 
 func (x *Damping) Reset() {
 	*x = Damping{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4321,7 +4448,7 @@ func (x *Damping) String() string {
 func (*Damping) ProtoMessage() {}
 
 func (x *Damping) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4334,7 +4461,7 @@ func (x *Damping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damping.ProtoReflect.Descriptor instead.
 func (*Damping) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Damping) GetDisabled() bool {
@@ -4406,7 +4533,7 @@ type Restrictions struct {
 
 func (x *Restrictions) Reset() {
 	*x = Restrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4418,7 +4545,7 @@ func (x *Restrictions) String() string {
 func (*Restrictions) ProtoMessage() {}
 
 func (x *Restrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4431,7 +4558,7 @@ func (x *Restrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restrictions.ProtoReflect.Descriptor instead.
 func (*Restrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Restrictions) GetMaxMessageSize() int64 {
@@ -4491,7 +4618,7 @@ type BridgeheadWeight struct {
 
 func (x *BridgeheadWeight) Reset() {
 	*x = BridgeheadWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4503,7 +4630,7 @@ func (x *BridgeheadWeight) String() string {
 func (*BridgeheadWeight) ProtoMessage() {}
 
 func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4516,7 +4643,7 @@ func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadWeight.ProtoReflect.Descriptor instead.
 func (*BridgeheadWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *BridgeheadWeight) GetServer() string {
@@ -4549,7 +4676,7 @@ type BridgeheadVirtualServer struct {
 
 func (x *BridgeheadVirtualServer) Reset() {
 	*x = BridgeheadVirtualServer{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4561,7 +4688,7 @@ func (x *BridgeheadVirtualServer) String() string {
 func (*BridgeheadVirtualServer) ProtoMessage() {}
 
 func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4574,7 +4701,7 @@ func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadVirtualServer.ProtoReflect.Descriptor instead.
 func (*BridgeheadVirtualServer) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *BridgeheadVirtualServer) GetServer() string {
@@ -4650,7 +4777,7 @@ type RoutingGroupConnector struct {
 
 func (x *RoutingGroupConnector) Reset() {
 	*x = RoutingGroupConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4662,7 +4789,7 @@ func (x *RoutingGroupConnector) String() string {
 func (*RoutingGroupConnector) ProtoMessage() {}
 
 func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4675,7 +4802,7 @@ func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingGroupConnector.ProtoReflect.Descriptor instead.
 func (*RoutingGroupConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RoutingGroupConnector) GetSourceGroup() string {
@@ -4830,7 +4957,7 @@ type AddressSpace struct {
 
 func (x *AddressSpace) Reset() {
 	*x = AddressSpace{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4842,7 +4969,7 @@ func (x *AddressSpace) String() string {
 func (*AddressSpace) ProtoMessage() {}
 
 func (x *AddressSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4855,7 +4982,7 @@ func (x *AddressSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressSpace.ProtoReflect.Descriptor instead.
 func (*AddressSpace) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AddressSpace) GetType() string {
@@ -4967,7 +5094,7 @@ type SMTPConnector struct {
 
 func (x *SMTPConnector) Reset() {
 	*x = SMTPConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4979,7 +5106,7 @@ func (x *SMTPConnector) String() string {
 func (*SMTPConnector) ProtoMessage() {}
 
 func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4992,7 +5119,7 @@ func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SMTPConnector.ProtoReflect.Descriptor instead.
 func (*SMTPConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{39}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SMTPConnector) GetRoutingGroup() string {
@@ -5227,7 +5354,7 @@ type SmartHostWeight struct {
 
 func (x *SmartHostWeight) Reset() {
 	*x = SmartHostWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5239,7 +5366,7 @@ func (x *SmartHostWeight) String() string {
 func (*SmartHostWeight) ProtoMessage() {}
 
 func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5252,7 +5379,7 @@ func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmartHostWeight.ProtoReflect.Descriptor instead.
 func (*SmartHostWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{40}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SmartHostWeight) GetHost() string {
@@ -5302,7 +5429,7 @@ type Dequeue struct {
 
 func (x *Dequeue) Reset() {
 	*x = Dequeue{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5314,7 +5441,7 @@ func (x *Dequeue) String() string {
 func (*Dequeue) ProtoMessage() {}
 
 func (x *Dequeue) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5327,7 +5454,7 @@ func (x *Dequeue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dequeue.ProtoReflect.Descriptor instead.
 func (*Dequeue) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Dequeue) GetMethod() DequeueMethod {
@@ -5401,7 +5528,7 @@ type ConnectedGroup struct {
 
 func (x *ConnectedGroup) Reset() {
 	*x = ConnectedGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5413,7 +5540,7 @@ func (x *ConnectedGroup) String() string {
 func (*ConnectedGroup) ProtoMessage() {}
 
 func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5426,7 +5553,7 @@ func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectedGroup.ProtoReflect.Descriptor instead.
 func (*ConnectedGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ConnectedGroup) GetGroup() string {
@@ -5458,7 +5585,7 @@ type OutboundCredentials struct {
 
 func (x *OutboundCredentials) Reset() {
 	*x = OutboundCredentials{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5597,7 @@ func (x *OutboundCredentials) String() string {
 func (*OutboundCredentials) ProtoMessage() {}
 
 func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +5610,7 @@ func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundCredentials.ProtoReflect.Descriptor instead.
 func (*OutboundCredentials) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *OutboundCredentials) GetUser() string {
@@ -5560,7 +5687,7 @@ type ForeignConnector struct {
 
 func (x *ForeignConnector) Reset() {
 	*x = ForeignConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5572,7 +5699,7 @@ func (x *ForeignConnector) String() string {
 func (*ForeignConnector) ProtoMessage() {}
 
 func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5585,7 +5712,7 @@ func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForeignConnector.ProtoReflect.Descriptor instead.
 func (*ForeignConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ForeignConnector) GetRoutingGroup() string {
@@ -5758,7 +5885,8 @@ func (*ForeignConnector_DropDirectory) isForeignConnector_Gateway() {}
 
 func (*ForeignConnector_Lmtp) isForeignConnector_Gateway() {}
 
-// Which domains are yours. Mail to unknown recipients of these domains is refused.
+// Which domains are yours, and which addresses recipients get. Mail to unknown recipients of
+// these domains is refused.
 // Example: {domains: [{domain: example.com}]}.
 type RecipientPolicy struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -5766,14 +5894,36 @@ type RecipientPolicy struct {
 	// What divides a recipient's name from a word that is free: mail for carla+shop@example.test
 	// reaches carla@example.test, unless somebody has the longer address.
 	// Default: "+". Range: one of + - = _ # or none. Example: "-".
-	TagSeparator  string `protobuf:"bytes,2,opt,name=tag_separator,json=tagSeparator,proto3" json:"tag_separator,omitempty"`
+	TagSeparator string `protobuf:"bytes,2,opt,name=tag_separator,json=tagSeparator,proto3" json:"tag_separator,omitempty"`
+	// Template of the address that becomes the primary one: %g given name, %i initials, %s
+	// surname, %d display name, %m alias, %2g two letters of it, %r_- turns _ into - in what
+	// follows. Its domain is yours without being in domains.
+	// Default: none; the primary address stays. Example: "%g.%s@example.com".
+	PrimaryAddress string `protobuf:"bytes,3,opt,name=primary_address,json=primaryAddress,proto3" json:"primary_address,omitempty"`
+	// Templates of further addresses. "@example.org" is "%m@example.org".
+	// Default: none. Example: ["%1g%s@example.com", "@example.org"].
+	SecondaryAddresses []string `protobuf:"bytes,4,rep,name=secondary_addresses,json=secondaryAddresses,proto3" json:"secondary_addresses,omitempty"`
+	// Earlier templates, whose addresses are taken away again. Otherwise an address that was made
+	// stays as long as its domain is yours.
+	// Default: none. Example: ["%s@example.com"].
+	RetiredAddresses []string `protobuf:"bytes,5,rep,name=retired_addresses,json=retiredAddresses,proto3" json:"retired_addresses,omitempty"`
+	// Who gets addresses by these templates.
+	// Default: everybody. Example: office = Seattle.
+	Filter string `protobuf:"bytes,6,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Of the policies with templates only the first that fits counts: the lowest number, then one
+	// with a filter, then by name.
+	// Default: after all that have a number. Range: 1 or more. Example: 1.
+	Order int32 `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"`
+	// For administrators; it has no effect.
+	// Default: none. Example: Asked for by sales.
+	Note          string `protobuf:"bytes,8,opt,name=note,proto3" json:"note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecipientPolicy) Reset() {
 	*x = RecipientPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +5935,7 @@ func (x *RecipientPolicy) String() string {
 func (*RecipientPolicy) ProtoMessage() {}
 
 func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +5948,7 @@ func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientPolicy.ProtoReflect.Descriptor instead.
 func (*RecipientPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RecipientPolicy) GetDomains() []*PolicyDomain {
@@ -5815,7 +5965,49 @@ func (x *RecipientPolicy) GetTagSeparator() string {
 	return ""
 }
 
-// One domain. At least one is needed.
+func (x *RecipientPolicy) GetPrimaryAddress() string {
+	if x != nil {
+		return x.PrimaryAddress
+	}
+	return ""
+}
+
+func (x *RecipientPolicy) GetSecondaryAddresses() []string {
+	if x != nil {
+		return x.SecondaryAddresses
+	}
+	return nil
+}
+
+func (x *RecipientPolicy) GetRetiredAddresses() []string {
+	if x != nil {
+		return x.RetiredAddresses
+	}
+	return nil
+}
+
+func (x *RecipientPolicy) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *RecipientPolicy) GetOrder() int32 {
+	if x != nil {
+		return x.Order
+	}
+	return 0
+}
+
+func (x *RecipientPolicy) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
+// One domain. At least one is needed, unless the policy has templates.
 type PolicyDomain struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its name. It must not be the fqdn of a server.
@@ -5830,7 +6022,7 @@ type PolicyDomain struct {
 
 func (x *PolicyDomain) Reset() {
 	*x = PolicyDomain{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5842,7 +6034,7 @@ func (x *PolicyDomain) String() string {
 func (*PolicyDomain) ProtoMessage() {}
 
 func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5855,7 +6047,7 @@ func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyDomain.ProtoReflect.Descriptor instead.
 func (*PolicyDomain) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PolicyDomain) GetDomain() string {
@@ -5880,7 +6072,8 @@ type Recipient struct {
 	// All its addresses; the first is the primary one. An address belongs to one recipient. Other
 	// types than SMTP are written "X400:c=us;a=...". "*@example.test" gets what nobody else in the
 	// domain does.
-	// Required. Example: [carla@example.test, info@example.test].
+	// Default: those that a RecipientPolicy makes; one is needed. Example: [carla@example.test,
+	// info@example.test].
 	Addresses []string `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// Its name for people.
 	// Default: none. Example: Carla Corti.
@@ -5890,14 +6083,21 @@ type Recipient struct {
 	//	*Recipient_Mailbox
 	//	*Recipient_Contact
 	//	*Recipient_Group
-	Type          isRecipient_Type `protobuf_oneof:"type"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Type isRecipient_Type `protobuf_oneof:"type"`
+	// Its short name, %m in templates.
+	// Default: the name of the object, up to an "@". Example: ccorti.
+	Alias  string  `protobuf:"bytes,6,opt,name=alias,proto3" json:"alias,omitempty"`
+	Person *Person `protobuf:"bytes,7,opt,name=person,proto3" json:"person,omitempty"`
+	// Recipient policies leave its addresses alone.
+	ExemptFromPolicies bool                   `protobuf:"varint,8,opt,name=exempt_from_policies,json=exemptFromPolicies,proto3" json:"exempt_from_policies,omitempty"`
+	Restrictions       *RecipientRestrictions `protobuf:"bytes,9,opt,name=restrictions,proto3" json:"restrictions,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Recipient) Reset() {
 	*x = Recipient{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5909,7 +6109,7 @@ func (x *Recipient) String() string {
 func (*Recipient) ProtoMessage() {}
 
 func (x *Recipient) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5922,7 +6122,7 @@ func (x *Recipient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recipient.ProtoReflect.Descriptor instead.
 func (*Recipient) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Recipient) GetAddresses() []string {
@@ -5973,6 +6173,34 @@ func (x *Recipient) GetGroup() *DistributionGroup {
 	return nil
 }
 
+func (x *Recipient) GetAlias() string {
+	if x != nil {
+		return x.Alias
+	}
+	return ""
+}
+
+func (x *Recipient) GetPerson() *Person {
+	if x != nil {
+		return x.Person
+	}
+	return nil
+}
+
+func (x *Recipient) GetExemptFromPolicies() bool {
+	if x != nil {
+		return x.ExemptFromPolicies
+	}
+	return false
+}
+
+func (x *Recipient) GetRestrictions() *RecipientRestrictions {
+	if x != nil {
+		return x.Restrictions
+	}
+	return nil
+}
+
 type isRecipient_Type interface {
 	isRecipient_Type()
 }
@@ -5995,6 +6223,231 @@ func (*Recipient_Contact) isRecipient_Type() {}
 
 func (*Recipient_Group) isRecipient_Type() {}
 
+// What templates and filters know of a recipient.
+type Person struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// %g in templates.
+	// Default: none. Example: Carla.
+	GivenName string `protobuf:"bytes,1,opt,name=given_name,json=givenName,proto3" json:"given_name,omitempty"`
+	// %i in templates.
+	// Default: none. Example: M.
+	Initials string `protobuf:"bytes,2,opt,name=initials,proto3" json:"initials,omitempty"`
+	// %s in templates.
+	// Default: none. Example: Corti.
+	Surname string `protobuf:"bytes,3,opt,name=surname,proto3" json:"surname,omitempty"`
+	// For filters.
+	// Default: none. Example: Example Ltd.
+	Company string `protobuf:"bytes,4,opt,name=company,proto3" json:"company,omitempty"`
+	// For filters.
+	// Default: none. Example: Sales.
+	Department string `protobuf:"bytes,5,opt,name=department,proto3" json:"department,omitempty"`
+	// For filters.
+	// Default: none. Example: Seattle.
+	Office string `protobuf:"bytes,6,opt,name=office,proto3" json:"office,omitempty"`
+	// For filters.
+	// Default: none. Example: Engineer.
+	Title string `protobuf:"bytes,7,opt,name=title,proto3" json:"title,omitempty"`
+	// For filters.
+	// Default: none. Example: Seattle.
+	City string `protobuf:"bytes,8,opt,name=city,proto3" json:"city,omitempty"`
+	// For filters.
+	// Default: none. Example: US.
+	Country       string `protobuf:"bytes,9,opt,name=country,proto3" json:"country,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Person) Reset() {
+	*x = Person{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Person) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Person) ProtoMessage() {}
+
+func (x *Person) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Person.ProtoReflect.Descriptor instead.
+func (*Person) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *Person) GetGivenName() string {
+	if x != nil {
+		return x.GivenName
+	}
+	return ""
+}
+
+func (x *Person) GetInitials() string {
+	if x != nil {
+		return x.Initials
+	}
+	return ""
+}
+
+func (x *Person) GetSurname() string {
+	if x != nil {
+		return x.Surname
+	}
+	return ""
+}
+
+func (x *Person) GetCompany() string {
+	if x != nil {
+		return x.Company
+	}
+	return ""
+}
+
+func (x *Person) GetDepartment() string {
+	if x != nil {
+		return x.Department
+	}
+	return ""
+}
+
+func (x *Person) GetOffice() string {
+	if x != nil {
+		return x.Office
+	}
+	return ""
+}
+
+func (x *Person) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *Person) GetCity() string {
+	if x != nil {
+		return x.City
+	}
+	return ""
+}
+
+func (x *Person) GetCountry() string {
+	if x != nil {
+		return x.Country
+	}
+	return ""
+}
+
+// Who may write to a recipient, and how much it may get and send.
+type RecipientRestrictions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only senders who have signed in, and programs on the servers themselves (5.7.1).
+	AuthenticatedSendersOnly bool `protobuf:"varint,1,opt,name=authenticated_senders_only,json=authenticatedSendersOnly,proto3" json:"authenticated_senders_only,omitempty"`
+	// Only these senders (5.7.1): addresses, "@domain", and names of recipients; that of a group
+	// means its members. Without authenticatedSendersOnly anybody can claim to be one of them.
+	// Default: all. Example: [alice, "@example.net"].
+	AcceptFrom []string `protobuf:"bytes,2,rep,name=accept_from,json=acceptFrom,proto3" json:"accept_from,omitempty"`
+	// Not these senders (5.7.1), even if acceptFrom has them.
+	// Default: none. Example: [bruno].
+	RejectFrom []string `protobuf:"bytes,3,rep,name=reject_from,json=rejectFrom,proto3" json:"reject_from,omitempty"`
+	// Largest message to it (5.2.3).
+	// Default: no limit of its own. Example: 10MiB.
+	MaxReceiveSize int64 `protobuf:"varint,4,opt,name=max_receive_size,json=maxReceiveSize,proto3" json:"max_receive_size,omitempty"`
+	// Largest message from it (5.2.3).
+	// Default: no limit of its own. Example: 10MiB.
+	MaxSendSize int64 `protobuf:"varint,5,opt,name=max_send_size,json=maxSendSize,proto3" json:"max_send_size,omitempty"`
+	// Most recipients of a message from it, members of groups included (5.5.3). It holds in place
+	// of the organisation's, so it may be larger.
+	// Default: the organisation's. Range: 1 or more. Example: 100.
+	MaxRecipients int32 `protobuf:"varint,6,opt,name=max_recipients,json=maxRecipients,proto3" json:"max_recipients,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecipientRestrictions) Reset() {
+	*x = RecipientRestrictions{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecipientRestrictions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecipientRestrictions) ProtoMessage() {}
+
+func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecipientRestrictions.ProtoReflect.Descriptor instead.
+func (*RecipientRestrictions) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *RecipientRestrictions) GetAuthenticatedSendersOnly() bool {
+	if x != nil {
+		return x.AuthenticatedSendersOnly
+	}
+	return false
+}
+
+func (x *RecipientRestrictions) GetAcceptFrom() []string {
+	if x != nil {
+		return x.AcceptFrom
+	}
+	return nil
+}
+
+func (x *RecipientRestrictions) GetRejectFrom() []string {
+	if x != nil {
+		return x.RejectFrom
+	}
+	return nil
+}
+
+func (x *RecipientRestrictions) GetMaxReceiveSize() int64 {
+	if x != nil {
+		return x.MaxReceiveSize
+	}
+	return 0
+}
+
+func (x *RecipientRestrictions) GetMaxSendSize() int64 {
+	if x != nil {
+		return x.MaxSendSize
+	}
+	return 0
+}
+
+func (x *RecipientRestrictions) GetMaxRecipients() int32 {
+	if x != nil {
+		return x.MaxRecipients
+	}
+	return 0
+}
+
 // A mailbox of this organisation.
 type Mailbox struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6013,7 +6466,7 @@ type Mailbox struct {
 
 func (x *Mailbox) Reset() {
 	*x = Mailbox{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6025,7 +6478,7 @@ func (x *Mailbox) String() string {
 func (*Mailbox) ProtoMessage() {}
 
 func (x *Mailbox) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6038,7 +6491,7 @@ func (x *Mailbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mailbox.ProtoReflect.Descriptor instead.
 func (*Mailbox) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Mailbox) GetHomeServer() string {
@@ -6085,7 +6538,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6097,7 +6550,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6110,7 +6563,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Quota) GetSize() int64 {
@@ -6139,7 +6592,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6151,7 +6604,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6164,7 +6617,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Contact) GetTargetAddress() string {
@@ -6179,14 +6632,23 @@ type DistributionGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Their names, other groups among them.
 	// Default: none; mail to it is returned. Example: [alice, bruno].
-	Members       []string `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	Members []string `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	// Mailboxes and contacts that fit this filter are members too.
+	// Default: none. Example: department = Sales.
+	Filter string `protobuf:"bytes,2,opt,name=filter,proto3" json:"filter,omitempty"`
+	// The name of the recipient who looks after the group.
+	// Default: nobody. Example: alice.
+	Owner string `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	// The group is a list (RFC 5321 section 3.9.2): reports about its members go to the owner,
+	// not to the sender. Needs owner.
+	ReportToOwner bool `protobuf:"varint,4,opt,name=report_to_owner,json=reportToOwner,proto3" json:"report_to_owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DistributionGroup) Reset() {
 	*x = DistributionGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6198,7 +6660,7 @@ func (x *DistributionGroup) String() string {
 func (*DistributionGroup) ProtoMessage() {}
 
 func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6211,7 +6673,7 @@ func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DistributionGroup.ProtoReflect.Descriptor instead.
 func (*DistributionGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DistributionGroup) GetMembers() []string {
@@ -6219,6 +6681,27 @@ func (x *DistributionGroup) GetMembers() []string {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *DistributionGroup) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *DistributionGroup) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *DistributionGroup) GetReportToOwner() bool {
+	if x != nil {
+		return x.ReportToOwner
+	}
+	return false
 }
 
 // Senders whose mail is refused. It holds for all virtual servers, unless their filtering says
@@ -6242,7 +6725,7 @@ type MessageFilter struct {
 
 func (x *MessageFilter) Reset() {
 	*x = MessageFilter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6254,7 +6737,7 @@ func (x *MessageFilter) String() string {
 func (*MessageFilter) ProtoMessage() {}
 
 func (x *MessageFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6267,7 +6750,7 @@ func (x *MessageFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFilter.ProtoReflect.Descriptor instead.
 func (*MessageFilter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MessageFilter) GetSenders() []string {
@@ -6315,7 +6798,7 @@ type MessageFormat struct {
 
 func (x *MessageFormat) Reset() {
 	*x = MessageFormat{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6810,7 @@ func (x *MessageFormat) String() string {
 func (*MessageFormat) ProtoMessage() {}
 
 func (x *MessageFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6823,7 @@ func (x *MessageFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFormat.ProtoReflect.Descriptor instead.
 func (*MessageFormat) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MessageFormat) GetDomain() string {
@@ -6382,7 +6865,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6394,7 +6877,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6407,7 +6890,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Account) GetPassword() string {
@@ -6467,7 +6950,7 @@ type ScramKeys struct {
 
 func (x *ScramKeys) Reset() {
 	*x = ScramKeys{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6479,7 +6962,7 @@ func (x *ScramKeys) String() string {
 func (*ScramKeys) ProtoMessage() {}
 
 func (x *ScramKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6492,7 +6975,7 @@ func (x *ScramKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramKeys.ProtoReflect.Descriptor instead.
 func (*ScramKeys) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ScramKeys) GetSalt() []byte {
@@ -6540,7 +7023,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6552,7 +7035,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6565,7 +7048,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Schedule) GetTimeZone() string {
@@ -6612,7 +7095,7 @@ type MailRule struct {
 
 func (x *MailRule) Reset() {
 	*x = MailRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6624,7 +7107,7 @@ func (x *MailRule) String() string {
 func (*MailRule) ProtoMessage() {}
 
 func (x *MailRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6637,7 +7120,7 @@ func (x *MailRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailRule.ProtoReflect.Descriptor instead.
 func (*MailRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MailRule) GetMatch() string {
@@ -6682,17 +7165,279 @@ func (x *MailRule) GetServers() []string {
 	return nil
 }
 
+// An LDAP directory, such as Active Directory, from which recipients are kept up to date.
+// Example: {urls: ["ldaps://dc1.corp.example"], bases: ["DC=corp,DC=example"]}.
+type DirectorySource struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its servers; the first that answers is read. "ldap://" uses StartTLS.
+	// Required. Example: ["ldaps://dc1.corp.example", "ldaps://dc2.corp.example"].
+	Urls []string `protobuf:"bytes,1,rep,name=urls,proto3" json:"urls,omitempty"`
+	// File with the authorities that their certificates must come from, on each server that reads.
+	// Default: those of the host. Range: an absolute path. Example: /etc/postroad/corp-ca.pem.
+	CaFile string `protobuf:"bytes,2,opt,name=ca_file,json=caFile,proto3" json:"ca_file,omitempty"`
+	// "ldap://" goes without StartTLS: password and people cross the network in the clear.
+	Plaintext   bool                 `protobuf:"varint,3,opt,name=plaintext,proto3" json:"plaintext,omitempty"`
+	Credentials *OutboundCredentials `protobuf:"bytes,4,opt,name=credentials,proto3" json:"credentials,omitempty"`
+	// Where the recipients are, with all below.
+	// Required. Example: ["OU=People,DC=corp,DC=example"].
+	Bases []string `protobuf:"bytes,5,rep,name=bases,proto3" json:"bases,omitempty"`
+	// Which entries, as an LDAP filter (RFC 4515).
+	// Default: all that have an address or an alias. Example: (objectClass=inetOrgPerson).
+	Filter string `protobuf:"bytes,6,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Which attribute means what, where it is not the usual one: "FIELD=ATTRIBUTE,ATTRIBUTE".
+	// "FIELD=" reads none.
+	// Default: those of Active Directory, inetOrgPerson and inetLocalMailRecipient. Example:
+	// [addresses=mailAlias].
+	Attributes  []string          `protobuf:"bytes,7,rep,name=attributes,proto3" json:"attributes,omitempty"`
+	HomeServers []*HomeServerRule `protobuf:"bytes,8,rep,name=home_servers,json=homeServers,proto3" json:"home_servers,omitempty"`
+	// Accounts that are disabled there are no recipients. Shared mailboxes and rooms of Exchange,
+	// whose accounts are always disabled, stay.
+	SkipDisabled bool `protobuf:"varint,9,opt,name=skip_disabled,json=skipDisabled,proto3" json:"skip_disabled,omitempty"`
+	// Takes over a recipient that has an entry's primary address and was made by hand or from a
+	// file. Otherwise it stays as it is, and the entry is skipped.
+	Adopt bool `protobuf:"varint,10,opt,name=adopt,proto3" json:"adopt,omitempty"`
+	// The servers that may read it. One does so for all: the first that is up.
+	// Default: all, by name. Example: [paris-1].
+	Servers []string `protobuf:"bytes,11,rep,name=servers,proto3" json:"servers,omitempty"`
+	// How often changes are read.
+	// Default: 5m. Range: 1s or more. Example: 30s.
+	Interval *durationpb.Duration `protobuf:"bytes,12,opt,name=interval,proto3" json:"interval,omitempty"`
+	// How often everything is read.
+	// Default: 24h. Range: not below interval. Example: 6h.
+	FullInterval *durationpb.Duration `protobuf:"bytes,13,opt,name=full_interval,json=fullInterval,proto3" json:"full_interval,omitempty"`
+	// How long a connection, or one answer, may take.
+	// Default: 30s. Example: 2m.
+	Timeout *durationpb.Duration `protobuf:"bytes,14,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// A run that would remove more than so many percent of its recipients, or take addresses from
+	// them, changes nothing until `postroadctl source confirm`.
+	// Default: 5. Range: 1 to 100. Example: 10.
+	MaxRemoval int32 `protobuf:"varint,15,opt,name=max_removal,json=maxRemoval,proto3" json:"max_removal,omitempty"`
+	// It is read only by `postroadctl source sync`. Its recipients stay.
+	Paused        bool `protobuf:"varint,16,opt,name=paused,proto3" json:"paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DirectorySource) Reset() {
+	*x = DirectorySource{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DirectorySource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DirectorySource) ProtoMessage() {}
+
+func (x *DirectorySource) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DirectorySource.ProtoReflect.Descriptor instead.
+func (*DirectorySource) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *DirectorySource) GetUrls() []string {
+	if x != nil {
+		return x.Urls
+	}
+	return nil
+}
+
+func (x *DirectorySource) GetCaFile() string {
+	if x != nil {
+		return x.CaFile
+	}
+	return ""
+}
+
+func (x *DirectorySource) GetPlaintext() bool {
+	if x != nil {
+		return x.Plaintext
+	}
+	return false
+}
+
+func (x *DirectorySource) GetCredentials() *OutboundCredentials {
+	if x != nil {
+		return x.Credentials
+	}
+	return nil
+}
+
+func (x *DirectorySource) GetBases() []string {
+	if x != nil {
+		return x.Bases
+	}
+	return nil
+}
+
+func (x *DirectorySource) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *DirectorySource) GetAttributes() []string {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
+func (x *DirectorySource) GetHomeServers() []*HomeServerRule {
+	if x != nil {
+		return x.HomeServers
+	}
+	return nil
+}
+
+func (x *DirectorySource) GetSkipDisabled() bool {
+	if x != nil {
+		return x.SkipDisabled
+	}
+	return false
+}
+
+func (x *DirectorySource) GetAdopt() bool {
+	if x != nil {
+		return x.Adopt
+	}
+	return false
+}
+
+func (x *DirectorySource) GetServers() []string {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
+func (x *DirectorySource) GetInterval() *durationpb.Duration {
+	if x != nil {
+		return x.Interval
+	}
+	return nil
+}
+
+func (x *DirectorySource) GetFullInterval() *durationpb.Duration {
+	if x != nil {
+		return x.FullInterval
+	}
+	return nil
+}
+
+func (x *DirectorySource) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *DirectorySource) GetMaxRemoval() int32 {
+	if x != nil {
+		return x.MaxRemoval
+	}
+	return 0
+}
+
+func (x *DirectorySource) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+// Which server has an imported mailbox. The first rule whose filter fits counts; then the server
+// that the entry names, the one that has the mailbox now, a rule without a filter, the only server.
+type HomeServerRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whose mailboxes. Here the field `server` is what the entry names.
+	// Default: all others. Example: office = Paris.
+	Filter string `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
+	// The server.
+	// Required. Example: paris-1.
+	Server        string `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HomeServerRule) Reset() {
+	*x = HomeServerRule{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HomeServerRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HomeServerRule) ProtoMessage() {}
+
+func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HomeServerRule.ProtoReflect.Descriptor instead.
+func (*HomeServerRule) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *HomeServerRule) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *HomeServerRule) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
 var File_postroad_directory_v1_directory_proto protoreflect.FileDescriptor
 
 const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\n" +
-	"%postroad/directory/v1/directory.proto\x12\x15postroad.directory.v1\x1a\x1egoogle/protobuf/duration.proto\"x\n" +
+	"%postroad/directory/v1/directory.proto\x12\x15postroad.directory.v1\x1a\x1egoogle/protobuf/duration.proto\"\xe7\x01\n" +
 	"\bMetadata\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04guid\x18\x03 \x01(\tR\x04guid\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x03R\brevision\x12\x14\n" +
-	"\x05added\x18\x05 \x01(\x03R\x05added\"\xeb\b\n" +
+	"\x05added\x18\x05 \x01(\x03R\x05added\x12\x14\n" +
+	"\x05label\x18\x06 \x01(\tR\x05label\x129\n" +
+	"\x06source\x18\a \x01(\v2!.postroad.directory.v1.ProvenanceR\x06source\x12\x1c\n" +
+	"\tgenerated\x18\b \x03(\tR\tgenerated\"X\n" +
+	"\n" +
+	"Provenance\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x0e\n" +
+	"\x02dn\x18\x03 \x01(\tR\x02dn\x12\x16\n" +
+	"\x06edited\x18\x04 \x03(\tR\x06edited\"\xc0\t\n" +
 	"\x06Object\x12;\n" +
 	"\bmetadata\x18\x01 \x01(\v2\x1f.postroad.directory.v1.MetadataR\bmetadata\x12I\n" +
 	"\forganization\x18\n" +
@@ -6709,7 +7454,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x0emessage_format\x18\x14 \x01(\v2$.postroad.directory.v1.MessageFormatH\x00R\rmessageFormat\x12:\n" +
 	"\aaccount\x18\x15 \x01(\v2\x1e.postroad.directory.v1.AccountH\x00R\aaccount\x12=\n" +
 	"\bschedule\x18\x16 \x01(\v2\x1f.postroad.directory.v1.ScheduleH\x00R\bschedule\x12>\n" +
-	"\tmail_rule\x18\x17 \x01(\v2\x1f.postroad.directory.v1.MailRuleH\x00R\bmailRuleB\x06\n" +
+	"\tmail_rule\x18\x17 \x01(\v2\x1f.postroad.directory.v1.MailRuleH\x00R\bmailRule\x12S\n" +
+	"\x10directory_source\x18\x18 \x01(\v2&.postroad.directory.v1.DirectorySourceH\x00R\x0fdirectorySourceB\x06\n" +
 	"\x04spec\"\xdb\x02\n" +
 	"\fOrganization\x12\x1e\n" +
 	"\n" +
@@ -6824,12 +7570,13 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x0fhold_for_anyone\x18\t \x01(\bR\rholdForAnyone\x12?\n" +
 	"\x0emin_deliver_by\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\fminDeliverBy\x12!\n" +
-	"\fstrict_hello\x18\v \x01(\bR\vstrictHello\"\xba\x01\n" +
+	"\fstrict_hello\x18\v \x01(\bR\vstrictHello\"\xea\x01\n" +
 	"\fSenderPolicy\x12,\n" +
 	"\x12refuse_own_domains\x18\x01 \x01(\bR\x10refuseOwnDomains\x12(\n" +
 	"\x10own_domains_from\x18\x02 \x03(\tR\x0eownDomainsFrom\x12,\n" +
 	"\x12own_addresses_only\x18\x03 \x01(\bR\x10ownAddressesOnly\x12$\n" +
-	"\x0erefuse_null_mx\x18\x04 \x01(\bR\frefuseNullMx\"\x85\x01\n" +
+	"\x0erefuse_null_mx\x18\x04 \x01(\bR\frefuseNullMx\x12.\n" +
+	"\x13use_primary_address\x18\x05 \x01(\bR\x11usePrimaryAddress\"\x85\x01\n" +
 	"\x0fRecipientFilter\x12%\n" +
 	"\x0eaccept_unknown\x18\x01 \x01(\bR\racceptUnknown\x12\x18\n" +
 	"\arefused\x18\x02 \x03(\tR\arefused\x121\n" +
@@ -7099,20 +7846,52 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\bschedule\x18\x1e \x01(\tR\bschedule\x12+\n" +
 	"\x11oversize_schedule\x18\x1f \x01(\tR\x10oversizeSchedule\x12-\n" +
 	"\x12oversize_threshold\x18  \x01(\x03R\x11oversizeThresholdB\t\n" +
-	"\agateway\"u\n" +
+	"\agateway\"\xbe\x02\n" +
 	"\x0fRecipientPolicy\x12=\n" +
 	"\adomains\x18\x01 \x03(\v2#.postroad.directory.v1.PolicyDomainR\adomains\x12#\n" +
-	"\rtag_separator\x18\x02 \x01(\tR\ftagSeparator\">\n" +
+	"\rtag_separator\x18\x02 \x01(\tR\ftagSeparator\x12'\n" +
+	"\x0fprimary_address\x18\x03 \x01(\tR\x0eprimaryAddress\x12/\n" +
+	"\x13secondary_addresses\x18\x04 \x03(\tR\x12secondaryAddresses\x12+\n" +
+	"\x11retired_addresses\x18\x05 \x03(\tR\x10retiredAddresses\x12\x16\n" +
+	"\x06filter\x18\x06 \x01(\tR\x06filter\x12\x14\n" +
+	"\x05order\x18\a \x01(\x05R\x05order\x12\x12\n" +
+	"\x04note\x18\b \x01(\tR\x04note\">\n" +
 	"\fPolicyDomain\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
-	"\x06shared\x18\x02 \x01(\bR\x06shared\"\x8e\x02\n" +
+	"\x06shared\x18\x02 \x01(\bR\x06shared\"\xdf\x03\n" +
 	"\tRecipient\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12:\n" +
 	"\amailbox\x18\x03 \x01(\v2\x1e.postroad.directory.v1.MailboxH\x00R\amailbox\x12:\n" +
 	"\acontact\x18\x04 \x01(\v2\x1e.postroad.directory.v1.ContactH\x00R\acontact\x12@\n" +
-	"\x05group\x18\x05 \x01(\v2(.postroad.directory.v1.DistributionGroupH\x00R\x05groupB\x06\n" +
-	"\x04type\"\xad\x01\n" +
+	"\x05group\x18\x05 \x01(\v2(.postroad.directory.v1.DistributionGroupH\x00R\x05group\x12\x14\n" +
+	"\x05alias\x18\x06 \x01(\tR\x05alias\x125\n" +
+	"\x06person\x18\a \x01(\v2\x1d.postroad.directory.v1.PersonR\x06person\x120\n" +
+	"\x14exempt_from_policies\x18\b \x01(\bR\x12exemptFromPolicies\x12P\n" +
+	"\frestrictions\x18\t \x01(\v2,.postroad.directory.v1.RecipientRestrictionsR\frestrictionsB\x06\n" +
+	"\x04type\"\xf3\x01\n" +
+	"\x06Person\x12\x1d\n" +
+	"\n" +
+	"given_name\x18\x01 \x01(\tR\tgivenName\x12\x1a\n" +
+	"\binitials\x18\x02 \x01(\tR\binitials\x12\x18\n" +
+	"\asurname\x18\x03 \x01(\tR\asurname\x12\x18\n" +
+	"\acompany\x18\x04 \x01(\tR\acompany\x12\x1e\n" +
+	"\n" +
+	"department\x18\x05 \x01(\tR\n" +
+	"department\x12\x16\n" +
+	"\x06office\x18\x06 \x01(\tR\x06office\x12\x14\n" +
+	"\x05title\x18\a \x01(\tR\x05title\x12\x12\n" +
+	"\x04city\x18\b \x01(\tR\x04city\x12\x18\n" +
+	"\acountry\x18\t \x01(\tR\acountry\"\x8c\x02\n" +
+	"\x15RecipientRestrictions\x12<\n" +
+	"\x1aauthenticated_senders_only\x18\x01 \x01(\bR\x18authenticatedSendersOnly\x12\x1f\n" +
+	"\vaccept_from\x18\x02 \x03(\tR\n" +
+	"acceptFrom\x12\x1f\n" +
+	"\vreject_from\x18\x03 \x03(\tR\n" +
+	"rejectFrom\x12(\n" +
+	"\x10max_receive_size\x18\x04 \x01(\x03R\x0emaxReceiveSize\x12\"\n" +
+	"\rmax_send_size\x18\x05 \x01(\x03R\vmaxSendSize\x12%\n" +
+	"\x0emax_recipients\x18\x06 \x01(\x05R\rmaxRecipients\"\xad\x01\n" +
 	"\aMailbox\x12\x1f\n" +
 	"\vhome_server\x18\x01 \x01(\tR\n" +
 	"homeServer\x12\x1d\n" +
@@ -7125,9 +7904,12 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x04size\x18\x01 \x01(\x03R\x04size\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x05R\x05count\"0\n" +
 	"\aContact\x12%\n" +
-	"\x0etarget_address\x18\x01 \x01(\tR\rtargetAddress\"-\n" +
+	"\x0etarget_address\x18\x01 \x01(\tR\rtargetAddress\"\x83\x01\n" +
 	"\x11DistributionGroup\x12\x18\n" +
-	"\amembers\x18\x01 \x03(\tR\amembers\"\xa5\x01\n" +
+	"\amembers\x18\x01 \x03(\tR\amembers\x12\x16\n" +
+	"\x06filter\x18\x02 \x01(\tR\x06filter\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x12&\n" +
+	"\x0freport_to_owner\x18\x04 \x01(\bR\rreportToOwner\"\xa5\x01\n" +
 	"\rMessageFilter\x12\x18\n" +
 	"\asenders\x18\x01 \x03(\tR\asenders\x12#\n" +
 	"\rblank_senders\x18\n" +
@@ -7162,7 +7944,31 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x18\n" +
 	"\aexpires\x18\x05 \x01(\tR\aexpires\x12\x18\n" +
-	"\aservers\x18\x06 \x03(\tR\aservers*Q\n" +
+	"\aservers\x18\x06 \x03(\tR\aservers\"\xfc\x04\n" +
+	"\x0fDirectorySource\x12\x12\n" +
+	"\x04urls\x18\x01 \x03(\tR\x04urls\x12\x17\n" +
+	"\aca_file\x18\x02 \x01(\tR\x06caFile\x12\x1c\n" +
+	"\tplaintext\x18\x03 \x01(\bR\tplaintext\x12L\n" +
+	"\vcredentials\x18\x04 \x01(\v2*.postroad.directory.v1.OutboundCredentialsR\vcredentials\x12\x14\n" +
+	"\x05bases\x18\x05 \x03(\tR\x05bases\x12\x16\n" +
+	"\x06filter\x18\x06 \x01(\tR\x06filter\x12\x1e\n" +
+	"\n" +
+	"attributes\x18\a \x03(\tR\n" +
+	"attributes\x12H\n" +
+	"\fhome_servers\x18\b \x03(\v2%.postroad.directory.v1.HomeServerRuleR\vhomeServers\x12#\n" +
+	"\rskip_disabled\x18\t \x01(\bR\fskipDisabled\x12\x14\n" +
+	"\x05adopt\x18\n" +
+	" \x01(\bR\x05adopt\x12\x18\n" +
+	"\aservers\x18\v \x03(\tR\aservers\x125\n" +
+	"\binterval\x18\f \x01(\v2\x19.google.protobuf.DurationR\binterval\x12>\n" +
+	"\rfull_interval\x18\r \x01(\v2\x19.google.protobuf.DurationR\ffullInterval\x123\n" +
+	"\atimeout\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x1f\n" +
+	"\vmax_removal\x18\x0f \x01(\x05R\n" +
+	"maxRemoval\x12\x16\n" +
+	"\x06paused\x18\x10 \x01(\bR\x06paused\"@\n" +
+	"\x0eHomeServerRule\x12\x16\n" +
+	"\x06filter\x18\x01 \x01(\tR\x06filter\x12\x16\n" +
+	"\x06server\x18\x02 \x01(\tR\x06server*Q\n" +
 	"\tDrainMode\x12\x1a\n" +
 	"\x16DRAIN_MODE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fDRAIN_MODE_SOFT\x10\x01\x12\x13\n" +
@@ -7246,7 +8052,7 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 15)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(DrainMode)(0),                  // 0: postroad.directory.v1.DrainMode
 	(Preset)(0),                     // 1: postroad.directory.v1.Preset
@@ -7264,209 +8070,223 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(FilterAction)(0),               // 13: postroad.directory.v1.FilterAction
 	(MailRuleAction)(0),             // 14: postroad.directory.v1.MailRuleAction
 	(*Metadata)(nil),                // 15: postroad.directory.v1.Metadata
-	(*Object)(nil),                  // 16: postroad.directory.v1.Object
-	(*Organization)(nil),            // 17: postroad.directory.v1.Organization
-	(*ReportLimits)(nil),            // 18: postroad.directory.v1.ReportLimits
-	(*LinkStateTimings)(nil),        // 19: postroad.directory.v1.LinkStateTimings
-	(*RoutingGroup)(nil),            // 20: postroad.directory.v1.RoutingGroup
-	(*BackPressure)(nil),            // 21: postroad.directory.v1.BackPressure
-	(*Server)(nil),                  // 22: postroad.directory.v1.Server
-	(*ServerOutbound)(nil),          // 23: postroad.directory.v1.ServerOutbound
-	(*DrainNote)(nil),               // 24: postroad.directory.v1.DrainNote
-	(*LocalDelivery)(nil),           // 25: postroad.directory.v1.LocalDelivery
-	(*Maildir)(nil),                 // 26: postroad.directory.v1.Maildir
-	(*LMTP)(nil),                    // 27: postroad.directory.v1.LMTP
-	(*VirtualServer)(nil),           // 28: postroad.directory.v1.VirtualServer
-	(*ConnectionControl)(nil),       // 29: postroad.directory.v1.ConnectionControl
-	(*ProtocolPolicy)(nil),          // 30: postroad.directory.v1.ProtocolPolicy
-	(*SenderPolicy)(nil),            // 31: postroad.directory.v1.SenderPolicy
-	(*RecipientFilter)(nil),         // 32: postroad.directory.v1.RecipientFilter
-	(*FilterUse)(nil),               // 33: postroad.directory.v1.FilterUse
-	(*BlockLists)(nil),              // 34: postroad.directory.v1.BlockLists
-	(*BlockList)(nil),               // 35: postroad.directory.v1.BlockList
-	(*ProtocolLog)(nil),             // 36: postroad.directory.v1.ProtocolLog
-	(*DisplayNames)(nil),            // 37: postroad.directory.v1.DisplayNames
-	(*ServerTLS)(nil),               // 38: postroad.directory.v1.ServerTLS
-	(*CertificateFiles)(nil),        // 39: postroad.directory.v1.CertificateFiles
-	(*ServerAuthentication)(nil),    // 40: postroad.directory.v1.ServerAuthentication
-	(*RelayPolicy)(nil),             // 41: postroad.directory.v1.RelayPolicy
-	(*InboundLimits)(nil),           // 42: postroad.directory.v1.InboundLimits
-	(*RetryClock)(nil),              // 43: postroad.directory.v1.RetryClock
-	(*PriorityTimes)(nil),           // 44: postroad.directory.v1.PriorityTimes
-	(*Outbound)(nil),                // 45: postroad.directory.v1.Outbound
-	(*OutboundTimeouts)(nil),        // 46: postroad.directory.v1.OutboundTimeouts
-	(*Detection)(nil),               // 47: postroad.directory.v1.Detection
-	(*Damping)(nil),                 // 48: postroad.directory.v1.Damping
-	(*Restrictions)(nil),            // 49: postroad.directory.v1.Restrictions
-	(*BridgeheadWeight)(nil),        // 50: postroad.directory.v1.BridgeheadWeight
-	(*BridgeheadVirtualServer)(nil), // 51: postroad.directory.v1.BridgeheadVirtualServer
-	(*RoutingGroupConnector)(nil),   // 52: postroad.directory.v1.RoutingGroupConnector
-	(*AddressSpace)(nil),            // 53: postroad.directory.v1.AddressSpace
-	(*SMTPConnector)(nil),           // 54: postroad.directory.v1.SMTPConnector
-	(*SmartHostWeight)(nil),         // 55: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 56: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 57: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 58: postroad.directory.v1.OutboundCredentials
-	(*ForeignConnector)(nil),        // 59: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 60: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 61: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 62: postroad.directory.v1.Recipient
-	(*Mailbox)(nil),                 // 63: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 64: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 65: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 66: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 67: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 68: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 69: postroad.directory.v1.Account
-	(*ScramKeys)(nil),               // 70: postroad.directory.v1.ScramKeys
-	(*Schedule)(nil),                // 71: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 72: postroad.directory.v1.MailRule
-	(*durationpb.Duration)(nil),     // 73: google.protobuf.Duration
+	(*Provenance)(nil),              // 16: postroad.directory.v1.Provenance
+	(*Object)(nil),                  // 17: postroad.directory.v1.Object
+	(*Organization)(nil),            // 18: postroad.directory.v1.Organization
+	(*ReportLimits)(nil),            // 19: postroad.directory.v1.ReportLimits
+	(*LinkStateTimings)(nil),        // 20: postroad.directory.v1.LinkStateTimings
+	(*RoutingGroup)(nil),            // 21: postroad.directory.v1.RoutingGroup
+	(*BackPressure)(nil),            // 22: postroad.directory.v1.BackPressure
+	(*Server)(nil),                  // 23: postroad.directory.v1.Server
+	(*ServerOutbound)(nil),          // 24: postroad.directory.v1.ServerOutbound
+	(*DrainNote)(nil),               // 25: postroad.directory.v1.DrainNote
+	(*LocalDelivery)(nil),           // 26: postroad.directory.v1.LocalDelivery
+	(*Maildir)(nil),                 // 27: postroad.directory.v1.Maildir
+	(*LMTP)(nil),                    // 28: postroad.directory.v1.LMTP
+	(*VirtualServer)(nil),           // 29: postroad.directory.v1.VirtualServer
+	(*ConnectionControl)(nil),       // 30: postroad.directory.v1.ConnectionControl
+	(*ProtocolPolicy)(nil),          // 31: postroad.directory.v1.ProtocolPolicy
+	(*SenderPolicy)(nil),            // 32: postroad.directory.v1.SenderPolicy
+	(*RecipientFilter)(nil),         // 33: postroad.directory.v1.RecipientFilter
+	(*FilterUse)(nil),               // 34: postroad.directory.v1.FilterUse
+	(*BlockLists)(nil),              // 35: postroad.directory.v1.BlockLists
+	(*BlockList)(nil),               // 36: postroad.directory.v1.BlockList
+	(*ProtocolLog)(nil),             // 37: postroad.directory.v1.ProtocolLog
+	(*DisplayNames)(nil),            // 38: postroad.directory.v1.DisplayNames
+	(*ServerTLS)(nil),               // 39: postroad.directory.v1.ServerTLS
+	(*CertificateFiles)(nil),        // 40: postroad.directory.v1.CertificateFiles
+	(*ServerAuthentication)(nil),    // 41: postroad.directory.v1.ServerAuthentication
+	(*RelayPolicy)(nil),             // 42: postroad.directory.v1.RelayPolicy
+	(*InboundLimits)(nil),           // 43: postroad.directory.v1.InboundLimits
+	(*RetryClock)(nil),              // 44: postroad.directory.v1.RetryClock
+	(*PriorityTimes)(nil),           // 45: postroad.directory.v1.PriorityTimes
+	(*Outbound)(nil),                // 46: postroad.directory.v1.Outbound
+	(*OutboundTimeouts)(nil),        // 47: postroad.directory.v1.OutboundTimeouts
+	(*Detection)(nil),               // 48: postroad.directory.v1.Detection
+	(*Damping)(nil),                 // 49: postroad.directory.v1.Damping
+	(*Restrictions)(nil),            // 50: postroad.directory.v1.Restrictions
+	(*BridgeheadWeight)(nil),        // 51: postroad.directory.v1.BridgeheadWeight
+	(*BridgeheadVirtualServer)(nil), // 52: postroad.directory.v1.BridgeheadVirtualServer
+	(*RoutingGroupConnector)(nil),   // 53: postroad.directory.v1.RoutingGroupConnector
+	(*AddressSpace)(nil),            // 54: postroad.directory.v1.AddressSpace
+	(*SMTPConnector)(nil),           // 55: postroad.directory.v1.SMTPConnector
+	(*SmartHostWeight)(nil),         // 56: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 57: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 58: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 59: postroad.directory.v1.OutboundCredentials
+	(*ForeignConnector)(nil),        // 60: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 61: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 62: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 63: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 64: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 65: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 66: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 67: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 68: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 69: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 70: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 71: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 72: postroad.directory.v1.Account
+	(*ScramKeys)(nil),               // 73: postroad.directory.v1.ScramKeys
+	(*Schedule)(nil),                // 74: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 75: postroad.directory.v1.MailRule
+	(*DirectorySource)(nil),         // 76: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 77: postroad.directory.v1.HomeServerRule
+	(*durationpb.Duration)(nil),     // 78: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
-	15,  // 0: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
-	17,  // 1: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
-	20,  // 2: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
-	22,  // 3: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
-	28,  // 4: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
-	52,  // 5: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
-	54,  // 6: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	59,  // 7: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	60,  // 8: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	62,  // 9: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	67,  // 10: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	68,  // 11: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	69,  // 12: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	71,  // 13: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	72,  // 14: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	19,  // 15: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
-	18,  // 16: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
-	73,  // 17: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	73,  // 18: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	73,  // 19: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	73,  // 20: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	73,  // 21: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
-	25,  // 22: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
-	0,   // 23: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
-	23,  // 24: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
-	21,  // 25: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
-	24,  // 26: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
-	26,  // 27: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
-	27,  // 28: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	38,  // 29: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	40,  // 30: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	41,  // 31: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	42,  // 32: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	43,  // 33: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	45,  // 34: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
-	1,   // 35: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
-	2,   // 36: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	29,  // 37: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	30,  // 38: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	31,  // 39: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	32,  // 40: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	33,  // 41: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	34,  // 42: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	36,  // 43: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	37,  // 44: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	3,   // 45: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	3,   // 46: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	73,  // 47: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	73,  // 48: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	73,  // 49: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	35,  // 50: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	73,  // 51: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	4,   // 52: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	39,  // 53: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	73,  // 54: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	73,  // 55: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	73,  // 56: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	73,  // 57: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	73,  // 58: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	73,  // 59: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	73,  // 60: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	73,  // 61: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	73,  // 62: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	73,  // 63: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	73,  // 64: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	73,  // 65: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	73,  // 66: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	73,  // 67: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	44,  // 68: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	44,  // 69: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	73,  // 70: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	73,  // 71: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	73,  // 72: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	5,   // 73: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	46,  // 74: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	58,  // 75: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	73,  // 76: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	73,  // 77: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	73,  // 78: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	73,  // 79: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	73,  // 80: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	73,  // 81: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	73,  // 82: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	73,  // 83: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	73,  // 84: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	48,  // 85: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	73,  // 86: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	73,  // 87: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	73,  // 88: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	49,  // 89: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	47,  // 90: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	7,   // 91: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	0,   // 92: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	24,  // 93: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	6,   // 94: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	50,  // 95: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	51,  // 96: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	8,   // 97: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	53,  // 98: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	9,   // 99: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	57,  // 100: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	49,  // 101: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	47,  // 102: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	7,   // 103: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	10,  // 104: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	5,   // 105: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	58,  // 106: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	0,   // 107: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	24,  // 108: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	6,   // 109: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	50,  // 110: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	51,  // 111: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	56,  // 112: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	11,  // 113: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	55,  // 114: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	12,  // 115: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	58,  // 116: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	73,  // 117: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	53,  // 118: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	9,   // 119: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	27,  // 120: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	49,  // 121: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	47,  // 122: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	0,   // 123: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	24,  // 124: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	6,   // 125: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	50,  // 126: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	51,  // 127: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	7,   // 128: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	10,  // 129: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	61,  // 130: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	63,  // 131: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	65,  // 132: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	66,  // 133: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	64,  // 134: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	13,  // 135: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	70,  // 136: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	14,  // 137: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	138, // [138:138] is the sub-list for method output_type
-	138, // [138:138] is the sub-list for method input_type
-	138, // [138:138] is the sub-list for extension type_name
-	138, // [138:138] is the sub-list for extension extendee
-	0,   // [0:138] is the sub-list for field type_name
+	16,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
+	15,  // 1: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
+	18,  // 2: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
+	21,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
+	23,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
+	29,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
+	53,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
+	55,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
+	60,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	61,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	63,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	70,  // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	71,  // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	72,  // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	74,  // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	75,  // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	76,  // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	20,  // 17: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
+	19,  // 18: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
+	78,  // 19: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	78,  // 20: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	78,  // 21: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	78,  // 22: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	78,  // 23: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	26,  // 24: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
+	0,   // 25: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
+	24,  // 26: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
+	22,  // 27: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
+	25,  // 28: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
+	27,  // 29: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
+	28,  // 30: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
+	39,  // 31: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	41,  // 32: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	42,  // 33: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	43,  // 34: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	44,  // 35: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	46,  // 36: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	1,   // 37: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
+	2,   // 38: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
+	30,  // 39: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	31,  // 40: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	32,  // 41: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	33,  // 42: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	34,  // 43: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	35,  // 44: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	37,  // 45: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	38,  // 46: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	3,   // 47: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	3,   // 48: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	78,  // 49: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	78,  // 50: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	78,  // 51: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	36,  // 52: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	78,  // 53: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	4,   // 54: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	40,  // 55: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	78,  // 56: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	78,  // 57: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	78,  // 58: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	78,  // 59: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	78,  // 60: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	78,  // 61: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	78,  // 62: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	78,  // 63: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	78,  // 64: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	78,  // 65: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	78,  // 66: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	78,  // 67: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	78,  // 68: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	78,  // 69: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	45,  // 70: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	45,  // 71: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	78,  // 72: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	78,  // 73: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	78,  // 74: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	5,   // 75: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	47,  // 76: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	59,  // 77: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	78,  // 78: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	78,  // 79: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	78,  // 80: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	78,  // 81: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	78,  // 82: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	78,  // 83: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	78,  // 84: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	78,  // 85: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	78,  // 86: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	49,  // 87: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	78,  // 88: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	78,  // 89: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	78,  // 90: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	50,  // 91: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	48,  // 92: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	7,   // 93: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	0,   // 94: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	25,  // 95: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	6,   // 96: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	51,  // 97: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	52,  // 98: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	8,   // 99: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	54,  // 100: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	9,   // 101: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	58,  // 102: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	50,  // 103: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	48,  // 104: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	7,   // 105: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	10,  // 106: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	5,   // 107: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	59,  // 108: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	0,   // 109: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	25,  // 110: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	6,   // 111: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	51,  // 112: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	52,  // 113: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	57,  // 114: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	11,  // 115: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	56,  // 116: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	12,  // 117: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	59,  // 118: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	78,  // 119: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	54,  // 120: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	9,   // 121: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	28,  // 122: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	50,  // 123: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	48,  // 124: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	0,   // 125: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	25,  // 126: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	6,   // 127: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	51,  // 128: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	52,  // 129: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	7,   // 130: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	10,  // 131: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	62,  // 132: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	66,  // 133: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	68,  // 134: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	69,  // 135: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	64,  // 136: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	65,  // 137: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	67,  // 138: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	13,  // 139: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	73,  // 140: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	14,  // 141: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	59,  // 142: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	77,  // 143: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	78,  // 144: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	78,  // 145: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	78,  // 146: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	147, // [147:147] is the sub-list for method output_type
+	147, // [147:147] is the sub-list for method input_type
+	147, // [147:147] is the sub-list for extension type_name
+	147, // [147:147] is the sub-list for extension extendee
+	0,   // [0:147] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -7474,7 +8294,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 	if File_postroad_directory_v1_directory_proto != nil {
 		return
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[1].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[2].OneofWrappers = []any{
 		(*Object_Organization)(nil),
 		(*Object_RoutingGroup)(nil),
 		(*Object_Server)(nil),
@@ -7489,17 +8309,18 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*Object_Account)(nil),
 		(*Object_Schedule)(nil),
 		(*Object_MailRule)(nil),
+		(*Object_DirectorySource)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[10].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[11].OneofWrappers = []any{
 		(*LocalDelivery_Maildir)(nil),
 		(*LocalDelivery_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[32].OneofWrappers = []any{}
-	file_postroad_directory_v1_directory_proto_msgTypes[44].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[33].OneofWrappers = []any{}
+	file_postroad_directory_v1_directory_proto_msgTypes[45].OneofWrappers = []any{
 		(*ForeignConnector_DropDirectory)(nil),
 		(*ForeignConnector_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[47].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[48].OneofWrappers = []any{
 		(*Recipient_Mailbox)(nil),
 		(*Recipient_Contact)(nil),
 		(*Recipient_Group)(nil),
@@ -7510,7 +8331,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      15,
-			NumMessages:   58,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -76,6 +76,524 @@ func (Action) EnumDescriptor() ([]byte, []int) {
 	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{0}
 }
 
+type ApplyLabelledRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Part  *ApplyRequest          `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"`
+	// In the first part, like prune.
+	Label         string `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
+	Prune         bool   `protobuf:"varint,3,opt,name=prune,proto3" json:"prune,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApplyLabelledRequest) Reset() {
+	*x = ApplyLabelledRequest{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApplyLabelledRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApplyLabelledRequest) ProtoMessage() {}
+
+func (x *ApplyLabelledRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApplyLabelledRequest.ProtoReflect.Descriptor instead.
+func (*ApplyLabelledRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ApplyLabelledRequest) GetPart() *ApplyRequest {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+func (x *ApplyLabelledRequest) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *ApplyLabelledRequest) GetPrune() bool {
+	if x != nil {
+		return x.Prune
+	}
+	return false
+}
+
+type ApplyLabelledResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Part          *ApplyResponse         `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ApplyLabelledResponse) Reset() {
+	*x = ApplyLabelledResponse{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ApplyLabelledResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ApplyLabelledResponse) ProtoMessage() {}
+
+func (x *ApplyLabelledResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ApplyLabelledResponse.ProtoReflect.Descriptor instead.
+func (*ApplyLabelledResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ApplyLabelledResponse) GetPart() *ApplyResponse {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+// All parts together are one request; all but entries counts in the first.
+type ImportRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Entries []*ImportEntry         `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// Name of the source. An import changes and deletes only recipients of its source.
+	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	// The fields of a Recipient that the source has, as written: "displayName", "person.surname",
+	// "group.members". Others keep their values, unless an entry has one; without "addresses"
+	// those of an entry are added, and without "type" a contact or group does not become a
+	// mailbox. Empty: it has all.
+	Fields      []string          `protobuf:"bytes,3,rep,name=fields,proto3" json:"fields,omitempty"`
+	HomeServers []*HomeServerRule `protobuf:"bytes,4,rep,name=home_servers,json=homeServers,proto3" json:"home_servers,omitempty"`
+	// Delete the source's recipients that are not among the entries.
+	Prune bool `protobuf:"varint,5,opt,name=prune,proto3" json:"prune,omitempty"`
+	// As in DirectorySource.
+	Adopt      bool  `protobuf:"varint,6,opt,name=adopt,proto3" json:"adopt,omitempty"`
+	MaxRemoval int32 `protobuf:"varint,7,opt,name=max_removal,json=maxRemoval,proto3" json:"max_removal,omitempty"`
+	// ImportHold.token of an earlier answer: exactly these removals are wanted.
+	Confirm string `protobuf:"bytes,8,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	DryRun  bool   `protobuf:"varint,9,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// As in ApplyRequest.
+	Reason        string `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportRequest) Reset() {
+	*x = ImportRequest{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportRequest) ProtoMessage() {}
+
+func (x *ImportRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportRequest.ProtoReflect.Descriptor instead.
+func (*ImportRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ImportRequest) GetEntries() []*ImportEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *ImportRequest) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *ImportRequest) GetFields() []string {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
+func (x *ImportRequest) GetHomeServers() []*HomeServerRule {
+	if x != nil {
+		return x.HomeServers
+	}
+	return nil
+}
+
+func (x *ImportRequest) GetPrune() bool {
+	if x != nil {
+		return x.Prune
+	}
+	return false
+}
+
+func (x *ImportRequest) GetAdopt() bool {
+	if x != nil {
+		return x.Adopt
+	}
+	return false
+}
+
+func (x *ImportRequest) GetMaxRemoval() int32 {
+	if x != nil {
+		return x.MaxRemoval
+	}
+	return 0
+}
+
+func (x *ImportRequest) GetConfirm() string {
+	if x != nil {
+		return x.Confirm
+	}
+	return ""
+}
+
+func (x *ImportRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ImportRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// ImportEntry is a person, contact or group as another directory has it.
+type ImportEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Where a person finds it: "line 12". Empty: the dn says it.
+	Place string `protobuf:"bytes,1,opt,name=place,proto3" json:"place,omitempty"`
+	// What stays through renames and moves, such as objectGUID; may be empty.
+	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// In one spelling for all that mean the same, but for letter case; may be empty.
+	Dn string `protobuf:"bytes,3,opt,name=dn,proto3" json:"dn,omitempty"`
+	// What other entries may call it, beside its dn, addresses and alias: uid, name.
+	Keys []string `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
+	// With its type set. Members, owner, acceptFrom, rejectFrom and forwardTo are a dn, key, alias
+	// or address. homeServer is what the source says, or empty.
+	Recipient *Recipient `protobuf:"bytes,5,opt,name=recipient,proto3" json:"recipient,omitempty"`
+	// Why it cannot be read. It is skipped, and a recipient that was made of it stays.
+	Problem string `protobuf:"bytes,6,opt,name=problem,proto3" json:"problem,omitempty"`
+	// What was left out of it, and why.
+	Notes         []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportEntry) Reset() {
+	*x = ImportEntry{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportEntry) ProtoMessage() {}
+
+func (x *ImportEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportEntry.ProtoReflect.Descriptor instead.
+func (*ImportEntry) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ImportEntry) GetPlace() string {
+	if x != nil {
+		return x.Place
+	}
+	return ""
+}
+
+func (x *ImportEntry) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ImportEntry) GetDn() string {
+	if x != nil {
+		return x.Dn
+	}
+	return ""
+}
+
+func (x *ImportEntry) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *ImportEntry) GetRecipient() *Recipient {
+	if x != nil {
+		return x.Recipient
+	}
+	return nil
+}
+
+func (x *ImportEntry) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *ImportEntry) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+type ImportResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Without recipients that stay as they are.
+	Part  *ApplyResponse `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"`
+	Notes []*ImportNote  `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
+	// In the last part, like hold.
+	Unchanged int32 `protobuf:"varint,3,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// Set if nothing was changed because too much would be removed; part says what would be.
+	Hold          *ImportHold `protobuf:"bytes,4,opt,name=hold,proto3" json:"hold,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportResponse) Reset() {
+	*x = ImportResponse{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportResponse) ProtoMessage() {}
+
+func (x *ImportResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportResponse.ProtoReflect.Descriptor instead.
+func (*ImportResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ImportResponse) GetPart() *ApplyResponse {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+func (x *ImportResponse) GetNotes() []*ImportNote {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *ImportResponse) GetUnchanged() int32 {
+	if x != nil {
+		return x.Unchanged
+	}
+	return 0
+}
+
+func (x *ImportResponse) GetHold() *ImportHold {
+	if x != nil {
+		return x.Hold
+	}
+	return nil
+}
+
+// ImportNote is what an import could not take as it is.
+type ImportNote struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Place  string                 `protobuf:"bytes,1,opt,name=place,proto3" json:"place,omitempty"`
+	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The whole entry was skipped, not a part of it.
+	Skipped       bool `protobuf:"varint,3,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportNote) Reset() {
+	*x = ImportNote{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportNote) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportNote) ProtoMessage() {}
+
+func (x *ImportNote) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportNote.ProtoReflect.Descriptor instead.
+func (*ImportNote) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ImportNote) GetPlace() string {
+	if x != nil {
+		return x.Place
+	}
+	return ""
+}
+
+func (x *ImportNote) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ImportNote) GetSkipped() bool {
+	if x != nil {
+		return x.Skipped
+	}
+	return false
+}
+
+type ImportHold struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For people: how many of how many, and some names.
+	Reason        string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	Token         string `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportHold) Reset() {
+	*x = ImportHold{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportHold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportHold) ProtoMessage() {}
+
+func (x *ImportHold) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportHold.ProtoReflect.Descriptor instead.
+func (*ImportHold) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ImportHold) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ImportHold) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
 // Member is one of the processes of etcd that keep the directory.
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -103,7 +621,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[0]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -115,7 +633,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[0]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -128,7 +646,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{0}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Member) GetName() string {
@@ -211,7 +729,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[1]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -223,7 +741,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[1]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -236,7 +754,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{1}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RemoveMemberRequest) GetMember() string {
@@ -257,7 +775,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[2]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -269,7 +787,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[2]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -282,7 +800,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{2}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() *Member {
@@ -311,7 +829,7 @@ type ApplyProvisionallyRequest struct {
 
 func (x *ApplyProvisionallyRequest) Reset() {
 	*x = ApplyProvisionallyRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[3]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +841,7 @@ func (x *ApplyProvisionallyRequest) String() string {
 func (*ApplyProvisionallyRequest) ProtoMessage() {}
 
 func (x *ApplyProvisionallyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[3]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +854,7 @@ func (x *ApplyProvisionallyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyProvisionallyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyProvisionallyRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{3}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ApplyProvisionallyRequest) GetPart() *ApplyRequest {
@@ -362,7 +880,7 @@ type ApplyProvisionallyResponse struct {
 
 func (x *ApplyProvisionallyResponse) Reset() {
 	*x = ApplyProvisionallyResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[4]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -374,7 +892,7 @@ func (x *ApplyProvisionallyResponse) String() string {
 func (*ApplyProvisionallyResponse) ProtoMessage() {}
 
 func (x *ApplyProvisionallyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[4]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -387,7 +905,7 @@ func (x *ApplyProvisionallyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyProvisionallyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyProvisionallyResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{4}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ApplyProvisionallyResponse) GetPart() *ApplyResponse {
@@ -405,7 +923,7 @@ type ConfirmRequest struct {
 
 func (x *ConfirmRequest) Reset() {
 	*x = ConfirmRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[5]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +935,7 @@ func (x *ConfirmRequest) String() string {
 func (*ConfirmRequest) ProtoMessage() {}
 
 func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[5]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +948,7 @@ func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{5}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{12}
 }
 
 type ConfirmResponse struct {
@@ -442,7 +960,7 @@ type ConfirmResponse struct {
 
 func (x *ConfirmResponse) Reset() {
 	*x = ConfirmResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[6]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -454,7 +972,7 @@ func (x *ConfirmResponse) String() string {
 func (*ConfirmResponse) ProtoMessage() {}
 
 func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[6]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -467,7 +985,7 @@ func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{6}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ConfirmResponse) GetConfirmed() *Unconfirmed {
@@ -490,7 +1008,7 @@ type Unconfirmed struct {
 
 func (x *Unconfirmed) Reset() {
 	*x = Unconfirmed{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[7]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +1020,7 @@ func (x *Unconfirmed) String() string {
 func (*Unconfirmed) ProtoMessage() {}
 
 func (x *Unconfirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[7]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +1033,7 @@ func (x *Unconfirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconfirmed.ProtoReflect.Descriptor instead.
 func (*Unconfirmed) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{7}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Unconfirmed) GetRevision() int64 {
@@ -548,7 +1066,7 @@ type LoggedRequest struct {
 
 func (x *LoggedRequest) Reset() {
 	*x = LoggedRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[8]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +1078,7 @@ func (x *LoggedRequest) String() string {
 func (*LoggedRequest) ProtoMessage() {}
 
 func (x *LoggedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[8]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +1091,7 @@ func (x *LoggedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedRequest.ProtoReflect.Descriptor instead.
 func (*LoggedRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{8}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LoggedRequest) GetRevision() int64 {
@@ -594,7 +1112,7 @@ type LoggedResponse struct {
 
 func (x *LoggedResponse) Reset() {
 	*x = LoggedResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[9]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +1124,7 @@ func (x *LoggedResponse) String() string {
 func (*LoggedResponse) ProtoMessage() {}
 
 func (x *LoggedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[9]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +1137,7 @@ func (x *LoggedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedResponse.ProtoReflect.Descriptor instead.
 func (*LoggedResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{9}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LoggedResponse) GetEntry() *LogEntry {
@@ -651,7 +1169,7 @@ type UndoRequest struct {
 
 func (x *UndoRequest) Reset() {
 	*x = UndoRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[10]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +1181,7 @@ func (x *UndoRequest) String() string {
 func (*UndoRequest) ProtoMessage() {}
 
 func (x *UndoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[10]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +1194,7 @@ func (x *UndoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoRequest.ProtoReflect.Descriptor instead.
 func (*UndoRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{10}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UndoRequest) GetRevision() int64 {
@@ -716,7 +1234,7 @@ type UndoResponse struct {
 
 func (x *UndoResponse) Reset() {
 	*x = UndoResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[11]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -728,7 +1246,7 @@ func (x *UndoResponse) String() string {
 func (*UndoResponse) ProtoMessage() {}
 
 func (x *UndoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[11]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -741,7 +1259,7 @@ func (x *UndoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoResponse.ProtoReflect.Descriptor instead.
 func (*UndoResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{11}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UndoResponse) GetPart() *ApplyResponse {
@@ -761,7 +1279,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[12]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -773,7 +1291,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[12]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -786,7 +1304,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{12}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LogRequest) GetLimit() int32 {
@@ -807,7 +1325,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[13]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +1337,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[13]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +1350,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{13}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LogResponse) GetEntries() []*LogEntry {
@@ -876,7 +1394,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[14]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +1406,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[14]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +1419,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{14}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LogEntry) GetRevision() int64 {
@@ -990,7 +1508,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[15]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1002,7 +1520,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[15]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1015,7 +1533,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{15}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListRequest) GetGet() *GetRequest {
@@ -1034,7 +1552,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[16]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1046,7 +1564,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[16]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1059,7 +1577,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{16}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListResponse) GetPart() *GetResponse {
@@ -1079,7 +1597,7 @@ type ApplyAllRequest struct {
 
 func (x *ApplyAllRequest) Reset() {
 	*x = ApplyAllRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[17]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1609,7 @@ func (x *ApplyAllRequest) String() string {
 func (*ApplyAllRequest) ProtoMessage() {}
 
 func (x *ApplyAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[17]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1622,7 @@ func (x *ApplyAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyAllRequest.ProtoReflect.Descriptor instead.
 func (*ApplyAllRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{17}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ApplyAllRequest) GetPart() *ApplyRequest {
@@ -1124,7 +1642,7 @@ type ApplyAllResponse struct {
 
 func (x *ApplyAllResponse) Reset() {
 	*x = ApplyAllResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[18]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1654,7 @@ func (x *ApplyAllResponse) String() string {
 func (*ApplyAllResponse) ProtoMessage() {}
 
 func (x *ApplyAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[18]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1667,7 @@ func (x *ApplyAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyAllResponse.ProtoReflect.Descriptor instead.
 func (*ApplyAllResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{18}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ApplyAllResponse) GetPart() *ApplyResponse {
@@ -1169,7 +1687,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[19]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1699,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[19]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1712,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{19}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BackupRequest) GetKept() bool {
@@ -1224,7 +1742,7 @@ type BackupOrigin struct {
 
 func (x *BackupOrigin) Reset() {
 	*x = BackupOrigin{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[20]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1236,7 +1754,7 @@ func (x *BackupOrigin) String() string {
 func (*BackupOrigin) ProtoMessage() {}
 
 func (x *BackupOrigin) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[20]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1249,7 +1767,7 @@ func (x *BackupOrigin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrigin.ProtoReflect.Descriptor instead.
 func (*BackupOrigin) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{20}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BackupOrigin) GetFormat() int32 {
@@ -1305,7 +1823,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[21]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1835,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[21]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1848,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{21}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BackupResponse) GetOrigin() *BackupOrigin {
@@ -1363,7 +1881,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[22]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1893,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[22]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1906,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{22}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RestoreRequest) GetOrigin() *BackupOrigin {
@@ -1435,7 +1953,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[23]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1447,7 +1965,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[23]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1460,7 +1978,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{23}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RestoreResponse) GetPart() *ApplyResponse {
@@ -1478,7 +1996,7 @@ type AcceptRequest struct {
 
 func (x *AcceptRequest) Reset() {
 	*x = AcceptRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[24]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +2008,7 @@ func (x *AcceptRequest) String() string {
 func (*AcceptRequest) ProtoMessage() {}
 
 func (x *AcceptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[24]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +2021,7 @@ func (x *AcceptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRequest.ProtoReflect.Descriptor instead.
 func (*AcceptRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{24}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{31}
 }
 
 type AcceptResponse struct {
@@ -1517,7 +2035,7 @@ type AcceptResponse struct {
 
 func (x *AcceptResponse) Reset() {
 	*x = AcceptResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[25]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +2047,7 @@ func (x *AcceptResponse) String() string {
 func (*AcceptResponse) ProtoMessage() {}
 
 func (x *AcceptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[25]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +2060,7 @@ func (x *AcceptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptResponse.ProtoReflect.Descriptor instead.
 func (*AcceptResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{25}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AcceptResponse) GetReason() string {
@@ -1572,7 +2090,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[26]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1584,7 +2102,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[26]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1597,7 +2115,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{26}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ApplyRequest) GetObjects() []*Object {
@@ -1632,7 +2150,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[27]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +2162,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[27]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +2175,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{27}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ApplyResponse) GetChanges() []*Change {
@@ -1692,7 +2210,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[28]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1704,7 +2222,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[28]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1717,7 +2235,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{28}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Change) GetAction() Action {
@@ -1752,7 +2270,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[29]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1764,7 +2282,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[29]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1777,7 +2295,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{29}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetRequest) GetKind() string {
@@ -1808,7 +2326,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1820,7 +2338,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1833,7 +2351,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{30}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetResponse) GetObjects() []*Object {
@@ -1879,7 +2397,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1891,7 +2409,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1904,7 +2422,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{31}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DeleteRequest) GetKind() string {
@@ -1952,7 +2470,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2482,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2495,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{32}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DeleteResponse) GetChange() *Change {
@@ -1998,7 +2516,48 @@ var File_postroad_directory_v1_service_proto protoreflect.FileDescriptor
 
 const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\n" +
-	"#postroad/directory/v1/service.proto\x12\x15postroad.directory.v1\x1a%postroad/directory/v1/directory.proto\"\xec\x01\n" +
+	"#postroad/directory/v1/service.proto\x12\x15postroad.directory.v1\x1a%postroad/directory/v1/directory.proto\"{\n" +
+	"\x14ApplyLabelledRequest\x127\n" +
+	"\x04part\x18\x01 \x01(\v2#.postroad.directory.v1.ApplyRequestR\x04part\x12\x14\n" +
+	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
+	"\x05prune\x18\x03 \x01(\bR\x05prune\"Q\n" +
+	"\x15ApplyLabelledResponse\x128\n" +
+	"\x04part\x18\x01 \x01(\v2$.postroad.directory.v1.ApplyResponseR\x04part\"\xdf\x02\n" +
+	"\rImportRequest\x12<\n" +
+	"\aentries\x18\x01 \x03(\v2\".postroad.directory.v1.ImportEntryR\aentries\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
+	"\x06fields\x18\x03 \x03(\tR\x06fields\x12H\n" +
+	"\fhome_servers\x18\x04 \x03(\v2%.postroad.directory.v1.HomeServerRuleR\vhomeServers\x12\x14\n" +
+	"\x05prune\x18\x05 \x01(\bR\x05prune\x12\x14\n" +
+	"\x05adopt\x18\x06 \x01(\bR\x05adopt\x12\x1f\n" +
+	"\vmax_removal\x18\a \x01(\x05R\n" +
+	"maxRemoval\x12\x18\n" +
+	"\aconfirm\x18\b \x01(\tR\aconfirm\x12\x17\n" +
+	"\adry_run\x18\t \x01(\bR\x06dryRun\x12\x16\n" +
+	"\x06reason\x18\n" +
+	" \x01(\tR\x06reason\"\xc7\x01\n" +
+	"\vImportEntry\x12\x14\n" +
+	"\x05place\x18\x01 \x01(\tR\x05place\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x0e\n" +
+	"\x02dn\x18\x03 \x01(\tR\x02dn\x12\x12\n" +
+	"\x04keys\x18\x04 \x03(\tR\x04keys\x12>\n" +
+	"\trecipient\x18\x05 \x01(\v2 .postroad.directory.v1.RecipientR\trecipient\x12\x18\n" +
+	"\aproblem\x18\x06 \x01(\tR\aproblem\x12\x14\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\"\xd8\x01\n" +
+	"\x0eImportResponse\x128\n" +
+	"\x04part\x18\x01 \x01(\v2$.postroad.directory.v1.ApplyResponseR\x04part\x127\n" +
+	"\x05notes\x18\x02 \x03(\v2!.postroad.directory.v1.ImportNoteR\x05notes\x12\x1c\n" +
+	"\tunchanged\x18\x03 \x01(\x05R\tunchanged\x125\n" +
+	"\x04hold\x18\x04 \x01(\v2!.postroad.directory.v1.ImportHoldR\x04hold\"T\n" +
+	"\n" +
+	"ImportNote\x12\x14\n" +
+	"\x05place\x18\x01 \x01(\tR\x05place\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n" +
+	"\askipped\x18\x03 \x01(\bR\askipped\":\n" +
+	"\n" +
+	"ImportHold\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\"\xec\x01\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -2127,8 +2686,7 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\x0eACTION_CREATED\x10\x01\x12\x12\n" +
 	"\x0eACTION_CHANGED\x10\x02\x12\x14\n" +
 	"\x10ACTION_UNCHANGED\x10\x03\x12\x12\n" +
-	"\x0eACTION_DELETED\x10\x042\x89\n" +
-	"\n" +
+	"\x0eACTION_DELETED\x10\x042\xd4\v\n" +
 	"\x10DirectoryService\x12R\n" +
 	"\x05Apply\x12#.postroad.directory.v1.ApplyRequest\x1a$.postroad.directory.v1.ApplyResponse\x12L\n" +
 	"\x03Get\x12!.postroad.directory.v1.GetRequest\x1a\".postroad.directory.v1.GetResponse\x12U\n" +
@@ -2143,7 +2701,9 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\x06Logged\x12$.postroad.directory.v1.LoggedRequest\x1a%.postroad.directory.v1.LoggedResponse0\x01\x12Q\n" +
 	"\x04Undo\x12\".postroad.directory.v1.UndoRequest\x1a#.postroad.directory.v1.UndoResponse0\x01\x12}\n" +
 	"\x12ApplyProvisionally\x120.postroad.directory.v1.ApplyProvisionallyRequest\x1a1.postroad.directory.v1.ApplyProvisionallyResponse(\x010\x01\x12X\n" +
-	"\aConfirm\x12%.postroad.directory.v1.ConfirmRequest\x1a&.postroad.directory.v1.ConfirmResponseBFZDgithub.com/postroad/postroad/proto/postroad/directory/v1;directoryv1b\x06proto3"
+	"\aConfirm\x12%.postroad.directory.v1.ConfirmRequest\x1a&.postroad.directory.v1.ConfirmResponse\x12n\n" +
+	"\rApplyLabelled\x12+.postroad.directory.v1.ApplyLabelledRequest\x1a,.postroad.directory.v1.ApplyLabelledResponse(\x010\x01\x12Y\n" +
+	"\x06Import\x12$.postroad.directory.v1.ImportRequest\x1a%.postroad.directory.v1.ImportResponse(\x010\x01BFZDgithub.com/postroad/postroad/proto/postroad/directory/v1;directoryv1b\x06proto3"
 
 var (
 	file_postroad_directory_v1_service_proto_rawDescOnce sync.Once
@@ -2158,103 +2718,124 @@ func file_postroad_directory_v1_service_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postroad_directory_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_postroad_directory_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_postroad_directory_v1_service_proto_goTypes = []any{
 	(Action)(0),                        // 0: postroad.directory.v1.Action
-	(*Member)(nil),                     // 1: postroad.directory.v1.Member
-	(*RemoveMemberRequest)(nil),        // 2: postroad.directory.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),       // 3: postroad.directory.v1.RemoveMemberResponse
-	(*ApplyProvisionallyRequest)(nil),  // 4: postroad.directory.v1.ApplyProvisionallyRequest
-	(*ApplyProvisionallyResponse)(nil), // 5: postroad.directory.v1.ApplyProvisionallyResponse
-	(*ConfirmRequest)(nil),             // 6: postroad.directory.v1.ConfirmRequest
-	(*ConfirmResponse)(nil),            // 7: postroad.directory.v1.ConfirmResponse
-	(*Unconfirmed)(nil),                // 8: postroad.directory.v1.Unconfirmed
-	(*LoggedRequest)(nil),              // 9: postroad.directory.v1.LoggedRequest
-	(*LoggedResponse)(nil),             // 10: postroad.directory.v1.LoggedResponse
-	(*UndoRequest)(nil),                // 11: postroad.directory.v1.UndoRequest
-	(*UndoResponse)(nil),               // 12: postroad.directory.v1.UndoResponse
-	(*LogRequest)(nil),                 // 13: postroad.directory.v1.LogRequest
-	(*LogResponse)(nil),                // 14: postroad.directory.v1.LogResponse
-	(*LogEntry)(nil),                   // 15: postroad.directory.v1.LogEntry
-	(*ListRequest)(nil),                // 16: postroad.directory.v1.ListRequest
-	(*ListResponse)(nil),               // 17: postroad.directory.v1.ListResponse
-	(*ApplyAllRequest)(nil),            // 18: postroad.directory.v1.ApplyAllRequest
-	(*ApplyAllResponse)(nil),           // 19: postroad.directory.v1.ApplyAllResponse
-	(*BackupRequest)(nil),              // 20: postroad.directory.v1.BackupRequest
-	(*BackupOrigin)(nil),               // 21: postroad.directory.v1.BackupOrigin
-	(*BackupResponse)(nil),             // 22: postroad.directory.v1.BackupResponse
-	(*RestoreRequest)(nil),             // 23: postroad.directory.v1.RestoreRequest
-	(*RestoreResponse)(nil),            // 24: postroad.directory.v1.RestoreResponse
-	(*AcceptRequest)(nil),              // 25: postroad.directory.v1.AcceptRequest
-	(*AcceptResponse)(nil),             // 26: postroad.directory.v1.AcceptResponse
-	(*ApplyRequest)(nil),               // 27: postroad.directory.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 28: postroad.directory.v1.ApplyResponse
-	(*Change)(nil),                     // 29: postroad.directory.v1.Change
-	(*GetRequest)(nil),                 // 30: postroad.directory.v1.GetRequest
-	(*GetResponse)(nil),                // 31: postroad.directory.v1.GetResponse
-	(*DeleteRequest)(nil),              // 32: postroad.directory.v1.DeleteRequest
-	(*DeleteResponse)(nil),             // 33: postroad.directory.v1.DeleteResponse
-	(*Object)(nil),                     // 34: postroad.directory.v1.Object
+	(*ApplyLabelledRequest)(nil),       // 1: postroad.directory.v1.ApplyLabelledRequest
+	(*ApplyLabelledResponse)(nil),      // 2: postroad.directory.v1.ApplyLabelledResponse
+	(*ImportRequest)(nil),              // 3: postroad.directory.v1.ImportRequest
+	(*ImportEntry)(nil),                // 4: postroad.directory.v1.ImportEntry
+	(*ImportResponse)(nil),             // 5: postroad.directory.v1.ImportResponse
+	(*ImportNote)(nil),                 // 6: postroad.directory.v1.ImportNote
+	(*ImportHold)(nil),                 // 7: postroad.directory.v1.ImportHold
+	(*Member)(nil),                     // 8: postroad.directory.v1.Member
+	(*RemoveMemberRequest)(nil),        // 9: postroad.directory.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),       // 10: postroad.directory.v1.RemoveMemberResponse
+	(*ApplyProvisionallyRequest)(nil),  // 11: postroad.directory.v1.ApplyProvisionallyRequest
+	(*ApplyProvisionallyResponse)(nil), // 12: postroad.directory.v1.ApplyProvisionallyResponse
+	(*ConfirmRequest)(nil),             // 13: postroad.directory.v1.ConfirmRequest
+	(*ConfirmResponse)(nil),            // 14: postroad.directory.v1.ConfirmResponse
+	(*Unconfirmed)(nil),                // 15: postroad.directory.v1.Unconfirmed
+	(*LoggedRequest)(nil),              // 16: postroad.directory.v1.LoggedRequest
+	(*LoggedResponse)(nil),             // 17: postroad.directory.v1.LoggedResponse
+	(*UndoRequest)(nil),                // 18: postroad.directory.v1.UndoRequest
+	(*UndoResponse)(nil),               // 19: postroad.directory.v1.UndoResponse
+	(*LogRequest)(nil),                 // 20: postroad.directory.v1.LogRequest
+	(*LogResponse)(nil),                // 21: postroad.directory.v1.LogResponse
+	(*LogEntry)(nil),                   // 22: postroad.directory.v1.LogEntry
+	(*ListRequest)(nil),                // 23: postroad.directory.v1.ListRequest
+	(*ListResponse)(nil),               // 24: postroad.directory.v1.ListResponse
+	(*ApplyAllRequest)(nil),            // 25: postroad.directory.v1.ApplyAllRequest
+	(*ApplyAllResponse)(nil),           // 26: postroad.directory.v1.ApplyAllResponse
+	(*BackupRequest)(nil),              // 27: postroad.directory.v1.BackupRequest
+	(*BackupOrigin)(nil),               // 28: postroad.directory.v1.BackupOrigin
+	(*BackupResponse)(nil),             // 29: postroad.directory.v1.BackupResponse
+	(*RestoreRequest)(nil),             // 30: postroad.directory.v1.RestoreRequest
+	(*RestoreResponse)(nil),            // 31: postroad.directory.v1.RestoreResponse
+	(*AcceptRequest)(nil),              // 32: postroad.directory.v1.AcceptRequest
+	(*AcceptResponse)(nil),             // 33: postroad.directory.v1.AcceptResponse
+	(*ApplyRequest)(nil),               // 34: postroad.directory.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 35: postroad.directory.v1.ApplyResponse
+	(*Change)(nil),                     // 36: postroad.directory.v1.Change
+	(*GetRequest)(nil),                 // 37: postroad.directory.v1.GetRequest
+	(*GetResponse)(nil),                // 38: postroad.directory.v1.GetResponse
+	(*DeleteRequest)(nil),              // 39: postroad.directory.v1.DeleteRequest
+	(*DeleteResponse)(nil),             // 40: postroad.directory.v1.DeleteResponse
+	(*HomeServerRule)(nil),             // 41: postroad.directory.v1.HomeServerRule
+	(*Recipient)(nil),                  // 42: postroad.directory.v1.Recipient
+	(*Object)(nil),                     // 43: postroad.directory.v1.Object
 }
 var file_postroad_directory_v1_service_proto_depIdxs = []int32{
-	1,  // 0: postroad.directory.v1.RemoveMemberResponse.removed:type_name -> postroad.directory.v1.Member
-	27, // 1: postroad.directory.v1.ApplyProvisionallyRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	28, // 2: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	8,  // 3: postroad.directory.v1.ConfirmResponse.confirmed:type_name -> postroad.directory.v1.Unconfirmed
-	15, // 4: postroad.directory.v1.LoggedResponse.entry:type_name -> postroad.directory.v1.LogEntry
-	29, // 5: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
-	28, // 6: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	15, // 7: postroad.directory.v1.LogResponse.entries:type_name -> postroad.directory.v1.LogEntry
-	8,  // 8: postroad.directory.v1.LogResponse.unconfirmed:type_name -> postroad.directory.v1.Unconfirmed
-	30, // 9: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
-	31, // 10: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
-	27, // 11: postroad.directory.v1.ApplyAllRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	28, // 12: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	21, // 13: postroad.directory.v1.BackupResponse.origin:type_name -> postroad.directory.v1.BackupOrigin
-	34, // 14: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
-	21, // 15: postroad.directory.v1.RestoreRequest.origin:type_name -> postroad.directory.v1.BackupOrigin
-	34, // 16: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
-	28, // 17: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	34, // 18: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
-	29, // 19: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
-	0,  // 20: postroad.directory.v1.Change.action:type_name -> postroad.directory.v1.Action
-	34, // 21: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
-	34, // 22: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
-	34, // 23: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
-	29, // 24: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
-	27, // 25: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
-	30, // 26: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
-	32, // 27: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
-	25, // 28: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
-	16, // 29: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
-	18, // 30: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
-	20, // 31: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
-	23, // 32: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
-	2,  // 33: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
-	13, // 34: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
-	9,  // 35: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
-	11, // 36: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
-	4,  // 37: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
-	6,  // 38: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
-	28, // 39: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
-	31, // 40: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
-	33, // 41: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
-	26, // 42: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
-	17, // 43: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
-	19, // 44: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
-	22, // 45: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
-	24, // 46: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
-	3,  // 47: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
-	14, // 48: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
-	10, // 49: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
-	12, // 50: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
-	5,  // 51: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
-	7,  // 52: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
-	39, // [39:53] is the sub-list for method output_type
-	25, // [25:39] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	34, // 0: postroad.directory.v1.ApplyLabelledRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	35, // 1: postroad.directory.v1.ApplyLabelledResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	4,  // 2: postroad.directory.v1.ImportRequest.entries:type_name -> postroad.directory.v1.ImportEntry
+	41, // 3: postroad.directory.v1.ImportRequest.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	42, // 4: postroad.directory.v1.ImportEntry.recipient:type_name -> postroad.directory.v1.Recipient
+	35, // 5: postroad.directory.v1.ImportResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	6,  // 6: postroad.directory.v1.ImportResponse.notes:type_name -> postroad.directory.v1.ImportNote
+	7,  // 7: postroad.directory.v1.ImportResponse.hold:type_name -> postroad.directory.v1.ImportHold
+	8,  // 8: postroad.directory.v1.RemoveMemberResponse.removed:type_name -> postroad.directory.v1.Member
+	34, // 9: postroad.directory.v1.ApplyProvisionallyRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	35, // 10: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	15, // 11: postroad.directory.v1.ConfirmResponse.confirmed:type_name -> postroad.directory.v1.Unconfirmed
+	22, // 12: postroad.directory.v1.LoggedResponse.entry:type_name -> postroad.directory.v1.LogEntry
+	36, // 13: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
+	35, // 14: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	22, // 15: postroad.directory.v1.LogResponse.entries:type_name -> postroad.directory.v1.LogEntry
+	15, // 16: postroad.directory.v1.LogResponse.unconfirmed:type_name -> postroad.directory.v1.Unconfirmed
+	37, // 17: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
+	38, // 18: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
+	34, // 19: postroad.directory.v1.ApplyAllRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	35, // 20: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	28, // 21: postroad.directory.v1.BackupResponse.origin:type_name -> postroad.directory.v1.BackupOrigin
+	43, // 22: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
+	28, // 23: postroad.directory.v1.RestoreRequest.origin:type_name -> postroad.directory.v1.BackupOrigin
+	43, // 24: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
+	35, // 25: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	43, // 26: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
+	36, // 27: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
+	0,  // 28: postroad.directory.v1.Change.action:type_name -> postroad.directory.v1.Action
+	43, // 29: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
+	43, // 30: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
+	43, // 31: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
+	36, // 32: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
+	34, // 33: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
+	37, // 34: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
+	39, // 35: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
+	32, // 36: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
+	23, // 37: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
+	25, // 38: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
+	27, // 39: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
+	30, // 40: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
+	9,  // 41: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
+	20, // 42: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
+	16, // 43: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
+	18, // 44: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
+	11, // 45: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
+	13, // 46: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
+	1,  // 47: postroad.directory.v1.DirectoryService.ApplyLabelled:input_type -> postroad.directory.v1.ApplyLabelledRequest
+	3,  // 48: postroad.directory.v1.DirectoryService.Import:input_type -> postroad.directory.v1.ImportRequest
+	35, // 49: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
+	38, // 50: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
+	40, // 51: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
+	33, // 52: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
+	24, // 53: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
+	26, // 54: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
+	29, // 55: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
+	31, // 56: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
+	10, // 57: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
+	21, // 58: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
+	17, // 59: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
+	19, // 60: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
+	12, // 61: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
+	14, // 62: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
+	2,  // 63: postroad.directory.v1.DirectoryService.ApplyLabelled:output_type -> postroad.directory.v1.ApplyLabelledResponse
+	5,  // 64: postroad.directory.v1.DirectoryService.Import:output_type -> postroad.directory.v1.ImportResponse
+	49, // [49:65] is the sub-list for method output_type
+	33, // [33:49] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_service_proto_init() }
@@ -2269,7 +2850,7 @@ func file_postroad_directory_v1_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_service_proto_rawDesc), len(file_postroad_directory_v1_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   33,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

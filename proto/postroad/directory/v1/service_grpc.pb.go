@@ -33,6 +33,8 @@ const (
 	DirectoryService_Undo_FullMethodName               = "/postroad.directory.v1.DirectoryService/Undo"
 	DirectoryService_ApplyProvisionally_FullMethodName = "/postroad.directory.v1.DirectoryService/ApplyProvisionally"
 	DirectoryService_Confirm_FullMethodName            = "/postroad.directory.v1.DirectoryService/Confirm"
+	DirectoryService_ApplyLabelled_FullMethodName      = "/postroad.directory.v1.DirectoryService/ApplyLabelled"
+	DirectoryService_Import_FullMethodName             = "/postroad.directory.v1.DirectoryService/Import"
 )
 
 // DirectoryServiceClient is the client API for DirectoryService service.
@@ -73,6 +75,10 @@ type DirectoryServiceClient interface {
 	ApplyProvisionally(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ApplyProvisionallyRequest, ApplyProvisionallyResponse], error)
 	// Confirm lets that change stay.
 	Confirm(ctx context.Context, in *ConfirmRequest, opts ...grpc.CallOption) (*ConfirmResponse, error)
+	// ApplyLabelled is ApplyAll for objects that get a label, and may delete the others that have it.
+	ApplyLabelled(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ApplyLabelledRequest, ApplyLabelledResponse], error)
+	// Import makes recipients of the entries of another directory. What is impossible is skipped.
+	Import(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ImportRequest, ImportResponse], error)
 }
 
 type directoryServiceClient struct {
@@ -268,6 +274,32 @@ func (c *directoryServiceClient) Confirm(ctx context.Context, in *ConfirmRequest
 	return out, nil
 }
 
+func (c *directoryServiceClient) ApplyLabelled(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ApplyLabelledRequest, ApplyLabelledResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &DirectoryService_ServiceDesc.Streams[7], DirectoryService_ApplyLabelled_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ApplyLabelledRequest, ApplyLabelledResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DirectoryService_ApplyLabelledClient = grpc.BidiStreamingClient[ApplyLabelledRequest, ApplyLabelledResponse]
+
+func (c *directoryServiceClient) Import(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ImportRequest, ImportResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &DirectoryService_ServiceDesc.Streams[8], DirectoryService_Import_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ImportRequest, ImportResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DirectoryService_ImportClient = grpc.BidiStreamingClient[ImportRequest, ImportResponse]
+
 // DirectoryServiceServer is the server API for DirectoryService service.
 // All implementations must embed UnimplementedDirectoryServiceServer
 // for forward compatibility.
@@ -306,6 +338,10 @@ type DirectoryServiceServer interface {
 	ApplyProvisionally(grpc.BidiStreamingServer[ApplyProvisionallyRequest, ApplyProvisionallyResponse]) error
 	// Confirm lets that change stay.
 	Confirm(context.Context, *ConfirmRequest) (*ConfirmResponse, error)
+	// ApplyLabelled is ApplyAll for objects that get a label, and may delete the others that have it.
+	ApplyLabelled(grpc.BidiStreamingServer[ApplyLabelledRequest, ApplyLabelledResponse]) error
+	// Import makes recipients of the entries of another directory. What is impossible is skipped.
+	Import(grpc.BidiStreamingServer[ImportRequest, ImportResponse]) error
 	mustEmbedUnimplementedDirectoryServiceServer()
 }
 
@@ -357,6 +393,12 @@ func (UnimplementedDirectoryServiceServer) ApplyProvisionally(grpc.BidiStreaming
 }
 func (UnimplementedDirectoryServiceServer) Confirm(context.Context, *ConfirmRequest) (*ConfirmResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Confirm not implemented")
+}
+func (UnimplementedDirectoryServiceServer) ApplyLabelled(grpc.BidiStreamingServer[ApplyLabelledRequest, ApplyLabelledResponse]) error {
+	return status.Error(codes.Unimplemented, "method ApplyLabelled not implemented")
+}
+func (UnimplementedDirectoryServiceServer) Import(grpc.BidiStreamingServer[ImportRequest, ImportResponse]) error {
+	return status.Error(codes.Unimplemented, "method Import not implemented")
 }
 func (UnimplementedDirectoryServiceServer) mustEmbedUnimplementedDirectoryServiceServer() {}
 func (UnimplementedDirectoryServiceServer) testEmbeddedByValue()                          {}
@@ -570,6 +612,20 @@ func _DirectoryService_Confirm_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DirectoryService_ApplyLabelled_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(DirectoryServiceServer).ApplyLabelled(&grpc.GenericServerStream[ApplyLabelledRequest, ApplyLabelledResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DirectoryService_ApplyLabelledServer = grpc.BidiStreamingServer[ApplyLabelledRequest, ApplyLabelledResponse]
+
+func _DirectoryService_Import_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(DirectoryServiceServer).Import(&grpc.GenericServerStream[ImportRequest, ImportResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type DirectoryService_ImportServer = grpc.BidiStreamingServer[ImportRequest, ImportResponse]
+
 // DirectoryService_ServiceDesc is the grpc.ServiceDesc for DirectoryService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -642,6 +698,18 @@ var DirectoryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			StreamName:    "ApplyProvisionally",
 			Handler:       _DirectoryService_ApplyProvisionally_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "ApplyLabelled",
+			Handler:       _DirectoryService_ApplyLabelled_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "Import",
+			Handler:       _DirectoryService_Import_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
 		},
