@@ -52,7 +52,8 @@ says which is the oldest. What the address means (its mailbox, the members of a 
 	}
 	f := cmd.Flags()
 	f.StringVar(&req.From, "from", "", "server whose view is wanted (default: the node that is asked)")
-	f.StringVar(&req.Sender, "sender", "", "envelope sender, as connectors with sender lists see it; \"<>\" for a report")
+	f.StringVar(&req.Sender, "sender", "", "envelope sender, as recipients and connectors with restrictions see it; \"<>\" for a report")
+	f.BoolVar(&req.Authenticated, "authenticated", false, "the sender has signed in")
 	f.StringVar(&size, "size", "0", "message size in octets, or 500K, 5M, 1G")
 	f.StringVar(&at, "at", "", "version or time of the routing table (default: now)")
 	f.StringVar(&req.Priority, "priority", "", "low, normal or high")

@@ -36,7 +36,8 @@ type Passport struct {
 	Connector []byte `protobuf:"bytes,4,opt,name=connector,proto3" json:"connector,omitempty"`
 	Priority  int32  `protobuf:"zigzag32,5,opt,name=priority,proto3" json:"priority,omitempty"`
 	System    bool   `protobuf:"varint,6,opt,name=system,proto3" json:"system,omitempty"`
-	Account   string `protobuf:"bytes,7,opt,name=account,proto3" json:"account,omitempty"`
+	// "(local)": a program on a server.
+	Account string `protobuf:"bytes,7,opt,name=account,proto3" json:"account,omitempty"`
 	// Directory revision of the sending node's catalog: a node whose own is older
 	// must not call a recipient unknown.
 	DirectoryRevision int64 `protobuf:"varint,8,opt,name=directory_revision,json=directoryRevision,proto3" json:"directory_revision,omitempty"`
@@ -46,7 +47,14 @@ type Passport struct {
 	// The sender was told already that it is late.
 	Notified bool `protobuf:"varint,10,opt,name=notified,proto3" json:"notified,omitempty"`
 	// Seconds of HOLDFOR; 0: HOLDUNTIL, or no hold.
-	HeldForS      int64 `protobuf:"varint,11,opt,name=held_for_s,json=heldForS,proto3" json:"held_for_s,omitempty"`
+	HeldForS int64 `protobuf:"varint,11,opt,name=held_for_s,json=heldForS,proto3" json:"held_for_s,omitempty"`
+	// Octets as its sender gave them; 0: not known.
+	SentSize int64 `protobuf:"varint,12,opt,name=sent_size,json=sentSize,proto3" json:"sent_size,omitempty"`
+	// The recipients are final ones: judged, counted, and their forwarding followed.
+	Resolved bool `protobuf:"varint,13,opt,name=resolved,proto3" json:"resolved,omitempty"`
+	// Of the copy for a list's members: who wrote to the list.
+	AuthorLocal   string `protobuf:"bytes,14,opt,name=author_local,json=authorLocal,proto3" json:"author_local,omitempty"`
+	AuthorDomain  string `protobuf:"bytes,15,opt,name=author_domain,json=authorDomain,proto3" json:"author_domain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -156,6 +164,34 @@ func (x *Passport) GetHeldForS() int64 {
 		return x.HeldForS
 	}
 	return 0
+}
+
+func (x *Passport) GetSentSize() int64 {
+	if x != nil {
+		return x.SentSize
+	}
+	return 0
+}
+
+func (x *Passport) GetResolved() bool {
+	if x != nil {
+		return x.Resolved
+	}
+	return false
+}
+
+func (x *Passport) GetAuthorLocal() string {
+	if x != nil {
+		return x.AuthorLocal
+	}
+	return ""
+}
+
+func (x *Passport) GetAuthorDomain() string {
+	if x != nil {
+		return x.AuthorDomain
+	}
+	return ""
 }
 
 type AcceptLossRequest struct {
@@ -1314,7 +1350,7 @@ var File_postroad_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostroad/node/v1/node.proto\x12\x10postroad.node.v1\x1a#postroad/directory/v1/service.proto\"\xe6\x02\n" +
+	"\x1bpostroad/node/v1/node.proto\x12\x10postroad.node.v1\x1a#postroad/directory/v1/service.proto\"\xe7\x03\n" +
 	"\bPassport\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\fR\x06origin\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x02 \x01(\x03R\rcreatedUnixMs\x12\x18\n" +
@@ -1328,7 +1364,11 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\bnotified\x18\n" +
 	" \x01(\bR\bnotified\x12\x1c\n" +
 	"\n" +
-	"held_for_s\x18\v \x01(\x03R\bheldForS\"7\n" +
+	"held_for_s\x18\v \x01(\x03R\bheldForS\x12\x1b\n" +
+	"\tsent_size\x18\f \x01(\x03R\bsentSize\x12\x1a\n" +
+	"\bresolved\x18\r \x01(\bR\bresolved\x12!\n" +
+	"\fauthor_local\x18\x0e \x01(\tR\vauthorLocal\x12#\n" +
+	"\rauthor_domain\x18\x0f \x01(\tR\fauthorDomain\"7\n" +
 	"\x11AcceptLossRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\"D\n" +

@@ -68,7 +68,16 @@ type Envelope struct {
 	// Seconds of HOLDFOR; 0: HOLDUNTIL, or no hold.
 	HoldForS int64 `protobuf:"varint,32,opt,name=hold_for_s,json=holdForS,proto3" json:"hold_for_s,omitempty"`
 	// How often the message had been at this node before.
-	Returns       uint32 `protobuf:"varint,33,opt,name=returns,proto3" json:"returns,omitempty"`
+	Returns uint32 `protobuf:"varint,33,opt,name=returns,proto3" json:"returns,omitempty"`
+	// Made by a program on a server; of a report: its recipient is not a stranger's word.
+	Local bool `protobuf:"varint,34,opt,name=local,proto3" json:"local,omitempty"`
+	// Octets as its sender gave them; 0: not known.
+	SentSize int64 `protobuf:"varint,35,opt,name=sent_size,json=sentSize,proto3" json:"sent_size,omitempty"`
+	// The recipients are final ones: judged, counted, and their forwarding followed.
+	Resolved bool `protobuf:"varint,36,opt,name=resolved,proto3" json:"resolved,omitempty"`
+	// Of the copy for a list's members: who wrote to the list.
+	AuthorLocal   string `protobuf:"bytes,37,opt,name=author_local,json=authorLocal,proto3" json:"author_local,omitempty"`
+	AuthorDomain  string `protobuf:"bytes,38,opt,name=author_domain,json=authorDomain,proto3" json:"author_domain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -332,6 +341,41 @@ func (x *Envelope) GetReturns() uint32 {
 		return x.Returns
 	}
 	return 0
+}
+
+func (x *Envelope) GetLocal() bool {
+	if x != nil {
+		return x.Local
+	}
+	return false
+}
+
+func (x *Envelope) GetSentSize() int64 {
+	if x != nil {
+		return x.SentSize
+	}
+	return 0
+}
+
+func (x *Envelope) GetResolved() bool {
+	if x != nil {
+		return x.Resolved
+	}
+	return false
+}
+
+func (x *Envelope) GetAuthorLocal() string {
+	if x != nil {
+		return x.AuthorLocal
+	}
+	return ""
+}
+
+func (x *Envelope) GetAuthorDomain() string {
+	if x != nil {
+		return x.AuthorDomain
+	}
+	return ""
 }
 
 type Recipient struct {
@@ -823,7 +867,7 @@ var File_postroad_spool_v1_spool_proto protoreflect.FileDescriptor
 
 const file_postroad_spool_v1_spool_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpostroad/spool/v1/spool.proto\x12\x11postroad.spool.v1\"\x9b\b\n" +
+	"\x1dpostroad/spool/v1/spool.proto\x12\x11postroad.spool.v1\"\xb2\t\n" +
 	"\bEnvelope\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06origin\x18\x02 \x01(\fR\x06origin\x12\x1d\n" +
@@ -870,7 +914,12 @@ const file_postroad_spool_v1_spool_proto_rawDesc = "" +
 	"\bnotified\x18\x1f \x01(\bR\bnotified\x12\x1c\n" +
 	"\n" +
 	"hold_for_s\x18  \x01(\x03R\bholdForS\x12\x18\n" +
-	"\areturns\x18! \x01(\rR\areturns\"m\n" +
+	"\areturns\x18! \x01(\rR\areturns\x12\x14\n" +
+	"\x05local\x18\" \x01(\bR\x05local\x12\x1b\n" +
+	"\tsent_size\x18# \x01(\x03R\bsentSize\x12\x1a\n" +
+	"\bresolved\x18$ \x01(\bR\bresolved\x12!\n" +
+	"\fauthor_local\x18% \x01(\tR\vauthorLocal\x12#\n" +
+	"\rauthor_domain\x18& \x01(\tR\fauthorDomain\"m\n" +
 	"\tRecipient\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\tR\x05local\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x1a\n" +

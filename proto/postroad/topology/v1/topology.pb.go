@@ -559,6 +559,8 @@ type ExplainRequest struct {
 	// "low", "normal", "high"; empty: normal.
 	Priority string `protobuf:"bytes,5,opt,name=priority,proto3" json:"priority,omitempty"`
 	System   bool   `protobuf:"varint,6,opt,name=system,proto3" json:"system,omitempty"`
+	// The sender has signed in.
+	Authenticated bool `protobuf:"varint,7,opt,name=authenticated,proto3" json:"authenticated,omitempty"`
 	// The answer of the table that decided then, of those that the node keeps;
 	// neither: now.
 	//
@@ -639,6 +641,13 @@ func (x *ExplainRequest) GetPriority() string {
 func (x *ExplainRequest) GetSystem() bool {
 	if x != nil {
 		return x.System
+	}
+	return false
+}
+
+func (x *ExplainRequest) GetAuthenticated() bool {
+	if x != nil {
+		return x.Authenticated
 	}
 	return false
 }
@@ -3447,14 +3456,15 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x02up\x18\x02 \x01(\bR\x02up\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\"\n" +
 	"\rsince_unix_ms\x18\x04 \x01(\x03R\vsinceUnixMs\x12%\n" +
-	"\x0evirtual_server\x18\x05 \x01(\tR\rvirtualServer\"\xe5\x01\n" +
+	"\x0evirtual_server\x18\x05 \x01(\tR\rvirtualServer\"\x8b\x02\n" +
 	"\x0eExplainRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x16\n" +
 	"\x06sender\x18\x03 \x01(\tR\x06sender\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x1a\n" +
 	"\bpriority\x18\x05 \x01(\tR\bpriority\x12\x16\n" +
-	"\x06system\x18\x06 \x01(\bR\x06system\x12\x1f\n" +
+	"\x06system\x18\x06 \x01(\bR\x06system\x12$\n" +
+	"\rauthenticated\x18\a \x01(\bR\rauthenticated\x12\x1f\n" +
 	"\n" +
 	"at_version\x18\x14 \x01(\x04H\x00R\tatVersion\x12\x1e\n" +
 	"\n" +
