@@ -49,6 +49,29 @@ func BenchmarkLookup(b *testing.B) {
 	}
 }
 
+// A group by query with 10,000 of all: for the first message since the start, for one after
+// its members have changed, and for any other.
+func BenchmarkFitting(b *testing.B) {
+	c := benchCatalog(b)
+	must(b, c.apply(directory.Event{Position: at(2), Put: []*directoryv1.Object{queryGroup("g", "address ~ user*0@*")}}))
+	for name, before := range map[string]func(){
+		"first":   func() { c.queries.byGroup = nil },
+		"changed": func() { c.queries.byGroup["g"].sorted = nil },
+		"again":   func() {},
+	} {
+		b.Run(name, func(b *testing.B) {
+			_, err := c.Fitting("g")
+			must(b, err)
+			for b.Loop() {
+				before()
+				if names, err := c.Fitting("g"); err != nil || len(names) != benchRecipients/10 {
+					b.Fatal(len(names), err)
+				}
+			}
+		})
+	}
+}
+
 // The first contact of a node with a directory of this size.
 func BenchmarkSnapshot(b *testing.B) {
 	for b.Loop() {

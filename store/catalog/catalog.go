@@ -46,6 +46,7 @@ type Catalog struct {
 	// strangers are addresses that nobody has: most recipients of a relay. They
 	// have a cache of their own, or a dictionary attack would empty the others.
 	strangers cache
+	queries   queries
 
 	mu          sync.Mutex // held by writers
 	objects     map[directory.Key]*directoryv1.Object

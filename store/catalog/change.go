@@ -91,6 +91,10 @@ func (ch *change) sweep(e directory.Event) error {
 		return fmt.Errorf("catalog: %w", err)
 	}
 	for it.First(); it.Valid(); it.Next() {
+		// Memberships lie between the two kinds of objects, and go with their groups.
+		if _, end := keyRange(memberPrefix); bytes.HasPrefix(it.Key(), []byte(memberPrefix)) && !it.SeekGE(end) {
+			break
+		}
 		if k := keyOfPath(string(it.Key())); ch.put[k] == nil {
 			ch.deleted[k] = true
 		}
@@ -215,6 +219,7 @@ func (ch *change) commit(e directory.Event) error {
 	ch.c.byAddress.clear()
 	ch.c.byName.clear()
 	ch.c.strangers.clear()
+	ch.c.queries.follow(ch)
 	ch.c.state.Store(&s)
 	ch.c.swept = ch.swept
 	for k := range ch.deleted {

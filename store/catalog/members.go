@@ -3,6 +3,7 @@ package catalog
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -11,7 +12,8 @@ import (
 )
 
 // GroupsOf are the names of the distribution groups that list a recipient
-// themselves, sorted; those that have it by way of another group are found by
+// themselves or whose filter it fits, sorted;
+// those that have it by way of another group are found by
 // asking for that. It reads the disk: a group may have a million members, and
 // only the few that send are ever asked for.
 func (c *Catalog) GroupsOf(name string) ([]string, error) {
@@ -28,7 +30,10 @@ func (c *Catalog) GroupsOf(name string) ([]string, error) {
 	if err := it.Close(); err != nil {
 		return nil, fmt.Errorf("catalog: %w", err)
 	}
-	return groups, nil
+	fitted, err := c.fittedBy(name)
+	groups = append(groups, fitted...)
+	slices.Sort(groups)
+	return slices.Compact(groups), err
 }
 
 // indexBatch bounds the octets that are collected before they are written.
