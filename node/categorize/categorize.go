@@ -19,8 +19,10 @@ type Directory interface {
 	Lookup(addressKey string) (*directoryv1.Object, bool, error)
 	// RecipientByName finds a recipient by its name.
 	RecipientByName(name string) (*directoryv1.Object, bool, error)
-	// GroupsOf names the groups that list a recipient themselves.
+	// GroupsOf names the groups that list a recipient themselves, or whose filter it fits.
 	GroupsOf(name string) ([]string, error)
+	// Fitting names those who fit the filter of a group, always in the same order.
+	Fitting(group string) ([]string, error)
 	// Revision changes when anything of the directory does.
 	Revision() int64
 }
@@ -50,7 +52,7 @@ func (f Failure) Target() mail.Target {
 }
 
 // Result is what became of an envelope's recipients. Each of them led to at
-// least one target or failure, or to a target that another had led to before.
+// least one target, list or failure, or to a target that another had led to before.
 type Result struct {
 	Targets []mail.Target
 	Failed  []Failure
@@ -58,6 +60,10 @@ type Result struct {
 	// success: they hear of the expansion now, and not of each member's delivery (RFC
 	// 3461 section 5.2.7, an alias with many recipients).
 	Expanded []mail.Target
+	// Listed are the lists whose senders asked to hear of success: to reach one is delivery.
+	Listed []mail.Target
+	// Copies are the envelopes under which the message goes on to the members of lists.
+	Copies []*mail.Envelope
 	// Events say what changed on the way: expansion, redirection, duplicates.
 	// Their time is not set.
 	Events []mail.Event
@@ -72,30 +78,47 @@ type Result struct {
 // directory could not be asked, or is only half arrived; ask again later.
 func (c *Categorizer) Resolve(env *mail.Envelope) (Result, error) {
 	r := newRun(c, env)
+	if err := r.begin(); err != nil {
+		return Result{}, err
+	}
 	for i := range env.Recipients {
 		if err := r.recipient(i); err != nil {
 			return Result{}, fmt.Errorf("resolving %s: %w", env.Recipients[i].Address, err)
 		}
 	}
+	if err := r.expandLists(); err != nil {
+		return Result{}, fmt.Errorf("expanding a list: %w", err)
+	}
 	r.limit()
+	r.copyLists()
 	var err error
-	r.Result.Sender, err = c.Sender(env.From)
+	r.Result.Sender, err = c.Sender(env.SentBy())
 	return r.Result, err
 }
 
-// Foresee is Resolve for one recipient, before its message is accepted: it stops at
-// the first target. Without a target every way ends in a failure. Of groups it says
-// no more than that.
-func (c *Categorizer) Foresee(from, to mail.Address) (Result, error) {
-	r := newRun(c, &mail.Envelope{From: from, Recipients: []mail.Recipient{{Address: to}}})
+// maxGlance bounds the failures that Foresee goes through: RCPT costs a client nothing.
+const maxGlance = 1000
+
+// Foresee is Resolve for an envelope with one recipient, before its message is accepted: it
+// stops at the first target, or at the first above the sender's own limit of recipients. With
+// failures and no target every way ends in one. Of groups it says no more than that.
+func (c *Categorizer) Foresee(env *mail.Envelope) (Result, error) {
+	r := newRun(c, env)
 	r.glance = true
+	if err := r.begin(); err != nil {
+		return Result{}, err
+	}
 	if err := r.recipient(0); err != nil {
 		return Result{}, err
 	}
+	if len(r.Failed) >= maxGlance {
+		r.Failed = nil // somebody further on may take it
+	}
+	r.limit()
 	r.Result.Shared = len(r.groups) > 0 || len(r.Targets)+len(r.Failed) > 1
 	var err error
 	if len(r.Targets) > 0 {
-		r.Result.Sender, err = c.Sender(from)
+		r.Result.Sender, err = c.Sender(env.From)
 	}
 	return r.Result, err
 }
@@ -106,24 +129,6 @@ func (c *Categorizer) Waits(to mail.Recipient) bool {
 	if !strings.EqualFold(to.Address.Local, "postmaster") {
 		return false
 	}
-	_, err := c.Foresee(mail.Address{}, to.Address)
+	_, err := c.Foresee(&mail.Envelope{Recipients: []mail.Recipient{to}})
 	return err != nil
-}
-
-// limit refuses a message with too many recipients as a whole, expanded groups
-// counted in. It is the first node's business: later nodes see a part of the
-// recipients only, and reports have to arrive.
-func (r *run) limit() {
-	if r.env.System || !r.env.FromNode.IsZero() {
-		return
-	}
-	most := directory.MaxRecipients(r.conf.Organization().Spec)
-	if len(r.Targets) <= most {
-		return
-	}
-	why := fmt.Sprintf("The message has %d recipients when its distribution groups are expanded; the organisation allows %d.", len(r.Targets), most)
-	r.Targets, r.Failed, r.Expanded = nil, nil, nil
-	for i := range r.env.Recipients {
-		r.fail(i, r.env.Recipients[i].Address, mail.Fail(mail.StatusTooMany, why))
-	}
 }

@@ -39,11 +39,27 @@ func (b *book) RecipientByName(name string) (*directoryv1.Object, bool, error) {
 func (b *book) GroupsOf(name string) ([]string, error) {
 	var groups []string
 	for g, o := range b.byName {
-		if slices.Contains(o.GetRecipient().GetGroup().GetMembers(), name) {
+		if slices.Contains(o.GetRecipient().GetGroup().GetMembers(), name) || fits(o, b.byName[name]) {
 			groups = append(groups, g)
 		}
 	}
 	return groups, b.err
+}
+
+func fits(group, o *directoryv1.Object) bool {
+	text := group.GetRecipient().GetGroup().GetFilter()
+	q, _ := directory.ParseQuery(text)
+	return text != "" && o.GetRecipient().GetGroup() == nil && q.Fits(o)
+}
+
+func (b *book) Fitting(group string) (names []string, _ error) {
+	for name, o := range b.byName {
+		if fits(b.byName[group], o) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names, b.err
 }
 
 func (b *book) Revision() int64 { return b.revision }
@@ -385,7 +401,7 @@ func TestExplain(t *testing.T) {
 		"ping@example.test": {"ping is a contact; its target address is pong@example.test", "mail for mailbox pong is forwarded to ping@example.test",
 			"ping was on the way already: the redirections form a loop", "mail for ping@example.test would go round in a loop"},
 	} {
-		x, err := c.Explain(address)
+		x, err := c.Explain(address, categorize.Question{})
 		if err != nil || !slices.Equal(x.Lines, want) {
 			t.Errorf("%s: %v\n got %q\nwant %q", address, err, x.Lines, want)
 		}
@@ -393,7 +409,7 @@ func TestExplain(t *testing.T) {
 			t.Errorf("%s: %d targets, %d failures", address, len(x.Targets), len(x.Failed))
 		}
 	}
-	if _, err := c.Explain("not an address"); err == nil {
+	if _, err := c.Explain("not an address", categorize.Question{}); err == nil {
 		t.Error("an address that cannot be read is explained")
 	}
 }
@@ -446,7 +462,7 @@ func TestNobodyIsPostmaster(t *testing.T) {
 	c := categorize.New(b, paris1)
 	for _, a := range []string{"Postmaster", "postmaster@example.test", "postmaster@paris-2.example.test", "chief@example.test"} {
 		env := envelope(t, a)
-		_, err := c.Foresee(env.From, env.Recipients[0].Address)
+		_, err := c.Foresee(env)
 		_, late := c.Resolve(env)
 		var missing *categorize.Incomplete
 		if waits := a != "chief@example.test"; errors.As(err, &missing) != waits || errors.As(late, &missing) != waits {

@@ -17,6 +17,9 @@
 //     passed over: the sender can do nothing about them.
 //   - Redirections that come back to where they began without anybody having
 //     got a copy fail with 5.4.6. Groups that contain each other are harmless.
+//   - Restrictions hold wherever a recipient is met: behind a tag, a forwarding or in
+//     a group. They are judged once, by the node that resolves the message.
+//   - The members of a list are no targets: they get a copy from its owner.
 //   - Nothing vanishes: a recipient that resolves to nobody at all fails with
 //     5.2.4, or 5.4.6 if a loop was the reason.
 //

@@ -13,19 +13,47 @@ type Explanation struct {
 	Lines   []string
 	Targets []mail.Target
 	Failed  []Failure
+	// Restricted: it matters who the sender is.
+	Restricted bool
+}
+
+// Question describes the message that an explanation is for.
+type Question struct {
+	From          *mail.Address // nil: somebody who may write to all
+	Authenticated bool
+	System        bool
+	Size          int64
 }
 
 // Explain resolves one address as Resolve would, and says why. The address may
 // be of any type, "X400:c=us;...". The error is Resolve's, or says that the
 // address cannot be read.
-func (c *Categorizer) Explain(address string) (Explanation, error) {
-	env := &mail.Envelope{Recipients: []mail.Recipient{{}}}
+func (c *Categorizer) Explain(address string, q Question) (Explanation, error) {
+	env := &mail.Envelope{Recipients: []mail.Recipient{{}}, Local: q.Authenticated, System: q.System, SentSize: q.Size}
+	if q.From != nil {
+		env.From = *q.From
+	}
 	var x Explanation
 	r := newRun(c, env)
 	r.say = func(format string, args ...any) { x.Lines = append(x.Lines, fmt.Sprintf(format, args...)) }
+	r.anybody = q.From == nil
+	if err := r.begin(); err != nil {
+		return Explanation{}, err
+	}
+	if most := r.author.limits.GetMaxSendSize(); most > 0 {
+		r.tell("the sender may send messages of up to %d octets", most)
+	}
+	if most := r.author.maxRecipients(r.conf); most > 0 {
+		r.tell("the sender may write to %d recipients at a time", most)
+	}
 	if err := r.explained(address); err != nil {
 		return Explanation{}, err
 	}
+	if err := r.expandLists(); err != nil {
+		return Explanation{}, err
+	}
+	r.limit()
+	x.Restricted = r.restricted || r.author.limits != nil
 	x.Targets, x.Failed = r.Targets, r.Failed
 	return x, nil
 }

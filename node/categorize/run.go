@@ -14,20 +14,26 @@ import (
 // configuration.
 type run struct {
 	Result
-	c    *Categorizer
-	env  *mail.Envelope
-	conf *directory.Configuration
+	c      *Categorizer
+	env    *mail.Envelope
+	conf   *directory.Configuration
+	author *author
 
-	mailboxes map[mail.GUID]bool // got a copy
-	foreign   map[string]bool    // addresses that got a copy, by key
-	groups    map[string]expansion
-	path      []step // from the RCPT to where expansion is now
-	index     int    // the recipient being resolved
-	results   int    // targets, duplicates and failures it led to
-	looped    bool
-	others    bool                             // a recipient was seen who is not the postmaster
-	glance    bool                             // one target is enough
-	say       func(format string, args ...any) // nil unless somebody wants to know
+	mailboxes  map[mail.GUID]bool // got a copy
+	foreign    map[string]bool    // addresses that got a copy, by key
+	groups     map[string]expansion
+	refused    map[string]bool // recipients whose restrictions the message did not pass
+	lists      []*list
+	postponed  map[string]bool // their names
+	path       []step          // from the RCPT to where expansion is now
+	index      int             // the recipient being resolved
+	results    int             // targets, duplicates and failures it led to
+	looped     bool
+	others     bool                             // a recipient was seen who is not the postmaster
+	glance     bool                             // of Foresee
+	say        func(format string, args ...any) // nil unless somebody wants to know
+	anybody    bool                             // he has named no sender
+	restricted bool                             // he was told of a recipient that not all may write to
 }
 
 // expansion is what is known of a group that was met: the RCPT for which it was
@@ -49,6 +55,11 @@ const maxDepth = 256
 
 func newRun(c *Categorizer, env *mail.Envelope) *run {
 	return &run{c: c, env: env, conf: c.dir.Config()}
+}
+
+func (r *run) begin() (err error) {
+	r.author, err = r.c.author(r.env)
+	return err
 }
 
 func (r *run) recipient(i int) error {
@@ -74,6 +85,11 @@ func (r *run) address(a mail.Address) (reached bool, err error) {
 	o, found, err := r.conf.Find(a, r.c.dir.Lookup)
 	if err != nil {
 		return false, err
+	}
+	if found && r.leadsOut(o, a) {
+		r.tell("%s is the contact's own address outside: it is routed by address space", a)
+		r.toForeign(key, mail.Target{Address: a}, mail.Destination{Type: directory.TypeSMTP, Domain: mail.DomainKey(a.Domain)})
+		return true, nil
 	}
 	if found {
 		return r.object(o, a)
@@ -114,6 +130,16 @@ func (r *run) address(a mail.Address) (reached bool, err error) {
 	return true, nil
 }
 
+// leadsOut says whether an address is both target and address of the contact that has just led
+// to it, as Active Directory has them. In a domain that is ours alone that is a loop.
+func (r *run) leadsOut(o *directoryv1.Object, a mail.Address) bool {
+	if len(r.path) == 0 || o.GetRecipient().GetContact() == nil || r.path[len(r.path)-1].name != o.GetMetadata().GetName() {
+		return false
+	}
+	ours, shared := r.conf.Domain(a.Domain)
+	return !ours || shared
+}
+
 // unresolvedHost is where the virtual server that took the message sends recipients
 // that nobody knows; "" if they are refused.
 func (r *run) unresolvedHost() string {
@@ -151,6 +177,9 @@ func (r *run) nobodyIsPostmaster(a mail.Address) error {
 func (r *run) object(o *directoryv1.Object, a mail.Address) (reached bool, err error) {
 	name := o.GetMetadata().GetName()
 	spec := o.GetRecipient()
+	if refused, err := r.refuses(o, a); refused || err != nil {
+		return refused, err
+	}
 	if group := spec.GetGroup(); group != nil {
 		return r.group(name, group, a)
 	}
@@ -172,6 +201,12 @@ func (r *run) object(o *directoryv1.Object, a mail.Address) (reached bool, err e
 
 func (r *run) mailbox(o *directoryv1.Object, box *directoryv1.Mailbox) (reached bool, err error) {
 	name, forward := o.GetMetadata().GetName(), box.GetForwardTo()
+	if r.env.Resolved && len(r.path) == 1 && box.GetDeliverAndForward() {
+		// The forwarded copy is on its way. One of another type travels under this address.
+		if typ, _ := mail.AddressType(forward); typ == directory.TypeSMTP {
+			forward = ""
+		}
+	}
 	if forward == "" || box.GetDeliverAndForward() {
 		if err := r.toMailbox(o, box.GetHomeServer()); err != nil || forward == "" {
 			return err == nil, err
@@ -233,20 +268,14 @@ func (r *run) group(name string, g *directoryv1.DistributionGroup, a mail.Addres
 	if r.groups == nil {
 		r.groups = map[string]expansion{}
 	}
-	before, targets, failed := r.results, len(r.Targets), len(r.Failed)
+	if later, err := r.postpone(name, g, a); later || err != nil {
+		return later, err
+	}
+	before, targets, failed, lists := r.results, len(r.Targets), len(r.Failed), len(r.lists)
 	outermost := !r.inGroup()
 	r.groups[name] = expansion{index: r.index}
-	r.tell("%s is a distribution group of %d members", name, len(g.GetMembers()))
-	r.event(mail.EventExpand, fmt.Sprintf("group %s, %d members", name, len(g.GetMembers())), a.String())
-	r.path = append(r.path, step{name: name, group: true})
-	defer func() { r.path = r.path[:len(r.path)-1] }()
-	for _, m := range g.GetMembers() {
-		if r.glance && len(r.Targets) > 0 {
-			break
-		}
-		if err := r.member(name, m); err != nil {
-			return false, err
-		}
+	if err := r.members(name, g, a); err != nil {
+		return false, err
 	}
 	r.groups[name] = expansion{r.index, r.results > before}
 	// With one member it is an alias for one, whose delivery is the success.
@@ -254,11 +283,42 @@ func (r *run) group(name string, g *directoryv1.DistributionGroup, a mail.Addres
 		for i := range r.Targets[targets:] {
 			r.Targets[targets+i].Notify = r.Targets[targets+i].Notify.WithoutSuccess()
 		}
+		for _, l := range r.lists[lists:] {
+			l.as.Notify = l.as.Notify.WithoutSuccess()
+		}
 		for i := range r.Failed[failed:] {
 			r.Failed[failed+i].Notify = r.Failed[failed+i].Notify.WithoutSuccess()
 		}
 	}
 	return true, nil
+}
+
+// members resolves those whom a group names, then those who fit its filter.
+func (r *run) members(name string, g *directoryv1.DistributionGroup, a mail.Address) error {
+	var fitting []string
+	if g.GetFilter() != "" {
+		var err error
+		if fitting, err = r.c.dir.Fitting(name); err != nil {
+			return err
+		}
+		r.tell("%d recipients fit the filter of %s: %s", len(fitting), name, g.GetFilter())
+	}
+	n := len(g.GetMembers()) + len(fitting)
+	r.tell("%s is a distribution group of %d members", name, n)
+	r.event(mail.EventExpand, fmt.Sprintf("group %s, %d members", name, n), a.String())
+	r.path = append(r.path, step{name: name, group: true})
+	defer func() { r.path = r.path[:len(r.path)-1] }()
+	for _, names := range [][]string{g.GetMembers(), fitting} {
+		for _, m := range names {
+			if r.glance && (len(r.Targets) > r.author.maxRecipients(r.conf) || len(r.Failed) >= maxGlance) {
+				return nil
+			}
+			if err := r.member(name, m); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // expanded notes a group for an "expanded" report, if one was asked for.

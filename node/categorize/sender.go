@@ -17,14 +17,40 @@ const maxSenderIDs = 32
 // cachedSenders bounds the senders whose answer is remembered.
 const cachedSenders = 8192
 
-// senders knows what the connectors' sender lists say of senders, as of one
+// senders knows what was found out about senders, as of one
 // state of the directory.
 type senders struct {
 	lists    *directory.SenderLists
 	revision int64
 
-	mu    sync.RWMutex
-	known map[string]mail.Sender // by address
+	known   memo[string, mail.Sender] // by address
+	authors memo[claim, *author]
+	above   memo[string, map[string]bool] // by name
+}
+
+// memo remembers up to cachedSenders answers.
+type memo[K comparable, V any] struct {
+	mu sync.RWMutex
+	of map[K]V
+}
+
+func (m *memo[K, V]) get(key K) (V, bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	v, ok := m.of[key]
+	return v, ok
+}
+
+func (m *memo[K, V]) put(key K, v V) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.of == nil {
+		m.of = map[K]V{}
+	}
+	if len(m.of) >= cachedSenders {
+		clear(m.of)
+	}
+	m.of[key] = v
 }
 
 // senders gives the answers for the present state of the directory.
@@ -33,7 +59,7 @@ func (c *Categorizer) senders() *senders {
 	revision, lists := c.dir.Revision(), c.dir.Config().SenderLists()
 	s := c.known.Load()
 	if s == nil || s.lists != lists || s.revision != revision {
-		s = &senders{lists: lists, revision: revision, known: make(map[string]mail.Sender)}
+		s = &senders{lists: lists, revision: revision}
 		c.known.Store(s)
 	}
 	return s
@@ -52,9 +78,7 @@ func (c *Categorizer) Sender(from mail.Address) (mail.Sender, error) {
 		return mail.NewSender([]uint64{directory.Sender{Kind: directory.SenderNull}.ID()}), nil
 	}
 	key := from.Key()
-	s.mu.RLock()
-	found, ok := s.known[key]
-	s.mu.RUnlock()
+	found, ok := s.known.get(key)
 	if ok {
 		return found, nil
 	}
@@ -63,41 +87,41 @@ func (c *Categorizer) Sender(from mail.Address) (mail.Sender, error) {
 		return "", fmt.Errorf("looking up the sender %s: %w", from, err)
 	}
 	found = mail.NewSender(needed(s.lists.Lists, ids))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.known) >= cachedSenders {
-		clear(s.known)
-	}
-	s.known[key] = found
+	s.known.put(key, found)
 	return found, nil
 }
 
-// named collects all entries that name the address. It goes up from the sender
-// to the groups it is in, not down from the listed groups to their members:
-// groups may be large, and a person is in few.
+// named collects all entries that name the address.
 func (c *Categorizer) named(lists *directory.SenderLists, from mail.Address) ([]uint64, error) {
-	conf := c.dir.Config()
+	conf, ids := c.dir.Config(), lists.Address(from.Key())
 	if ours, _ := conf.Domain(from.Domain); !ours && !lists.Recipients() {
-		return lists.Address(from.Key()), nil
+		return ids, nil
 	}
-	var ids []uint64
-	o, found, err := conf.Find(from, func(key string) (*directory.Object, bool, error) {
-		if key == directory.CatchAll(from.Domain) && key != from.Key() {
-			return nil, false, nil // it gets the mail of others, but is not they
-		}
+	o, key, err := conf.Holder(from, c.dir.Lookup)
+	if key != from.Key() {
 		ids = append(ids, lists.Address(key)...)
-		return c.dir.Lookup(key)
-	})
-	if err != nil || !found || !lists.Recipients() {
+	}
+	if err != nil || o == nil || !lists.Recipients() {
 		return ids, err
 	}
-	queue := []string{o.GetMetadata().GetName()}
-	seen := map[string]bool{queue[0]: true}
-	for len(queue) > 0 {
-		name := queue[0]
-		queue = queue[1:]
+	names, err := c.above(o.GetMetadata().GetName())
+	for name := range names {
 		ids = append(ids, lists.Recipient(name)...)
-		groups, err := c.dir.GroupsOf(name)
+	}
+	return ids, err
+}
+
+// above names a recipient and all groups that it is in, however deep. It goes up from the
+// sender, not down from the listed groups to their members: groups may be large, and a person is
+// in few. The set is shared.
+func (c *Categorizer) above(name string) (map[string]bool, error) {
+	s := c.senders()
+	if seen, ok := s.above.get(name); ok {
+		return seen, nil
+	}
+	seen := map[string]bool{name: true}
+	for queue := []string{name}; len(queue) > 0; queue = queue[1:] {
+		groups, err := c.dir.GroupsOf(queue[0])
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +132,8 @@ func (c *Categorizer) named(lists *directory.SenderLists, from mail.Address) ([]
 			}
 		}
 	}
-	return ids, nil
+	s.above.put(name, seen)
+	return seen, nil
 }
 
 // needed keeps one entry of each list that has any: what a connector does

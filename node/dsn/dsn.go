@@ -92,6 +92,8 @@ func Report(in Input) (content []byte, env mail.Envelope, ok bool) {
 		UTF8:       w.global,
 		System:     true,
 		Priority:   in.Envelope.Priority,
+		// The postmaster and the owner of a list are named by the directory.
+		Local: in.Envelope.Local || in.Envelope.Null() || !in.Envelope.Author.IsZero(),
 		// RFC 8689 section 5: a report goes as carefully as its message, where it can.
 		RequireTLS: in.Envelope.RequireTLS,
 	}

@@ -58,7 +58,7 @@ func (n Notice) Write() ([]byte, mail.Envelope) {
 		Received: n.Now, Created: n.Now, Size: int64(len(content)),
 		// RFC 3461 section 5.2: the postmaster is told in a way that makes no reports.
 		Recipients: []mail.Recipient{{Address: n.Postmaster, Notify: mail.NotifyNever}},
-		UTF8:       !n.Postmaster.IsASCII(), System: true,
+		UTF8:       !n.Postmaster.IsASCII(), System: true, Local: true,
 	}
 	if !isASCII(content) {
 		env.Body = mail.Body8BitMIME

@@ -84,9 +84,15 @@ type Envelope struct {
 	Received  time.Time // when this node accepted it
 	Created   time.Time // when the first node accepted it; the clock of expiration
 	Size      int64     // octets of the content, trace headers included
+	SentSize  int64     // octets as its sender gave them, which limits of recipients look at; 0: not known
 
 	From       Address // zero for the null reverse path
 	Recipients []Recipient
+	// Author wrote to the list whose copy this is; From is its owner then. Zero for other mail.
+	Author Address
+	// Resolved: the recipients are final ones. A node has judged and counted them, and has
+	// followed their forwarding.
+	Resolved bool
 
 	Body       BodyType // as declared; 8BITMIME too where nothing was and the content is 8-bit
 	LongLines  bool     // a line has more than 998 octets (RFC 5321 section 4.5.3.1.6)
@@ -112,6 +118,9 @@ type Envelope struct {
 	// VirtualServer took it, or, of a report, what it reports on; zero for local
 	// submission.
 	VirtualServer GUID
+	// Local: a program on a server made it. Of a report: whom it goes to is not the word of a
+	// stranger.
+	Local bool
 
 	// What travels between nodes (the XPOSTROAD parameter).
 	Hops      int    // number of Received header fields seen, this node's included
@@ -122,3 +131,15 @@ type Envelope struct {
 
 // Null says whether the reverse path is null, as it is in reports.
 func (e *Envelope) Null() bool { return e.From.IsZero() }
+
+// Authenticated says whether the sender has signed in or is a program on a server. To have passed
+// a node is not enough.
+func (e *Envelope) Authenticated() bool { return e.Account != "" || e.Local }
+
+// SentBy is the sender whom restrictions judge.
+func (e *Envelope) SentBy() Address {
+	if e.Author.IsZero() {
+		return e.From
+	}
+	return e.Author
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/pipeline"
 	"github.com/postroad/postroad/node/resolve"
@@ -54,7 +55,11 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	if err != nil {
 		return nil, err
 	}
-	category, err := tp.stages.Category.Explain(req.GetAddress())
+	q, err := question(req)
+	if err != nil {
+		return nil, err
+	}
+	category, err := tp.stages.Category.Explain(req.GetAddress(), q)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +70,7 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	if err != nil {
 		return nil, err
 	}
-	if line != "" {
+	if line != "" && !(category.Restricted && tp.catalog.Config().SenderLists().Empty()) {
 		category.Lines = append(category.Lines, line)
 	}
 	class := mail.Class{System: req.GetSystem(), Size: mail.SizeBound(req.GetSize(), then.Routes.Limits()), Sender: sender}
@@ -89,6 +94,27 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	return out, nil
 }
 
+func question(req *topologyv1.ExplainRequest) (categorize.Question, error) {
+	q := categorize.Question{Authenticated: req.GetAuthenticated(), System: req.GetSystem(), Size: req.GetSize()}
+	if req.GetSender() == "" {
+		return q, nil
+	}
+	from, err := reversePath(req.GetSender())
+	q.From = &from
+	return q, err
+}
+
+func reversePath(text string) (mail.Address, error) {
+	if text == "<>" {
+		return mail.Address{}, nil
+	}
+	from, err := mail.ParseAddress(text)
+	if err != nil {
+		err = fmt.Errorf("sender %q: %w; write x@example.com or <>", text, err)
+	}
+	return from, err
+}
+
 func priority(word string) (mail.Priority, error) {
 	switch strings.ToLower(word) {
 	case "", "normal":
@@ -110,12 +136,9 @@ func (tp *topology) sender(text string) (mail.Sender, string, error) {
 		}
 		return "", "", nil
 	}
-	var from mail.Address
-	if text != "<>" {
-		var err error
-		if from, err = mail.ParseAddress(text); err != nil {
-			return "", "", fmt.Errorf("sender %q: %w; write x@example.com or <>", text, err)
-		}
+	from, err := reversePath(text)
+	if err != nil {
+		return "", "", err
 	}
 	s, err := tp.stages.Category.Sender(from)
 	switch n := len(s.IDs()); {

@@ -271,6 +271,8 @@ func (p *Pickup) submit(name string, f *os.File, l *Letter) (refused, err error)
 		if err := p.localize(l); err != nil {
 			return sort(err)
 		}
+		// Not what a gateway brings from elsewhere; and what was exported stays what it was.
+		l.Envelope.Local = true
 	}
 	e := l.Envelope
 	if e.Body == mail.Body7Bit && eight {

@@ -30,7 +30,7 @@ func (a categorizer) Resolve(e *mail.Envelope) (queue.Plan, error) {
 	if err != nil {
 		return queue.Plan{}, err
 	}
-	plan := queue.Plan{Targets: r.Targets, Events: r.Events, Sender: r.Sender, Expanded: r.Expanded}
+	plan := queue.Plan{Targets: r.Targets, Events: r.Events, Sender: r.Sender, Expanded: r.Expanded, Listed: r.Listed, Copies: r.Copies}
 	for _, f := range r.Failed {
 		plan.Failed = append(plan.Failed, queue.Failure{Target: f.Target(), Outcome: f.Outcome})
 	}

@@ -151,5 +151,6 @@ func (m *member) quota(t mail.Target) deliver.Quota {
 func (m *member) passport(e *mail.Envelope, h mail.Hop) string {
 	pass := codec.PassportOf(e)
 	pass.Connector, pass.Revision = h.Travel, m.catalog.Revision()
+	pass.Resolved = true
 	return codec.EncodePassport(pass)
 }

@@ -147,7 +147,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Self:      p.member.guid(),
 		Directory: c.Catalog,
 		Submitter: p.submit,
-		Foresee:   func(from, to mail.Address, size int64) *mail.Outcome { return p.precheck.recipient(from, to, size) },
+		Foresee:   func(e *mail.Envelope, size int64) vserver.Forecast { return p.precheck.begin(e, size) },
 		Full:      func() bool { return p.pressed() == pressure.High },
 		Slow:      func() bool { return p.pressed() == pressure.Medium },
 		Node:      p.member.nodeAt,
@@ -186,7 +186,7 @@ func (p *Pipeline) wireOut() {
 	p.precheck = &precheck{category: p.Category, routes: p.Table.Route, agent: p.agent, quota: p.member.quota, log: c.Logger}
 	p.Dequeuer = newDequeuer(p)
 	p.reports = &reporter{
-		submit: p.submit, config: c.Catalog.Config, hostname: c.Self.Spec.GetFqdn(),
+		submit: p.submit, genuine: p.Category.Genuine, config: c.Catalog.Config, hostname: c.Self.Spec.GetFqdn(),
 		server: c.Self.Name, badmail: filepath.Join(c.Data, "badmail"), counts: filepath.Join(c.Data, "reports"),
 		metrics: newReportMetrics(c.Metrics), log: c.Logger.Named("reports"),
 	}
@@ -201,6 +201,7 @@ func (p *Pipeline) wireOut() {
 		Agent:       agent{p.agent, p.Dequeuer.delivered},
 		Categorizer: categorizer{p.Category},
 		Reporter:    p.reports,
+		Copy:        p.submit.Copy,
 		Rules:       p.Orders.rules(c.Catalog.Config()),
 		Describe: func(d mail.Destination) string {
 			return p.Orders.Destination(schedule.Info{Destination: d, Kind: schedule.KindLocal})

@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"fmt"
+
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/categorize"
@@ -18,14 +20,62 @@ type precheck struct {
 	log      *zap.Logger
 }
 
-// recipient returns the permanent failure that mail to a recipient would end in with the
-// current directory and routing table, at every priority; nil if there is none.
-func (p *precheck) recipient(from, to mail.Address, size int64) *mail.Outcome {
-	r, err := p.category.Foresee(from, to)
+// forecast is precheck for one transaction.
+type forecast struct {
+	*precheck
+	env     mail.Envelope
+	to      [1]mail.Recipient
+	most    int             // the sender's own limit of recipients; 0: none
+	reached map[string]bool // those who count for it so far
+}
+
+func (p *precheck) begin(e *mail.Envelope, size int64) *forecast {
+	f := &forecast{precheck: p, most: p.category.MaxRecipients(e)}
+	f.env = mail.Envelope{From: e.From, Account: e.Account, SentSize: size, Recipients: f.to[:]}
+	return f
+}
+
+// Counts implements vserver.Forecast.
+func (f *forecast) Counts() bool { return f.most > 0 }
+
+// Recipient implements vserver.Forecast.
+func (f *forecast) Recipient(to mail.Address) *mail.Outcome {
+	f.to[0].Address = to
+	r, err := f.category.Foresee(&f.env)
 	if err != nil {
-		p.log.Debug("recipient_not_foreseen", zap.Stringer("recipient", to), zap.Error(err))
+		f.log.Debug("recipient_not_foreseen", zap.Stringer("recipient", to), zap.Error(err))
 		return nil // later it can be told
 	}
+	if o := f.failure(r, f.env.SentSize); o != nil || !f.Counts() {
+		return o
+	}
+	return f.count(to, r.Targets)
+}
+
+// count takes all targets of a recipient, or none if that is too many.
+func (f *forecast) count(to mail.Address, targets []mail.Target) *mail.Outcome {
+	var more []string
+	for _, t := range targets {
+		if key := t.Address.Key() + t.Foreign; !f.reached[key] {
+			more = append(more, key)
+		}
+	}
+	if len(f.reached)+len(more) > f.most {
+		o := mail.Fail(mail.StatusTooMany, fmt.Sprintf("With %s the message would have more than the %d recipients that its sender is allowed.", to, f.most))
+		return &o
+	}
+	if f.reached == nil {
+		f.reached = map[string]bool{}
+	}
+	for _, key := range more {
+		f.reached[key] = true
+	}
+	return nil
+}
+
+// failure returns the permanent failure that mail to a recipient would end in with the
+// current directory and routing table, at every priority; nil if there is none.
+func (p *precheck) failure(r categorize.Result, size int64) *mail.Outcome {
 	if len(r.Targets) == 0 {
 		if len(r.Failed) == 0 {
 			return nil

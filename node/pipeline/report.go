@@ -31,6 +31,7 @@ import (
 type reporter struct {
 	submit   *submit.Submitter
 	config   func() *directory.Configuration
+	genuine  func(*mail.Envelope) bool // its reverse path is not forged; nil: nobody knows
 	hostname string
 	server   string // name of this node's Server object
 	badmail  string // folder where the configuration names none
@@ -143,6 +144,7 @@ func (r *reporter) one(kind dsn.Kind, env *mail.Envelope, list []dsn.Recipient, 
 	if r.suppressed(kind, env, report.Recipients[0].Address) {
 		return nil, true, nil
 	}
+	report.Local = report.Local || r.genuine != nil && r.genuine(env)
 	second := report
 	incoming, err := r.submit.Prepare(&mail.Submission{Envelope: &report, By: r.hostname}, bytes.NewReader(text))
 	if err != nil {
@@ -167,7 +169,7 @@ func (r *reporter) copy(conf *directory.Configuration, report mail.Envelope, tex
 		return nil, nil
 	}
 	report.ID, report.Origin = mail.ID{}, mail.ID{}
-	report.Visited = nil
+	report.Visited, report.Local = nil, true
 	report.Recipients = []mail.Recipient{{Address: to, Notify: mail.NotifyNever}}
 	in, err := r.submit.Prepare(&mail.Submission{Envelope: &report, By: r.hostname}, bytes.NewReader(text))
 	if err != nil {

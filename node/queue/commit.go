@@ -197,7 +197,7 @@ func (cm *committer) committed(batch []*settled, finished []bool) {
 	}
 }
 
-// accepted puts reports that were just written into the intake.
+// accepted puts reports and copies for lists that were just written into the intake.
 func (cm *committer) accepted(reports []spool.Incoming, about mail.ID) {
 	for _, in := range reports {
 		id := mail.ID(in.ID)
@@ -207,6 +207,9 @@ func (cm *committer) accepted(reports []spool.Incoming, about mail.ID) {
 			continue
 		}
 		e := eventOf(env, mail.EventDSN, "DSN", env.Received)
+		if !env.Author.IsZero() {
+			e.Kind, e.Source, e.Detail = mail.EventReceive, "CATEGORIZER", "copy for the members of a list, written by "+env.Author.String()
+		}
 		e.Linked = about
 		for _, rcpt := range env.Recipients {
 			e.Recipients = append(e.Recipients, rcpt.Address.String())

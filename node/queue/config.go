@@ -87,6 +87,10 @@ type Plan struct {
 	Events  []mail.Event // for message tracking, in order
 	// Expanded are groups that were expanded, whose senders want to hear of success.
 	Expanded []mail.Target
+	// Listed are the lists whose senders want to hear of success.
+	Listed []mail.Target
+	// Copies are the envelopes under which the message goes on to the members of lists.
+	Copies []*mail.Envelope
 	// Sender is what connectors may ask about the sender.
 	Sender mail.Sender
 }
@@ -137,6 +141,8 @@ type Config struct {
 	Agent       Agent
 	Categorizer Categorizer
 	Reporter    Reporter
+	// Copy makes a message of one of Plan.Copies, which is accepted together with the plan.
+	Copy func(*mail.Envelope, mail.Content) (spool.Incoming, error)
 
 	// SizeLimits gives the connectors' size limits, sorted (octets); see
 	// mail.SizeBound. nil: none.

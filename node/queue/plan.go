@@ -37,7 +37,24 @@ func (pl *planner) plan(it item, p Plan) error {
 	if err != nil {
 		return err
 	}
-	reports = append(reports, pl.reportExpanded(it, p.Expanded)...)
+	defer func() {
+		for _, in := range reports {
+			if in.Body != nil {
+				in.Body.Discard() // unless it was accepted
+			}
+		}
+	}()
+	reports = append(reports, pl.reportGroups(it, ReportExpanded, p.Expanded, "expanded into its members")...)
+	reports = append(reports, pl.reportGroups(it, ReportSuccess, p.Listed, "delivered to the list")...)
+	for _, env := range p.Copies {
+		in, err := pl.c.Copy(env, &content{store: pl.c.Store, id: spool.ID(it.id), size: it.env.Size})
+		if errors.Is(err, spool.ErrNotFound) {
+			return nil // removed by an administrator in the meantime
+		} else if err != nil {
+			return err
+		}
+		reports = append(reports, in)
+	}
 	if len(targets) == 0 {
 		if err = pl.c.Store.End(spool.ID(it.id), spool.Merged, planned(it.env, 0, p.Failed), reports...); err == nil {
 			pl.announce(it.env, p)
@@ -149,17 +166,17 @@ func (pl *planner) reportFailures(it item, failed []Failure) ([]spool.Incoming, 
 	return list, err
 }
 
-// reportExpanded tells of groups that were replaced by their members (RFC 3461
+// reportGroups tells of groups that were replaced by their members (RFC 3461
 // section 5.2.7). Mail does not wait for a receipt.
-func (pl *planner) reportExpanded(it item, groups []mail.Target) []spool.Incoming {
+func (pl *planner) reportGroups(it item, kind ReportKind, groups []mail.Target, text string) []spool.Incoming {
 	if len(groups) == 0 {
 		return nil
 	}
 	var sel selection
 	for _, t := range groups {
-		sel.add(t, mail.Outcome{Result: mail.Delivered, Status: mail.StatusOK, At: pl.c.Now(), Text: "expanded into its members"})
+		sel.add(t, mail.Outcome{Result: mail.Delivered, Status: mail.StatusOK, At: pl.c.Now(), Text: text})
 	}
-	list, err := pl.c.write(ReportExpanded, it.env, sel.targets, sel.outcomes, &content{store: pl.c.Store, id: spool.ID(it.id), size: it.env.Size})
+	list, err := pl.c.write(kind, it.env, sel.targets, sel.outcomes, &content{store: pl.c.Store, id: spool.ID(it.id), size: it.env.Size})
 	if err != nil {
 		pl.log.Error("success_report_dropped", zap.Stringer("id", it.id), zap.Error(err))
 	}

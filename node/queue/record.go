@@ -84,6 +84,9 @@ func messageText(f filter.Field, m filtered) ([]string, bool) {
 	case filter.Error:
 		return m.errors(), true
 	case filter.Sender:
+		if e := m.envelope(); !e.Author.IsZero() { // a list is no way round a rule
+			return []string{e.From.String(), e.Author.String()}, true
+		}
 		return []string{m.envelope().From.String()}, true
 	case filter.Recipient:
 		return m.recipients(), true

@@ -128,11 +128,29 @@ func (t *Submitter) Prepare(s *mail.Submission, content io.Reader) (spool.Incomi
 	return incoming(s.Envelope, body), nil
 }
 
+// Copy is Prepare for a message that is here already and goes on under another envelope, too. Its
+// content stays as it is.
+func (t *Submitter) Copy(e *mail.Envelope, content mail.Content) (spool.Incoming, error) {
+	r, err := content.Open()
+	if err != nil {
+		return spool.Incoming{}, err
+	}
+	defer r.Close()
+	body := t.c.Store.NewBody()
+	if _, err := io.Copy(body, r); err != nil {
+		body.Discard()
+		return spool.Incoming{}, err
+	}
+	t.name(e)
+	return incoming(e, body), nil
+}
+
 // write names a message, copies it to body and notes in the envelope what it is like.
 func (t *Submitter) write(body io.Writer, s *mail.Submission, content io.Reader) error {
 	t.name(s.Envelope)
 	st := t.streams.Get().(*stream)
 	h, err := st.run(body, s, content, t.mark)
+	read := st.limited.limit - st.limited.left
 	st.content.Reset(nil)
 	st.limited, st.out = limited{}, writer{}
 	t.streams.Put(st)
@@ -141,6 +159,12 @@ func (t *Submitter) write(body io.Writer, s *mail.Submission, content io.Reader)
 	}
 	e := s.Envelope
 	e.Hops, e.Returns, e.LongLines = h.received, h.own, h.nature.long
+	if e.SentSize == 0 {
+		e.SentSize = read
+		if !e.FromNode.IsZero() { // of an older version, which does not say what it has added
+			e.SentSize = max(read-int64(h.received-1)*scratchSize, 1)
+		}
+	}
 	if e.Body == mail.Body7Bit && h.nature.eightBit {
 		e.Body = mail.Body8BitMIME // not declared, and so all the same
 	}

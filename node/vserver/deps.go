@@ -30,16 +30,25 @@ type Submitter interface {
 	Submit(s *mail.Submission, content io.Reader) error
 }
 
+// Forecast knows what would become of the recipients of one transaction: what can be refused now
+// needs no report later. It must be fast.
+type Forecast interface {
+	// Recipient says why a recipient, whom this virtual server would take, could only be returned
+	// to the sender. nil: nothing is known against it, or nobody can tell now.
+	Recipient(to mail.Address) *mail.Outcome
+	// Counts says that the sender has a limit of recipients in place of the organisation's, to
+	// which Recipient holds him.
+	Counts() bool
+}
+
 // Deps is what the virtual servers of a node work with.
 type Deps struct {
 	Self      mail.GUID // this node's Server object
 	Directory Directory
 	Submitter Submitter
-	// Foresee says why a recipient, whom this virtual server would take, could only
-	// be returned to the sender: what can be refused now needs no report later. size
-	// is what the client has declared, 0 if nothing. nil: nothing is known against
-	// it, or nobody can tell now. It must be fast. The field may be nil.
-	Foresee func(from, to mail.Address, size int64) *mail.Outcome
+	// Foresee begins the forecast for a transaction. size is what the client has declared, 0
+	// if nothing. nil: nothing is foreseen.
+	Foresee func(e *mail.Envelope, size int64) Forecast
 	// Full says whether new messages must wait for room: 452 4.3.1. nil: never.
 	Full func() bool
 	// Slow says whether mail from outside is to come more slowly. nil: never.
@@ -84,9 +93,6 @@ func (d Deps) withDefaults() Deps {
 	}
 	if d.Full == nil {
 		d.Full = func() bool { return false }
-	}
-	if d.Foresee == nil {
-		d.Foresee = func(mail.Address, mail.Address, int64) *mail.Outcome { return nil }
 	}
 	if d.Node == nil {
 		d.Node = func(tls.ConnectionState) (mail.GUID, bool) { return mail.GUID{}, false }

@@ -10,7 +10,7 @@ import (
 // What could only be returned is refused while the client is there to be told, but
 // not from a node, and not where unknown recipients are let in on purpose.
 func TestHopelessRecipients(t *testing.T) {
-	verdicts := map[string]mail.Outcome{
+	verdicts := foretold{
 		"ping@example.test":  mail.Fail(mail.StatusForwardingLoop, "redirected in a loop"),
 		"small@example.test": mail.Fail(mail.StatusTooLarge, "too large"),
 		"brim@example.test":  mail.Fail(mail.StatusMailboxFull, "the mailbox is full"),
@@ -18,14 +18,11 @@ func TestHopelessRecipients(t *testing.T) {
 		"gone@example.test":  mail.Fail(mail.StatusUnknownUser, "does not exist"),
 	}
 	foresee := func(d *Deps) {
-		d.Foresee = func(from, to mail.Address, size int64) *mail.Outcome {
-			if from.String() != "a@outside.test" || size != 1234 {
-				t.Errorf("asked about %s, %d octets", from, size)
+		d.Foresee = func(e *mail.Envelope, size int64) Forecast {
+			if e.From.String() != "a@outside.test" || size != 1234 {
+				t.Errorf("asked about %s, %d octets", e.From, size)
 			}
-			if o, ok := verdicts[to.String()]; ok {
-				return &o
-			}
-			return nil
+			return verdicts
 		}
 	}
 	for filter, want := range map[string]map[string]string{
@@ -45,4 +42,15 @@ func TestHopelessRecipients(t *testing.T) {
 		}
 		p.say("QUIT", "221")
 	}
+}
+
+type foretold map[string]mail.Outcome
+
+func (foretold) Counts() bool { return false }
+
+func (f foretold) Recipient(to mail.Address) *mail.Outcome {
+	if o, ok := f[to.String()]; ok {
+		return &o
+	}
+	return nil
 }

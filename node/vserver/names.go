@@ -3,6 +3,7 @@ package vserver
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	netmail "net/mail"
@@ -61,9 +62,22 @@ const maxNamedHeader = 128 << 10
 // nameOf gives the display name of an address, "" if it has none.
 type nameOf func(mail.Address) string
 
-// resolveNames gives content with display names in its header. Everything else
-// stays octet for octet; reading fails where content does.
+// resolveNames gives content with display names in its header.
 func (d displayNames) resolveNames(content io.Reader, name nameOf) io.Reader {
+	return rewriteHeader(content, func(field, value string) (string, bool) {
+		if !d.resolves(field) {
+			return "", false
+		}
+		return nameList(value, name)
+	})
+}
+
+// fieldEdit gives the new value of a header field, if it is to have one.
+type fieldEdit func(field, value string) (string, bool)
+
+// rewriteHeader gives content with other values in its header. Everything else
+// stays octet for octet; reading fails where content does.
+func rewriteHeader(content io.Reader, edit fieldEdit) io.Reader {
 	in := bufio.NewReaderSize(content, 4<<10)
 	var head bytes.Buffer
 	for {
@@ -77,7 +91,7 @@ func (d displayNames) resolveNames(content io.Reader, name nameOf) io.Reader {
 		case errors.Is(err, bufio.ErrBufferFull):
 			continue
 		case err == io.EOF, isBlank(line):
-			return io.MultiReader(bytes.NewReader(d.header(head.Bytes(), name)), in)
+			return io.MultiReader(bytes.NewReader(rewriteFields(head.Bytes(), edit)), in)
 		}
 	}
 }
@@ -88,15 +102,14 @@ func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
 func isBlank(line []byte) bool { return len(bytes.TrimRight(line, "\r\n")) == 0 }
 
-// header rewrites the fields that it resolves.
-func (d displayNames) header(h []byte, name nameOf) []byte {
+func rewriteFields(h []byte, edit fieldEdit) []byte {
 	out := make([]byte, 0, len(h)+256)
 	for len(h) > 0 {
 		field := h[:fieldEnd(h)]
 		h = h[len(field):]
 		key, value, ok := bytes.Cut(field, []byte{':'})
-		if ok && d.resolves(string(bytes.TrimRight(key, " \t"))) {
-			if list, changed := nameList(string(value), name); changed {
+		if ok {
+			if list, changed := edit(string(bytes.TrimRight(key, " \t")), string(value)); changed {
 				out = append(append(append(out, key...), ": "...), list...)
 				out = append(out, "\r\n"...)
 				continue
@@ -118,9 +131,17 @@ func fieldEnd(h []byte) int {
 	return len(h)
 }
 
-// nameList writes the addresses of a field with their display names, one a
-// line. Groups, and what cannot be read, stay as they are.
+// nameList writes the addresses of a field with their display names.
 func nameList(value string, name nameOf) (string, bool) {
+	return rewriteList(value, func(m header.Mailbox) header.Mailbox {
+		m.Name = cmp.Or(name(m.Address), m.Name)
+		return m
+	})
+}
+
+// rewriteList writes the addresses of a field as edit gives them, one a
+// line. Groups, and what cannot be read, stay as they are.
+func rewriteList(value string, edit func(header.Mailbox) header.Mailbox) (string, bool) {
 	// RFC 5322 section 2.2.3: unfolding.
 	value = strings.TrimSpace(strings.NewReplacer("\r\n", "", "\n", "").Replace(value))
 	if strings.Contains(value, ";") && strings.Contains(value, ":") {
@@ -133,8 +154,8 @@ func nameList(value string, name nameOf) (string, bool) {
 	changed := false
 	parts := make([]string, len(list))
 	for i, m := range list {
-		if n := name(m.Address); n != "" && n != m.Name {
-			m.Name, changed = n, true
+		if n := edit(m); n != m {
+			m, changed = n, true
 		}
 		parts[i] = (&netmail.Address{Name: m.Name, Address: m.Address.Local + "@" + m.Address.Domain}).String()
 	}

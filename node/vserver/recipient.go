@@ -80,18 +80,9 @@ func (r *rules) accept(dir Directory, c client, a mail.Address) error {
 	return relayDenied(a)
 }
 
-// owner is the recipient who has an address, or else has it without its tag; nil if nobody
-// has. key is the form that was asked for last. A catch-all gets the mail of other addresses,
-// but they are not its own.
+// owner is the recipient whose own an address is; see [directory.Configuration.Holder].
 func owner(dir Directory, a mail.Address) (o *directory.Object, key string, err error) {
-	o, _, err = dir.Config().Find(a, func(form string) (*directory.Object, bool, error) {
-		if key != "" && form == directory.CatchAll(a.Domain) {
-			return nil, false, nil
-		}
-		key = form
-		return dir.Lookup(form)
-	})
-	return o, key, err
+	return dir.Config().Holder(a, dir.Lookup)
 }
 
 func isPostmaster(a mail.Address) bool { return strings.EqualFold(a.Local, "postmaster") }

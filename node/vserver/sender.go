@@ -146,6 +146,7 @@ type senderRules struct {
 	ownFrom   clientList
 	ownOnly   bool // accounts with the addresses of others
 	nullMX    bool // strangers from domains that take no mail
+	primary   bool // other addresses of a mailbox become its primary one
 }
 
 func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
@@ -154,6 +155,7 @@ func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
 		ownFrom:   newClientList(p.GetOwnDomainsFrom(), nil),
 		ownOnly:   p.GetOwnAddressesOnly(),
 		nullMX:    p.GetRefuseNullMx(),
+		primary:   p.GetUsePrimaryAddress(),
 	}
 }
 

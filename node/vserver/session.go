@@ -33,10 +33,11 @@ type session struct {
 	// hostName is the verified name of the client's address, if it is to be told.
 	hostName string
 	octets   int64 // of accepted messages
-	declared int64 // SIZE of the transaction
 
 	passport *codec.Passport
 	env      *mail.Envelope // between MAIL and the end of the content
+	forecast Forecast       // nil: none
+	primary  bool           // senders get their primary addresses
 	with     string
 	complete bool
 	trusted  bool           // may relay by where it is
@@ -81,13 +82,20 @@ func (s *session) Mail(from string, opts *smtp.MailOptions) error {
 	if err != nil {
 		return s.v.refuse(s.log, "smtp_sender_refused", err, zap.Stringer("sender", sender))
 	}
-	s.filter = filter
-	s.env, s.declared = s.envelope(sender, opts), opts.Size
+	s.complete = !s.client.node && (s.client.account != "" || s.trusted)
+	if s.primary = r.sender.primary && s.complete; s.primary {
+		if sender, err = primaryOf(s.v.deps.Directory, sender, opts.UTF8); err != nil {
+			return s.v.refuse(s.log, "smtp_sender_refused", directoryDown(err), zap.Stringer("sender", sender))
+		}
+	}
+	s.filter, s.env = filter, s.envelope(sender, opts)
+	if foresee := s.v.deps.Foresee; foresee != nil && !s.client.node {
+		s.forecast = foresee(s.env, opts.Size)
+	}
 	if r.reverse {
 		s.hostName, _ = s.client.host.name()
 	}
 	s.with = s.conn.Protocol(opts.UTF8)
-	s.complete = !s.client.node && (s.client.account != "" || s.trusted)
 	if !s.trusted && !s.conn.Turned() && r.lists.concern(s.client) && s.listing == nil {
 		s.listing = r.lists.search(s.conn.Context(), s.v.deps.Resolver, s.client.ip, s.log)
 	}
@@ -189,10 +197,10 @@ func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
 // sender, and nobody's forged sender gets a report. A node before has asked already;
 // what has come so far is not refused for what has changed since.
 func (s *session) hopeless(r *rules, a mail.Address) error {
-	if s.client.node {
+	if s.forecast == nil {
 		return nil
 	}
-	o := s.v.deps.Foresee(s.env.From, a, s.declared)
+	o := s.forecast.Recipient(a)
 	if o == nil || o.Result != mail.Failed || o.Status == mail.StatusUnknownUser && r.recipient.unknown {
 		return nil
 	}
@@ -272,9 +280,16 @@ func (s *session) Data(content io.Reader) error {
 	if s.client.node {
 		sub.HopLimit = directory.MaxHopCount
 	}
-	if r.names.concern(s.client, s.trusted) {
+	named := r.names.concern(s.client, s.trusted)
+	if named || s.primary {
+		// Limits are for what the client sends, which the engine counts; what is rewritten comes on top.
+		content, sub.MaxSize = measured{content, &s.env.SentSize}, 0
+	}
+	if s.primary {
+		content = s.withPrimary(content)
+	}
+	if named {
 		content = r.names.fields(s.client, s.trusted).resolveNames(content, s.nameOf)
-		sub.MaxSize = 0 // the engine counts what the client sends; names come on top
 	}
 	if err := s.v.deps.Submitter.Submit(sub, content); err != nil {
 		return s.v.refuse(s.log, "smtp_message_refused", answered(err), zap.Stringer("sender", s.env.From),
@@ -282,6 +297,18 @@ func (s *session) Data(content io.Reader) error {
 	}
 	s.octets += s.env.Size
 	return nil
+}
+
+// measured adds what is read to n.
+type measured struct {
+	r io.Reader
+	n *int64
+}
+
+func (c measured) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	*c.n += int64(n)
+	return n, err
 }
 
 // filtered ends a message that a filter has caught.
@@ -349,7 +376,7 @@ func (s *session) MaxMessageSize() int64 {
 // transaction (RFC 5321 section 4.5.3.1.10) instead of getting all of it back.
 func (s *session) MaxRecipients() int {
 	r := s.rules()
-	if s.client.node {
+	if s.client.node || s.forecast != nil && s.forecast.Counts() {
 		return r.maxRecipients
 	}
 	return min(r.maxRecipients, r.senderRecipients)
@@ -371,7 +398,7 @@ func (s *session) Passport(value string) error {
 
 // Reset ends a transaction.
 func (s *session) Reset() {
-	s.env, s.passport, s.client.revision, s.filter, s.spared = nil, nil, 0, nil, false
+	s.env, s.passport, s.client.revision, s.filter, s.spared, s.forecast = nil, nil, 0, nil, false, nil
 }
 
 // Logout ends the session.

@@ -75,6 +75,8 @@ func genEnvelope(t *rapid.T) *mail.Envelope {
 		},
 		HoldUntil: genTime(t, "hold until", time.Millisecond), HoldFor: time.Duration(rapid.IntRange(0, 999_999_999).Draw(t, "hold for")) * time.Second,
 		Notified: rapid.Bool().Draw(t, "notified"),
+		Local:    rapid.Bool().Draw(t, "local"), Resolved: rapid.Bool().Draw(t, "resolved"),
+		SentSize: rapid.Int64Min(0).Draw(t, "sent size"), Author: genAddress(t, "author"),
 	}
 	for range rapid.IntRange(0, 4).Draw(t, "recipients") {
 		e.Recipients = append(e.Recipients, mail.Recipient{

@@ -45,6 +45,12 @@ func EncodeEnvelope(e *mail.Envelope) []byte {
 		HoldForS:        int64(e.HoldFor / time.Second),
 		VirtualServer:   id16(e.VirtualServer),
 		Notified:        e.Notified,
+
+		Local:        e.Local,
+		SentSize:     e.SentSize,
+		Resolved:     e.Resolved,
+		AuthorLocal:  text(e.Author.Local),
+		AuthorDomain: text(e.Author.Domain),
 	}
 	rcpts := make([]spoolv1.Recipient, len(e.Recipients))
 	p.Recipients = make([]*spoolv1.Recipient, len(rcpts))
@@ -95,6 +101,10 @@ func envelope(p *spoolv1.Envelope) (*mail.Envelope, error) {
 		},
 		HoldUntil: fromMillis(p.GetHoldUntilUnixMs()),
 		Notified:  p.GetNotified(),
+		Local:     p.GetLocal(),
+		SentSize:  max(p.GetSentSize(), 0),
+		Resolved:  p.GetResolved(),
+		Author:    mail.Address{Local: p.GetAuthorLocal(), Domain: p.GetAuthorDomain()},
 	}
 	if n := p.GetMtPriority(); n < int32(mail.MinMTPriority) || n > int32(mail.MaxMTPriority) {
 		return nil, corrupt("mt_priority", fmt.Sprintf("%d is not within -9 and 9", n))

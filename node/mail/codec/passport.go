@@ -24,6 +24,12 @@ type Passport struct {
 	Notified  bool          // the sender was told that it is late
 	// Revision of the directory that the sending node had.
 	Revision int64
+
+	// As in mail.Envelope.
+	Local    bool
+	SentSize int64
+	Resolved bool
+	Author   mail.Address
 }
 
 const (
@@ -36,6 +42,9 @@ const (
 	MaxPassport = 3072
 	// maxAccount is the greatest length of an object's name in the directory.
 	maxAccount = 255
+	// localAccount stands for Local: nodes of older versions hand an account on, and would drop
+	// a field that they do not know.
+	localAccount = "(local)"
 )
 
 // PassportOf collects what of an envelope travels on.
@@ -43,6 +52,7 @@ func PassportOf(e *mail.Envelope) Passport {
 	return Passport{
 		Origin: e.Origin, Created: e.Created, Visited: e.Visited, Connector: e.Connector,
 		Priority: e.Priority, System: e.System, Account: e.Account, HeldUntil: e.HoldUntil, HeldFor: e.HoldFor, Notified: e.Notified,
+		Local: e.Local, SentSize: e.SentSize, Author: e.Author,
 	}
 }
 
@@ -53,6 +63,9 @@ func EncodePassport(p Passport) string {
 	visited := p.Visited
 	if len(visited) > MaxVisited {
 		visited = visited[len(visited)-MaxVisited:]
+	}
+	if p.Local && p.Account == "" {
+		p.Account = localAccount
 	}
 	m := &nodev1.Passport{
 		Origin:    id16(p.Origin),
@@ -67,6 +80,10 @@ func EncodePassport(p Passport) string {
 		HeldUntilUnixMs:   millis(p.HeldUntil),
 		HeldForS:          int64(p.HeldFor / time.Second),
 		Notified:          p.Notified,
+		SentSize:          p.SentSize,
+		Resolved:          p.Resolved,
+		AuthorLocal:       text(p.Author.Local),
+		AuthorDomain:      text(p.Author.Domain),
 	}
 	return base64.RawURLEncoding.EncodeToString(marshal(m))
 }
@@ -97,6 +114,11 @@ func passport(m *nodev1.Passport) (Passport, error) {
 	if p.Revision < 0 {
 		return p, corrupt("directory_revision", "is negative")
 	}
+	if p.Account == localAccount {
+		p.Account, p.Local = "", true
+	}
+	p.SentSize, p.Resolved = max(m.GetSentSize(), 0), m.GetResolved()
+	p.Author = mail.Address{Local: m.GetAuthorLocal(), Domain: m.GetAuthorDomain()}
 	p.Created, p.HeldUntil = fromMillis(m.GetCreatedUnixMs()), fromMillis(m.GetHeldUntilUnixMs())
 	var err error
 	if p.HeldFor, err = interval("held_for_s", m.GetHeldForS()); err != nil {
