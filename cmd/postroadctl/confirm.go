@@ -10,40 +10,21 @@ import (
 	"google.golang.org/grpc"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
-	"github.com/postroad/postroad/store/directory"
 )
 
 // provisionally is apply for a change that is undone unless it is confirmed.
-func (c *client) provisionally(within time.Duration) func(context.Context, grpc.ClientConnInterface, *directoryv1.ApplyRequest) (*directoryv1.ApplyResponse, error) {
+func (c *client) provisionally(within time.Duration) applier {
 	return func(ctx context.Context, conn grpc.ClientConnInterface, req *directoryv1.ApplyRequest) (*directoryv1.ApplyResponse, error) {
-		sum := &directoryv1.ApplyResponse{}
-		err := c.inParts(ctx, func(ctx context.Context, again func()) error {
-			s, err := directoryv1.NewDirectoryServiceClient(conn).ApplyProvisionally(ctx)
-			if err != nil {
-				return err
-			}
-			for part := range directory.Parts(req.GetObjects()) {
-				if err != nil {
-					break // Recv says why
-				}
-				again()
-				err = s.Send(&directoryv1.ApplyProvisionallyRequest{
-					Part: &directoryv1.ApplyRequest{Objects: part, Reason: req.GetReason()}, ConfirmWithinS: int32(min(within/time.Second, math.MaxInt32)),
-				})
-			}
-			_ = s.CloseSend()
-			return older(gather(sum, again, func() (*directoryv1.ApplyResponse, error) {
-				m, err := s.Recv()
-				return m.GetPart(), err
-			}))
-		})
+		sum, err := applyInParts(ctx, c, directoryv1.NewDirectoryServiceClient(conn).ApplyProvisionally, req, func(part *directoryv1.ApplyRequest) *directoryv1.ApplyProvisionallyRequest {
+			return &directoryv1.ApplyProvisionallyRequest{Part: part, ConfirmWithinS: int32(min(within/time.Second, math.MaxInt32))}
+		}, (*directoryv1.ApplyProvisionallyResponse).GetPart)
 		for _, ch := range sum.GetChanges() {
 			if ch.GetAction() != directoryv1.Action_ACTION_UNCHANGED {
 				sum.Warnings = append(sum.Warnings, fmt.Sprintf("the change is undone in %v unless you run 'postroadctl directory confirm' before", within))
 				break
 			}
 		}
-		return sum, err
+		return sum, older(err)
 	}
 }
 

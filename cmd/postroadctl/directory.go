@@ -19,6 +19,7 @@ import (
 
 func applyCommand(c *client) *cobra.Command {
 	var files []string
+	var label labelling
 	var confirm time.Duration
 	req := &directoryv1.ApplyRequest{}
 	cmd := &cobra.Command{
@@ -31,6 +32,9 @@ object that carries a revision is changed only if that is still the current one.
 Mailboxes and contacts by the thousand are written in several steps; if one fails,
 apply the file again.
 
+With --label NAME --prune, what was applied with that label and is no longer in the files is
+deleted. Objects without the label, and imported recipients, never are.
+
 With --confirm 5m the nodes undo the change after five minutes, unless you run
 'postroadctl directory confirm' before: also if the change has cut you off.`,
 		Args: cobra.ArbitraryArgs,
@@ -39,7 +43,7 @@ With --confirm 5m the nodes undo the change after five minutes, unless you run
 			if req.Objects, _, err = directory.DecodeFiles(append(files, more...), cmd.InOrStdin()); err != nil {
 				return err
 			}
-			apply := c.apply
+			apply := c.labelled(label)
 			if confirm != 0 && !req.GetDryRun() {
 				apply = c.provisionally(confirm)
 			}
@@ -72,6 +76,9 @@ With --confirm 5m the nodes undo the change after five minutes, unless you run
 	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "only say what would change, for mail too")
 	reasonFlag(cmd, &req.Reason)
 	cmd.Flags().Var(syntax.Time(&confirm), "confirm", "undo the change after this long unless 'directory confirm' follows")
+	label.flags(cmd)
+	cmd.MarkFlagsMutuallyExclusive("confirm", "label")
+	cmd.MarkFlagsMutuallyExclusive("confirm", "prune")
 	return cmd
 }
 
@@ -79,10 +86,34 @@ With --confirm 5m the nodes undo the change after five minutes, unless you run
 func printChanges(w io.Writer, changes []*directoryv1.Change, suffix string) error {
 	var lines bytes.Buffer
 	for _, ch := range changes {
-		fmt.Fprintf(&lines, "%s %s%s\n", key(ch), word(ch.GetAction().String(), "ACTION_"), suffix)
+		fmt.Fprintf(&lines, "%s %s%s%s\n", key(ch), word(ch.GetAction().String(), "ACTION_"), readdressed(ch), suffix)
 	}
 	_, err := w.Write(lines.Bytes())
 	return err
+}
+
+// readdressed says what policies do to a recipient's addresses.
+func readdressed(ch *directoryv1.Change) string {
+	before, after := ch.GetBefore(), ch.GetAfter()
+	var words []string
+	for _, a := range after.GetMetadata().GetGenerated() {
+		if !directory.HasAddress(before.GetRecipient(), a) {
+			words = append(words, "+"+a)
+		}
+	}
+	for _, a := range before.GetMetadata().GetGenerated() {
+		if after != nil && !directory.HasAddress(after.GetRecipient(), a) {
+			words = append(words, "-"+a)
+		}
+	}
+	was, is := directory.PrimaryKey(before.GetRecipient()), directory.PrimaryKey(after.GetRecipient())
+	if before != nil && was != is && len(words)+len(after.GetMetadata().GetGenerated()) > 0 {
+		words = append(words, "primary "+is)
+	}
+	if len(words) == 0 {
+		return ""
+	}
+	return ": " + strings.Join(words, ", ")
 }
 
 // filesFlag is -f. Arguments behind it count too: a shell makes them of "-f *.yaml".
@@ -194,28 +225,34 @@ func summary(o *directoryv1.Object) string {
 		for _, p := range s.RecipientPolicy.GetDomains() {
 			d = append(d, p.GetDomain())
 		}
-		return strings.Join(d, " ")
+		if p := s.RecipientPolicy.GetPrimaryAddress(); p != "" {
+			d = append(d, p)
+		}
+		return strings.Join(append(d, s.RecipientPolicy.GetSecondaryAddresses()...), " ") + clause(", for ", s.RecipientPolicy.GetFilter())
+	case *directoryv1.Object_DirectorySource:
+		return strings.Join(s.DirectorySource.GetUrls(), " ")
 	case *directoryv1.Object_MailRule:
 		r := s.MailRule
-		text := word(r.GetAction().String(), "MAIL_RULE_ACTION_") + " " + r.GetMatch()
-		if r.GetTo() != "" {
-			text += " to " + r.GetTo()
-		}
-		if r.GetExpires() != "" {
-			text += ", until " + r.GetExpires()
-		}
-		return text
+		return word(r.GetAction().String(), "MAIL_RULE_ACTION_") + " " + r.GetMatch() + clause(" to ", r.GetTo()) + clause(", until ", r.GetExpires())
 	case *directoryv1.Object_Recipient:
 		r := s.Recipient
 		kind := "mailbox on " + r.GetMailbox().GetHomeServer()
 		if r.GetContact() != nil {
 			kind = "contact for " + r.GetContact().GetTargetAddress()
 		} else if r.GetGroup() != nil {
-			kind = fmt.Sprintf("group of %d", len(r.GetGroup().GetMembers()))
+			kind = fmt.Sprintf("group of %d", len(r.GetGroup().GetMembers())) + clause(" and all with ", r.GetGroup().GetFilter())
 		}
-		return kind + ", " + strings.Join(r.GetAddresses(), " ")
+		return kind + ", " + strings.Join(r.GetAddresses(), " ") + clause(", from ", o.GetMetadata().GetSource().GetName())
 	}
 	return ""
+}
+
+// clause is nothing without a value.
+func clause(lead, value string) string {
+	if value == "" {
+		return ""
+	}
+	return lead + value
 }
 
 func spaces(as []*directoryv1.AddressSpace) string {
@@ -262,6 +299,7 @@ func deleteCommand(c *client) *cobra.Command {
 
 func diffCommand(c *client) *cobra.Command {
 	var files []string
+	var label labelling
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE",
 		Short: "Show what apply would change; exit code 0 nothing, 1 something, 2 a file that is not valid",
@@ -275,7 +313,7 @@ changes) and "effects" (as topology whatif -o json has them; null if no way is c
 			if err != nil {
 				return &failure{err, exitUsage}
 			}
-			resp, err := c.apply(cmd.Context(), conn, &directoryv1.ApplyRequest{Objects: objs, DryRun: true})
+			resp, err := c.labelled(label)(cmd.Context(), conn, &directoryv1.ApplyRequest{Objects: objs, DryRun: true})
 			if err != nil {
 				return err
 			}
@@ -300,6 +338,7 @@ changes) and "effects" (as topology whatif -o json has them; null if no way is c
 		}),
 	}
 	filesFlag(cmd, &files)
+	label.flags(cmd)
 	return cmd
 }
 
@@ -358,9 +397,12 @@ func text(o *directoryv1.Object) ([]string, error) {
 	return strings.Split(strings.TrimRight(b.String(), "\n"), "\n"), nil
 }
 
-// lineDiff marks removed and added lines by the longest common subsequence;
-// objects are short, so the quadratic table is small.
+// lineDiff marks removed and added lines by the longest common subsequence, whose table is
+// quadratic. Of a group with thousands of members only the lines that differ are given.
 func lineDiff(a, b []string) []string {
+	if len(a)*len(b) > 1<<20 {
+		return append(onlyIn(a, b, "- "), onlyIn(b, a, "+ ")...)
+	}
 	common := make([][]int, len(a)+1)
 	for i := range common {
 		common[i] = make([]int, len(b)+1)
@@ -387,6 +429,19 @@ func lineDiff(a, b []string) []string {
 		default:
 			out = append(out, "+ "+b[j])
 			j++
+		}
+	}
+	return out
+}
+
+func onlyIn(lines, others []string, mark string) (out []string) {
+	left := make(map[string]int, len(others))
+	for _, l := range others {
+		left[l]++
+	}
+	for _, l := range lines {
+		if left[l]--; left[l] < 0 {
+			out = append(out, mark+l)
 		}
 	}
 	return out

@@ -28,34 +28,45 @@ func (c *client) inParts(ctx context.Context, ask func(ctx context.Context, agai
 	return err
 }
 
-// apply sends any number of objects, and with each part what the request has beside them.
+// applier is one of the ways to apply objects.
+type applier func(context.Context, grpc.ClientConnInterface, *directoryv1.ApplyRequest) (*directoryv1.ApplyResponse, error)
+
+// apply sends any number of objects.
 func (c *client) apply(ctx context.Context, conn grpc.ClientConnInterface, req *directoryv1.ApplyRequest) (*directoryv1.ApplyResponse, error) {
 	d := directoryv1.NewDirectoryServiceClient(conn)
+	resp, err := applyInParts(ctx, c, d.ApplyAll, req, func(part *directoryv1.ApplyRequest) *directoryv1.ApplyAllRequest {
+		return &directoryv1.ApplyAllRequest{Part: part}
+	}, (*directoryv1.ApplyAllResponse).GetPart)
+	if status.Code(err) != codes.Unimplemented {
+		return resp, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	return d.Apply(ctx, req) // a node of an earlier version
+}
+
+// applyInParts sends the objects over a stream, and with each part what the request has beside them.
+func applyInParts[Q, A any](ctx context.Context, c *client, open func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[Q, A], error),
+	req *directoryv1.ApplyRequest, wrap func(*directoryv1.ApplyRequest) *Q, unwrap func(*A) *directoryv1.ApplyResponse,
+) (*directoryv1.ApplyResponse, error) {
 	sum := &directoryv1.ApplyResponse{}
-	err := c.inParts(ctx, func(ctx context.Context, again func()) error {
-		s, err := d.ApplyAll(ctx)
-		for part := range directory.Parts(req.GetObjects()) {
-			if err != nil {
-				break // Recv says why
-			}
-			again()
-			err = s.Send(&directoryv1.ApplyAllRequest{Part: &directoryv1.ApplyRequest{Objects: part, DryRun: req.GetDryRun(), Reason: req.GetReason()}})
-		}
-		if s == nil {
+	return sum, c.inParts(ctx, func(ctx context.Context, again func()) error {
+		s, err := open(ctx)
+		if err != nil {
 			return err
 		}
-		_ = s.CloseSend()
-		err = gather(sum, again, func() (*directoryv1.ApplyResponse, error) {
-			m, err := s.Recv()
-			return m.GetPart(), err
-		})
-		if status.Code(err) == codes.Unimplemented { // a node of an earlier version
+		for part := range directory.Parts(req.GetObjects()) {
 			again()
-			sum, err = d.Apply(ctx, req)
+			if s.Send(wrap(&directoryv1.ApplyRequest{Objects: part, DryRun: req.GetDryRun(), Reason: req.GetReason()})) != nil {
+				break // Recv says why
+			}
 		}
-		return err
+		_ = s.CloseSend()
+		return gather(sum, again, func() (*directoryv1.ApplyResponse, error) {
+			m, err := s.Recv()
+			return unwrap(m), err
+		})
 	})
-	return sum, err
 }
 
 // get reads any number of objects.

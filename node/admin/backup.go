@@ -98,7 +98,7 @@ func (d *directoryService) Restore(s grpc.BidiStreamingServer[directoryv1.Restor
 
 // received reads a request that comes in parts: the first one, which says what is wanted, and
 // the objects of all.
-func received[T any](recv func() (*T, error), objects func(*T) []*directoryv1.Object) (first *T, objs []*directoryv1.Object, err error) {
+func received[T, O any](recv func() (*T, error), objects func(*T) []O) (first *T, objs []O, err error) {
 	for {
 		part, err := recv()
 		if errors.Is(err, io.EOF) {

@@ -83,6 +83,25 @@ func (d *directoryService) ApplyAll(s grpc.BidiStreamingServer[directoryv1.Apply
 	})
 }
 
+// ApplyLabelled is a method of its own, for a node of an earlier version would pass over a new field.
+func (d *directoryService) ApplyLabelled(s grpc.BidiStreamingServer[directoryv1.ApplyLabelledRequest, directoryv1.ApplyLabelledResponse]) error {
+	first, objs, err := received(s.Recv, func(r *directoryv1.ApplyLabelledRequest) []*directoryv1.Object { return r.GetPart().GetObjects() })
+	if err != nil {
+		return err
+	}
+	ctx, err := d.s.authored(s.Context(), "apply", "", first.GetPart().GetReason())
+	if err != nil {
+		return err
+	}
+	send := func(part *directoryv1.ApplyResponse) error {
+		return s.Send(&directoryv1.ApplyLabelledResponse{Part: part})
+	}
+	return answerInParts(send, func() ([]directory.Change, int64, []directory.Problem, error) {
+		changes, revision, warnings, err := d.s.cfg.Directory.ApplyLabelled(ctx, objs, first.GetLabel(), first.GetPrune(), first.GetPart().GetDryRun())
+		return changes, revision, append(warnings, directory.Stranded(changes, d.server)...), err
+	})
+}
+
 // Get is List for clients of earlier versions, in one message.
 func (d *directoryService) Get(ctx context.Context, req *directoryv1.GetRequest) (*directoryv1.GetResponse, error) {
 	resp, size := &directoryv1.GetResponse{}, 0

@@ -192,10 +192,11 @@ func (f *fakeNode) Peers() []Peer { return f.peers }
 
 // fakeDirectory gives what it holds, or fails.
 type fakeDirectory struct {
-	objs     []*directoryv1.Object
-	changes  []directory.Change
-	warnings []directory.Problem
-	err      error
+	Directory // what no test here calls
+	objs      []*directoryv1.Object
+	changes   []directory.Change
+	warnings  []directory.Problem
+	err       error
 	// applied is what was, without dry runs; conflicts is how often somebody else
 	// comes first.
 	applied   []*directoryv1.Object

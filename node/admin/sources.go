@@ -78,6 +78,10 @@ type Peer struct{ Name, Address string }
 // Directory is the organisation's configuration in etcd.
 type Directory interface {
 	Apply(ctx context.Context, objs []*directoryv1.Object, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
+	// ApplyLabelled is Apply for objects that get a label; prune deletes the others that have it.
+	ApplyLabelled(ctx context.Context, objs []*directoryv1.Object, label string, prune, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
+	// Import makes recipients of the entries of a file.
+	Import(ctx context.Context, req *directoryv1.ImportRequest) (directory.Imported, error)
 	Get(ctx context.Context, kind, name string) (*directoryv1.Object, error)
 	// Spelling is the name of the one object that is called so in any letter case; "": there is none.
 	Spelling(ctx context.Context, kind, name string) string

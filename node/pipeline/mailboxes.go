@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"fmt"
+	"net/url"
 
 	"go.uber.org/zap"
 
@@ -65,5 +66,9 @@ func (m mailboxes) at(key string) (who maildir.Recipient, ok bool) {
 	if err != nil {
 		return who, false
 	}
-	return maildir.Recipient{GUID: guid, Name: o.GetMetadata().GetName(), Address: directory.PrimaryKey(o.GetRecipient())}, true
+	name := o.GetMetadata().GetName()
+	if id := o.GetMetadata().GetSource().GetId(); id != "" {
+		name = "id:" + url.PathEscape(id) // a new jsmith must not get the mail of the one who left
+	}
+	return maildir.Recipient{GUID: guid, Name: name, Address: directory.PrimaryKey(o.GetRecipient())}, true
 }

@@ -32,7 +32,8 @@ func canonical(fd protoreflect.FieldDescriptor, text string) (string, error) {
 		}
 		return text, nil
 	case "MessageFilter.senders", "RecipientFilter.refused", "BlockLists.exempt_recipients",
-		"Account.send_as", "Restrictions.accept_from", "Restrictions.reject_from":
+		"Account.send_as", "Restrictions.accept_from", "Restrictions.reject_from",
+		"RecipientRestrictions.accept_from", "RecipientRestrictions.reject_from":
 		return readable(text, AddressPattern(text))
 	case "Recipient.addresses", "Contact.target_address", "Mailbox.forward_to", "Organization.postmaster", "VirtualServer.ndr_copy_to":
 		return readable(text, bareAddress(text))
@@ -99,8 +100,7 @@ func openingHours(s string) string {
 func primaryFirst(r *directoryv1.Recipient) {
 	list := r.GetAddresses()
 	if i := marked(list); i > 0 && slices.ContainsFunc(list, func(a string) bool { return strings.HasPrefix(a, "smtp:") }) {
-		a := list[i]
-		r.Addresses = slices.Insert(slices.Delete(list, i, i+1), 0, a)
+		putFirst(r, list[i])
 	}
 }
 

@@ -23,6 +23,18 @@ type Change struct {
 	Before, After *directoryv1.Object
 }
 
+func changeOf(before, after *directoryv1.Object) Change {
+	switch {
+	case before == nil:
+		return Change{directoryv1.Action_ACTION_CREATED, nil, after}
+	case after == nil:
+		return Change{directoryv1.Action_ACTION_DELETED, before, nil}
+	case proto.Equal(before, after):
+		return Change{directoryv1.Action_ACTION_UNCHANGED, before, before}
+	}
+	return Change{directoryv1.Action_ACTION_CHANGED, before, after}
+}
+
 // Key names the object.
 func (ch Change) Key() Key {
 	if ch.After == nil {
@@ -66,6 +78,12 @@ func Merge(want, current *directoryv1.Object) (Change, error) {
 	if next.Metadata == nil {
 		next.Metadata = &directoryv1.Metadata{}
 	}
+	keepProvenance(next, current)
+	return merge(next, current)
+}
+
+// merge completes next.
+func merge(next, current *directoryv1.Object) (Change, error) {
 	meta, key := next.Metadata, KeyOf(next)
 	meta.Kind = key.Kind
 	var conflict error
@@ -84,15 +102,11 @@ func Merge(want, current *directoryv1.Object) (Change, error) {
 			return Change{}, Invalid([]Problem{{key.Kind, key.Name, "password", err.Error() + "; choose another"}})
 		}
 	}
-	switch {
-	case current != nil && proto.Equal(current, next):
-		return Change{directoryv1.Action_ACTION_UNCHANGED, current, current}, nil
-	case conflict != nil:
+	ch := changeOf(current, next)
+	if conflict != nil && ch.Action != directoryv1.Action_ACTION_UNCHANGED {
 		return Change{}, conflict
-	case current == nil:
-		return Change{directoryv1.Action_ACTION_CREATED, nil, next}, nil
 	}
-	return Change{directoryv1.Action_ACTION_CHANGED, current, next}, nil
+	return ch, nil
 }
 
 // NumberAdded numbers the virtual servers that changes add to those of a configuration, so that
@@ -117,7 +131,7 @@ func Replace(want, current *directoryv1.Object) (Change, error) {
 	o := proto.CloneOf(want)
 	guid := o.GetMetadata().GetGuid()
 	o.Metadata.Guid, o.Metadata.Revision = "", 0
-	ch, err := Merge(o, current)
+	ch, err := merge(o, current)
 	if err != nil {
 		return ch, err
 	}
@@ -126,7 +140,7 @@ func Replace(want, current *directoryv1.Object) (Change, error) {
 	if err := mergeGUID(meta, nil); err != nil {
 		return Change{}, err
 	}
-	if added := o.GetMetadata().GetAdded(); meta.GetGuid() != has.GetGuid() || added != has.GetAdded() {
+	if added := want.GetMetadata().GetAdded(); meta.GetGuid() != has.GetGuid() || added != has.GetAdded() {
 		ch.After = proto.CloneOf(ch.After)
 		ch.After.Metadata.Guid, ch.After.Metadata.Added = meta.GetGuid(), added
 		if current != nil {
@@ -261,7 +275,7 @@ func stillUsed(gone map[Key][]Key, config map[Key]*directoryv1.Object, recipient
 	}
 	note := func(key Key, o *directoryv1.Object) {
 		for _, used := range References(o) {
-			if users, ok := gone[used]; ok && !slices.Contains(users, key) {
+			if users, ok := gone[used]; ok && (len(users) == 0 || users[len(users)-1] != key) {
 				gone[used] = append(users, key)
 			}
 		}
@@ -400,9 +414,13 @@ func References(o *directoryv1.Object) []Key {
 		add(KindServer, s.MailRule.GetServers()...)
 	case *directoryv1.Object_Recipient:
 		add(KindServer, s.Recipient.GetMailbox().GetHomeServer())
-		add(KindRecipient, s.Recipient.GetGroup().GetMembers()...)
+	case *directoryv1.Object_DirectorySource:
+		add(KindServer, s.DirectorySource.GetServers()...)
+		for _, rule := range s.DirectorySource.GetHomeServers() {
+			add(KindServer, rule.GetServer())
+		}
 	}
-	add(KindRecipient, SendersNamed(o)...)
+	add(KindRecipient, RecipientsNamed(o)...)
 	return keys
 }
 

@@ -154,7 +154,7 @@ func (c *Configuration) derive() {
 	}
 	c.domains = make(map[string]bool)
 	for _, p := range c.policies.list {
-		for _, d := range p.Spec.GetDomains() {
+		for _, d := range domainsOf(p.Spec) {
 			key := DomainKey(d.GetDomain())
 			shared, seen := c.domains[key]
 			// One policy that shares the domain is enough: refusing mail that

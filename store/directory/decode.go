@@ -78,7 +78,7 @@ func decodeObject(v any, verbatim bool) (*directoryv1.Object, error) {
 func respell(m map[string]any) {
 	for key, v := range m {
 		lower := strings.ToLower(key)
-		if _, has := m[lower]; !has && slices.Contains([]string{"kind", "name", "guid", "revision", "added", "spec"}, lower) {
+		if _, has := m[lower]; !has && (lower == "spec" || metadataField(lower) != nil) {
 			m[lower] = v
 			delete(m, key)
 		}
@@ -103,19 +103,21 @@ func fieldNamed(fields protoreflect.FieldDescriptors, key string) protoreflect.F
 	return fd
 }
 
+func metadataField(key string) protoreflect.FieldDescriptor {
+	return (*directoryv1.Metadata)(nil).ProtoReflect().Descriptor().Fields().ByJSONName(key)
+}
+
 func (d *decoder) header(m map[string]any, meta *directoryv1.Metadata) {
-	fields := meta.ProtoReflect()
-	names := []string{"kind", "name", "guid", "revision", "added"}
 	for _, key := range sortedKeys(m) {
 		if key == "spec" {
 			continue
 		}
-		if !slices.Contains(names, key) {
-			d.fail(key, "there is no such field; a document has kind, name, guid, revision and spec")
+		if metadataField(key) == nil {
+			d.fail(key, "there is no such field; a document has kind, name, guid, revision, label and spec")
 			continue
 		}
 		if m[key] != nil {
-			d.field(key, fields, fields.Descriptor().Fields().ByJSONName(key), m[key])
+			d.field(key, meta.ProtoReflect(), metadataField(key), m[key])
 		}
 	}
 	if d.name == "" {

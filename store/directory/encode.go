@@ -66,14 +66,10 @@ func document(o *directoryv1.Object) mapping {
 	o = joinBridgeheads(o)
 	meta := o.GetMetadata()
 	m := mapping{{"kind", KindOf(o)}, {"name", meta.GetName()}}
-	if meta.GetGuid() != "" {
-		m = append(m, pair{"guid", meta.GetGuid()})
-	}
-	if meta.GetRevision() != 0 {
-		m = append(m, pair{"revision", number(meta.GetRevision())})
-	}
-	if meta.GetAdded() != 0 {
-		m = append(m, pair{"added", number(meta.GetAdded())})
+	for _, p := range fields(meta.ProtoReflect()) {
+		if p.key != "kind" && p.key != "name" {
+			m = append(m, p)
+		}
 	}
 	if fd := o.ProtoReflect().WhichOneof(specOneof()); fd != nil {
 		if spec := fields(o.ProtoReflect().Get(fd).Message()); len(spec) > 0 {

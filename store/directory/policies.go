@@ -17,7 +17,8 @@ func (c *checker) policy(p *directoryv1.RecipientPolicy) {
 	if s := p.GetTagSeparator(); s != "" && s != noSeparator && (len(s) != 1 || !strings.Contains("+-=_#", s)) {
 		c.failf("tagSeparator", `is %q, must be one of + - = _ # or none; leave it out for "+"`, s)
 	}
-	if len(p.GetDomains()) == 0 {
+	c.templates(p)
+	if len(p.GetDomains())+len(p.GetRetiredAddresses())+len(p.GetSecondaryAddresses()) == 0 && p.GetPrimaryAddress() == "" {
 		c.failf("domains", "are missing; write at least one domain")
 	}
 	for i, d := range p.GetDomains() {
@@ -26,12 +27,40 @@ func (c *checker) policy(p *directoryv1.RecipientPolicy) {
 			c.failf(at, "is missing; write the domain")
 			continue
 		}
-		c.hostname(at, d.GetDomain())
-		// Mail to x@server.example.com is addressed to the server itself; if the
-		// domain is a policy's too, it loops (5.4.8; the book, chapter 7).
-		if server, clash := c.fqdns[DomainKey(d.GetDomain())]; clash {
-			c.failf(at, "%s is the FQDN of Server/%s, which makes mail loop (5.4.8); rename the server or take the domain out", d.GetDomain(), server)
+		c.mailDomain(at, d.GetDomain())
+	}
+}
+
+func (c *checker) mailDomain(field, domain string) {
+	c.hostname(field, domain)
+	// Mail to x@server.example.com is addressed to the server itself; if the
+	// domain is a policy's too, it loops (5.4.8; the book, chapter 7).
+	if server, clash := c.fqdns[DomainKey(domain)]; clash {
+		c.failf(field, "%s is the FQDN of Server/%s, which makes mail loop (5.4.8); rename the server or take the domain out", domain, server)
+	}
+}
+
+func (c *checker) templates(p *directoryv1.RecipientPolicy) {
+	check := func(field, text string) {
+		if t, err := parseTemplate(text); err != nil {
+			c.failf(field, `is %q: %v; write it like "%%g.%%s@example.com" or "@example.com"`, text, err)
+		} else if t.domain != "" {
+			c.mailDomain(field, t.domain)
 		}
+	}
+	if p.GetPrimaryAddress() != "" {
+		check("primaryAddress", p.GetPrimaryAddress())
+	}
+	for i, text := range p.GetSecondaryAddresses() {
+		check(item("secondaryAddresses", i), text)
+	}
+	for i, text := range p.GetRetiredAddresses() {
+		check(item("retiredAddresses", i), text)
+	}
+	c.query("filter", p.GetFilter())
+	c.notNegative("order", int64(p.GetOrder()))
+	if p.GetFilter() != "" && p.GetPrimaryAddress() == "" && len(p.GetSecondaryAddresses()) == 0 {
+		c.warnf("filter", "has no effect without templates; write primaryAddress or secondaryAddresses")
 	}
 }
 

@@ -22,9 +22,14 @@ func ParseQuery(text string) (Query, error) {
 }
 
 // Fits says whether a recipient is meant.
-func (q Query) Fits(o *Object) bool { return q.filter.Match(queried{o}) }
+func (q Query) Fits(o *Object) bool {
+	return q.filter.Match(queried{o, o.GetRecipient().GetAddresses()})
+}
 
-type queried struct{ *Object }
+type queried struct {
+	*Object
+	addresses []string
+}
 
 func (queried) Number(filter.Field) (int64, bool) { return 0, false }
 
@@ -33,7 +38,7 @@ func (o queried) Text(f filter.Field) ([]string, bool) {
 		return []string{o.text(f)}, true
 	}
 	var keys []string
-	for _, a := range o.GetRecipient().GetAddresses() {
+	for _, a := range o.addresses {
 		keys = append(keys, AddressKey(a))
 	}
 	return keys, true
@@ -91,8 +96,10 @@ func aliasOf(o *Object) string {
 	return cmp.Or(o.GetRecipient().GetAlias(), name)
 }
 
-func (c *checker) query(field, text string) {
-	if _, err := ParseQuery(text); err != nil {
+func (c *checker) query(field, text string) Query {
+	q, err := ParseQuery(text)
+	if err != nil {
 		c.failf(field, "%s", err)
 	}
+	return q
 }

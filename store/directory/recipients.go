@@ -14,19 +14,20 @@ import (
 func (c *checker) recipients(list []*Object, find func(name string) (*directoryv1.Recipient, bool)) {
 	for _, o := range list {
 		c.at = KeyOf(o)
+		if len(o.GetRecipient().GetAddresses()) == 0 {
+			c.failf("addresses", "are missing; write at least one, the first is the primary one, or have a RecipientPolicy make one")
+		}
 		c.recipient(o.GetRecipient(), find)
 	}
 	c.loops(list, find)
 }
 
 func (c *checker) recipient(r *directoryv1.Recipient, find func(string) (*directoryv1.Recipient, bool)) {
-	if len(r.GetAddresses()) == 0 {
-		c.failf("addresses", "are missing; write at least one, the first is the primary one")
-	}
 	for i, a := range r.GetAddresses() {
 		c.address(item("addresses", i), a)
 	}
 	c.primary(r)
+	c.recipientRestrictions(r.GetRestrictions())
 	switch t := r.GetType().(type) {
 	case *directoryv1.Recipient_Mailbox:
 		c.mailbox(r, t.Mailbox)
@@ -37,6 +38,30 @@ func (c *checker) recipient(r *directoryv1.Recipient, find func(string) (*direct
 	default:
 		c.failf("", "is neither mailbox, contact nor group; write one of them")
 	}
+}
+
+func (c *checker) recipientRestrictions(r *directoryv1.RecipientRestrictions) {
+	if r == nil {
+		return
+	}
+	c.senders("restrictions.acceptFrom", r.GetAcceptFrom())
+	c.senders("restrictions.rejectFrom", r.GetRejectFrom())
+	c.notNegative("restrictions.maxReceiveSize", r.GetMaxReceiveSize())
+	c.notNegative("restrictions.maxSendSize", r.GetMaxSendSize())
+	c.notNegative("restrictions.maxRecipients", int64(r.GetMaxRecipients()))
+}
+
+// RecipientsNamed are the names of the recipients that an object refers to.
+func RecipientsNamed(o *Object) []string {
+	r := o.GetRecipient()
+	if r == nil {
+		return SendersNamed(o)
+	}
+	names := append(namesAmong(r.GetRestrictions().GetAcceptFrom(), r.GetRestrictions().GetRejectFrom()), r.GetGroup().GetMembers()...)
+	if owner := r.GetGroup().GetOwner(); owner != "" {
+		names = append(names, owner)
+	}
+	return names
 }
 
 func (c *checker) mailbox(r *directoryv1.Recipient, m *directoryv1.Mailbox) {
@@ -75,8 +100,7 @@ func (c *checker) contact(r *directoryv1.Recipient, t *directoryv1.Contact) {
 
 // HasAddress says whether the recipient has the address, however it is written.
 func HasAddress(r *directoryv1.Recipient, a string) bool {
-	key := AddressKey(a)
-	return slices.ContainsFunc(r.GetAddresses(), func(own string) bool { return AddressKey(own) == key })
+	return indexOfAddress(r.GetAddresses(), a) >= 0
 }
 
 // ownDomain warns of mailboxes that no mail can reach.
@@ -91,6 +115,11 @@ func (c *checker) ownDomain(r *directoryv1.Recipient) {
 }
 
 func (c *checker) members(g *directoryv1.DistributionGroup, find func(string) (*directoryv1.Recipient, bool)) {
+	c.query("group.filter", g.GetFilter())
+	if g.GetOwner() != "" || g.GetReportToOwner() {
+		_, exists := find(g.GetOwner())
+		c.references("group.owner", KindRecipient, g.GetOwner(), exists)
+	}
 	seen := make(map[string]bool, len(g.GetMembers()))
 	for i, name := range g.GetMembers() {
 		at := item("group.members", i)

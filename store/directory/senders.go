@@ -85,8 +85,12 @@ func SendersNamed(o *directoryv1.Object) []string {
 	case *directoryv1.Object_ForeignConnector:
 		r = s.ForeignConnector.GetRestrictions()
 	}
-	var names []string
-	for _, list := range [][]string{r.GetAcceptFrom(), r.GetRejectFrom()} {
+	return namesAmong(r.GetAcceptFrom(), r.GetRejectFrom())
+}
+
+// namesAmong are the entries of sender lists that name recipients.
+func namesAmong(lists ...[]string) (names []string) {
+	for _, list := range lists {
 		for _, text := range list {
 			if e, err := ParseSender(text); err == nil && e.Kind == SenderRecipient {
 				names = append(names, e.Value)

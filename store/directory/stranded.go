@@ -1,9 +1,6 @@
 package directory
 
 import (
-	"fmt"
-	"slices"
-
 	"google.golang.org/protobuf/proto"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -26,29 +23,17 @@ func Stranded(changes []Change, server func(name string) *directoryv1.Server) []
 		s.server(ch)
 		s.recipient(ch)
 	}
-	for i, n := range s.more {
-		if n > 0 {
-			s.found[i].Rule += fmt.Sprintf(" (the same holds for %d more)", n)
-		}
-	}
-	return s.found
+	return Summarize(s.found)
 }
 
 type stranding struct {
 	now     func(name string) *directoryv1.Server
 	servers map[string]*directoryv1.Server // as they will be
 	found   []Problem
-	more    []int // of each, how many other objects it is true of
 }
 
 func (s *stranding) say(ch Change, field, format string, args ...any) {
-	k := KeyOf(ch.After)
-	p := Problem{k.Kind, k.Name, field, fmt.Sprintf(format, args...)}
-	if i := slices.IndexFunc(s.found, func(o Problem) bool { return o.Kind == p.Kind && o.Field == p.Field && o.Rule == p.Rule }); i >= 0 {
-		s.more[i]++
-		return
-	}
-	s.found, s.more = append(s.found, p), append(s.more, 0)
+	s.found = append(s.found, problem(ch.Key(), field, format, args...))
 }
 
 func (s *stranding) server(ch Change) {

@@ -117,7 +117,7 @@ func newChecker(config []*Object) *checker {
 		case KindAccount:
 			c.accounts[name] = true
 		case KindRecipientPolicy:
-			for _, d := range o.GetRecipientPolicy().GetDomains() {
+			for _, d := range domainsOf(o.GetRecipientPolicy()) {
 				key := DomainKey(d.GetDomain())
 				c.domains[key] = c.domains[key] || d.GetShared()
 			}
@@ -199,6 +199,12 @@ func (c *checker) metadata(o *Object) {
 	}
 	if !ValidName(meta.GetName()) {
 		c.failf("name", `must start with a letter or digit and have 1 to %d letters, digits, ".", "-", "_", "@"; rename it`, maxName)
+	}
+	if l := meta.GetLabel(); l != "" && !ValidName(strings.Replace(l, "=", "-", 1)) {
+		c.failf("label", `is %q, must have letters, digits, ".", "-", "_", "@" and at most one "="; choose another`, l)
+	}
+	if o.GetRecipient() == nil && (meta.GetSource() != nil || len(meta.GetGenerated()) > 0) {
+		c.failf("", "has source or generated, which only recipients have; leave them out")
 	}
 	if g := meta.GetGuid(); g != "" {
 		if _, err := ParseGUID(g); err != nil {
@@ -412,6 +418,21 @@ func (p Problem) Error() string {
 		parts = append(parts, p.Field)
 	}
 	return strings.Join(append(parts, p.Rule), ": ")
+}
+
+// Summarize says once what holds for many objects.
+func Summarize(problems []Problem) []Problem {
+	count := map[string]int{}
+	problems = slices.DeleteFunc(problems, func(p Problem) bool {
+		count[p.Rule]++
+		return count[p.Rule] > 1
+	})
+	for i, p := range problems {
+		if n := count[p.Rule] - 1; n > 0 {
+			problems[i].Rule += fmt.Sprintf(" (the same holds for %d more)", n)
+		}
+	}
+	return problems
 }
 
 // Errors that callers tell apart; the details are in the error around them.

@@ -28,26 +28,35 @@ func (d *Directory) Delete(ctx context.Context, kind, name string, revision int6
 }
 
 func (d *Directory) tryDelete(ctx context.Context, r *record, key directory.Key, revision int64, dryRun bool) (directory.Change, int64, error) {
-	s, err := d.readState(ctx)
+	p, err := d.newPlan(ctx)
 	if err != nil {
 		return directory.Change{}, 0, err
 	}
-	p := &plan{state: s, keys: d.keys}
-	current, err := d.currentAt(ctx, s, key)
+	current, err := d.currentAt(ctx, p.state, key)
 	if err != nil {
 		return directory.Change{}, 0, err
 	}
 	if has := current.GetMetadata().GetRevision(); revision != 0 && revision != has {
 		return directory.Change{}, 0, fmt.Errorf("%s: %w (revision %d was read, %d is current)", key, directory.ErrConflict, revision, has)
 	}
-	if err := d.checkUnused(ctx, s, key); err != nil {
+	if err := d.checkUnused(ctx, p.state, key); err != nil {
 		return directory.Change{}, 0, err
 	}
 	change := directory.Change{Action: directoryv1.Action_ACTION_DELETED, Before: current, After: nil}
-	if dryRun {
-		return change, s.revision, nil
-	}
 	p.changes = []directory.Change{change}
+	if err := d.address(ctx, p); err != nil {
+		return directory.Change{}, 0, err
+	}
+	// The answer to a deletion is one object: a dry run would not show who loses an address.
+	if others := p.changes[1:]; len(others) > 0 {
+		return directory.Change{}, 0, directory.Invalid([]directory.Problem{{Kind: key.Kind, Name: key.Name, Rule: fmt.Sprintf(
+			"the addresses of %s and %d more depend on it; first apply it with its templates under retiredAddresses, "+
+				"or without them and with its domains in another policy too; --dry-run shows who gets what",
+			others[0].Key(), len(others)-1)}})
+	}
+	if dryRun {
+		return change, p.revision, nil
+	}
 	done, err := d.logged(ctx, r, p, func() (int64, error) { return d.atOnce(ctx, p, []int{0}) })
 	return change, done, err
 }
@@ -62,7 +71,7 @@ func (t *transaction) delete(current *directoryv1.Object) {
 	t.removeGUID(current.GetMetadata().GetGuid(), key)
 	t.require(t.keys.configTouched(), t.configTouched)
 	if key.Kind == directory.KindRecipient {
-		t.recipient(key.Name, current.GetRecipient(), nil)
+		t.recipient(key.Name, current, nil)
 		// A group that takes the recipient in at this moment must lose or win; so must
 		// a connector whose list takes it in.
 		t.touchGroups()

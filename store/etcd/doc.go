@@ -14,11 +14,11 @@
 //	guard/address/KEY           name of the recipient that owns the address
 //	guard/guid/GUID             Kind/name of the object with this GUID
 //	guard/home/SERVER/NAME      the recipient has its mailbox on the server
-//	guard/group/NAME            the recipient is a distribution group
+//	guard/group/NAME            the recipient is a distribution group, or names senders
 //	touched/config              written by each change of configuration
 //	touched/groups              written by each change of a group, and each
 //	                            deletion of a recipient
-//	touched/objects             written by each change; compared by nobody
+//	touched/objects             written by each change
 //	log/entry/ID                marshalled directoryv1.LogEntry: who changed what, and why
 //	log/unconfirmed             marshalled directoryv1.Unconfirmed, written with the change
 //	log/undo/ID                 the objects before and after, see packChanges
@@ -35,6 +35,8 @@
 //	rules among configuration     touched/config
 //	loops among groups, members   touched/groups
 //	an address, a GUID            its guard: free, or held by somebody who gives it up
+//	the addresses that it gets    that no RecipientPolicy was written
+//	a policy with templates       touched/objects, for it has read all recipients
 //	a mailbox's server            that it exists; deleting a server compares that
 //	                              guard/home/SERVER/ is empty
 //

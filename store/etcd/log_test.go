@@ -143,7 +143,7 @@ func TestLogMakesRoom(t *testing.T) {
 		}
 		return o
 	}
-	p, err := d.plan(t.Context(), []*directoryv1.Object{big(1)})
+	p, err := d.plan(t.Context(), request{want: []*directoryv1.Object{big(1)}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -113,18 +113,11 @@ func unknownDeletions(has, backup *directoryv1.BackupOrigin, want []*directoryv1
 
 // planRestore compares everything that is there with everything that shall be.
 func (d *Directory) planRestore(ctx context.Context, want []*directoryv1.Object) (*plan, error) {
-	s, err := d.readState(ctx)
+	p, err := d.newPlan(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p := &plan{state: s, keys: d.keys, recipients: map[string]*directoryv1.Object{}, claims: map[string]string{}}
-	_, err = d.Read(ctx, directory.KindRecipient, s.revision, func(page []*directoryv1.Object, _ int64) error {
-		for _, o := range page {
-			p.recipients[o.GetMetadata().GetName()] = o
-		}
-		return nil
-	})
-	if err != nil {
+	if err := d.readAllRecipients(ctx, p); err != nil {
 		return nil, err
 	}
 	kept := make(map[directory.Key]bool, len(want))
@@ -150,7 +143,7 @@ func (d *Directory) planRestore(ctx context.Context, want []*directoryv1.Object)
 	p.removeOthers(kept)
 	slices.SortStableFunc(p.changes, func(a, b directory.Change) int { return cmp.Compare(restoreOrder(a), restoreOrder(b)) })
 	if p.identity != "" {
-		p.guards, err = d.getAll(ctx, p.guardKeys(changed), s.revision)
+		p.guards, err = d.getAll(ctx, p.guardKeys(changed, changed), p.revision)
 	}
 	return p, err
 }

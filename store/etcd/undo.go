@@ -139,11 +139,10 @@ func (d *Directory) undo(ctx context.Context, revision int64, logged []directory
 
 // planUndo is valid by the rules of today.
 func (d *Directory) planUndo(ctx context.Context, revision int64, logged []directory.Change, rule touchedRule) (*plan, error) {
-	s, err := d.readState(ctx)
+	p, err := d.newPlan(ctx)
 	if err != nil {
 		return nil, err
 	}
-	p := &plan{state: s, keys: d.keys, recipients: map[string]*directoryv1.Object{}, claims: map[string]string{}}
 	var all, back []*directoryv1.Object
 	for _, ch := range logged {
 		all = append(all, cmp.Or(ch.After, ch.Before))
@@ -176,7 +175,6 @@ func (d *Directory) planUndo(ctx context.Context, revision int64, logged []direc
 			return nil, err
 		}
 		p.changes = append(p.changes, undone)
-		p.claim(undone.After)
 		back = append(back, undone.After)
 	}
 	if more := len(touched) - namesLogged; more > 0 {
@@ -190,10 +188,7 @@ func (d *Directory) planUndo(ctx context.Context, revision int64, logged []direc
 	if err := d.readUsers(ctx, p); err != nil {
 		return nil, err
 	}
-	if p.guards, err = d.getAll(ctx, p.guardKeys(back), s.revision); err != nil {
-		return nil, err
-	}
-	return p, d.validate(ctx, p)
+	return p, d.complete(ctx, p, back)
 }
 
 // same says whether two objects differ in nothing but their revision; nil is none.

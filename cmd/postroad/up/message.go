@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // mailbox is a recipient of the organisation that mail can be sent to and from.
@@ -22,7 +23,7 @@ type mailbox struct {
 // mailboxes lists the mailboxes by group.
 func (o *organization) mailboxes() map[string][]mailbox {
 	all := make(map[string][]mailbox)
-	for _, obj := range o.objects {
+	for _, obj := range directory.Addressed(o.objects) {
 		if m, ok := o.mailbox(obj.GetRecipient()); ok {
 			all[m.group] = append(all[m.group], m)
 		}
@@ -58,7 +59,7 @@ func primary(r *directoryv1.Recipient) string {
 // members are the mailboxes that a distribution group reaches in the end.
 func (o *organization) members(group *directoryv1.DistributionGroup) []mailbox {
 	byName := make(map[string]*directoryv1.Recipient)
-	for _, obj := range o.objects {
+	for _, obj := range directory.Addressed(o.objects) {
 		if r := obj.GetRecipient(); r != nil {
 			byName[obj.GetMetadata().GetName()] = r
 		}
@@ -85,7 +86,7 @@ func (o *organization) members(group *directoryv1.DistributionGroup) []mailbox {
 // everyone is the distribution group that reaches the most routing groups.
 func (o *organization) everyone() (address string, members []mailbox) {
 	best := 0
-	for _, obj := range o.objects {
+	for _, obj := range directory.Addressed(o.objects) {
 		r := obj.GetRecipient()
 		if r.GetGroup() == nil || len(r.GetAddresses()) == 0 {
 			continue

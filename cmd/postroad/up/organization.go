@@ -50,7 +50,7 @@ func readOrganizationFiles(paths []string, in io.Reader) ([]*directoryv1.Object,
 }
 
 func checkOrganization(name string, objs []*directoryv1.Object) error {
-	if problems := directory.Validate(objs); len(problems) > 0 {
+	if problems := directory.Validate(directory.Addressed(objs)); len(problems) > 0 {
 		var b strings.Builder
 		for _, p := range problems {
 			fmt.Fprintf(&b, "\n  %s", p)

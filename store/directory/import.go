@@ -1,0 +1,489 @@
+package directory
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// Imported is what an import does.
+type Imported struct {
+	Changes   []Change // without recipients that stay as they are
+	Revision  int64
+	Warnings  []Problem
+	Notes     []*directoryv1.ImportNote
+	Unchanged int
+	Hold      *directoryv1.ImportHold // if it is set, the changes are not to be made
+}
+
+// importer compares the entries of a source with all stored recipients.
+type importer struct {
+	req        *directoryv1.ImportRequest
+	config     map[Key]*Object
+	check      *checker
+	addressing *Addressing
+	homeRules  []Query
+
+	stored map[string]*Object // by name
+	names  []string           // of these, sorted
+	held   map[string]string  // name by AddressKey, as stored
+	rows   []*importRow
+
+	after  map[string]*Object // as it will be
+	owners map[string]string  // the same for held
+}
+
+// importRow is an entry on its way to a recipient.
+type importRow struct {
+	entry   *directoryv1.ImportEntry
+	spec    *directoryv1.Recipient // a copy of the entry's, without what cannot be stored
+	current *Object                // what was made of it before
+	next    *Object                // nil: it is skipped
+	notes   []*directoryv1.ImportNote
+	skipped bool
+}
+
+func (r *importRow) place() string { return printable(cmp.Or(r.entry.GetPlace(), r.entry.GetDn())) }
+
+func (r *importRow) note(format string, args ...any) {
+	r.notes = append(r.notes, &directoryv1.ImportNote{Place: r.place(), Reason: printable(fmt.Sprintf(format, args...)), Skipped: r.skipped})
+}
+
+func (r *importRow) skip(format string, args ...any) {
+	r.next, r.skipped = nil, true
+	r.note(format, args...)
+}
+
+// PlanImport says what makes the recipients of a source agree with its entries. What is wrong with
+// an entry costs that entry or a part of it, never the import, and never a stored recipient.
+// Nothing of the arguments is changed.
+func PlanImport(req *directoryv1.ImportRequest, config map[Key]*Object, recipients map[string]*Object) (Imported, error) {
+	all := slices.Collect(maps.Values(config))
+	im := &importer{
+		req: req, config: config, check: newChecker(all), addressing: NewAddressing(all),
+		stored: recipients, names: slices.Sorted(maps.Keys(recipients)), held: Owners(recipients), after: maps.Clone(recipients),
+	}
+	if err := im.readRequest(); err != nil {
+		return Imported{}, err
+	}
+	for _, e := range slices.Concat(req.GetEntries(), im.outsiders()) {
+		im.rows = append(im.rows, im.read(e))
+	}
+	im.match()
+	im.build()
+	notes := im.prune()
+	im.grantAddresses()
+	im.resolveReferences()
+	return im.result(notes), nil
+}
+
+// Owners are the names of recipients by the keys of their addresses.
+func Owners(recipients map[string]*Object) map[string]string {
+	owners := make(map[string]string, len(recipients))
+	for name, o := range recipients {
+		for _, a := range o.GetRecipient().GetAddresses() {
+			owners[AddressKey(a)] = name
+		}
+	}
+	return owners
+}
+
+func (im *importer) readRequest() error {
+	c := im.check
+	if len(c.byKind[KindOrganization]) == 0 {
+		c.failf("", "there is no organisation; apply or restore it first")
+	}
+	if !ValidName(im.req.GetSource()) {
+		c.failf("source", `is %q, must have letters, digits, ".", "-", "_", "@"; choose another name`, im.req.GetSource())
+	}
+	for i, rule := range im.req.GetHomeServers() {
+		at := item("homeServers", i)
+		c.references(at+".server", KindServer, rule.GetServer(), c.servers[rule.GetServer()] != nil)
+		im.homeRules = append(im.homeRules, c.query(at+".filter", rule.GetFilter()))
+	}
+	return Invalid(c.sorted())
+}
+
+func (im *importer) owns(o *Object) bool {
+	return o.GetMetadata().GetSource().GetName() == im.req.GetSource()
+}
+
+// fault is the first problem that a rule finds; empty: none.
+func (im *importer) fault(rule func(c *checker)) string {
+	im.check.problems, im.check.warnings = nil, nil
+	if rule(im.check); len(im.check.problems) > 0 {
+		return im.check.problems[0].Error()
+	}
+	return ""
+}
+
+// Bounds of what an entry brings: a recipient has to fit into one message of etcd and of gRPC.
+const (
+	maxText      = 1024
+	maxAddresses = 1000
+	maxMembers   = 100_000
+)
+
+// printable keeps a stranger's text from being anything else in terminals and header fields.
+func printable(s string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, strings.ToValidUTF8(s[:min(len(s), maxText)], ""))
+}
+
+func (im *importer) read(e *directoryv1.ImportEntry) *importRow {
+	r := &importRow{entry: e, spec: cmp.Or(proto.CloneOf(e.GetRecipient()), &directoryv1.Recipient{})}
+	for _, text := range e.GetNotes() {
+		r.note("%s", text)
+	}
+	eachField("", r.spec.ProtoReflect(), func(_ string, in protoreflect.Message, fd protoreflect.FieldDescriptor) {
+		if fd.Kind() == protoreflect.StringKind && !fd.IsList() {
+			in.Set(fd, protoreflect.ValueOfString(printable(in.Get(fd).String())))
+		}
+	})
+	problem, list := e.GetProblem(), r.spec.Addresses
+	if members := len(r.spec.GetGroup().GetMembers()); len(list) > maxAddresses || members > maxMembers {
+		problem = fmt.Sprintf("has %d addresses and %d members, may have %d and %d; divide it", len(list), members, maxAddresses, maxMembers)
+	}
+	r.spec.Addresses = nil
+	for i, a := range list[:min(len(list), maxAddresses)] {
+		a = printable(a)
+		switch wrong := im.fault(func(c *checker) { c.address("address", a) }); {
+		case wrong != "" && i == 0:
+			problem = cmp.Or(problem, wrong)
+		case wrong != "":
+			r.note("%s", wrong)
+		case !HasAddress(r.spec, a):
+			r.spec.Addresses = append(r.spec.Addresses, a)
+		}
+	}
+	if problem != "" {
+		r.skip("%s", problem)
+	}
+	return r
+}
+
+// wish is what the recipient would be called if nobody else were.
+func (r *importRow) wish() string {
+	local, _, _ := strings.Cut(PrimaryKey(r.spec), "@")
+	if target := r.spec.GetContact().GetTargetAddress(); target != "" && AddressKey(target) == PrimaryKey(r.spec) {
+		local = PrimaryKey(r.spec) // the short name may be that of an Account, which would send as the contact
+	}
+	p := r.spec.GetPerson()
+	for _, name := range []string{r.spec.GetAlias(), local, p.GetGivenName() + "." + p.GetSurname(), r.spec.GetDisplayName()} {
+		if name = strings.ToLower(name); !ValidName(name) || len(name) > maxName/2 || strings.HasSuffix(name, ".") {
+			name = strings.TrimLeft(dotAtom(transliterate(strings.ReplaceAll(name, " ", "."))), ".-_")
+		}
+		if name != "" {
+			return name
+		}
+	}
+	return typeOf(r.spec)
+}
+
+// match finds what was made of each entry before. The surest signs go first for all entries: a
+// wrong match would give somebody another's mailbox.
+func (im *importer) match() {
+	byID, byDN, byAlias := map[string][]*Object{}, map[string][]*Object{}, map[string][]*Object{}
+	for _, name := range im.names {
+		if o := im.stored[name]; im.owns(o) {
+			id, dn, alias := o.Metadata.Source.Id, strings.ToLower(o.Metadata.Source.Dn), strings.ToLower(aliasOf(o))
+			byID[id], byDN[dn], byAlias[alias] = append(byID[id], o), append(byDN[dn], o), append(byAlias[alias], o)
+		}
+	}
+	delete(byID, "")
+	delete(byDN, "")
+	// Two files may each have a jsmith; one that lists everybody has one.
+	named := func(r *importRow) []*Object {
+		if len(r.spec.Addresses) > 0 && (!im.req.GetPrune() || r.spec.Alias == "") {
+			return nil
+		}
+		return byAlias[cmp.Or(strings.ToLower(r.spec.Alias), r.wish())]
+	}
+	matched := map[*Object]bool{}
+	for _, candidates := range []func(*importRow) []*Object{
+		func(r *importRow) []*Object { return byID[printable(r.entry.GetId())] },
+		func(r *importRow) []*Object {
+			return im.primaryOwners(r.spec.Addresses[:min(1, len(r.spec.Addresses))])
+		},
+		func(r *importRow) []*Object { return byDN[strings.ToLower(r.entry.GetDn())] },
+		func(r *importRow) []*Object {
+			return slices.DeleteFunc(slices.Clone(named(r)), func(o *Object) bool { return !proto.Equal(o.GetRecipient().GetPerson(), r.spec.Person) })
+		},
+		named,
+		func(r *importRow) []*Object { return im.primaryOwners(r.spec.Addresses) },
+	} {
+		for _, r := range im.rows {
+			if r.current != nil {
+				continue
+			}
+			list := candidates(r)
+			if i := slices.IndexFunc(list, func(o *Object) bool { return !matched[o] && im.mayBe(r, o) }); i >= 0 {
+				r.current, matched[list[i]] = list[i], true
+			}
+		}
+	}
+}
+
+// primaryOwners are the stored recipients whose primary address is among these, or would be
+// without policies.
+func (im *importer) primaryOwners(addresses []string) (list []*Object) {
+	for _, a := range addresses {
+		key := AddressKey(a)
+		if o := im.stored[im.held[key]]; o != nil && (key == PrimaryKey(o.GetRecipient()) || indexOfAddress(ownAddresses(o), a) == 0 || im.reordered(o)) {
+			list = append(list, o)
+		}
+	}
+	return list
+}
+
+// reordered says whether a recipient's primary address may be another than its source has.
+func (im *importer) reordered(o *Object) bool {
+	return im.owns(o) && (im.addressing.policyOf(o).primary || slices.Contains(o.Metadata.Source.Edited, editPrimary))
+}
+
+// mayBe says whether nothing speaks against an entry being a stored recipient.
+func (im *importer) mayBe(r *importRow, o *Object) bool {
+	source, id := o.GetMetadata().GetSource(), printable(r.entry.GetId())
+	switch {
+	case im.owns(o) && id != "" && id == source.GetId():
+		return true
+	case r.spec.GetGroup() != nil && o.GetRecipient().GetMailbox() != nil:
+		return false // the alias "ada: ada, bob" is not to replace ada
+	case !im.owns(o):
+		return im.req.GetAdopt() && im.config[Key{KindDirectorySource, source.GetName()}] == nil
+	case id == "" || source.GetId() == "":
+		return true
+	}
+	// A directory that was loaded anew has new IDs and nothing else.
+	return strings.EqualFold(r.entry.GetDn(), source.GetDn()) && r.spec.GetDisplayName() == o.GetRecipient().GetDisplayName()
+}
+
+// build makes the recipients, as far as each can be made by itself.
+func (im *importer) build() {
+	taken := make(map[string]int, len(im.names)) // by name, the last number that was tried behind it
+	for _, name := range im.names {
+		taken[strings.ToLower(name)] = 1
+	}
+	places := map[string]string{} // by ID
+	for _, r := range im.rows {
+		if first, twice := places[r.entry.GetId()]; twice && r.entry.GetId() != "" {
+			r.skip("has the ID of %s; remove one of them", first)
+		}
+		if places[r.entry.GetId()] = r.place(); r.skipped {
+			continue
+		}
+		was, wish := r.current.GetMetadata(), r.wish()
+		meta := &directoryv1.Metadata{Kind: KindRecipient, Name: was.GetName(), Guid: was.GetGuid(), Revision: was.GetRevision()}
+		if r.current == nil {
+			for meta.Name, meta.Guid = wish, uuid.NewString(); taken[meta.Name] > 0; {
+				taken[wish]++
+				meta.Name = wish + "-" + strconv.Itoa(taken[wish])
+			}
+		}
+		meta.Source = &directoryv1.Provenance{Name: im.req.GetSource(), Id: printable(r.entry.GetId()), Dn: printable(r.entry.GetDn())}
+		spec := withoutReferences(r.spec)
+		r.next = &Object{Metadata: meta, Spec: &directoryv1.Object_Recipient{Recipient: spec}}
+		if r.current != nil {
+			im.update(r)
+		}
+		if spec.Alias == "" && wish != meta.Name {
+			spec.Alias, _, _ = strings.Cut(wish, "@")
+		}
+		if wrong := cmp.Or(im.home(r), im.unfit(r.next)); wrong != "" {
+			r.skip("%s", wrong)
+		} else if r.current == nil {
+			taken[meta.Name] = 1
+		}
+	}
+}
+
+// update keeps of a stored recipient what a person has set and what the source does not speak of.
+func (im *importer) update(r *importRow) {
+	meta, was, adopted := r.next.Metadata, r.current.GetMetadata().GetSource(), !im.owns(r.current)
+	meta.Source.Edited = slices.Clone(was.GetEdited())
+	if !adopted {
+		meta.Label = r.current.Metadata.Label
+		meta.Source.Id, meta.Source.Dn = cmp.Or(meta.Source.Id, was.GetId()), cmp.Or(meta.Source.Dn, was.GetDn())
+	}
+	given := map[string]bool{editPrimary: true, editType: r.spec.GetMailbox() == nil}
+	eachField("", r.spec.ProtoReflect(), func(path string, _ protoreflect.Message, _ protoreflect.FieldDescriptor) {
+		given[path] = path != "addresses"
+	})
+	carryOver(r.next, r.current, func(path, edit string) bool {
+		if _, edited := slices.BinarySearch(was.GetEdited(), edit); edited {
+			return true
+		}
+		if adopted && (!given[path] || path == fieldHomeServer) {
+			meta.Source.Edited = append(meta.Source.Edited, edit)
+			return true
+		}
+		return !given[path] && len(im.req.GetFields()) > 0 && !slices.Contains(im.req.GetFields(), path)
+	})
+}
+
+const fieldHomeServer = "mailbox.homeServer"
+
+// home chooses the server of a mailbox, or says why there is none.
+func (im *importer) home(r *importRow) string {
+	box := r.next.GetRecipient().GetMailbox()
+	if box == nil || slices.Contains(r.next.Metadata.Source.Edited, fieldHomeServer) {
+		return ""
+	}
+	said, named, others := r.spec.GetMailbox().GetHomeServer(), "", ""
+	box.HomeServer = said
+	for i, rule := range im.req.GetHomeServers() {
+		if rule.GetFilter() == "" {
+			others = cmp.Or(others, rule.GetServer())
+		} else if im.homeRules[i].filter.Match(queried{r.next, r.spec.Addresses}) {
+			box.HomeServer = rule.GetServer()
+			return ""
+		}
+	}
+	for name := range im.check.servers {
+		if strings.EqualFold(name, said) {
+			named = name
+		}
+		if len(im.check.servers) == 1 {
+			others = name
+		}
+	}
+	switch box.HomeServer = cmp.Or(named, im.check.fqdns[DomainKey(said)], r.current.GetRecipient().GetMailbox().GetHomeServer(), others); {
+	case box.HomeServer != "":
+		return ""
+	case said != "":
+		return fmt.Sprintf("its home server %q is no Server; name one with --home-server, or in homeServers of the source", said)
+	}
+	return "has no home server; name one with --home-server, or in homeServers of the source"
+}
+
+// unfit says why a recipient cannot be stored, whatever the others are.
+func (im *importer) unfit(o *Object) string {
+	r := o.GetRecipient()
+	if len(r.Addresses) == 0 && !im.addressing.serves(o) {
+		return "has no address, and no RecipientPolicy makes one; give it one"
+	}
+	// It would swallow our mail to somebody's private address.
+	if own := ownAddresses(o); r.GetContact() == nil && len(own) > 0 && !slices.ContainsFunc(own, im.addressing.ours) {
+		return fmt.Sprintf("%s is in no domain of ours; add the domain to a RecipientPolicy, or make it a contact", own[0])
+	}
+	return im.fault(func(c *checker) { c.recipient(withoutReferences(r), nil) })
+}
+
+// grantAddresses settles who has which: first who has it now, then who wants it as the primary
+// one, then the first who wants it, then the policies.
+func (im *importer) grantAddresses() {
+	for !im.grantPrimaries() {
+	}
+	for r := range im.made {
+		r.next.GetRecipient().Addresses = slices.DeleteFunc(r.next.GetRecipient().Addresses, func(a string) bool {
+			if im.grant(r, AddressKey(a)) {
+				return false
+			}
+			r.note("%s", im.whose(a))
+			return true
+		})
+	}
+	for r := range im.made {
+		im.addressing.give(r.next, func(key string) bool { return im.owners[key] == "" && im.grant(r, key) })
+	}
+}
+
+// grantPrimaries is false if it has skipped a stored recipient, whose addresses are not free after all.
+func (im *importer) grantPrimaries() (settled bool) {
+	for r := range im.made {
+		im.after[r.next.Metadata.Name] = r.next
+	}
+	im.owners = make(map[string]string, len(im.held))
+	for name, o := range im.after {
+		for _, a := range o.GetRecipient().GetAddresses() {
+			if key := AddressKey(a); im.held[key] == name {
+				im.owners[key] = name
+			}
+		}
+	}
+	for _, stored := range []bool{true, false} {
+		settled = true
+		for r := range im.made {
+			list := r.next.GetRecipient().Addresses
+			if stored != (r.current != nil) || len(list) == 0 || im.grant(r, AddressKey(list[0])) {
+				continue
+			}
+			if delete(im.after, r.next.Metadata.Name); stored {
+				im.after[r.next.Metadata.Name], settled = r.current, false
+			}
+			r.skip("%s", im.whose(list[0]))
+		}
+		if !settled {
+			break
+		}
+	}
+	return settled
+}
+
+func (im *importer) grant(r *importRow, key string) bool {
+	im.owners[key] = cmp.Or(im.owners[key], r.next.Metadata.Name)
+	return im.owners[key] == r.next.Metadata.Name
+}
+
+func (im *importer) whose(address string) string {
+	o := im.after[im.owners[AddressKey(address)]]
+	text, source := fmt.Sprintf("%s belongs to %s", address, KeyOf(o)), o.GetMetadata().GetSource()
+	switch {
+	case source == nil:
+		return text + ", which was made by hand; take the address from one of them, or adopt the recipient"
+	case !im.owns(o):
+		text += " of the source " + source.GetName()
+	case source.GetDn() != "":
+		text += " (" + source.GetDn() + ")"
+	}
+	return text + "; take the address from one of them"
+}
+
+// made are the rows that are not skipped.
+func (im *importer) made(yield func(*importRow) bool) {
+	for _, r := range im.rows {
+		if !r.skipped && !yield(r) {
+			return
+		}
+	}
+}
+
+func (im *importer) result(notes []*directoryv1.ImportNote) (res Imported) {
+	for _, r := range im.rows {
+		res.Notes = append(res.Notes, r.notes...)
+		if r.skipped {
+			continue
+		}
+		if proto.Equal(r.current, r.next) {
+			im.after[r.next.Metadata.Name] = r.current
+			res.Unchanged++
+		}
+	}
+	res.Notes = append(res.Notes, notes...)
+	for _, name := range slices.Sorted(maps.Keys(im.after)) {
+		if im.stored[name] != im.after[name] {
+			res.Changes = append(res.Changes, changeOf(im.stored[name], im.after[name]))
+		}
+	}
+	for _, name := range im.names {
+		if im.after[name] == nil {
+			res.Changes = append(res.Changes, changeOf(im.stored[name], nil))
+		}
+	}
+	res.Hold = im.hold(res.Changes)
+	return res
+}

@@ -1,0 +1,307 @@
+package directory
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// nobody keeps a list of accepted senders closed when none of them is known: an empty one is
+// open to all.
+const nobody = "@nobody.invalid"
+
+// withoutReferences is a copy without the fields that name others.
+func withoutReferences(r *directoryv1.Recipient) *directoryv1.Recipient {
+	r = proto.CloneOf(r)
+	if g := r.GetGroup(); g != nil {
+		g.Members, g.Owner, g.ReportToOwner = nil, "", false
+	}
+	if m := r.GetMailbox(); m != nil {
+		m.ForwardTo, m.DeliverAndForward = "", false
+	}
+	if x := r.GetRestrictions(); x != nil {
+		x.AcceptFrom, x.RejectFrom = nil, nil
+	}
+	return r
+}
+
+// isAddress tells one from a DN, which may have an "@" too.
+func isAddress(reference string) bool {
+	return strings.Contains(reference, "@") && checkAddress(reference) == nil
+}
+
+// outsiders are contacts for the members and owners that are only an address outside.
+func (im *importer) outsiders() (contacts []*directoryv1.ImportEntry) {
+	known := map[string]bool{}
+	for _, e := range im.req.GetEntries() {
+		for _, a := range slices.Concat(e.GetRecipient().GetAddresses(), e.GetKeys()) {
+			known[AddressKey(a)] = true
+		}
+	}
+	for _, e := range im.req.GetEntries() {
+		g := e.GetRecipient().GetGroup()
+		for _, a := range append([]string{g.GetOwner()}, g.GetMembers()...) {
+			if !isAddress(a) || known[AddressKey(a)] {
+				continue
+			}
+			known[AddressKey(a)] = true
+			shared, ours := im.check.domains[domainOf(a)]
+			o := im.stored[im.held[AddressKey(a)]]
+			if ours && !shared || o != nil && (!im.req.GetPrune() || !im.owns(o)) {
+				continue
+			}
+			contacts = append(contacts, &directoryv1.ImportEntry{Place: cmp.Or(e.GetPlace(), e.GetDn()), Recipient: &directoryv1.Recipient{
+				Addresses: []string{a}, Type: &directoryv1.Recipient_Contact{Contact: &directoryv1.Contact{TargetAddress: a}},
+			}})
+		}
+	}
+	return contacts
+}
+
+// finder gives a function that names the recipient whom an entry means; "" if there is none, or
+// more than one. What the source calls so goes before what is stored.
+func (im *importer) finder() func(reference string) string {
+	var tiers [3]map[string]string
+	for i := range tiers {
+		tiers[i] = map[string]string{}
+	}
+	add := func(tier int, name string, keys ...string) {
+		for _, key := range keys {
+			key = strings.ToLower(key)
+			if other, taken := tiers[tier][key]; taken && other != name || key == "" {
+				tiers[tier][key] = ""
+			} else {
+				tiers[tier][key] = name
+			}
+		}
+	}
+	for _, r := range im.rows {
+		name := cmp.Or(r.next, r.current).GetMetadata().GetName()
+		if owner := im.owners[PrimaryKey(r.spec)]; name == "" && !im.owns(im.after[owner]) {
+			name = owner // made by hand or by another source, and the same person
+		}
+		add(0, name, r.entry.GetDn(), r.spec.GetAlias())
+		add(0, name, r.entry.GetKeys()...)
+	}
+	for name, o := range im.after {
+		add(1, name, name, o.GetMetadata().GetSource().GetDn())
+		add(2, name, o.GetRecipient().GetAlias(), o.GetRecipient().GetDisplayName())
+	}
+	return func(reference string) string {
+		if isAddress(reference) && im.owners[AddressKey(reference)] != "" {
+			return im.owners[AddressKey(reference)]
+		}
+		for _, tier := range tiers {
+			if name, ok := tier[strings.ToLower(reference)]; ok {
+				return name
+			}
+		}
+		return ""
+	}
+}
+
+// resolveReferences fills in what [withoutReferences] left out, beside what was carried over.
+func (im *importer) resolveReferences() {
+	find := im.finder()
+	for r := range im.made {
+		r.resolve(find)
+		im.forward(r, find)
+	}
+	for name, o := range im.after {
+		if im.owns(o) && slices.ContainsFunc(RecipientsNamed(o), func(n string) bool { return im.after[n] == nil }) {
+			if o == im.stored[name] {
+				o = proto.CloneOf(o)
+				im.after[name] = o
+			}
+			im.forgetDeleted(o.GetRecipient())
+		}
+	}
+	im.unloop()
+	for r := range im.made {
+		tidy(r.next)
+	}
+}
+
+// found looks references up, and notes those that lead nowhere.
+func (r *importRow) found(field string, find func(string) string, references ...string) (names []string) {
+	var lost []string
+	for _, reference := range references {
+		if name := find(reference); name != "" {
+			names = append(names, name)
+		} else if reference != "" {
+			lost = append(lost, reference)
+		}
+	}
+	if len(lost) > 0 {
+		more := ""
+		if len(lost) > 1 {
+			more = fmt.Sprintf(", as are %d more", len(lost)-1)
+		}
+		r.note("%s: %q is left out%s: no recipient, or more than one, is called so; import it too, with an address", field, lost[0], more)
+	}
+	return names
+}
+
+func (r *importRow) resolve(find func(string) string) {
+	next := r.next.GetRecipient()
+	if g, said := next.GetGroup(), r.spec.GetGroup(); g != nil {
+		g.Members = append(g.Members, r.found("group.members", find, said.GetMembers()...)...)
+		for _, name := range r.found("group.owner", find, said.GetOwner()) {
+			g.Owner = cmp.Or(g.Owner, name)
+		}
+		g.ReportToOwner = g.Owner != "" && (g.ReportToOwner || said.GetReportToOwner())
+	}
+	sender := func(reference string) string {
+		name := find(reference)
+		if strings.Contains(name, "@") {
+			return KindRecipient + "/" + name
+		}
+		if e, err := ParseSender(reference); name == "" && err == nil && e.Kind != SenderRecipient {
+			return AddressPattern(reference)
+		}
+		return name
+	}
+	if x, said := next.GetRestrictions(), r.spec.GetRestrictions(); said != nil {
+		x.RejectFrom = append(x.RejectFrom, r.found("restrictions.rejectFrom", sender, said.RejectFrom...)...)
+		x.AcceptFrom = append(x.AcceptFrom, r.found("restrictions.acceptFrom", sender, said.AcceptFrom...)...)
+		if len(x.AcceptFrom) == 0 && len(said.AcceptFrom) > 0 {
+			x.AcceptFrom = []string{nobody}
+		}
+	}
+}
+
+// forward leaves mail in the mailbox where it cannot go on.
+func (im *importer) forward(r *importRow, find func(string) string) {
+	box, said := r.next.GetRecipient().GetMailbox(), r.spec.GetMailbox()
+	if box == nil {
+		return
+	}
+	address := func(reference string) string {
+		if isAddress(reference) {
+			return reference
+		}
+		return PrimaryKey(im.after[find(reference)].GetRecipient())
+	}
+	for _, to := range r.found("mailbox.forwardTo", address, said.GetForwardTo()) {
+		box.ForwardTo = cmp.Or(box.ForwardTo, to)
+	}
+	if box.ForwardTo != "" && HasAddress(r.next.GetRecipient(), box.ForwardTo) {
+		box.ForwardTo = ""
+	}
+	box.DeliverAndForward = box.ForwardTo != "" && (box.DeliverAndForward || said.GetDeliverAndForward())
+}
+
+func (im *importer) forgetDeleted(r *directoryv1.Recipient) {
+	gone := func(name string) bool { return im.after[name] == nil }
+	if g := r.GetGroup(); g != nil {
+		if g.Members = slices.DeleteFunc(g.Members, gone); gone(g.Owner) {
+			g.Owner, g.ReportToOwner = "", false
+		}
+	}
+	sender := func(text string) bool { return slices.ContainsFunc(namesAmong([]string{text}), gone) }
+	if x := r.GetRestrictions(); x != nil {
+		closed := len(x.AcceptFrom) > 0
+		x.AcceptFrom, x.RejectFrom = slices.DeleteFunc(x.AcceptFrom, sender), slices.DeleteFunc(x.RejectFrom, sender)
+		if closed && len(x.AcceptFrom) == 0 {
+			x.AcceptFrom = []string{nobody}
+		}
+	}
+}
+
+// unloop mends groups that contain each other, which other directories allow: each gets the
+// members of the others in their place.
+func (im *importer) unloop() {
+	members, inner := map[string][]string{}, map[string][]string{}
+	for name, o := range im.after {
+		for _, m := range o.GetRecipient().GetGroup().GetMembers() {
+			if im.after[m].GetRecipient().GetGroup() != nil {
+				members[name], inner[name] = o.GetRecipient().GetGroup().GetMembers(), append(inner[name], m)
+			}
+		}
+	}
+	loops := loopsAmong(inner)
+	for r := range im.made {
+		loop := loops[r.next.Metadata.Name]
+		if loop == nil {
+			continue
+		}
+		var all []string
+		for name := range loop {
+			all = append(all, members[name]...)
+		}
+		r.next.GetRecipient().GetGroup().Members = slices.DeleteFunc(all, func(m string) bool { return loop[m] })
+		r.note("group.members: the group contains itself, and gets the members of all in the loop: %s", strings.Join(slices.Sorted(maps.Keys(loop)), ", "))
+	}
+}
+
+// loopsAmong gives for each group that contains itself all that it contains and that contain it
+// (strongly connected components, by Kosaraju).
+func loopsAmong(inner map[string][]string) map[string]map[string]bool {
+	outer := map[string][]string{}
+	for name, list := range inner {
+		for _, m := range list {
+			outer[m] = append(outer[m], name)
+		}
+	}
+	var order []string
+	seen, placed, loops := map[string]bool{}, map[string]bool{}, map[string]map[string]bool{}
+	for name := range inner {
+		postorder(inner, name, seen, func(n string) { order = append(order, n) })
+	}
+	for _, name := range slices.Backward(order) {
+		loop := map[string]bool{}
+		postorder(outer, name, placed, func(n string) { loop[n], loops[n] = true, loop })
+		if len(loop) == 1 && !slices.Contains(inner[name], name) {
+			delete(loops, name)
+		}
+	}
+	return loops
+}
+
+// postorder visits what can be reached from a name and was not seen, the name last.
+func postorder(edges map[string][]string, name string, seen map[string]bool, visit func(string)) {
+	if seen[name] {
+		return
+	}
+	seen[name] = true
+	for _, next := range edges[name] {
+		postorder(edges, next, seen, visit)
+	}
+	visit(name)
+}
+
+// tidy gives a recipient one form, in whatever order its source has told things.
+func tidy(o *Object) {
+	r := o.GetRecipient()
+	if g := r.GetGroup(); g != nil {
+		slices.Sort(g.Members)
+		g.Members = slices.Compact(g.Members)
+	}
+	if x := r.GetRestrictions(); proto.Size(x) == 0 {
+		r.Restrictions = nil
+	} else {
+		x.AcceptFrom, x.RejectFrom = distinctSenders(x.AcceptFrom), distinctSenders(x.RejectFrom)
+	}
+	if proto.Size(r.Person) == 0 {
+		r.Person = nil
+	}
+	if box := r.GetMailbox(); box != nil && proto.Size(box.Quota) == 0 {
+		box.Quota = nil
+	}
+	tidyEdits(o)
+}
+
+func distinctSenders(list []string) []string {
+	byKey := map[string]string{}
+	for _, text := range list {
+		e, _ := ParseSender(text)
+		byKey[e.Key()] = cmp.Or(byKey[e.Key()], text)
+	}
+	return slices.Sorted(maps.Values(byKey))
+}

@@ -1,0 +1,275 @@
+package etcd
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	mvccpb "go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// plan is a set of changes that was valid at one revision, and the
+// transactions that make them if nothing they depend on has changed since.
+type plan struct {
+	*state
+	keys        keyspace
+	changes     []directory.Change
+	recipients  map[string]*directoryv1.Object // before: those to be changed, groups, members
+	guards      map[string]*mvccpb.KeyValue    // address and GUID guards that exist
+	claims      map[string]string              // address guards that the changes want, by whom
+	warnings    []directory.Problem
+	record      *record
+	whole       bool  // recipients are all there are
+	divisible   bool  // nobody was promised all or nothing
+	readdresses bool  // it must not miss a recipient that is written meanwhile
+	latest      int64 // revision of the last of its transactions
+}
+
+func (d *Directory) newPlan(ctx context.Context) (*plan, error) {
+	s, err := d.readState(ctx)
+	return &plan{state: s, keys: d.keys, recipients: map[string]*directoryv1.Object{}, claims: map[string]string{}}, err
+}
+
+// request is what somebody applies.
+type request struct {
+	want  []*directoryv1.Object
+	label string
+	prune bool
+}
+
+// plan reads what the objects depend on, merges and validates.
+func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
+	p, err := d.newPlan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	want := req.want
+	if req.prune {
+		err = d.readAllRecipients(ctx, p)
+	} else {
+		err = d.readRecipients(ctx, p, want)
+	}
+	var stale []directory.Change
+	if err == nil && req.label != "" {
+		want, stale, err = directory.Labelled(req.label, want, slices.AppendSeq(slices.Collect(maps.Values(p.config)), maps.Values(p.recipients)))
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range want {
+		if p.identity == "" && o.GetMetadata().GetRevision() != 0 {
+			o = proto.CloneOf(o)
+			o.Metadata.Revision = 0 // of another directory: this one has had no change
+		}
+		change, err := directory.Merge(o, p.current(directory.KeyOf(o)))
+		if err != nil {
+			return nil, err
+		}
+		p.changes = append(p.changes, change)
+	}
+	directory.NumberAdded(p.changes, p.config)
+	if req.prune {
+		p.changes = append(p.changes, stale...)
+	}
+	if err := d.address(ctx, p); err != nil {
+		return nil, err
+	}
+	err = d.complete(ctx, p, want)
+	p.warnings = append(p.warnings, directory.Reverted(p.changes)...)
+	return p, err
+}
+
+// address has the policies give their addresses: to all recipients if a policy is among the
+// changes, even unchanged, so that applying it again completes what was cut off.
+func (d *Directory) address(ctx context.Context, p *plan) (err error) {
+	config, policy := maps.Clone(p.config), false
+	for _, ch := range p.changes {
+		if key := ch.Key(); key.Kind == directory.KindRecipientPolicy {
+			config[key], policy = ch.After, true
+		}
+	}
+	after := slices.Collect(maps.Values(config))
+	templates := slices.ContainsFunc(slices.AppendSeq(slices.Clone(after), maps.Values(p.config)), directory.HasTemplates)
+	owner := func(key string) string {
+		var found map[string]*mvccpb.KeyValue
+		if err == nil {
+			found, err = d.getAll(ctx, map[string]bool{p.keys.address(key): true}, p.revision)
+		}
+		return string(found[p.keys.address(key)].GetValue())
+	}
+	if templates && (policy || len(p.changes) > changesAtOnce) {
+		if err := d.readAllRecipients(ctx, p); err != nil {
+			return err
+		}
+		owners := directory.Owners(p.recipients)
+		owner = func(key string) string { return owners[key] }
+	}
+	var others map[string]*directoryv1.Object
+	if p.readdresses = templates && policy; p.readdresses {
+		others = p.recipients
+	}
+	p.changes = directory.NewAddressing(after).Apply(p.changes, others, owner)
+	return err
+}
+
+// complete reads the guards that the changes need, and validates. Only the GUIDs of written
+// objects can be taken: all others are their own or drawn anew.
+func (d *Directory) complete(ctx context.Context, p *plan, written []*directoryv1.Object) (err error) {
+	var after []*directoryv1.Object
+	for _, ch := range p.changes {
+		if ch.After != nil {
+			after = append(after, ch.After)
+			p.claim(ch.After)
+		}
+	}
+	if p.guards, err = d.getAll(ctx, p.guardKeys(after, written), p.revision); err != nil {
+		return err
+	}
+	return d.validate(ctx, p)
+}
+
+func (d *Directory) readAllRecipients(ctx context.Context, p *plan) error {
+	if p.whole {
+		return nil
+	}
+	p.whole = true
+	_, err := d.Read(ctx, directory.KindRecipient, p.revision, func(page []*directoryv1.Object, _ int64) error {
+		for _, o := range page {
+			p.recipients[o.GetMetadata().GetName()] = o
+		}
+		return nil
+	})
+	return err
+}
+
+func (p *plan) current(key directory.Key) *directoryv1.Object {
+	if key.Kind == directory.KindRecipient {
+		return p.recipients[key.Name]
+	}
+	return p.config[key]
+}
+
+// readRecipients fills in the recipients that matter: those to be changed, when
+// groups are among them all groups, for loops, and the members, and when
+// configuration is among them those that connectors name.
+func (d *Directory) readRecipients(ctx context.Context, p *plan, want []*directoryv1.Object) error {
+	names := map[string]bool{}
+	grouping, configuring := false, false
+	for _, o := range want {
+		if directory.KindOf(o) != directory.KindRecipient {
+			d.addNamed(names, o)
+			configuring = true
+			continue
+		}
+		names[d.keys.object(directory.KeyOf(o))] = true
+		d.addNamed(names, o)
+		grouping = grouping || o.GetRecipient().GetGroup() != nil
+	}
+	if configuring {
+		for _, o := range p.config {
+			d.addNamed(names, o)
+		}
+	}
+	if grouping {
+		groups, err := d.readGroups(ctx, p.revision)
+		if err != nil {
+			return err
+		}
+		p.recipients = groups
+	}
+	return d.addRecipients(ctx, p, names)
+}
+
+// addRecipients reads those of the given keys that exist.
+func (d *Directory) addRecipients(ctx context.Context, p *plan, names map[string]bool) error {
+	kvs, err := d.getAll(ctx, names, p.revision)
+	if err != nil {
+		return err
+	}
+	for _, kv := range kvs {
+		o, err := fromKV(kv)
+		if err != nil {
+			return err
+		}
+		p.recipients[directory.KeyOf(o).Name] = o
+	}
+	return nil
+}
+
+func (d *Directory) addNamed(names map[string]bool, o *directoryv1.Object) {
+	for _, name := range directory.RecipientsNamed(o) {
+		names[d.keys.object(directory.Key{Kind: directory.KindRecipient, Name: name})] = true
+	}
+}
+
+func (p *plan) guardKeys(want, written []*directoryv1.Object) map[string]bool {
+	keys := map[string]bool{}
+	var config map[directory.Key]*directoryv1.Object // as it will be, if it changes
+	for _, o := range want {
+		if key := directory.KeyOf(o); key.Kind != directory.KindRecipient {
+			if config == nil {
+				config = maps.Clone(p.config)
+			}
+			config[key] = o
+		}
+		for _, a := range o.GetRecipient().GetAddresses() {
+			keys[p.keys.address(a)] = true
+		}
+	}
+	for _, o := range written {
+		if g, err := directory.ParseGUID(o.GetMetadata().GetGuid()); err == nil {
+			keys[p.keys.guid(g.String())] = true
+		}
+	}
+	if a := directory.PostmasterOf(slices.Collect(maps.Values(config))); a != "" {
+		// Whether somebody has it, or gets what nobody has.
+		keys[p.keys.address(a)], keys[p.keys.address(directory.CatchAll(a[strings.LastIndexByte(a, '@')+1:]))] = true, true
+	}
+	return keys
+}
+
+func (d *Directory) validate(ctx context.Context, p *plan) (err error) {
+	p.warnings, err = directory.Stored{
+		Config: p.config, Recipients: p.recipients,
+		AddressOwner: func(a string) string { return p.owner(p.keys.address(a)) },
+		GUIDOwner:    func(g string) string { return p.owner(p.keys.guid(g)) },
+		Spelling:     func(name string) string { return d.Spelling(ctx, directory.KindRecipient, name) },
+	}.Validate(p.changes)
+	return err
+}
+
+func (p *plan) owner(guard string) string {
+	if kv, ok := p.guards[guard]; ok {
+		return string(kv.Value)
+	}
+	return ""
+}
+
+// isChanged says whether anything is to be written.
+func (p *plan) isChanged() bool {
+	return slices.ContainsFunc(p.changes, func(ch directory.Change) bool {
+		return ch.Action != directoryv1.Action_ACTION_UNCHANGED
+	})
+}
+
+// with gives the changes, and those of an attempt that was made in several transactions and
+// lost the race after the first: done, they are missing or look unchanged.
+func (p *plan) with(done []directory.Change) []directory.Change {
+	index := make(map[directory.Key]int, len(p.changes))
+	for i, ch := range p.changes {
+		index[ch.Key()] = i
+	}
+	for _, ch := range done {
+		if i, ok := index[ch.Key()]; !ok {
+			p.changes = append(p.changes, ch)
+		} else if p.changes[i].Action == directoryv1.Action_ACTION_UNCHANGED {
+			p.changes[i] = ch
+		}
+	}
+	return p.changes
+}
