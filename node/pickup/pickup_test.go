@@ -302,3 +302,19 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+// A stranger's message does not become a program's by being exported and brought back.
+func TestOnlyProgramsAreLocal(t *testing.T) {
+	for origin, want := range map[mail.ID]bool{{}: true, {1}: false} {
+		var got *mail.Envelope
+		k := started(t, &post{})
+		k.c.Submit = func(s *mail.Submission, _ io.Reader) error { got = s.Envelope; return nil }
+		to := []mail.Recipient{{Address: mail.Address{Local: "b", Domain: "x.test"}}}
+		err := Leave(k.c.Dir, func(w io.Writer) error {
+			return Write(w, &mail.Envelope{Origin: origin}, to, strings.NewReader("Subject: s\r\n\r\n"))
+		})
+		if k.look(t.Context()); err != nil || got == nil || got.Local != want {
+			t.Errorf("origin %s: %+v, %v", origin, got, err)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/store/spool"
@@ -47,4 +48,15 @@ func (c withList) Resolve(e *mail.Envelope) (Plan, error) {
 		p.Copies[0].Author = e.From
 	}
 	return p, err
+}
+
+func TestFiltersKnowTheAuthorOfACopy(t *testing.T) {
+	e := envelope(1, "b@x")
+	e.Author = mail.Address{Local: "author", Domain: "there"}
+	for text, want := range map[string]bool{"sender = author@there": true, "sender = a@here": true, "sender != author@there": false} {
+		f, err := filter.Parse(filter.Messages, text)
+		if err != nil || Matcher(f, "", nil)(Item{Envelope: e}) != want {
+			t.Errorf("%s: %v, want %v", text, err, want)
+		}
+	}
 }

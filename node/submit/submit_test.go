@@ -363,3 +363,23 @@ func TestWhoWaitsGetsACopy(t *testing.T) {
 		}
 	}
 }
+
+// What nodes add to a message does not count for the limits of recipients.
+func TestSentSize(t *testing.T) {
+	text := "Subject: s\r\n\r\n" + strings.Repeat("x", 986)
+	for name, c := range map[string]struct {
+		node        mail.GUID
+		content     string
+		told, least int64
+	}{
+		"client":     {mail.GUID{}, text, 0, 1000},
+		"node":       {mail.GUID{1}, trace + text, 1000, 1000},
+		"older node": {mail.GUID{1}, trace + text, 0, 500},
+	} {
+		s := submission()
+		s.Complete, s.Envelope.FromNode, s.Envelope.SentSize = true, c.node, c.told
+		if err := newDesk(t).Submit(s, strings.NewReader(c.content)); err != nil || s.Envelope.SentSize < c.least || s.Envelope.SentSize > 1000 {
+			t.Errorf("%s: %d octets, %v", name, s.Envelope.SentSize, err)
+		}
+	}
+}

@@ -12,9 +12,8 @@ import (
 )
 
 // GroupsOf are the names of the distribution groups that list a recipient
-// themselves or whose filter it fits, sorted;
-// those that have it by way of another group are found by
-// asking for that. It reads the disk: a group may have a million members, and
+// themselves or whose filter it fits, sorted; those that have it by way of another group are found
+// by asking for that. It reads the disk: a group may have a million members, and
 // only the few that send are ever asked for.
 func (c *Catalog) GroupsOf(name string) ([]string, error) {
 	prefix := memberPrefix + name + "/"

@@ -128,3 +128,23 @@ func (w *world) explain(t *testing.T) {
 		}
 	}
 }
+
+// A node is killed while it makes and holds copies for a list.
+func TestListOutlivesACrash(t *testing.T) {
+	w := start(t, "--no-restart")
+	w.Kill("back")
+	const letters = 20
+	for i := range letters {
+		w.send(t, letter{from: "alice", subject: fmt.Sprint("number-", i)}, "news", "small")
+	}
+	w.Kill("front")
+	w.StartNode("back")
+	w.StartNode("front")
+	for i := range letters {
+		subject := fmt.Sprint("number-", i, "\n")
+		w.gets(t, "picky", subject, "Return-Path: <chief@")
+		w.gets(t, "small", subject, "Return-Path: <alice@")
+	}
+	w.has(t, letters, "tb@contoso.test", "Return-Path: <chief@")
+	w.Ctl("node", "ledger").OK(t)
+}

@@ -144,6 +144,9 @@ func TestPassportRoundTrip(t *testing.T) {
 			Revision: rapid.Int64Min(0).Draw(t, "revision"), HeldUntil: genTime(t, "held until", time.Millisecond),
 			HeldFor: time.Duration(rapid.IntRange(0, 999_999_999).Draw(t, "held for")) * time.Second, Notified: rapid.Bool().Draw(t, "notified"),
 		}
+		want.Local, want.Resolved = want.Account == "" && rapid.Bool().Draw(t, "local"), rapid.Bool().Draw(t, "resolved")
+		want.SentSize = rapid.Int64Min(0).Draw(t, "sent size")
+		want.Author = mail.Address{Local: rapid.StringN(0, 64, 64).Draw(t, "author"), Domain: "example.test"}
 		s := codec.EncodePassport(want)
 		// RFC 5321 section 4.1.2: esmtp-value is any printable but "=".
 		if strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f || r == '=' }) {
@@ -202,5 +205,15 @@ func TestCorruptRecords(t *testing.T) {
 		if _, err := codec.DecodePassport(s); !errors.Is(err, codec.ErrCorrupt) {
 			t.Errorf("passport %.10q: %v", s, err)
 		}
+	}
+}
+
+func TestPassportHasRoomForAnAuthor(t *testing.T) {
+	p := codec.Passport{Account: strings.Repeat("a", 255), Author: mail.Address{Local: strings.Repeat("l", 64), Domain: strings.Repeat("d", 255)}}
+	for range codec.MaxVisited {
+		p.Visited = append(p.Visited, mail.GUID{1})
+	}
+	if got, err := codec.DecodePassport(codec.EncodePassport(p)); err != nil || got.Author != p.Author {
+		t.Errorf("author %s, %v", got.Author, err)
 	}
 }

@@ -85,7 +85,13 @@ func EncodePassport(p Passport) string {
 		AuthorLocal:       text(p.Author.Local),
 		AuthorDomain:      text(p.Author.Domain),
 	}
-	return base64.RawURLEncoding.EncodeToString(marshal(m))
+	for {
+		s := base64.RawURLEncoding.EncodeToString(marshal(m))
+		if len(s) <= MaxPassport || len(m.Visited) == 0 {
+			return s
+		}
+		m.Visited = m.Visited[1:] // room for a long author
+	}
 }
 
 // DecodePassport reads what EncodePassport writes. It comes from the network:
