@@ -90,7 +90,9 @@ func (c *Categorizer) Resolve(env *mail.Envelope) (Result, error) {
 		return Result{}, fmt.Errorf("expanding a list: %w", err)
 	}
 	r.limit()
-	r.copyLists()
+	if err := r.copyLists(); err != nil {
+		return Result{}, fmt.Errorf("expanding a list: %w", err)
+	}
 	var err error
 	r.Result.Sender, err = c.Sender(env.SentBy())
 	return r.Result, err

@@ -37,10 +37,8 @@ func (r *run) postpone(name string, g *directoryv1.DistributionGroup, a mail.Add
 	}
 	if !r.postponed[name] {
 		// One that leads to nobody is dealt with here, as any such group is.
-		who := *r.author
-		who.limits = nil
-		probe := &run{c: r.c, env: r.env, conf: r.conf, author: &who, index: r.index, glance: true, groups: map[string]expansion{}}
-		if err := probe.members(name, g, a); err != nil || probe.results == 0 {
+		p := r.probe()
+		if err := p.members(name, g, a); err != nil || !p.arrived() {
 			return false, err
 		}
 	}
@@ -53,6 +51,18 @@ func (r *run) postpone(name string, g *directoryv1.DistributionGroup, a mail.Add
 	r.results++
 	r.lists = append(r.lists, l)
 	return true, nil
+}
+
+// probe begins a glance at where the same message would go, apart from all that r has met.
+func (r *run) probe() *run {
+	who := *r.author
+	who.limits = nil
+	return &run{c: r.c, env: r.env, conf: r.conf, author: &who, index: r.index, glance: true}
+}
+
+// arrived says whether any way has ended otherwise than in a loop.
+func (r *run) arrived() bool {
+	return len(r.Targets) > 0 || slices.ContainsFunc(r.Failed, func(f Failure) bool { return f.Outcome.Status != mail.StatusForwardingLoop })
 }
 
 // expandLists adds the members of all lists to the result, and of the lists among those.
@@ -78,13 +88,21 @@ func (r *run) expandLists() error {
 
 // copyLists moves the members of each list out of the result into a copy. Those who have failed
 // go with it and fail again there, which tells the owner.
-func (r *run) copyLists() {
+func (r *run) copyLists() error {
 	for _, l := range slices.Backward(r.lists) {
 		var to []mail.Recipient
 		for _, t := range r.Targets[l.targets:] {
 			to = append(to, mail.Recipient{Address: t.Address})
 		}
 		for _, f := range r.Failed[l.failed:] {
+			if f.Outcome.Status == mail.StatusForwardingLoop {
+				p := r.probe()
+				if _, err := p.address(f.Address); err != nil {
+					return err
+				} else if p.arrived() {
+					continue // the loop has a way out, and those behind it have the message
+				}
+			}
 			to = append(to, mail.Recipient{Address: f.Address})
 		}
 		r.Targets, r.Failed = r.Targets[:l.targets], r.Failed[:l.failed]
@@ -93,6 +111,7 @@ func (r *run) copyLists() {
 		}
 	}
 	slices.Reverse(r.Copies)
+	return nil
 }
 
 // copyOf is the envelope of a list's copy. To reach the list was final delivery, so nothing that

@@ -21,6 +21,8 @@ func TestLists(t *testing.T) {
 		"c0 both":             "c0 [chief: alice bob TB picky]",
 		"<> news":             "alice bob TB picky:5.7.1",
 		"c0 voids":            "voids:5.2.4",
+		"c0 hub":              "hub:5.4.6",
+		"c0 bob spiral":       "bob [chief: ping:5.4.6]",
 		"c0 orphan":           "alice",
 		"c0 masses local":     "masses:5.5.3",
 		"herald masses local": "[herald: 25]",

@@ -45,6 +45,12 @@ func guardedBook(t testing.TB) *book {
 		both group: {members: [news, c0]}
 		void group: {members: [empty], owner: chief, reportToOwner: true}
 		voids group: {members: [void], owner: chief, reportToOwner: true}
+		wheel group: {members: [spoke], owner: chief, reportToOwner: true}
+		spoke mailbox: {homeServer: paris-1, forwardTo: hub@example.test}
+		hub group: {members: [wheel, spoke]}
+		spiral group: {members: [turn, ping], owner: chief, reportToOwner: true}
+		turn mailbox: {homeServer: paris-1, forwardTo: exit@example.test}
+		exit group: {members: [turn, bob]}
 		orphan group: {members: [alice], owner: gone, reportToOwner: true}
 		masses group: {members: [crowd], owner: herald, reportToOwner: true}`), `---
 {kind: RecipientPolicy, name: rest, spec: {domains: [{domain: rest.test}]}}
