@@ -108,7 +108,7 @@ func effectsOf(ctx context.Context, conn grpc.ClientConnInterface, changes []*di
 	req := &topologyv1.WhatIfRequest{}
 	for _, ch := range changes {
 		// Recipients and accounts have no part in routing, and secrets are not shown.
-		if o := ch.GetAfter(); o != nil && o.GetRecipient() == nil && o.GetAccount() == nil && ch.GetAction() != directoryv1.Action_ACTION_UNCHANGED {
+		if o := routed(ch); o != nil && o.GetRecipient() == nil && o.GetAccount() == nil && ch.GetAction() != directoryv1.Action_ACTION_UNCHANGED {
 			o = proto.CloneOf(o)
 			o.GetMetadata().Revision = 0
 			req.Objects = append(req.Objects, o)
@@ -118,6 +118,25 @@ func effectsOf(ctx context.Context, conn grpc.ClientConnInterface, changes []*di
 		return nil, nil
 	}
 	return topologyv1.NewTopologyServiceClient(conn).WhatIf(ctx, req)
+}
+
+// routed is the object after a change; a connector that is deleted is one that is disabled.
+func routed(ch *directoryv1.Change) *directoryv1.Object {
+	if ch.GetAfter() != nil {
+		return ch.GetAfter()
+	}
+	o := proto.CloneOf(ch.GetBefore())
+	switch s := o.GetSpec().(type) {
+	case *directoryv1.Object_RoutingGroupConnector:
+		s.RoutingGroupConnector.Disabled = true
+	case *directoryv1.Object_SmtpConnector:
+		s.SmtpConnector.Disabled = true
+	case *directoryv1.Object_ForeignConnector:
+		s.ForeignConnector.Disabled = true
+	default:
+		return nil
+	}
+	return o
 }
 
 // effects is effectsOf for a command, which says what is not known and goes on.

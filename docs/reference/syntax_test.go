@@ -127,6 +127,9 @@ var needed = map[string]string{
 	"ForeignConnector.lmtp.address":           "{dropDirectory: null}",
 	"Recipient.contact.targetAddress":         "{mailbox: null}",
 	"Recipient.group.members":                 "{mailbox: null}",
+	"Recipient.group.filter":                  "{mailbox: null}",
+	"Recipient.group.owner":                   "{mailbox: null}",
+	"Recipient.group.reportToOwner":           "{mailbox: null}",
 	"MailRule.to":                             "{action: redirect}",
 }
 
@@ -148,13 +151,13 @@ func TestExamplesOfFilters(t *testing.T) {
 }
 
 func TestReferenceFilterFields(t *testing.T) {
-	table := Header("Fields of messages", "Fields of queues")
+	table := Header("Fields of messages", "Fields of queues", "Fields of recipients")
 	names := func(s filter.Subject) (all []string) {
 		for _, f := range filter.Fields(s) {
 			all = append(all, Code(f.String()))
 		}
 		return all
 	}
-	table += Row(strings.Join(names(filter.Messages), " "), strings.Join(names(filter.Queues), " "))
+	table += Row(strings.Join(names(filter.Messages), " "), strings.Join(names(filter.Queues), " "), strings.Join(names(filter.Recipients), " "))
 	Part(t, *update, "syntax.md", "filter fields", table)
 }

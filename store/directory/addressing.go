@@ -212,9 +212,10 @@ func (a *Addressing) addressBy(t template, o *Object, take func(string) bool) st
 	if i := slices.IndexFunc(o.Metadata.Generated, numbered); i >= 0 {
 		return o.Metadata.Generated[i] // also if the first is free by now: mail to that is for the one who left
 	}
+	onward := AddressKey(r.GetContact().GetTargetAddress() + r.GetMailbox().GetForwardTo()) // as its own it would be a loop
 	for {
 		a.tried[first]++
-		if address := t.address(stem, a.tried[first]); take(AddressKey(address)) {
+		if address := t.address(stem, a.tried[first]); AddressKey(address) != onward && take(AddressKey(address)) {
 			r.Addresses, o.Metadata.Generated = append(r.Addresses, address), append(o.Metadata.Generated, address)
 			return address
 		}

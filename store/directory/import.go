@@ -239,20 +239,18 @@ func (im *importer) match() {
 }
 
 // primaryOwners are the stored recipients whose primary address is among these, or would be
-// without policies.
+// without what policies and people have added.
 func (im *importer) primaryOwners(addresses []string) (list []*Object) {
 	for _, a := range addresses {
-		key := AddressKey(a)
-		if o := im.stored[im.held[key]]; o != nil && (key == PrimaryKey(o.GetRecipient()) || indexOfAddress(ownAddresses(o), a) == 0 || im.reordered(o)) {
+		o := im.stored[im.held[AddressKey(a)]]
+		imported := slices.DeleteFunc(ownAddresses(o), func(own string) bool {
+			return slices.Contains(o.GetMetadata().GetSource().GetEdited(), "addresses="+own)
+		})
+		if AddressKey(a) == PrimaryKey(o.GetRecipient()) || indexOfAddress(imported, a) == 0 {
 			list = append(list, o)
 		}
 	}
 	return list
-}
-
-// reordered says whether a recipient's primary address may be another than its source has.
-func (im *importer) reordered(o *Object) bool {
-	return im.owns(o) && (im.addressing.policyOf(o).primary || slices.Contains(o.Metadata.Source.Edited, editPrimary))
 }
 
 // mayBe says whether nothing speaks against an entry being a stored recipient.
@@ -261,7 +259,7 @@ func (im *importer) mayBe(r *importRow, o *Object) bool {
 	switch {
 	case im.owns(o) && id != "" && id == source.GetId():
 		return true
-	case r.spec.GetGroup() != nil && o.GetRecipient().GetMailbox() != nil:
+	case (r.spec.GetGroup() != nil || r.spec.GetContact() != nil && !im.req.GetPrune()) && o.GetRecipient().GetMailbox() != nil:
 		return false // the alias "ada: ada, bob" is not to replace ada
 	case !im.owns(o):
 		return im.req.GetAdopt() && im.config[Key{KindDirectorySource, source.GetName()}] == nil
@@ -398,7 +396,8 @@ func (im *importer) grantAddresses() {
 		})
 	}
 	for r := range im.made {
-		im.addressing.give(r.next, func(key string) bool { return im.owners[key] == "" && im.grant(r, key) })
+		forward := AddressKey(r.spec.GetMailbox().GetForwardTo())
+		im.addressing.give(r.next, func(key string) bool { return key != forward && im.owners[key] == "" && im.grant(r, key) })
 	}
 }
 

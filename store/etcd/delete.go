@@ -50,9 +50,9 @@ func (d *Directory) tryDelete(ctx context.Context, r *record, key directory.Key,
 	// The answer to a deletion is one object: a dry run would not show who loses an address.
 	if others := p.changes[1:]; len(others) > 0 {
 		return directory.Change{}, 0, directory.Invalid([]directory.Problem{{Kind: key.Kind, Name: key.Name, Rule: fmt.Sprintf(
-			"the addresses of %s and %d more depend on it; first apply it with its templates under retiredAddresses, "+
+			"addresses of recipients depend on it, such as those of %s; first apply it with its templates under retiredAddresses, "+
 				"or without them and with its domains in another policy too; --dry-run shows who gets what",
-			others[0].Key(), len(others)-1)}})
+			others[0].Key())}})
 	}
 	if dryRun {
 		return change, p.revision, nil
