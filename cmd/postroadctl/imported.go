@@ -37,7 +37,7 @@ func (c *client) printImported(cmd *cobra.Command, resp *directoryv1.ImportRespo
 	if err != nil || c.format == "name" {
 		return err
 	}
-	var created, updated, deleted int
+	var created, changed, deleted int
 	for _, ch := range resp.GetPart().GetChanges() {
 		switch ch.GetAction() {
 		case directoryv1.Action_ACTION_CREATED:
@@ -45,10 +45,10 @@ func (c *client) printImported(cmd *cobra.Command, resp *directoryv1.ImportRespo
 		case directoryv1.Action_ACTION_DELETED:
 			deleted++
 		default:
-			updated++
+			changed++
 		}
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%d created, %d updated, %d deleted, %d unchanged, %d skipped%s\n", created, updated, deleted, resp.GetUnchanged(), skipped, suffix)
+	_, err = fmt.Fprintf(cmd.OutOrStdout(), "%d created, %d changed, %d deleted, %d unchanged, %d skipped%s\n", created, changed, deleted, resp.GetUnchanged(), skipped, suffix)
 	return err
 }
 

@@ -74,7 +74,7 @@ Tables are for people and may change; -o json and -o yaml are for programs.`,
 	}
 	c.flags(root.PersistentFlags())
 	root.AddCommand(
-		applyCommand(c), getCommand(c), deleteCommand(c), diffCommand(c), explainCommand(c),
+		applyCommand(c), getCommand(c), deleteCommand(c), diffCommand(c), explainCommand(c), importCommand(c),
 		group("directory", "The directory as a whole", directoryBackup(c), directoryRestore(c), directoryLog(c), directoryDiff(c), directoryUndo(c), directoryConfirm(c), directoryAccept(c), directoryRemoveMember(c)),
 		group("topology", "The map: groups, connectors, costs, states", topologyShow(c), topologyWhatIf(c)),
 		group("route", "Why mail goes where it goes", routeExplain(c), routeResolve(c), routeLog(c)),

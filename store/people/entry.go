@@ -16,7 +16,8 @@ import (
 type reading struct {
 	*Mapping
 	Record
-	listed bool // it is meant as a recipient even without an address
+	listed bool  // it is meant as a recipient even without an address
+	least  class // what it is, even if it does not say so
 	entry  *directoryv1.ImportEntry
 }
 
@@ -74,10 +75,12 @@ const (
 	machine
 )
 
-func (r *reading) class() (c class) {
-	words := r.all(kind)
-	if hasBits(r.Values["msexchrecipienttypedetails"], ofExchange) {
-		return machine
+func (r *reading) class() class {
+	c, words := r.least, r.all(kind)
+	for _, s := range r.sources[kind] {
+		if strings.EqualFold(s.name, "msExchRecipientTypeDetails") && hasBits(r.Values[s.key], ofExchange) {
+			return machine
+		}
 	}
 	for _, word := range words {
 		switch fold(word) {

@@ -35,6 +35,7 @@ const (
 	routingAddress
 	group
 	members
+	role
 	query
 	owner
 	reportToOwner
@@ -87,10 +88,11 @@ var meanings = [fieldCount]meaning{
 	targetAddress:     {"targetAddress", "contact.targetAddress", "targetAddress", "ExternalEmailAddress ExternalEmail ExternalAddress Target"},
 	routingAddress:    {"routingAddress", "contact.targetAddress", "mailRoutingAddress", ""},
 
-	group: {"group", "", "", "GroupEmail GroupEmailAddress GroupAddress GroupPrimarySmtpAddress GroupSmtpAddress ListAddress " +
+	group: {"group", "", "", "GroupEmail GroupPrimaryEmail GroupEmailAddress GroupAddress GroupPrimarySmtpAddress GroupSmtpAddress ListAddress " +
 		"DistributionGroup DistributionList GroupName List"},
 	members: {"members", "group.members", "member uniqueMember memberUid rfc822MailMember mgrpRFC822MailMember",
 		"MemberEmail MemberEmailAddress MemberAddress MemberPrimarySmtpAddress MemberSmtpAddress GroupMembers Mitglieder Membres"},
+	role:          {"role", "", "", "MemberRole MemberType"},
 	query:         {"query", "", "msExchDynamicDLFilter memberURL", "RecipientFilter"},
 	owner:         {"owner", "group.owner", "managedBy owner", "Owners"},
 	reportToOwner: {"reportToOwner", "group.reportToOwner", "reportToOwner", "ReportToManagerEnabled"},
@@ -121,3 +123,6 @@ func override(text, what string) (f field, names string, err error) {
 	}
 	return 0, "", fmt.Errorf("there is no field %q; the fields are %s", name, strings.Join(known, ", "))
 }
+
+// restricts says whether a recipient would be more open without the field.
+func restricts(f field) bool { return strings.HasPrefix(meanings[f].path, "restrictions.") }

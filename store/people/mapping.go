@@ -41,7 +41,7 @@ func NewMapping(overrides []string) (*Mapping, error) {
 		if err != nil {
 			return nil, err
 		}
-		if f == dn || f == group {
+		if f == dn || f == group || f == role {
 			return nil, fmt.Errorf("%q: only tables have the field %s; remove it", text, meanings[f].name)
 		}
 		chosen[f] += " " + strings.ReplaceAll(names, ",", " ")
@@ -120,4 +120,38 @@ func hasBits(numbers []string, bits uint64) bool {
 		n, err := strconv.ParseUint(s, 10, 64)
 		return err == nil && n&bits != 0
 	})
+}
+
+// Column is an attribute or a column of a file, and the fields that are read from it.
+type Column struct {
+	Name   string   `json:"name"`
+	Fields []string `json:"fields"`
+}
+
+// Explain says what the attributes of a file mean, and gives ImportRequest.fields for it.
+func (m *Mapping) Explain(attributes []string) (columns []Column, fields []string) {
+	present := make([]source, len(attributes))
+	for i, name := range attributes {
+		present[i] = source{name, strings.ToLower(name)}
+	}
+	return m.explain(present)
+}
+
+func (m *Mapping) explain(present []source) (columns []Column, fields []string) {
+	// No fields would mean all. A home server that is not named stays in any case.
+	fields = []string{meanings[homeServer].path}
+	for _, s := range present {
+		c := Column{Name: s.name, Fields: []string{}}
+		for f, sources := range m.sources {
+			if slices.ContainsFunc(sources, func(read source) bool { return read.key == s.key }) {
+				c.Fields, fields = append(c.Fields, meanings[f].name), append(fields, meanings[f].path)
+			}
+		}
+		columns = append(columns, c)
+	}
+	if slices.Contains(fields, meanings[targetAddress].path) {
+		fields = append(fields, meanings[kind].path) // who has no target any more has a mailbox
+	}
+	slices.Sort(fields)
+	return columns, slices.DeleteFunc(slices.Compact(fields), func(path string) bool { return path == "" })
 }

@@ -49,6 +49,9 @@ func utf16(head []byte) encoding.Encoding {
 	return nil
 }
 
+// IsUTF16 says whether [NewReader] takes a file for UTF-16.
+func IsUTF16(file []byte) bool { return utf16(file) != nil }
+
 // Unmark gives the text of a file in UTF-16 or with a byte-order mark in UTF-8, and every other
 // file as it is: a password may be in any encoding.
 func Unmark(b []byte) []byte {
