@@ -38,7 +38,7 @@ func logicalLines(text string) iter.Seq2[int, string] {
 
 // target is one on the right side: a comment to the end of the line or in parentheses, a command
 // or a file to include, an address behind a name, or a word.
-var target = regexp.MustCompile(`#.*|\([^)]*\)|(?:\||:include:)(?:"[^"]*"|[^,])*|(?:"[^"]*"\s*|(?:[\pL.'-]+\s+){1,6})?<([^<>]*)>|(?:"[^"]*"|[^\s\pZ,(])+`)
+var target = regexp.MustCompile(`#.*|\([^()]*\)|(?:\||:include:)(?:"[^"]*"|[^,])*|(?:"[^"]*"\s*|(?:[\pL.'-]+\s+){1,6})?<([^<>]*)>|(?:"[^"]*"|[^\s\pZ,(])+`)
 
 // alias is a line of aliases(5) or virtual(5).
 type alias struct {

@@ -38,7 +38,7 @@ func (r *reading) read() *directoryv1.ImportEntry {
 		to.Alias = "" // it is among the addresses
 	}
 	class, target := r.class(), r.target(to.Addresses)
-	if class == machine || !r.listed && len(to.Addresses) == 0 && to.Alias+r.text(targetAddress)+r.entry.Problem == "" {
+	if class == machine || !r.listed && len(to.Addresses) == 0 && to.Alias+r.text(targetAddress) == "" {
 		return nil
 	}
 	switch list := r.references(members); {
@@ -81,6 +81,9 @@ func (r *reading) class() class {
 		if strings.EqualFold(s.name, "msExchRecipientTypeDetails") && hasBits(r.Values[s.key], ofExchange) {
 			return machine
 		}
+	}
+	if strings.Contains(r.text(login), "#EXT#") { // a guest in Microsoft 365
+		c = max(c, outsider)
 	}
 	for _, word := range words {
 		switch fold(word) {

@@ -81,6 +81,9 @@ func (h *Headers) Table(header []string, rows []Row, memberOf string) (Contents,
 		}
 	}
 	contents := Contents{Entries: read()}
+	if !t.reads(members) && slices.ContainsFunc(contents.Entries, func(e *directoryv1.ImportEntry) bool { return e.Recipient.GetGroup() != nil }) {
+		t.warnings = append(t.warnings, "no column has the members of the groups; import a list of them too, with the same --source")
+	}
 	contents.Warnings = t.warnings
 	contents.Columns, contents.Fields = t.explain(present)
 	return contents, nil
@@ -115,6 +118,8 @@ func (t *table) reading(row Row) (r *reading, problem string) {
 			case v == "":
 			case typeName.MatchString(v):
 				problem = unjoined(c.name) + ", or do without it by --column " + meanings[f].name + "="
+			case strings.HasSuffix(v, "...}"):
+				problem = c.name + " was cut short by PowerShell; export it with -join ';'"
 			case (f == maxSendSize || f == maxReceiveSize) && isNumber(v) && !strings.HasSuffix(c.word, "contlength"):
 				problem = fmt.Sprintf("%s is %s, which may be octets, KB or MB; write the unit, as in 10MiB", c.name, v)
 			default:
