@@ -55,9 +55,10 @@ func rows(text string, separator rune) iter.Seq[row] {
 	}
 }
 
+// filled counts the cells that have more than a line drawn through the table.
 func filled(cells []string) (n int) {
 	for _, c := range cells {
-		if strings.TrimSpace(c) != "" {
+		if strings.Trim(strings.TrimSpace(c), "-=`") != "" {
 			n++
 		}
 	}

@@ -152,6 +152,7 @@ func TestLines(t *testing.T) {
 		{"range in csvde", "DN,mail,member,member;range=0-1\ncn=g,g@x,,a;b\ncn=h,h@x,c,", Options{}, "2! member;range=0-1 has only a part…|3 h@x [c]"},
 		{"cut short", "email,members\ng@x,\"{a, b...}\"", Options{}, "2! members was cut short…"},
 		{"guest", "User principal name,Proxy addresses\na_y#EXT#@x,SMTP:a@y", Options{}, "2 a@y -> a@y"},
+		{"total of members", "group,member\ng@x,a@x\n---,---\nTotal", Options{}, "2 g@x [a@x]|4! names a group with neither…"},
 		{"addresses", "a@x\nBo <b@x>", Options{}, "1 a@x|2 b@x"},
 		{"one group", "Name,PrimarySmtpAddress\nAda,a@x\nBo,", Options{Group: "g@x"}, "2 g@x [a@x Bo]"},
 		{"groups by name", "Group,Member\nsales,a@x\n,b@x\nSales,cy", Options{}, "2 sales [a@x cy]|3! names no group…"},

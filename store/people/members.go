@@ -63,6 +63,11 @@ func (t *table) groups(memberOf string, perMember bool) (entries []*directoryv1.
 			first.Place, first.Problem = e.Place, e.Problem
 		}
 	}
+	for _, e := range byName { // such as the "Total" below a table
+		if len(e.Recipient.Addresses)+len(e.Recipient.GetGroup().Members) == 0 {
+			e.Problem = cmp.Or(e.Problem, "names a group with neither address nor members; give it one of them")
+		}
+	}
 	return entries
 }
 

@@ -18,7 +18,8 @@ import (
 
 // clean makes text of a value: one that is not UTF-8 would cost the whole request.
 func clean(s string) string {
-	return norm.NFC.String(strings.TrimFunc(strings.ToValidUTF8(s, "\uFFFD"), func(r rune) bool {
+	s = strings.ReplaceAll(strings.ToValidUTF8(s, "\uFFFD"), "\u00A0", " ")
+	return norm.NFC.String(strings.TrimFunc(s, func(r rune) bool {
 		return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r)
 	}))
 }

@@ -74,8 +74,8 @@ func (w world) arrives(to string, mailboxes ...string) {
 func (w world) refused(to string) {
 	w.Helper()
 	harness.Eventually(w.T, patience, func() error {
-		if err := w.send(to + "@example.test"); err == nil || !strings.Contains(err.Error(), "5.1.1") {
-			return fmt.Errorf("mail to %s: %v, want 5.1.1", to, err)
+		if err := w.send(to + "@example.test"); err == nil || !strings.Contains(err.Error(), "User unknown") {
+			return fmt.Errorf("mail to %s: %v, want it unknown", to, err)
 		}
 		return nil
 	})
