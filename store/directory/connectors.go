@@ -109,6 +109,7 @@ func (c *checker) foreignConnector(f *directoryv1.ForeignConnector) {
 	c.group("routingGroup", f.GetRoutingGroup())
 	c.bridgeheads("localBridgeheads", f.GetLocalBridgeheads(), f.GetRoutingGroup())
 	c.bridgeheadVirtualServers(f)
+	c.hashedGateway(f)
 	if len(f.GetAddressSpaces()) == 0 {
 		c.failf("addressSpaces", `are missing, so that the connector serves nothing; write one, such as "X400:c=us;a=example;1"`)
 	}

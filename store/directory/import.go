@@ -351,13 +351,17 @@ func (im *importer) home(r *importRow) string {
 			return ""
 		}
 	}
-	for name := range im.check.servers {
+	inside, only := 0, ""
+	for name, s := range im.check.servers {
 		if strings.EqualFold(name, said) {
 			named = name
 		}
-		if len(im.check.servers) == 1 {
-			others = name
+		if !s.GetHashedRecipients() {
+			inside, only = inside+1, name
 		}
+	}
+	if inside == 1 {
+		others = only
 	}
 	switch box.HomeServer = cmp.Or(named, im.check.fqdns[DomainKey(said)], r.current.GetRecipient().GetMailbox().GetHomeServer(), others); {
 	case box.HomeServer != "":

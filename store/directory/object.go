@@ -128,6 +128,8 @@ type Position struct {
 	Identity string
 	Revision int64
 	Last     Mark
+	// Salt is that of the recipients, if they come [Hashed]. It changes only with a snapshot.
+	Salt string
 }
 
 // Mark is the last change that a follower knows. By it, another history shows that has the

@@ -66,6 +66,7 @@ func RecipientsNamed(o *Object) []string {
 
 func (c *checker) mailbox(r *directoryv1.Recipient, m *directoryv1.Mailbox) {
 	c.references("mailbox.homeServer", KindServer, m.GetHomeServer(), c.servers[m.GetHomeServer()] != nil)
+	c.needsDetails("mailbox.homeServer", "have mailboxes", m.GetHomeServer())
 	c.ownDomain(r)
 	if q := m.GetQuota(); q.GetSize() < 0 || q.GetCount() < 0 {
 		c.failf("mailbox.quota", "must not be negative; 0 sets no bound")

@@ -78,6 +78,7 @@ func (c *checker) server(s *directoryv1.Server) {
 			c.hostPort(field, a)
 		}
 	}
+	c.hashedServer(s)
 	c.backPressure(s.GetBackPressure())
 	c.notNegative("outbound.maxConnections", int64(s.GetOutbound().GetMaxConnections()))
 	if l := s.GetLocalDelivery().GetLmtp(); l != nil {

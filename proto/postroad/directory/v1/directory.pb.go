@@ -1793,12 +1793,16 @@ type Server struct {
 	// Keeps new mail away, before the server is stopped or repaired. `postroadctl node drain`
 	// sets it.
 	// Default: not drained. Example: hard.
-	Drain         DrainMode       `protobuf:"varint,7,opt,name=drain,proto3,enum=postroad.directory.v1.DrainMode" json:"drain,omitempty"`
-	Outbound      *ServerOutbound `protobuf:"bytes,8,opt,name=outbound,proto3" json:"outbound,omitempty"`
-	BackPressure  *BackPressure   `protobuf:"bytes,40,opt,name=back_pressure,json=backPressure,proto3" json:"back_pressure,omitempty"`
-	DrainNote     *DrainNote      `protobuf:"bytes,60,opt,name=drain_note,json=drainNote,proto3" json:"drain_note,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Drain    DrainMode       `protobuf:"varint,7,opt,name=drain,proto3,enum=postroad.directory.v1.DrainMode" json:"drain,omitempty"`
+	Outbound *ServerOutbound `protobuf:"bytes,8,opt,name=outbound,proto3" json:"outbound,omitempty"`
+	// For a server in the perimeter: `postroad etcd` gives it hashes of the recipients' addresses in
+	// place of their details, and no accounts. It refuses unknown recipients and hands all others
+	// to the nearest server without this field. It can have no mailboxes.
+	HashedRecipients bool          `protobuf:"varint,9,opt,name=hashed_recipients,json=hashedRecipients,proto3" json:"hashed_recipients,omitempty"`
+	BackPressure     *BackPressure `protobuf:"bytes,40,opt,name=back_pressure,json=backPressure,proto3" json:"back_pressure,omitempty"`
+	DrainNote        *DrainNote    `protobuf:"bytes,60,opt,name=drain_note,json=drainNote,proto3" json:"drain_note,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Server) Reset() {
@@ -1885,6 +1889,13 @@ func (x *Server) GetOutbound() *ServerOutbound {
 		return x.Outbound
 	}
 	return nil
+}
+
+func (x *Server) GetHashedRecipients() bool {
+	if x != nil {
+		return x.HashedRecipients
+	}
+	return false
 }
 
 func (x *Server) GetBackPressure() *BackPressure {
@@ -7494,7 +7505,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vmemory_high\x18\x06 \x01(\x05R\n" +
 	"memoryHigh\x12'\n" +
 	"\x0fmessages_medium\x18\a \x01(\x03R\x0emessagesMedium\x12#\n" +
-	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\x83\x04\n" +
+	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\xb0\x04\n" +
 	"\x06Server\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12\x12\n" +
 	"\x04fqdn\x18\x02 \x01(\tR\x04fqdn\x12!\n" +
@@ -7503,7 +7514,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\radmin_address\x18\x05 \x01(\tR\fadminAddress\x12K\n" +
 	"\x0elocal_delivery\x18\x06 \x01(\v2$.postroad.directory.v1.LocalDeliveryR\rlocalDelivery\x126\n" +
 	"\x05drain\x18\a \x01(\x0e2 .postroad.directory.v1.DrainModeR\x05drain\x12A\n" +
-	"\boutbound\x18\b \x01(\v2%.postroad.directory.v1.ServerOutboundR\boutbound\x12H\n" +
+	"\boutbound\x18\b \x01(\v2%.postroad.directory.v1.ServerOutboundR\boutbound\x12+\n" +
+	"\x11hashed_recipients\x18\t \x01(\bR\x10hashedRecipients\x12H\n" +
 	"\rback_pressure\x18( \x01(\v2#.postroad.directory.v1.BackPressureR\fbackPressure\x12?\n" +
 	"\n" +
 	"drain_note\x18< \x01(\v2 .postroad.directory.v1.DrainNoteR\tdrainNote\"9\n" +

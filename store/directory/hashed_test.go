@@ -1,0 +1,27 @@
+package directory
+
+import (
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// Catalogs on disk and their continuity marks depend on exactly this form.
+func TestHashedFormStays(t *testing.T) {
+	objs, err := DecodeYAML(strings.NewReader(`
+{kind: Recipient, name: ann, spec: {addresses: ["SMTP:Ann@Example.test"], displayName: Ann, alias: a, person: {surname: A},
+  mailbox: {homeServer: paris-1, forwardTo: a@example.net}, restrictions: {authenticatedSendersOnly: true, maxReceiveSize: 1KiB, acceptFrom: [bob]}}}
+---
+{kind: Recipient, name: guid, spec: {addresses: ["hashed:a575892d8009212e7eb5319fdd017f22"],
+  mailbox: {homeServer: paris-1}, restrictions: {authenticatedSendersOnly: true, maxReceiveSize: 1KiB}}}
+`), "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ann, want := objs[0], objs[1]
+	ann.Metadata.Guid, want.Metadata.Guid, ann.Metadata.Generated = "guid", "guid", []string{"ann@example.test"}
+	if got := Hashed("salt", ann); !proto.Equal(got, want) || !IsHashed(got) || IsHashed(ann) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
