@@ -46,11 +46,20 @@ func (a *admission) unary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	if err := a.refuse(ctx); err != nil {
 		return nil, err
 	}
+	if view, err := a.viewOf(ctx); err != nil {
+		return nil, err
+	} else if view != nil {
+		return view.answer(ctx, req, next)
+	}
 	if err := a.refuseWrite(ctx, req); err != nil {
 		return nil, err
 	}
+	withholds := a.withholds(ctx, metadata.ValueFromIncomingContext(ctx, a.delegationKey))
+	if t, ok := req.(*pb.TxnRequest); ok && withholds && comparesKeys(t) {
+		return nil, status.Error(codes.PermissionDenied, "a server in etcd's --perimeter may not compare values that have the keys of accounts")
+	}
 	resp, err := next(ctx, req)
-	if md, _ := metadata.FromIncomingContext(ctx); a.withholds(ctx, md.Get(a.delegationKey)) {
+	if withholds {
 		withheld(resp)
 	}
 	if t, ok := resp.(*pb.TxnResponse); !reads(req) && (!ok || t.GetSucceeded()) {
@@ -65,13 +74,22 @@ func (a *admission) stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	if err := a.refuse(stream.Context()); err != nil {
 		return err
 	}
-	if info.FullMethod != watching {
-		if err := a.refuseWrite(stream.Context(), nil); err != nil {
-			return err
-		}
+	view, err := a.viewOf(stream.Context())
+	if err != nil {
+		return err
 	}
 	// A watch goes on for longer than an administrator's word holds.
-	return next(srv, &admittedStream{ServerStream: stream, refuse: a.refuse, withholds: a.withholds(stream.Context(), nil)})
+	stream = &admittedStream{ServerStream: stream, refuse: a.refuse, withholds: a.withholds(stream.Context(), nil)}
+	if info.FullMethod == watching {
+		return a.watch(view, srv, stream, next)
+	}
+	if view != nil {
+		return view.refusal()
+	}
+	if err := a.refuseWrite(stream.Context(), nil); err != nil {
+		return err
+	}
+	return next(srv, stream)
 }
 
 // watching is the only stream that a node needs.

@@ -42,6 +42,7 @@ type evidence struct {
 	organization bool   // there is an Organization object
 	succeeds     bool   // it takes the place of the follower's directory
 	compacted    bool   // the history since the follower's position is gone
+	otherView    bool   // the follower has hashes and gets details, or the reverse: its mark cannot be found
 	// What was true at the follower's position, or is now if that is compacted.
 	last    directory.Mark
 	touched int64 // revision of the last change by a version that marks changes; 0: none
@@ -52,7 +53,7 @@ type evidence struct {
 func judge(at directory.Position, now evidence) (from int64, reason string) {
 	switch {
 	case at.Identity == "":
-		if now.identity != "" || at.Revision > now.revision {
+		if now.identity != "" || now.otherView || at.Revision > now.revision {
 			return 0, ""
 		}
 		return at.Revision, ""
@@ -64,6 +65,8 @@ func judge(at directory.Position, now evidence) (from int64, reason string) {
 		return 0, "etcd has another directory than the one that this node follows"
 	case cmp.Or(at.Last.Revision, at.Revision) > now.revision:
 		return 0, fmt.Sprintf("etcd went back to revision %d, and this node has revision %d", now.revision, max(at.Last.Revision, at.Revision))
+	case now.otherView:
+		return 0, ""
 	case at.Last.Revision != 0 && !now.continues(at.Last):
 		return 0, fmt.Sprintf("etcd has another history than this node, which knows revision %d of it differently", at.Last.Revision)
 	case at.Revision == 0 || now.compacted:
@@ -118,13 +121,18 @@ func (d *Directory) evidenceFor(ctx context.Context, at directory.Position) (evi
 	for _, kv := range kvs(0) {
 		now.identity = string(kv.Value)
 	}
-	if at.Last.Revision == 0 || at.Last.Revision > now.revision || at.Identity != now.identity {
+	salt := d.salt.Load()
+	now.otherView = *salt != at.Salt
+	if now.otherView || at.Last.Revision == 0 || at.Last.Revision > now.revision || at.Identity != now.identity {
 		return now, nil
 	}
 	err = d.recall(ctx, &now, at.Last.Key, min(max(at.Revision, at.Last.Revision), now.revision))
 	if errors.Is(err, rpctypes.ErrCompacted) {
 		now.compacted = true
 		err = d.recall(ctx, &now, at.Last.Key, 0)
+	}
+	if err == nil && d.salt.Load() != salt {
+		err = errViewChanged
 	}
 	return now, err
 }

@@ -58,6 +58,7 @@ type Directory struct {
 	contact        atomic.Int64 // Unix ns of the last answer; 0: none yet
 	refused        atomic.Pointer[refusal]
 	streams        atomic.Int64 // watch streams opened so far
+	salt           lastSalt
 }
 
 // Open makes a client. It does not connect: a node must start while etcd is
@@ -91,7 +92,7 @@ func Open(ctx context.Context, c Config) (*Directory, error) {
 		DialOptions: []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: firstPause, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxRedial},
 			MinConnectTimeout: orDefault(c.DialTimeout, 2*time.Second),
-		}), grpc.WithChainStreamInterceptor(d.countStreams)},
+		}), grpc.WithChainStreamInterceptor(d.countStreams, d.salt.stream), grpc.WithChainUnaryInterceptor(d.salt.unary)},
 		// etcd's own limit is the one that counts; see errTooLarge.
 		MaxCallSendMsgSize: 64 << 20,
 		Logger:             zap.NewNop(),

@@ -130,6 +130,9 @@ func (d *Directory) complete(ctx context.Context, p *plan, written []*directoryv
 	if p.guards, err = d.getAll(ctx, p.guardKeys(after, written), p.revision); err != nil {
 		return err
 	}
+	if err := d.hashedHomes(ctx, p); err != nil {
+		return err
+	}
 	return d.validate(ctx, p)
 }
 

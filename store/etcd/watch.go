@@ -61,6 +61,9 @@ var errCreated = errors.New("the organisation was created")
 // the same address, which a new session finds out.
 var errResumed = errors.New("the connection to etcd was lost")
 
+// errViewChanged ends a session in which some answers had hashed recipients and others not.
+var errViewChanged = errors.New("hashedRecipients of this server was changed, or not all members of etcd know that field")
+
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -81,11 +84,15 @@ type follower struct {
 	fn func(directory.Event) error
 	// exact: the member that serves this session can be believed how far it has come.
 	exact  bool
-	stream int64 // the watch's; 0: it is not open yet
-	missed int   // heartbeats without an answer
+	stream int64   // the watch's; 0: it is not open yet
+	missed int     // heartbeats without an answer
+	salt   *string // of all answers in this session
 }
 
 func (f *follower) emit(e directory.Event) error {
+	if f.d.salt.Load() != f.salt {
+		return errViewChanged
+	}
 	if err := f.fn(e); err != nil {
 		return callbackError{err}
 	}
@@ -101,7 +108,9 @@ func (f *follower) session(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if from == 0 {
+	f.salt = f.d.salt.Load()
+	anew := from == 0 || *f.salt != f.at.Salt
+	if anew {
 		if err := f.snapshot(ctx, identity); err != nil {
 			return err
 		}
@@ -126,7 +135,7 @@ func (f *follower) session(ctx context.Context) error {
 				return errors.New("the watch ended")
 			case resp.Err() != nil: // told below
 			case resp.Created:
-				err = f.opened(ctx, resp.Header.MemberId)
+				err = f.opened(ctx, resp.Header.MemberId, anew)
 			case f.stream != f.d.streams.Load():
 				err = errResumed
 			}
@@ -147,10 +156,15 @@ func (f *follower) session(ctx context.Context) error {
 
 // opened is called when a member has taken the watch. What answers may be another etcd
 // than a moment ago.
-func (f *follower) opened(ctx context.Context, member uint64) error {
+func (f *follower) opened(ctx context.Context, member uint64, afterSnapshot bool) error {
 	f.stream = f.d.streams.Load()
 	f.exact = exactProgress(f.d.memberVersion(ctx, member))
 	from, identity, err := f.d.check(ctx, f.at)
+	if afterSnapshot && from != 0 {
+		// It has all changes behind its newest object, deletions for example. To go back for
+		// them where they are compacted would lead to the next snapshot, without end.
+		from = f.at.Revision
+	}
 	if err == nil && (identity != f.at.Identity || from != f.at.Revision) {
 		err = f.replaced()
 	}
@@ -189,14 +203,20 @@ func (f *follower) snapshot(ctx context.Context, identity string) error {
 				newest = m
 			}
 		}
-		e := directory.Event{Position: directory.Position{Identity: identity, Revision: revision, Last: newest}, Snapshot: true, Begin: begin, End: last}
+		e := directory.Event{Position: directory.Position{Identity: identity, Revision: revision, Last: newest, Salt: *f.salt}, Snapshot: true, Begin: begin, End: last}
 		begin = false
 		for _, kv := range kvs {
 			if o := f.object(kv); o != nil {
 				e.Put = append(e.Put, o)
 			}
 		}
-		return f.emit(e)
+		if err := f.emit(e); err != nil {
+			return err
+		}
+		if !last {
+			f.at.Revision = 0 // a snapshot that was begun has to be ended by one
+		}
+		return nil
 	})
 	return err
 }
@@ -225,6 +245,10 @@ func (f *follower) response(ctx context.Context, resp clientv3.WatchResponse) er
 	}
 	e := directory.Event{Position: f.at}
 	resp.Events = slices.DeleteFunc(resp.Events, func(ev *clientv3.Event) bool { return ev.Kv.ModRevision <= f.at.Revision })
+	if gap := f.d.keys.gap(); slices.ContainsFunc(resp.Events, func(ev *clientv3.Event) bool { return string(ev.Kv.Key) == gap }) {
+		f.at.Revision = 0
+		return errors.New("etcd has compacted what it was about to tell")
+	}
 	if n := len(resp.Events); n > 0 {
 		// A watch that catches up comes in batches, each with etcd's newest
 		// revision in its header; only the events tell how far it has come.
