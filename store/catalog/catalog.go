@@ -34,6 +34,7 @@ type Options struct {
 
 // Catalog is the replica. Its readers may be any number of goroutines.
 type Catalog struct {
+	dir   string
 	db    *store
 	log   *zap.Logger
 	low   uint64
@@ -67,10 +68,15 @@ type state struct {
 	Members bool `json:"members"`
 	// Last change; releases up to 0.2.0 did not keep it.
 	Last directory.Mark `json:"last"`
+	// Salt of the recipients, if they are hashed.
+	Salt string `json:"salt,omitempty"`
+	// Mixed: a snapshot with another salt has begun and not ended.
+	Mixed bool `json:"mixed,omitempty"`
 }
 
 func (s *state) follow(p directory.Position, contact time.Time) {
 	s.Identity, s.Revision, s.Last, s.Contact = p.Identity, p.Revision, p.Last, contact
+	s.Salt, s.Mixed = p.Salt, false
 }
 
 // Open opens the catalog in a folder, or makes a new one in an empty or missing
@@ -78,7 +84,7 @@ func (s *state) follow(p directory.Position, contact time.Time) {
 // ErrInUse for a second opening; both leave it as it is.
 func Open(dir string, o Options) (*Catalog, error) {
 	c := &Catalog{
-		log: o.Logger, low: o.MinFree, free: o.Free, now: o.Now,
+		dir: dir, log: o.Logger, low: o.MinFree, free: o.Free, now: o.Now,
 		objects:     map[directory.Key]*directoryv1.Object{},
 		subscribers: map[int]func(*directory.Configuration){},
 	}
@@ -170,6 +176,18 @@ func (c *Catalog) Config() *directory.Configuration { return c.conf.Load() }
 // Lookup finds the recipient that has the address, written as
 // [directory.AddressKey] writes it. The object is shared and must not be changed.
 func (c *Catalog) Lookup(addressKey string) (*directoryv1.Object, bool, error) {
+	s := c.state.Load()
+	if s.Salt != "" {
+		addressKey = directory.HashAddress(s.Salt, addressKey)
+	}
+	o, found, err := c.lookup(addressKey)
+	if now := c.state.Load(); s.Mixed || now.Mixed || now.Salt != s.Salt {
+		return nil, false, errMixed
+	}
+	return o, found, err
+}
+
+func (c *Catalog) lookup(addressKey string) (*directoryv1.Object, bool, error) {
 	o, generation := c.byAddress.get(addressKey)
 	if o != nil {
 		return o, true, nil
@@ -209,6 +227,9 @@ func (c *Catalog) RecipientByName(name string) (*directoryv1.Object, bool, error
 		return o, true, nil
 	}
 	o, err := c.readRecipient(name)
+	if o == nil && c.state.Load().Mixed {
+		return nil, false, errMixed // who asks has a group of before, and would pass over its member
+	}
 	if o != nil {
 		c.byName.put(name, o, generation)
 	}
@@ -234,6 +255,12 @@ func (c *Catalog) Recipients() int { return c.state.Load().Recipients }
 // Revision is the directory's revision up to which the catalog has everything;
 // 0 before the first snapshot is complete.
 func (c *Catalog) Revision() int64 { return c.state.Load().Revision }
+
+// Hashed says whether the catalog has hashes in place of the details of recipients.
+func (c *Catalog) Hashed() bool {
+	s := c.state.Load()
+	return s.Salt != "" || s.Mixed
+}
 
 // Identity is that of the directory which this is a replica of; empty: of none yet.
 func (c *Catalog) Identity() string { return c.state.Load().Identity }

@@ -17,6 +17,7 @@ import (
 const (
 	formatFile   = "FORMAT"
 	formatText   = "postroad-catalog 1\n"
+	formatHashed = "postroad-catalog 2\n" // keeps out versions that would take hashes for nobody
 	lockFile     = "LOCK"
 	storeFolder  = "db"
 	cacheSize    = 32 << 20
@@ -63,7 +64,7 @@ func openStore(dir string, log *zap.Logger) (*store, error) {
 func checkFolder(dir string) error {
 	text, err := os.ReadFile(filepath.Join(dir, formatFile))
 	switch {
-	case err == nil && string(text) == formatText:
+	case err == nil && (string(text) == formatText || string(text) == formatHashed):
 		return nil
 	case err == nil && strings.HasPrefix(string(text), "postroad-catalog "):
 		return fmt.Errorf("has the format %q of another version; %w", strings.TrimSpace(string(text)), ErrFolder)
@@ -117,16 +118,21 @@ func openLocked(dir string, log *zap.Logger) (*pebble.DB, error) {
 		return nil, fmt.Errorf("%w (%w)", ErrFolder, err)
 	}
 	if isNew {
-		if err := writeFormat(dir); err != nil {
+		if err := writeFormat(dir, formatText); err != nil {
 			return nil, errors.Join(err, db.Close())
 		}
 	}
 	return db, nil
 }
 
-func writeFormat(dir string) error {
+func writeFormat(dir, text string) error {
 	path := filepath.Join(dir, formatFile)
-	if err := os.WriteFile(path+".new", []byte(formatText), 0o600); err != nil {
+	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	return os.Rename(path+".new", path)

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -44,7 +45,7 @@ func (c *Catalog) Follow(ctx context.Context, source Source) error {
 
 func (c *Catalog) position() directory.Position {
 	s := c.state.Load()
-	return directory.Position{Identity: s.Identity, Revision: s.Revision, Last: s.Last}
+	return directory.Position{Identity: s.Identity, Revision: s.Revision, Last: s.Last, Salt: s.Salt}
 }
 
 // apply makes one event part of the catalog.
@@ -60,6 +61,10 @@ func (c *Catalog) apply(e directory.Event) error {
 		// Pebble cannot recover from a failed write, so none is tried.
 		return fmt.Errorf("catalog: %w (%d octets are free, %d are needed)", ErrFull, free, c.low)
 	}
+	if err := c.mix(e.Position.Salt); err != nil {
+		return err
+	}
+	mixed := c.state.Load().Mixed
 	ch := newChange(c)
 	defer ch.batch.Close()
 	if err := ch.fill(e); err != nil {
@@ -73,6 +78,26 @@ func (c *Catalog) apply(e directory.Event) error {
 		c.dirty = false
 		c.publish()
 	}
+	if mixed && !c.Hashed() {
+		return writeFormat(c.dir, formatText)
+	}
+	return nil
+}
+
+var errMixed = errors.New("catalog: the recipients are being read anew, because hashedRecipients of this server was changed")
+
+// mix prepares for a snapshot with another salt. Until its end a recipient may be gone in one form
+// and not yet there in the other, so nobody can be called unknown.
+func (c *Catalog) mix(salt string) error {
+	s := *c.state.Load()
+	if salt == s.Salt || s.Mixed {
+		return nil
+	}
+	if err := writeFormat(c.dir, formatHashed); err != nil {
+		return fmt.Errorf("catalog: %w", err)
+	}
+	s.Mixed, s.Revision = true, 0
+	c.state.Store(&s)
 	return nil
 }
 
