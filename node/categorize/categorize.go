@@ -93,6 +93,9 @@ func (c *Categorizer) Resolve(env *mail.Envelope) (Result, error) {
 	r.copyLists()
 	var err error
 	r.Result.Sender, err = c.Sender(env.SentBy())
+	if err == nil {
+		err = r.withoutDetails()
+	}
 	return r.Result, err
 }
 
@@ -119,6 +122,9 @@ func (c *Categorizer) Foresee(env *mail.Envelope) (Result, error) {
 	var err error
 	if len(r.Targets) > 0 {
 		r.Result.Sender, err = c.Sender(env.From)
+	}
+	if err == nil {
+		err = r.withoutDetails()
 	}
 	return r.Result, err
 }

@@ -53,6 +53,9 @@ func (c *Categorizer) Explain(address string, q Question) (Explanation, error) {
 		return Explanation{}, err
 	}
 	r.limit()
+	if err := r.withoutDetails(); err != nil {
+		return Explanation{}, err
+	}
 	x.Restricted = r.restricted || r.author.limits != nil
 	x.Targets, x.Failed = r.Targets, r.Failed
 	return x, nil

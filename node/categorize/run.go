@@ -180,6 +180,9 @@ func (r *run) object(o *directoryv1.Object, a mail.Address) (reached bool, err e
 	if refused, err := r.refuses(o, a); refused || err != nil {
 		return refused, err
 	}
+	if directory.IsHashed(o) {
+		return true, r.hashed(o, a)
+	}
 	if group := spec.GetGroup(); group != nil {
 		return r.group(name, group, a)
 	}

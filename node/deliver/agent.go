@@ -78,7 +78,7 @@ type Options struct {
 	Quota func(mail.Target) Quota
 
 	// Passport gives the value of XPOSTROAD for a message to a node; "" sends none.
-	Passport func(*mail.Envelope, mail.Hop) string
+	Passport func(*mail.Transaction, mail.Hop) string
 
 	// Settings gives those of this moment for a hop, by its VirtualServer; nil: none. It
 	// must be fast.

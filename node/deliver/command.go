@@ -45,7 +45,7 @@ func (s *session) appendMail(b []byte, f *flight) []byte {
 		}
 	}
 	if s.peer.node && ext.passport && s.agent.opts.Passport != nil {
-		if v := s.agent.opts.Passport(env, s.peer.hop); v != "" {
+		if v := s.agent.opts.Passport(f.d.t, s.peer.hop); v != "" {
 			b = append(append(b, " XPOSTROAD="...), v...)
 		}
 	}

@@ -71,7 +71,7 @@ func TestNodeBehindAConnector(t *testing.T) {
 			hop := mail.Hop{Kind: mail.HopSmartHost, Name: "oslo", Hosts: []string{"192.0.2.2:25"}, Travel: c.travel, Options: c.options}
 			err := serveBy(t, &pipeDialer{server: f.serve, tcp: true}, hop, newFeed(t, many(1)...), func(o *Options) {
 				o.Members = organization{ours, []tls.Certificate{node}, c.self}
-				o.Passport = func(*mail.Envelope, mail.Hop) string { return "cGFzcw" }
+				o.Passport = func(*mail.Transaction, mail.Hop) string { return "cGFzcw" }
 				o.Settings = func(mail.Hop) Settings {
 					return Settings{Masquerade: Masquerade{Domain: "masked.example", Ours: func(d string) bool { return d == "a.example" }}}
 				}

@@ -149,7 +149,7 @@ func TestNode(t *testing.T) {
 			roots.AddCert(theirs.Leaf)
 			return &tls.Config{Certificates: []tls.Certificate{ours}, RootCAs: roots, ServerName: "paris-2"}
 		}
-		o.Passport = func(*mail.Envelope, mail.Hop) string { return "cGFzcw" }
+		o.Passport = func(*mail.Transaction, mail.Hop) string { return "cGFzcw" }
 	}
 	conf := func(c tls.Certificate) *tls.Config {
 		return &tls.Config{Certificates: []tls.Certificate{c}, ClientAuth: tls.RequireAnyClientCert}

@@ -31,6 +31,10 @@ const TypeUnresolved = "UNRESOLVED"
 // Unresolved says whether the destination is the host for unresolved recipients.
 func (d Destination) Unresolved() bool { return d.Place == PlaceForeign && d.Type == TypeUnresolved }
 
+// Inside says whether the destination is whichever server has the details of recipients, for one
+// that has only their hashes.
+func (d Destination) Inside() bool { return d.Place == PlaceServer && d.Server.IsZero() }
+
 // Class is what routing restrictions look at; all messages of a queue share it.
 type Class struct {
 	Priority Priority
@@ -85,6 +89,9 @@ func (d Destination) String() string {
 	case PlaceLocal:
 		return "local"
 	case PlaceServer:
+		if d.Inside() {
+			return "inside"
+		}
 		return "server:" + d.Server.String()
 	}
 	s := d.Type + ":" + d.Domain

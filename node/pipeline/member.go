@@ -148,9 +148,9 @@ func (m *member) quota(t mail.Target) deliver.Quota {
 }
 
 // passport is what a message carries to the next node.
-func (m *member) passport(e *mail.Envelope, h mail.Hop) string {
-	pass := codec.PassportOf(e)
+func (m *member) passport(t *mail.Transaction, h mail.Hop) string {
+	pass := codec.PassportOf(t.Envelope)
 	pass.Connector, pass.Revision = h.Travel, m.catalog.Revision()
-	pass.Resolved = true
+	pass.Resolved = !slices.ContainsFunc(t.Targets, func(to mail.Target) bool { return to.Destination.Inside() })
 	return codec.EncodePassport(pass)
 }

@@ -144,6 +144,8 @@ func (o *Orders) Destination(q schedule.Info) string {
 		return ""
 	case d.Place == mail.PlaceLocal:
 		return "local"
+	case d.Inside():
+		return d.String()
 	case d.Place == mail.PlaceServer:
 		return serverName(conf, d.Server)
 	case d.Connector.IsZero():

@@ -64,7 +64,7 @@ func (r *Route) Explain(dest mail.Destination, class mail.Class, visited []mail.
 	case mail.PlaceLocal:
 		x = v.table.ExplainServer(v.top.Self, &m)
 	case mail.PlaceServer:
-		x = v.table.ExplainServer(routing.GUID(dest.Server), &m)
+		x = v.table.ExplainServer(v.serverFor(dest, &m), &m)
 	default:
 		x = v.table.ExplainAddress(dest.Type, dest.Domain, &m)
 	}
@@ -119,7 +119,7 @@ func resultWord(k mail.HopKind) string {
 }
 
 func (v *view) destination(d mail.Destination) string {
-	if d.Place == mail.PlaceServer {
+	if d.Place == mail.PlaceServer && !d.Inside() {
 		return "server " + v.serverName(routing.GUID(d.Server))
 	}
 	return d.String()

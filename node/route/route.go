@@ -185,7 +185,7 @@ func (r *Route) Bucket(dest mail.Destination, class mail.Class, visited []mail.G
 func (v *view) decide(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Decision {
 	m := message(dest, class, visited)
 	if dest.Place == mail.PlaceServer {
-		return v.table.ToServer(routing.GUID(dest.Server), &m)
+		return v.table.ToServer(v.serverFor(dest, &m), &m)
 	}
 	return v.table.ToAddress(dest.Type, dest.Domain, &m)
 }
