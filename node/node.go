@@ -286,7 +286,7 @@ func (n *Node) startAdmin(p *parts, v view) (*admin.Server, error) {
 	}
 	a, err := admin.New(admin.Config{
 		Socket: n.cfg.AdminSocket, Listener: l, TLS: n.identity.ServerTLS(), Admits: n.admits(v.catalog), MayChange: n.mayChange, FromNode: n.fromNode,
-		Delegated: n.identity.Delegated,
+		Delegated: n.identity.Delegated, Hashed: v.hashed,
 		ClientTLS: n.identity.ClientTLS, Node: v, Directory: v.directory, Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"),
 	})
 	if err != nil {

@@ -111,6 +111,12 @@ func (v view) Peers() []admin.Peer {
 	return all
 }
 
+// hashed says whether a server has hashedRecipients.
+func (v view) hashed(server string) bool {
+	s, _ := v.catalog.Config().Server(server)
+	return s.Spec.GetHashedRecipients()
+}
+
 // catalogView answers in the directory's place.
 type catalogView struct{ c *catalog.Catalog }
 

@@ -237,7 +237,9 @@ func summary(o *directoryv1.Object) string {
 	case *directoryv1.Object_Recipient:
 		r := s.Recipient
 		kind := "mailbox on " + r.GetMailbox().GetHomeServer()
-		if r.GetContact() != nil {
+		if directory.IsHashed(o) {
+			kind = "no details here"
+		} else if r.GetContact() != nil {
 			kind = "contact for " + r.GetContact().GetTargetAddress()
 		} else if r.GetGroup() != nil {
 			kind = fmt.Sprintf("group of %d", len(r.GetGroup().GetMembers())) + clause(" and all with ", r.GetGroup().GetFilter())

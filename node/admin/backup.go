@@ -16,6 +16,9 @@ import (
 
 // Backup is the only answer with the keys of accounts.
 func (d *directoryService) Backup(req *directoryv1.BackupRequest, out grpc.ServerStreamingServer[directoryv1.BackupResponse]) error {
+	if err := d.s.hasDetails(); err != nil {
+		return err
+	}
 	if req.GetKept() {
 		return d.backupKept(out)
 	}
@@ -72,6 +75,9 @@ func (d *directoryService) backupKept(out grpc.ServerStreamingServer[directoryv1
 // haveKeys refuses a backup after which nobody could sign in.
 func haveKeys(objs []*directoryv1.Object) error {
 	for _, o := range objs {
+		if directory.IsHashed(o) {
+			return errHashedBackup
+		}
 		if a := o.GetAccount(); a != nil && a.GetKeys() == nil {
 			return fmt.Errorf("etcd keeps the keys of Account/%s from this server, which is in its --perimeter; "+
 				"back up through another node, or without --kept give --ca, --cert and --key of an administrator", o.GetMetadata().GetName())

@@ -46,6 +46,8 @@ type Config struct {
 	// FromNode says whether the holder is a node of the organisation: it passes on
 	// what its own caller may do, see caller.go. nil: none is.
 	FromNode func(tls.ConnectionState) bool
+	// Hashed says whether the server of that name has hashedRecipients; nil: none has.
+	Hashed func(server string) bool
 	// Delegated reads what an administrator has signed for a node, see [trust.Identity.Delegated].
 	Delegated func(written []byte, node *x509.Certificate, now time.Time) (by trust.Name, method string, err error)
 	// ClientTLS is for asking the node of that name.
@@ -272,6 +274,9 @@ func (s *Server) admitted(ctx context.Context) error {
 // mayCall says why the holder of a certificate may not call a method; req is nil for streams.
 func (s *Server) mayCall(ctx context.Context, method string, req any) error {
 	if err := s.admitted(ctx); err != nil {
+		return err
+	}
+	if err := s.keepDetails(ctx, method); err != nil {
 		return err
 	}
 	if !changing(method) {

@@ -218,7 +218,11 @@ func (tp *topology) History(limit int) *topologyv1.HistoryResponse {
 // Checks judges the map as this node sees it now, and what all nodes sent over it.
 func (tp *topology) Checks(of []*topologyv1.TrafficResponse) []*linkstatev1.Check {
 	top := topo.Build(tp.catalog.Config(), tp.links.Table(), tp.self, tp.table.Newest())
-	return append(verify.Map(top), verify.Loads(top, of))
+	checks := append(verify.Map(top), verify.Loads(top, of))
+	if self, _ := tp.catalog.Config().Server(tp.node); self.Spec.GetHashedRecipients() {
+		checks = append(checks, verify.Hashed(tp.node, tp.catalog.Hashed()))
+	}
+	return checks
 }
 
 // Resolve implements admin.Node: what DNS says of a domain, by the code and the cache of
