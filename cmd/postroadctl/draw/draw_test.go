@@ -313,3 +313,12 @@ func BenchmarkSVG30(b *testing.B) {
 		}
 	}
 }
+
+func TestBoxOfAGroupWithALongName(t *testing.T) {
+	lines := box(&topologyv1.Group{Name: "perimeter", Servers: []*topologyv1.Server{{Name: "mx", State: "UP"}}})
+	for _, l := range lines {
+		if len([]rune(l)) != len([]rune(lines[0])) {
+			t.Errorf("ragged: %q", lines)
+		}
+	}
+}

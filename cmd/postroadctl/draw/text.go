@@ -148,7 +148,7 @@ func boxes(w io.Writer, groups []*topologyv1.Group) {
 }
 
 func box(g *topologyv1.Group) []string {
-	inner := utf8.RuneCountInString(g.GetName()) + 2
+	inner := utf8.RuneCountInString(g.GetName()) + 3
 	var lines []string
 	for _, s := range g.GetServers() {
 		l := fmt.Sprintf("%s %s  %s", serverMark(s), s.GetName(), s.GetState())
