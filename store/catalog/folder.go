@@ -17,7 +17,7 @@ import (
 const (
 	formatFile   = "FORMAT"
 	formatText   = "postroad-catalog 1\n"
-	formatHashed = "postroad-catalog 2\n" // keeps out versions that would take hashes for nobody
+	formatHashed = "postroad-catalog 1 hashed\n" // keeps out versions that would take hashes for nobody
 	lockFile     = "LOCK"
 	storeFolder  = "db"
 	cacheSize    = 32 << 20
