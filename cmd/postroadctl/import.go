@@ -13,8 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -111,7 +109,11 @@ func (c *client) readExport(cmd *cobra.Command, conn grpc.ClientConnInterface, n
 		if unanswered != nil {
 			return nil, unanswered
 		}
-		if domains := domainsOf(policies.GetObjects()); len(domains) == 1 {
+		conf, unusable := directory.NewConfiguration(0, policies.GetObjects())
+		if unusable != nil {
+			return nil, unusable
+		}
+		if domains := conf.Domains(); len(domains) == 1 {
 			opt.Domain = domains[0]
 			file, err = export.Read(data, opt)
 		} else if len(domains) > 1 {
@@ -131,23 +133,6 @@ func (c *client) readExport(cmd *cobra.Command, conn grpc.ClientConnInterface, n
 		return nil, &failure{fmt.Errorf("%s: has no recipients; export them with their addresses", name), exitUsage}
 	}
 	return file, err
-}
-
-// domainsOf are those that policies name, in templates too.
-func domainsOf(policies []*directoryv1.Object) (domains []string) {
-	for _, o := range policies {
-		p := o.GetRecipientPolicy()
-		for _, d := range p.GetDomains() {
-			domains = append(domains, directory.DomainKey(d.GetDomain()))
-		}
-		for _, template := range append([]string{p.GetPrimaryAddress()}, p.GetSecondaryAddresses()...) {
-			if i := strings.LastIndexByte(template, '@'); i >= 0 {
-				domains = append(domains, directory.DomainKey(template[i+1:]))
-			}
-		}
-	}
-	slices.Sort(domains)
-	return slices.Compact(domains)
 }
 
 func printUnderstood(w io.Writer, name string, file *export.File) error {
@@ -195,10 +180,7 @@ func (c *client) importEntries(ctx context.Context, conn grpc.ClientConnInterfac
 			return m.GetPart(), err
 		})
 	})
-	if status.Code(err) == codes.Unimplemented {
-		return nil, errors.New("the node is of an earlier version, which cannot import; upgrade it, or ask another with --endpoint")
-	}
-	return sum, err
+	return sum, older(err)
 }
 
 // printImportOf gives programs the file and the answer as one document.

@@ -74,7 +74,7 @@ func TestImportRecipients(t *testing.T) {
 
 func TestImportIntoOlderNode(t *testing.T) {
 	t.Setenv("POSTROAD_ENDPOINT", "unix:"+(&fakeNode{name: "paris-1", old: true}).serve(t))
-	if code, _, stderr := run(t, "ada@example.test", "import-recipients", "-"); code != exitFailed || !strings.Contains(stderr, "earlier version") {
+	if code, _, stderr := run(t, "ada@example.test", "import-recipients", "-"); code != exitFailed || !strings.Contains(stderr, "older version") {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 }

@@ -30,6 +30,7 @@ type Imported struct {
 type importer struct {
 	req        *directoryv1.ImportRequest
 	config     map[Key]*Object
+	conf       *Configuration
 	check      *checker
 	addressing *Addressing
 	homeRules  []Query
@@ -38,6 +39,7 @@ type importer struct {
 	names  []string           // of these, sorted
 	held   map[string]string  // name by AddressKey, as stored
 	rows   []*importRow
+	places map[*Object]string // of their recipients
 
 	after  map[string]*Object // as it will be
 	owners map[string]string  // the same for held
@@ -69,7 +71,12 @@ func (r *importRow) skip(format string, args ...any) {
 // Nothing of the arguments is changed.
 func PlanImport(req *directoryv1.ImportRequest, config map[Key]*Object, recipients map[string]*Object) (Imported, error) {
 	all := slices.Collect(maps.Values(config))
+	conf, err := NewConfiguration(0, all)
+	if err != nil {
+		return Imported{}, err
+	}
 	im := &importer{
+		conf: conf, places: map[*Object]string{},
 		req: req, config: config, check: newChecker(all), addressing: NewAddressing(all),
 		stored: recipients, names: slices.Sorted(maps.Keys(recipients)), held: Owners(recipients), after: maps.Clone(recipients),
 	}
@@ -106,10 +113,9 @@ func (im *importer) readRequest() error {
 	if !ValidName(im.req.GetSource()) {
 		c.failf("source", `is %q, must have letters, digits, ".", "-", "_", "@"; choose another name`, im.req.GetSource())
 	}
-	for i, rule := range im.req.GetHomeServers() {
-		at := item("homeServers", i)
-		c.references(at+".server", KindServer, rule.GetServer(), c.servers[rule.GetServer()] != nil)
-		im.homeRules = append(im.homeRules, c.query(at+".filter", rule.GetFilter()))
+	for _, rule := range im.req.GetHomeServers() {
+		c.references("home server", KindServer, rule.GetServer(), c.servers[rule.GetServer()] != nil)
+		im.homeRules = append(im.homeRules, c.query("filter of a home server", rule.GetFilter()))
 	}
 	return Invalid(c.sorted())
 }
@@ -194,82 +200,6 @@ func (r *importRow) wish() string {
 	return typeOf(r.spec)
 }
 
-// match finds what was made of each entry before. The surest signs go first for all entries: a
-// wrong match would give somebody another's mailbox.
-func (im *importer) match() {
-	byID, byDN, byAlias := map[string][]*Object{}, map[string][]*Object{}, map[string][]*Object{}
-	for _, name := range im.names {
-		if o := im.stored[name]; im.owns(o) {
-			id, dn, alias := o.Metadata.Source.Id, strings.ToLower(o.Metadata.Source.Dn), strings.ToLower(aliasOf(o))
-			byID[id], byDN[dn], byAlias[alias] = append(byID[id], o), append(byDN[dn], o), append(byAlias[alias], o)
-		}
-	}
-	delete(byID, "")
-	delete(byDN, "")
-	// Two files may each have a jsmith; one that lists everybody has one.
-	named := func(r *importRow) []*Object {
-		if len(r.spec.Addresses) > 0 && (!im.req.GetPrune() || r.spec.Alias == "") {
-			return nil
-		}
-		return byAlias[cmp.Or(strings.ToLower(r.spec.Alias), r.wish())]
-	}
-	matched := map[*Object]bool{}
-	for _, candidates := range []func(*importRow) []*Object{
-		func(r *importRow) []*Object { return byID[printable(r.entry.GetId())] },
-		func(r *importRow) []*Object {
-			return im.primaryOwners(r.spec.Addresses[:min(1, len(r.spec.Addresses))])
-		},
-		func(r *importRow) []*Object { return byDN[strings.ToLower(r.entry.GetDn())] },
-		func(r *importRow) []*Object {
-			return slices.DeleteFunc(slices.Clone(named(r)), func(o *Object) bool { return !proto.Equal(o.GetRecipient().GetPerson(), r.spec.Person) })
-		},
-		named,
-		func(r *importRow) []*Object { return im.primaryOwners(r.spec.Addresses) },
-	} {
-		for _, r := range im.rows {
-			if r.current != nil {
-				continue
-			}
-			list := candidates(r)
-			if i := slices.IndexFunc(list, func(o *Object) bool { return !matched[o] && im.mayBe(r, o) }); i >= 0 {
-				r.current, matched[list[i]] = list[i], true
-			}
-		}
-	}
-}
-
-// primaryOwners are the stored recipients whose primary address is among these, or would be
-// without what policies and people have added.
-func (im *importer) primaryOwners(addresses []string) (list []*Object) {
-	for _, a := range addresses {
-		o := im.stored[im.held[AddressKey(a)]]
-		imported := slices.DeleteFunc(ownAddresses(o), func(own string) bool {
-			return slices.Contains(o.GetMetadata().GetSource().GetEdited(), "addresses="+own)
-		})
-		if AddressKey(a) == PrimaryKey(o.GetRecipient()) || indexOfAddress(imported, a) == 0 {
-			list = append(list, o)
-		}
-	}
-	return list
-}
-
-// mayBe says whether nothing speaks against an entry being a stored recipient.
-func (im *importer) mayBe(r *importRow, o *Object) bool {
-	source, id := o.GetMetadata().GetSource(), printable(r.entry.GetId())
-	switch {
-	case im.owns(o) && id != "" && id == source.GetId():
-		return true
-	case (r.spec.GetGroup() != nil || r.spec.GetContact() != nil && !im.req.GetPrune()) && o.GetRecipient().GetMailbox() != nil:
-		return false // the alias "ada: ada, bob" is not to replace ada
-	case !im.owns(o):
-		return im.req.GetAdopt() && im.config[Key{KindDirectorySource, source.GetName()}] == nil
-	case id == "" || source.GetId() == "":
-		return true
-	}
-	// A directory that was loaded anew has new IDs and nothing else.
-	return strings.EqualFold(r.entry.GetDn(), source.GetDn()) && r.spec.GetDisplayName() == o.GetRecipient().GetDisplayName()
-}
-
 // build makes the recipients, as far as each can be made by itself.
 func (im *importer) build() {
 	taken := make(map[string]int, len(im.names)) // by name, the last number that was tried behind it
@@ -298,7 +228,9 @@ func (im *importer) build() {
 		if r.current != nil {
 			im.update(r)
 		}
-		if spec.Alias == "" && wish != meta.Name {
+		if r.current != nil && len(r.spec.Addresses) == 0 {
+			spec.Alias = cmp.Or(spec.Alias, r.current.GetRecipient().GetAlias())
+		} else if spec.Alias == "" && wish != meta.Name {
 			spec.Alias, _, _ = strings.Cut(wish, "@")
 		}
 		if wrong := cmp.Or(im.home(r), im.unfit(r.next)); wrong != "" {
@@ -408,7 +340,7 @@ func (im *importer) grantAddresses() {
 // grantPrimaries is false if it has skipped a stored recipient, whose addresses are not free after all.
 func (im *importer) grantPrimaries() (settled bool) {
 	for r := range im.made {
-		im.after[r.next.Metadata.Name] = r.next
+		im.after[r.next.Metadata.Name], im.places[r.next] = r.next, r.place()
 	}
 	im.owners = make(map[string]string, len(im.held))
 	for name, o := range im.after {
@@ -448,10 +380,12 @@ func (im *importer) whose(address string) string {
 	switch {
 	case source == nil:
 		return text + ", which was made by hand; take the address from one of them, or adopt the recipient"
+	case !im.owns(o) && im.config[Key{KindDirectorySource, source.GetName()}] == nil:
+		return text + " of the source " + source.GetName() + "; take the address from one of them, or adopt the recipient"
 	case !im.owns(o):
 		text += " of the source " + source.GetName()
-	case source.GetDn() != "":
-		text += " (" + source.GetDn() + ")"
+	case im.places[o] != "":
+		text += " (" + im.places[o] + ")"
 	}
 	return text + "; take the address from one of them"
 }

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -94,8 +95,10 @@ func (im *importer) finder() func(reference string) string {
 		add(2, name, o.GetRecipient().GetAlias(), o.GetRecipient().GetDisplayName())
 	}
 	return func(reference string) string {
-		if isAddress(reference) && im.owners[AddressKey(reference)] != "" {
-			return im.owners[AddressKey(reference)]
+		if a, err := mail.ParseAddress(reference); err == nil {
+			if o, _, _ := im.conf.Holder(a, im.lookup); o != nil {
+				return o.Metadata.Name
+			}
 		}
 		for _, tier := range tiers {
 			if name, ok := tier[strings.ToLower(reference)]; ok {
@@ -125,7 +128,32 @@ func (im *importer) resolveReferences() {
 	im.unloop()
 	for r := range im.made {
 		tidy(r.next)
+		im.followTarget(r)
 	}
+}
+
+func (im *importer) lookup(addressKey string) (*Object, bool, error) {
+	o := im.after[im.owners[addressKey]]
+	return o, o != nil, nil
+}
+
+// maxAliases is the longest chain of contacts that is not taken for a loop.
+const maxAliases = 32
+
+// followTarget tells of an alias that leads to nobody. It is stored all the same: its target may
+// come with the next file.
+func (im *importer) followTarget(r *importRow) {
+	o := r.next
+	for range maxAliases {
+		a, err := mail.ParseAddress(o.GetRecipient().GetContact().GetTargetAddress())
+		if ours, shared := im.conf.Domain(a.Domain); err != nil || !ours || shared {
+			return
+		}
+		if o, _, _ = im.conf.Find(a, im.lookup); o == nil && !strings.EqualFold(a.Local, "postmaster") {
+			r.note("leads to %s, which nobody has; give that address to a recipient", a)
+		}
+	}
+	r.note("leads into a loop of aliases; correct one of their targets")
 }
 
 // found looks references up, and notes those that lead nowhere.

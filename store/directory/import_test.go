@@ -60,8 +60,12 @@ func TestImportMatches(t *testing.T) {
 		"loaded anew":      {first: texts{ada}, then: texts{ada}, with: func(r *directoryv1.ImportRequest) { r.Entries[0].Id = "new" }, want: "ada ada@"},
 		"old address kept": {first: texts{ada[1:]}, then: texts{": addresses: [lee@x.test, ada@x.test]"}, want: "ada lee@ ada@"},
 		"same alias":       {first: texts{ada[1:]}, then: texts{": alias: ADA, addresses: [lee@x.test]"}, want: "ada lee@"},
-		"namesake":         {first: texts{ada[1:]}, then: texts{": alias: ada, addresses: [lee@x.test]"}, with: adds, want: "ada ada@; ada-2 lee@"},
-		"name in use":      {hand: texts{mailboxText("Ada", "addresses: [a@x.test]")}, then: texts{ada}, want: "Ada a@; ada-2 ada@"},
+		"married":          {first: texts{ada[1:] + ", displayName: Ada Byron"}, then: texts{": alias: ada, addresses: [lee@x.test], displayName: Ada Lee"}, want: "ada lee@ called:Ada Lee"},
+		"inherited alias":  {first: texts{ada[1:] + ", displayName: 'Lee, Ada'"}, then: texts{": alias: ada, addresses: [lee@x.test], displayName: 'Lee, Adam'"}, want: "ada-2 lee@ called:Lee, Adam"},
+		"group by its title": {first: texts{ada, ": addresses: [g@x.test], displayName: All Staff, group: {}"}, then: texts{": displayName: All Staff, group: {members: [ada+x@x.test]}"},
+			with: adds, want: "ada ada@; g g@ has:ada called:All Staff"},
+		"namesake":    {first: texts{ada[1:]}, then: texts{": alias: ada, addresses: [lee@x.test]"}, with: adds, want: "ada ada@; ada-2 lee@"},
+		"name in use": {hand: texts{mailboxText("Ada", "addresses: [a@x.test]")}, then: texts{ada}, want: "Ada a@; ada-2 ada@"},
 		"fewer columns": {first: texts{": addresses: [ada@x.test, a@x.test], displayName: A, contact: {targetAddress: a@out.test}"},
 			then: texts{ada[1:]}, with: adds, want: "ada ada@ a@ >a@out.test called:A"},
 		"alias of a mailbox": {first: texts{ada}, then: texts{": addresses: [ada@x.test], group: {members: [ada]}"}, with: adds, want: "ada ada@", note: "belongs to Recipient/ada"},
@@ -76,7 +80,7 @@ func TestImportMatches(t *testing.T) {
 
 func TestImportSkips(t *testing.T) {
 	runImports(t, map[string]importCase{
-		"address twice":     {then: texts{ada, "2: addresses: [ADA@x.test]"}, want: "ada ada@", note: "line 2: ADA@x.test belongs to Recipient/ada (cn=1)"},
+		"address twice":     {then: texts{ada, "2: addresses: [ADA@x.test]"}, want: "ada ada@", note: "line 2: ADA@x.test belongs to Recipient/ada (line 1)"},
 		"holder goes first": {first: texts{bob}, then: texts{"1: addresses: [ada@x.test, bob@x.test]", bob}, want: "ada ada@; bob bob@", note: "line 1: bob@x.test belongs"},
 		"broken, and stays": {first: texts{ada}, then: texts{"1: addresses: [ada@]", "2: addresses: [ada@x.test]"}, want: "ada ada@", note: "the domain is missing"},
 		"private address":   {then: texts{"1: addresses: [ada@out.test]"}, note: "is in no domain of ours"},
@@ -96,6 +100,8 @@ func TestImportReferences(t *testing.T) {
 			want: "ada ada@; bob bob@ >ada@; g g@ has:ada,bob,p@out.test owner:ada; p@out.test p@out.test >p@out.test", note: `"gone@x.test" is left out`},
 		"closed stays closed": {first: texts{ada, g + "group: {}, restrictions: {acceptFrom: [cn=1]}"}, then: texts{g + "group: {}, restrictions: {acceptFrom: [cn=1]}"},
 			want: "g g@ from:@nobody.invalid", note: "restrictions.acceptFrom"},
+		"dead alias":      {then: texts{g + "contact: {targetAddress: root@x.test}"}, want: "g g@ >root@", note: "leads to root@x.test, which nobody has"},
+		"loop of aliases": {then: texts{g + "contact: {targetAddress: ada@x.test}", ada + ", contact: {targetAddress: g@x.test}"}, want: "ada ada@ >g@; g g@ >ada@", note: "a loop of aliases"},
 		"loop": {then: texts{ada, bob, g + "group: {members: [cn=1, cn=8]}", "8: addresses: [h@x.test], group: {members: [cn=2, cn=7]}", "9: addresses: [i@x.test], group: {members: [cn=7]}"},
 			want: "ada ada@; bob bob@; g g@ has:ada,bob; h h@ has:ada,bob; i i@ has:g", note: "in the loop: g, h"},
 	})

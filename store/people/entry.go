@@ -204,7 +204,8 @@ func (r *reading) restrictions() *directoryv1.RecipientRestrictions {
 		MaxReceiveSize: r.size(maxReceiveSize), MaxSendSize: r.size(maxSendSize), MaxRecipients: r.count(maxRecipients),
 	}
 	if r.flag(moderated) && len(x.AcceptFrom) == 0 {
-		r.note("is moderated there, and gets its mail without approval here; name its senders in restrictions.acceptFrom")
+		x.AuthenticatedSendersOnly = true
+		r.note("is moderated there, and gets the mail of all who have signed in without approval here; name its senders in restrictions.acceptFrom")
 	}
 	if proto.Size(x) == 0 {
 		return nil

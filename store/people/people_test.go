@@ -43,6 +43,7 @@ func TestEntry(t *testing.T) {
 		{"homeMDB CN=DB1,CN=Databases,DC=x", `mailbox{home_server:"DB1"}`},
 		{"altRecipient CN=B, DC=x|deliverAndRedirect TRUE", `mailbox{forward_to:"CN=B,DC=x" deliver_and_forward:true}`},
 		{"objectClass contact", `contact{target_address:"a@x"}`},
+		{"objectClass group|msExchEnableModeration TRUE", `group{} restrictions{authenticated_senders_only:true}`},
 		{"objectClass user|targetAddress SMTP:b@y", `contact{target_address:"b@y"}`},
 		{"mailRoutingAddress b@y", `contact{target_address:"b@y"}`},
 		{"mailRoutingAddress A@x", `mailbox{}`},
