@@ -16,6 +16,8 @@ unpacked="exim4-daemon-light opensmtpd"
 installed="postfix libsasl2-modules dovecot-lmtpd swaks libnet-ssleay-perl msmtp fetchmail curl openssl python3 procps iproute2 systemd adduser"
 # Programs that call sendmail.
 installed="$installed cron mutt bsd-mailx php-cli libmime-lite-perl git-email logwatch"
+# Directories of people. Without samba-vfs-modules a domain cannot be provisioned.
+installed="$installed slapd samba samba-ad-provision samba-dsdb-modules samba-vfs-modules python3-samba winbind ldb-tools"
 
 missing() { # PACKAGE...: those of them that are not installed
 	for package in "$@"; do
