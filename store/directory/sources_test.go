@@ -1,0 +1,87 @@
+package directory
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+)
+
+func withSource(t *testing.T, spec string) []*Object {
+	t.Helper()
+	objs, _, err := DecodeBackup(strings.NewReader(`{kind: DirectorySource, name: corp, spec: {`+spec+`}}
+---
+{kind: Organization, name: example, spec: {}}
+---
+{kind: RoutingGroup, name: g, spec: {}}
+---
+{kind: Server, name: c, spec: {routingGroup: g, fqdn: c.example}}
+---
+{kind: Server, name: b, spec: {routingGroup: g, fqdn: b.example}}
+`), "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return objs
+}
+
+func TestSourceRules(t *testing.T) {
+	const urls, bases = `urls: ["ldap://dc1"], `, `bases: ["dc=corp"], `
+	const both = urls + bases
+	for spec, want := range map[string]string{
+		both + `filter: "mail=*", interval: 48h`: "",
+		bases + `urls: ["LDAPS://[::1]:3269/"]`:  "",
+		bases:                                    "urls: is missing",
+		urls:                                     "bases: is missing",
+		bases + `urls: [dc1]`:                    "urls[0]: must be ldaps://",
+		bases + `urls: ["ldapi:///run/socket"]`:  "urls[0]: must be ldaps://",
+		bases + `urls: ["ldap://me:secret@dc1"]`: "only a server",
+		urls + `bases: [corp.example]`:           "distinguished name",
+		urls + `bases: [DC=corp,DC=example]`:     "cut at its commas",
+		both + `filter: "(mail=*"`:               "RFC 4515",
+		both + `attributes: [colour=red]`:        "attributes:",
+		both + `caFile: ca.pem`:                  "absolute path",
+		both + `credentials: {user: me}`:         "passwordFile",
+		both + `plaintext: true, credentials: {user: me, passwordFile: /p}`: "in the clear",
+		both + `servers: [x]`:                                   "Server/x does not exist",
+		both + `servers: [b, b]`:                                "twice",
+		both + `homeServers: [{server: x}]`:                     "homeServers[0].server",
+		both + `homeServers: [{server: b, filter: "size > 1"}]`: "homeServers[0].filter",
+		both + `interval: 10ms`:                                 "1s or more",
+		both + `fullInterval: 1m`:                               "below interval",
+		both + `maxRemoval: 101`:                                "1 to 100",
+	} {
+		got := fmt.Sprint(check(withSource(t, spec)))
+		if !strings.Contains(got, want) || strings.Contains(got, "DirectorySource/corp") != (want != "") || strings.Contains(got, "secret") {
+			t.Errorf("%s: %s, want %q", spec, got, want)
+		}
+	}
+}
+
+func TestSourceReader(t *testing.T) {
+	for _, tc := range []struct{ servers, down, want string }{{"", "", "b"}, {"", "b", "c"}, {"c, b", "", "c"}, {"c", "c", ""}} {
+		objs := withSource(t, "servers: ["+tc.servers+"]")
+		for i, o := range objs {
+			o.Metadata.Guid = GUID{1, byte(i)}.String()
+		}
+		c, err := NewConfiguration(1, objs)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.SourceReader(objs[0].GetDirectorySource(), func(s Server) bool { return s.Name != tc.down }); got != tc.want {
+			t.Errorf("%+v: %q reads", tc, got)
+		}
+	}
+}
+
+func FuzzSourceAddress(f *testing.F) {
+	f.Add("ldaps://dc1.corp.example")
+	f.Add("ldap://[::1]:3268")
+	f.Fuzz(func(t *testing.T, url string) {
+		if address, _, err := SourceAddress(url); err == nil {
+			if host, port, err := net.SplitHostPort(address); err != nil || host == "" || !validPort(port) {
+				t.Errorf("%q gives %q", url, address)
+			}
+		}
+	})
+}
