@@ -149,6 +149,7 @@ func (c *checker) configuration() {
 	each(c, KindAccount, (*Object).GetAccount, c.account)
 	each(c, KindSchedule, (*Object).GetSchedule, c.schedule)
 	each(c, KindMailRule, (*Object).GetMailRule, c.mailRule)
+	each(c, KindDirectorySource, (*Object).GetDirectorySource, c.source)
 	c.serverAddresses()
 	c.bindings()
 	c.sending()
