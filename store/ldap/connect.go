@@ -1,0 +1,145 @@
+package ldap
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	goldap "github.com/go-ldap/ldap/v3"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/textfile"
+)
+
+// access is how the servers of a source are entered. Its files are read anew for each reading.
+type access struct {
+	user, password string
+	doubt          string         // see [textfile.Password]
+	roots          *x509.CertPool // nil: the host's
+	plaintext      bool
+	timeout        time.Duration
+}
+
+const (
+	maxPasswordFile = 1 << 10
+	maxCAFile       = 4 << 20
+)
+
+func newAccess(spec *directoryv1.DirectorySource) (access, error) {
+	a := access{plaintext: spec.GetPlaintext(), timeout: directory.SourceTiming(spec).Timeout}
+	if file := spec.GetCaFile(); file != "" {
+		b, err := readFile("caFile", file, maxCAFile)
+		if err != nil {
+			return a, err
+		}
+		a.roots = x509.NewCertPool()
+		if c, err := x509.ParseCertificate(b); err == nil { // DER, as Windows exports it
+			a.roots.AddCert(c)
+		} else if !a.roots.AppendCertsFromPEM(textfile.Unmark(b)) {
+			return a, fmt.Errorf("caFile %s has no certificate; put that of the directory's authority there, as PEM or DER", file)
+		}
+	}
+	if cr := spec.GetCredentials(); cr != nil {
+		b, err := readFile("passwordFile", cr.GetPasswordFile(), maxPasswordFile)
+		if err != nil {
+			return a, err
+		}
+		a.user = cr.GetUser()
+		a.password, a.doubt = textfile.Password(b)
+		// An empty one binds anonymously (RFC 4513 section 5.1.2); several lines are some other file, such as a key.
+		if a.password == "" || strings.ContainsAny(a.password, "\n\x00") {
+			return a, fmt.Errorf("passwordFile %s must have one line, which is not empty; write the password of %s into it", cr.GetPasswordFile(), a.user)
+		}
+	}
+	return a, nil
+}
+
+func readFile(field, name string, limit int64) ([]byte, error) {
+	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > limit) {
+		return nil, fmt.Errorf("%s %s must be a regular file of at most %d octets; correct the path", field, name, limit)
+	}
+	b, err := os.ReadFile(name)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w; put it on the server that reads, for the node's user, or name those that have it in servers", field, err)
+	}
+	return b, nil
+}
+
+// conn is a connection that has signed in.
+type conn struct {
+	ldap    *goldap.Conn
+	raw     net.Conn
+	timeout time.Duration
+	release func() bool
+	// referrals are where searches said that there is more.
+	referrals map[string]bool
+}
+
+// connect gives a connection that ends with ctx at the latest.
+func (a access) connect(ctx context.Context, url string) (*conn, error) {
+	address, ldaps, err := directory.SourceAddress(url)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := (&net.Dialer{Timeout: a.timeout}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, dialError(err)
+	}
+	c := &conn{raw: raw, timeout: a.timeout, referrals: map[string]bool{}, release: context.AfterFunc(ctx, func() { raw.Close() })}
+	host, _, _ := net.SplitHostPort(address)
+	err = c.timed(func() error { return c.start(&tls.Config{ServerName: host, RootCAs: a.roots}, ldaps, a.plaintext) })
+	if err == nil && a.password != "" {
+		err = c.timed(func() error {
+			// OpenLDAP tells an expired password from a wrong one only to those who ask.
+			res, err := c.ldap.SimpleBind(goldap.NewSimpleBindRequest(a.user, a.password, []goldap.Control{goldap.NewControlBeheraPasswordPolicy()}))
+			return a.bindError(res, err)
+		})
+	}
+	if err != nil {
+		c.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *conn) start(config *tls.Config, ldaps, plaintext bool) error {
+	wire := c.raw
+	if ldaps {
+		secure := tls.Client(wire, config)
+		if err := secure.Handshake(); err != nil {
+			return tlsError(err)
+		}
+		wire = secure
+	}
+	c.ldap = goldap.NewConn(wire, ldaps)
+	c.ldap.Start()
+	if ldaps || plaintext {
+		return nil
+	}
+	return tlsError(c.ldap.StartTLS(config))
+}
+
+// timed bounds one exchange at the socket: the library's timeout covers neither writes nor handshakes.
+func (c *conn) timed(exchange func() error) error {
+	timer := time.AfterFunc(c.timeout, func() { c.raw.Close() })
+	err := exchange()
+	if !timer.Stop() {
+		return fmt.Errorf("no answer within %v; look at the server and the way to it, or raise timeout", c.timeout)
+	}
+	return err
+}
+
+func (c *conn) close() {
+	c.release()
+	if c.ldap != nil {
+		_ = c.timed(func() error { return errors.Join(c.ldap.Unbind(), c.ldap.Close()) })
+	}
+	c.raw.Close()
+}
