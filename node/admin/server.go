@@ -59,6 +59,7 @@ type Config struct {
 	Node      Node
 	Directory Directory
 	Catalog   Catalog
+	Sources   Sources
 	Logger    *zap.Logger
 }
 
@@ -100,6 +101,7 @@ func New(cfg Config) (*Server, error) {
 
 func (s *Server) add(l net.Listener, g *grpc.Server) {
 	directoryv1.RegisterDirectoryServiceServer(g, &directoryService{s: s})
+	directoryv1.RegisterSourceServiceServer(g, &sourceService{s: s})
 	linkstatev1.RegisterLinkStateServiceServer(g, &linkStateService{s: s})
 	nodev1.RegisterNodeServiceServer(g, &nodeService{s: s})
 	queuev1.RegisterQueueServiceServer(g, &queueService{s: s})
@@ -184,7 +186,7 @@ func (s *Server) SetReady(ready bool) {
 // changing names the methods that need the role admin over TCP. A backup changes nothing and
 // has the keys of accounts.
 func changing(method string) bool {
-	for _, suffix := range []string{"/Apply", "/Delete", "/Retry", "/Drain", "/Dequeue", "/Act", "/Outbound", "/Quarantine", "/ApplyAll", "/Backup", "/Restore", "/Accept", "/AcceptLoss", "/RemoveMember", "/Undo", "/ApplyProvisionally", "/Confirm"} {
+	for _, suffix := range []string{"/Apply", "/Delete", "/Retry", "/Drain", "/Dequeue", "/Act", "/Outbound", "/Quarantine", "/ApplyAll", "/Backup", "/Restore", "/Accept", "/AcceptLoss", "/RemoveMember", "/Undo", "/ApplyProvisionally", "/Confirm", "/ApplyLabelled", "/Import", "/SyncSource"} {
 		if strings.HasSuffix(method, suffix) {
 			return true
 		}
@@ -194,7 +196,8 @@ func changing(method string) bool {
 
 // passable names the methods that a node may ask of another for its own caller.
 func passable(method string) bool {
-	return strings.HasSuffix(method, "/Act") || strings.HasSuffix(method, "/Outbound") || strings.HasSuffix(method, "/AcceptLoss") || strings.HasSuffix(method, "/Retry")
+	return strings.HasSuffix(method, "/Act") || strings.HasSuffix(method, "/Outbound") || strings.HasSuffix(method, "/AcceptLoss") || strings.HasSuffix(method, "/Retry") ||
+		strings.HasSuffix(method, "/SyncSource")
 }
 
 // fromNode says whether another node asks.

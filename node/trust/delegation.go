@@ -16,6 +16,12 @@ import (
 // DelegationKey is the gRPC metadata in which a delegation travels.
 const DelegationKey = "postroad-delegation-bin"
 
+// OnwardKey has a second one, for the node to which the first will pass the request on.
+const OnwardKey = "postroad-delegation-onward-bin"
+
+// ErrUnsigned is why a node may not write by itself.
+var ErrUnsigned = errors.New("nodes may only read the directory here, and no administrator has signed this change")
+
 // delegationLife is for the longest restore, and for clocks that differ.
 const delegationLife = 10 * time.Minute
 
@@ -98,12 +104,15 @@ var directoryMethods = []string{
 	"/postroad.directory.v1.DirectoryService/Accept",
 	"/postroad.directory.v1.DirectoryService/Apply",
 	"/postroad.directory.v1.DirectoryService/ApplyAll",
+	"/postroad.directory.v1.DirectoryService/ApplyLabelled",
 	"/postroad.directory.v1.DirectoryService/ApplyProvisionally",
 	"/postroad.directory.v1.DirectoryService/Confirm",
 	"/postroad.directory.v1.DirectoryService/Delete",
+	"/postroad.directory.v1.DirectoryService/Import",
 	"/postroad.directory.v1.DirectoryService/RemoveMember",
 	"/postroad.directory.v1.DirectoryService/Restore",
 	"/postroad.directory.v1.DirectoryService/Undo",
+	"/postroad.directory.v1.SourceService/SyncSource",
 	"/postroad.topology.v1.TopologyService/Drain",
 }
 
@@ -118,8 +127,7 @@ func (id *Identity) MayWriteDirectory(holder *x509.Certificate, delegations []st
 		return err
 	}
 	if len(delegations) == 0 {
-		return errors.New("nodes may only read the directory here, and no administrator has signed this change; " +
-			"give postroadctl of this version an administrator's --ca, --cert and --key")
+		return fmt.Errorf("%w; give postroadctl of this version an administrator's --ca, --cert and --key", ErrUnsigned)
 	}
 	_, method, err := id.Delegated([]byte(delegations[0]), holder, now)
 	if err == nil && !slices.Contains(directoryMethods, method) {

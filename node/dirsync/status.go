@@ -1,0 +1,163 @@
+package dirsync
+
+import (
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/ldap"
+)
+
+const (
+	stateNew    = directoryv1.SourceState_SOURCE_STATE_NEW
+	stateOK     = directoryv1.SourceState_SOURCE_STATE_OK
+	stateFailed = directoryv1.SourceState_SOURCE_STATE_FAILED
+	stateHeld   = directoryv1.SourceState_SOURCE_STATE_HELD
+)
+
+// outcome is how far a run came.
+type outcome struct {
+	began    time.Time
+	full     bool
+	read     ldap.Result
+	compared bool // false also where there was no need
+	imported directory.Imported
+	err      error
+}
+
+// forget frees the entries of a source that another node reads.
+func (s *source) forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.memory, s.notes = memory{}, nil
+	s.status = &directoryv1.SourceStatus{Name: s.name, State: stateNew, Paused: s.spec.GetPaused()}
+}
+
+func (s *source) setRunning(running bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Running = running
+}
+
+func (s *source) snapshot() (*directoryv1.SourceStatus, []*directoryv1.ImportNote) {
+	reader := s.Turn(s.spec)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st := proto.CloneOf(s.status)
+	if st.Reader = reader; reader == "" {
+		st.State, st.Error = stateFailed, "none of its servers is up; start one, or name another in servers"
+	}
+	return st, s.notes
+}
+
+// record logs only what is new since the run before.
+func (s *source) record(o outcome) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st, before, name := s.status, proto.CloneOf(s.status), zap.String("source", s.name)
+	st.LastRunUnixMs, st.TookMs, st.Error, st.Hold = time.Now().UnixMilli(), time.Since(o.began).Milliseconds(), "", nil
+	if !st.Paused {
+		st.NextRunUnixMs = s.next.UnixMilli()
+	}
+	if o.read.URL != "" {
+		st.Url, st.Entries = o.read.URL, int32(len(o.read.Entries))
+		if o.full {
+			st.LastFullUnixMs = st.LastRunUnixMs
+		}
+	}
+	if o.compared {
+		s.recordNotes(o.imported.Notes)
+	}
+	result := "ok"
+	switch {
+	case o.err != nil:
+		result, st.State, st.Error = "failed", stateFailed, strings.ToValidUTF8(o.err.Error(), "?")
+		if st.Error != before.Error {
+			s.Logger.Warn("source_failed", name, zap.Error(o.err))
+		}
+	case o.imported.Hold != nil:
+		result, st.State, st.Hold = "held", stateHeld, o.imported.Hold
+		if st.Hold.GetToken() != before.Hold.GetToken() {
+			s.Logger.Warn("source_held", name, zap.String("reason", st.Hold.GetReason()),
+				zap.String("cure", "repair the directory, or if this is meant: postroadctl source confirm "+s.name))
+		}
+	default:
+		st.State, st.LastSuccessUnixMs = stateOK, st.LastRunUnixMs
+		if before.State == stateFailed || before.State == stateHeld {
+			s.Logger.Info("source_recovered", name)
+		}
+		s.recordChanges(o.imported.Changes)
+	}
+	s.runs.WithLabelValues(s.name, result).Inc()
+}
+
+func (s *source) recordNotes(notes []*directoryv1.ImportNote) {
+	var skipped, others []*directoryv1.ImportNote
+	for _, n := range notes {
+		if n.GetSkipped() {
+			skipped = append(skipped, n)
+		} else {
+			others = append(others, n)
+		}
+	}
+	if len(skipped) > int(s.status.Skipped) {
+		s.Logger.Warn("source_entries_skipped", zap.String("source", s.name), zap.Int("skipped", len(skipped)), zap.String("cure", "see why: postroadctl source show "+s.name))
+	}
+	s.notes, s.status.Skipped, s.status.Noted = append(skipped, others...), int32(len(skipped)), int32(len(notes))
+}
+
+func (s *source) recordChanges(changes []directory.Change) {
+	if len(changes) == 0 {
+		return
+	}
+	st := s.status
+	st.LastChangeUnixMs, st.Created, st.Updated, st.Deleted = st.LastRunUnixMs, 0, 0, 0
+	for _, c := range changes {
+		switch {
+		case c.Before == nil:
+			st.Created++
+		case c.After == nil:
+			st.Deleted++
+		default:
+			st.Updated++
+		}
+	}
+	s.Logger.Info("source_imported", zap.String("source", s.name), zap.Int32("created", st.Created), zap.Int32("updated", st.Updated), zap.Int32("deleted", st.Deleted))
+}
+
+func newRuns() *prometheus.CounterVec {
+	return prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "postroad_source_runs_total", Help: "Runs of a directory source on this node: ok, failed or held.",
+	}, []string{"source", "result"})
+}
+
+// gauges reports the sources that this node reads, so that an earlier reader raises no alarm.
+type gauges struct{ r *Runner }
+
+// Describe implements prometheus.Collector; sources come and go.
+func (gauges) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (g gauges) Collect(ch chan<- prometheus.Metric) {
+	sources, _ := g.r.named("")
+	for _, s := range sources {
+		st, _ := s.snapshot()
+		if st.Reader != s.Self || st.State == stateNew {
+			continue
+		}
+		gauge := func(d *prometheus.Desc, value float64) {
+			ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, s.name)
+		}
+		is := map[directoryv1.SourceState]float64{st.State: 1}
+		gauge(prometheus.NewDesc("postroad_source_failed", "1: the last run of a source that this node reads has failed.", []string{"source"}, nil), is[stateFailed])
+		gauge(prometheus.NewDesc("postroad_source_held", "1: a source would remove too much, and changes nothing.", []string{"source"}, nil), is[stateHeld])
+		gauge(prometheus.NewDesc("postroad_source_entries", "People, contacts and groups that a source has.", []string{"source"}, nil), float64(st.Entries))
+		gauge(prometheus.NewDesc("postroad_source_skipped_entries", "Entries of a source that cannot be imported.", []string{"source"}, nil), float64(st.Skipped))
+		gauge(prometheus.NewDesc("postroad_source_success_timestamp_seconds", "When recipients last agreed with a source, as a Unix time; 0: not since this node reads it.", []string{"source"}, nil), float64(st.LastSuccessUnixMs/1000))
+	}
+}

@@ -1,0 +1,68 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/postroad/postroad/linkstate"
+	"github.com/postroad/postroad/node/dirsync"
+	"github.com/postroad/postroad/node/gossip"
+	"github.com/postroad/postroad/node/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/catalog"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/etcd"
+	"github.com/postroad/postroad/store/ldap"
+)
+
+func (n *Node) followSources(p *parts, d *etcd.Directory, c *catalog.Catalog, links *gossip.Runner, metrics prometheus.Registerer) *dirsync.Runner {
+	// Taking over costs a whole reading, so a suspicion is not enough.
+	up := func(s directory.Server) bool {
+		r := links.Table().Get(linkstate.GUID(s.GUID))
+		if r == nil { // it has never run, or this node is too new to know
+			return s.Name == n.cfg.Name || time.Since(n.started) < time.Minute
+		}
+		return s.Name == n.cfg.Name || r.Status < linkstate.Down
+	}
+	r := dirsync.New(dirsync.Config{
+		Self: n.cfg.Name, Directory: sourceDirectory{d, n.cfg.Name}, Revision: c.Revision, Metrics: metrics, Logger: n.log.Named("sources"),
+		Turn: func(s *directoryv1.DirectorySource) string { return c.Config().SourceReader(s, up) },
+		Open: func(s *directoryv1.DirectorySource) (dirsync.Reader, error) { return ldap.NewReader(s) },
+	})
+	p.run("sources", func(ctx context.Context) error {
+		defer c.Subscribe(func(*directory.Configuration) { r.Reconfigured() })()
+		return r.Run(ctx)
+	})
+	return r
+}
+
+// sourceDirectory is the directory for writes that nobody attends.
+type sourceDirectory struct {
+	*etcd.Directory
+	node string
+}
+
+// List takes no sources from a directory that the node does not follow.
+func (d sourceDirectory) List(ctx context.Context, kind string) ([]*directoryv1.Object, int64, error) {
+	if why := d.Refused(); why != "" {
+		return nil, 0, fmt.Errorf("%w: %s", directory.ErrUnavailable, why)
+	}
+	return d.Directory.List(ctx, kind)
+}
+
+// ImportSource writes nothing into such a one, and explains etcd's refusal, which comes as text.
+func (d sourceDirectory) ImportSource(ctx context.Context, req *directoryv1.ImportRequest) (directory.Imported, error) {
+	if why := d.Refused(); why != "" {
+		return directory.Imported{}, fmt.Errorf("%w: %s", directory.ErrUnavailable, why)
+	}
+	res, err := d.Directory.ImportSource(ctx, req)
+	if err != nil && strings.Contains(err.Error(), trust.ErrUnsigned.Error()) {
+		err = fmt.Errorf("changes wait, and etcd (--nodes-read-only or --perimeter) does not let %s write by itself; "+
+			"run `postroadctl source sync %s` with an administrator's --ca, --cert and --key, or name a server that may write in servers", d.node, req.GetSource())
+	}
+	return res, err
+}
