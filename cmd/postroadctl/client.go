@@ -320,8 +320,16 @@ func (d delegate) GetRequestMetadata(ctx context.Context, _ ...string) (map[stri
 	if err != nil {
 		return nil, nil // who needs it says so
 	}
-	return map[string]string{trust.DelegationKey: string(written)}, nil
+	md := map[string]string{trust.DelegationKey: string(written)}
+	if node.Name, _ = ctx.Value(onwardKey{}).(string); node.Name != "" {
+		written, err = d.by.Delegate(node, r.Method, time.Now())
+		md[trust.OnwardKey] = string(written)
+	}
+	return md, err
 }
+
+// onwardKey names, in a context, the node that will write in place of the one that is asked.
+type onwardKey struct{}
 
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
 func (d delegate) RequireTransportSecurity() bool { return d.node == "" }
