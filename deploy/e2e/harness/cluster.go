@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -214,6 +215,45 @@ func (c *Cluster) StartNode(name string) {
 			<-done
 		}
 	})
+}
+
+// RestartEtcd has etcd run with more flags than `postroad up` gave it, and names its log and
+// its peer address.
+func (c *Cluster) RestartEtcd(flags ...string) (log, peer string) {
+	c.t.Helper()
+	pid := c.Endpoints().Etcd.PID
+	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	args := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
+	c.Signal(pid, syscall.SIGTERM) // after this it is not started again
+	Eventually(c.t, time.Minute, func() error {
+		if syscall.Kill(pid, 0) == nil {
+			return errors.New("etcd does not end")
+		}
+		return nil
+	})
+	log = filepath.Join(c.t.TempDir(), "etcd.log")
+	out, err := os.Create(log)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer out.Close()
+	etcd := exec.Command(args[0], append(args[1:], flags...)...)
+	etcd.Stdout, etcd.Stderr = out, out
+	if err := etcd.Start(); err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() {
+		_ = etcd.Process.Kill()
+		_ = etcd.Wait()
+		if c.t.Failed() {
+			said, _ := os.ReadFile(log)
+			c.t.Logf("etcd says:\n%s", said)
+		}
+	})
+	return log, args[slices.Index(args, "--peer")+1]
 }
 
 // Ctl runs postroadctl on this cluster.

@@ -11,12 +11,9 @@ import (
 	"net"
 	"net/textproto"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -310,7 +307,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 		return nil
 	})
 
-	log, peer := w.restartEtcd("--nodes-read-only", "--perimeter", "oslo-1")
+	log, peer := w.RestartEtcd("--nodes-read-only", "--perimeter", "oslo-1")
 	harness.Eventually(t, time.Minute, func() error { return w.ctl(ada, "apply", "-f", w.object()) })
 	w.turnsAway(peer, node)
 	w.turnsAway(peer, ada)
@@ -350,43 +347,4 @@ func TestWhoMayDoWhat(t *testing.T) {
 			t.Errorf("etcd does not log what %s wrote", who)
 		}
 	}
-}
-
-// restartEtcd has etcd run with more flags than `postroad up` gave it, and names its log and
-// its peer address.
-func (w *world) restartEtcd(flags ...string) (log, peer string) {
-	w.Helper()
-	pid := w.Endpoints().Etcd.PID
-	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-	if err != nil {
-		w.Fatal(err)
-	}
-	args := strings.Split(strings.TrimSuffix(string(line), "\x00"), "\x00")
-	w.Signal(pid, syscall.SIGTERM) // after this it is not started again
-	harness.Eventually(w.T, time.Minute, func() error {
-		if syscall.Kill(pid, 0) == nil {
-			return errors.New("etcd does not end")
-		}
-		return nil
-	})
-	log = filepath.Join(w.TempDir(), "etcd.log")
-	out, err := os.Create(log)
-	if err != nil {
-		w.Fatal(err)
-	}
-	defer out.Close()
-	etcd := exec.Command(args[0], append(args[1:], flags...)...)
-	etcd.Stdout, etcd.Stderr = out, out
-	if err := etcd.Start(); err != nil {
-		w.Fatal(err)
-	}
-	w.Cleanup(func() {
-		_ = etcd.Process.Kill()
-		_ = etcd.Wait()
-		if w.Failed() {
-			said, _ := os.ReadFile(log)
-			w.Logf("etcd says:\n%s", said)
-		}
-	})
-	return log, args[slices.Index(args, "--peer")+1]
 }
