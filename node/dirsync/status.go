@@ -59,7 +59,7 @@ func (s *source) snapshot() (*directoryv1.SourceStatus, []*directoryv1.ImportNot
 func (s *source) record(o outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	st, before, name := s.status, proto.CloneOf(s.status), zap.String("source", s.name)
+	st, before := s.status, proto.CloneOf(s.status)
 	st.LastRunUnixMs, st.TookMs, st.Error, st.Hold = time.Now().UnixMilli(), time.Since(o.began).Milliseconds(), "", nil
 	if !st.Paused {
 		st.NextRunUnixMs = s.next.UnixMilli()
@@ -78,18 +78,18 @@ func (s *source) record(o outcome) {
 	case o.err != nil:
 		result, st.State, st.Error = "failed", stateFailed, strings.ToValidUTF8(o.err.Error(), "?")
 		if st.Error != before.Error {
-			s.Logger.Warn("source_failed", name, zap.Error(o.err))
+			s.Logger.Warn("source_failed", zap.String("source", s.name), zap.Error(o.err))
 		}
 	case o.imported.Hold != nil:
 		result, st.State, st.Hold = "held", stateHeld, o.imported.Hold
 		if st.Hold.GetToken() != before.Hold.GetToken() {
-			s.Logger.Warn("source_held", name, zap.String("reason", st.Hold.GetReason()),
+			s.Logger.Warn("source_held", zap.String("source", s.name), zap.String("reason", st.Hold.GetReason()),
 				zap.String("cure", "repair the directory, or if this is meant: postroadctl source confirm "+s.name))
 		}
 	default:
 		st.State, st.LastSuccessUnixMs = stateOK, st.LastRunUnixMs
 		if before.State == stateFailed || before.State == stateHeld {
-			s.Logger.Info("source_recovered", name)
+			s.Logger.Info("source_recovered", zap.String("source", s.name))
 		}
 		s.recordChanges(o.imported.Changes)
 	}
@@ -127,7 +127,7 @@ func (s *source) recordChanges(changes []directory.Change) {
 			st.Updated++
 		}
 	}
-	s.Logger.Info("source_imported", zap.String("source", s.name), zap.Int32("created", st.Created), zap.Int32("updated", st.Updated), zap.Int32("deleted", st.Deleted))
+	s.Logger.Info("source_imported", zap.String("source", s.name), zap.Int("created", int(st.Created)), zap.Int("updated", int(st.Updated)), zap.Int("deleted", int(st.Deleted)))
 }
 
 func newRuns() *prometheus.CounterVec {

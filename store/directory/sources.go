@@ -60,7 +60,7 @@ func (c *Configuration) SourceReader(s *directoryv1.DirectorySource, up func(Ser
 		names = c.Names(KindServer)
 	}
 	for _, name := range names {
-		if server, ok := c.Server(name); ok && up(server) {
+		if server, ok := c.Server(name); ok && !server.Spec.GetHashedRecipients() && up(server) {
 			return name
 		}
 	}
@@ -74,11 +74,13 @@ func (c *checker) source(s *directoryv1.DirectorySource) {
 		at := item("homeServers", i)
 		c.query(at+".filter", rule.GetFilter())
 		c.references(at+".server", KindServer, rule.GetServer(), c.servers[rule.GetServer()] != nil)
+		c.needsDetails(at+".server", "have mailboxes", rule.GetServer())
 	}
 	for i, name := range s.GetServers() {
 		if c.references(item("servers", i), KindServer, name, c.servers[name] != nil) && slices.Index(s.GetServers(), name) != i {
 			c.failf(item("servers", i), "Server/%s is named twice; remove one", name)
 		}
+		c.needsDetails(item("servers", i), "read a source", name)
 	}
 	c.period("interval", s.GetInterval())
 	c.period("fullInterval", s.GetFullInterval())

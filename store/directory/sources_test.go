@@ -18,6 +18,8 @@ func withSource(t *testing.T, spec string) []*Object {
 {kind: Server, name: c, spec: {routingGroup: g, fqdn: c.example}}
 ---
 {kind: Server, name: b, spec: {routingGroup: g, fqdn: b.example}}
+---
+{kind: Server, name: a, spec: {routingGroup: g, fqdn: a.example, hashedRecipients: true}}
 `), "test")
 	if err != nil {
 		t.Fatal(err)
@@ -43,6 +45,8 @@ func TestSourceRules(t *testing.T) {
 		both + `caFile: ca.pem`:                  "absolute path",
 		both + `credentials: {user: me}`:         "passwordFile",
 		both + `plaintext: true, credentials: {user: me, passwordFile: /p}`: "in the clear",
+		both + `servers: [a]`:                                   "hashedRecipients",
+		both + `homeServers: [{server: a}]`:                     "have mailboxes",
 		both + `servers: [x]`:                                   "Server/x does not exist",
 		both + `servers: [b, b]`:                                "twice",
 		both + `homeServers: [{server: x}]`:                     "homeServers[0].server",
