@@ -138,14 +138,16 @@ func TestTwoChangesInOneSecond(t *testing.T) {
 	})
 }
 
-// A member moves between two pages, to a place that was given already or is still to come.
+// An entry moves between two pages, to a place that was given already or is still to come.
 func TestMovesWhileItIsListed(t *testing.T) {
 	for _, to := range []string{"cn=b,ou=in", "cn=z,ou=in"} {
-		for _, known := range []bool{false, true} {
+		for _, tc := range []struct{ known, member bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 			s := newServer(t, pageSize+10)
 			r, mover := readerOf(t, s), s.objects[pageSize+5]
-			s.with(func() { s.add("ou=in", mover).dn = "cn=a,ou=in" })
-			if known {
+			if tc.member {
+				s.with(func() { s.add("ou=in", mover).dn = "cn=a,ou=in" })
+			}
+			if tc.known {
 				agrees(t, r, s, false)
 			}
 			s.with(func() {
