@@ -38,14 +38,18 @@ func agrees(t rapid.TB, r *Reader, s *server, full bool) Result {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// What becomes of members outside the bases shows only in a full run.
+	inside := func(dns []string) []string {
+		return slices.DeleteFunc(slices.Clone(dns), func(dn string) bool { return strings.HasSuffix(dn, "ou=out") })
+	}
 	var got, want []string
 	for _, e := range res.Entries {
-		got = append(got, fmt.Sprint(e.GetDn(), e.GetRecipient().GetAddresses(), e.GetRecipient().GetGroup().GetMembers()))
+		got = append(got, fmt.Sprint(e.GetDn(), e.GetRecipient().GetAddresses(), inside(e.GetRecipient().GetGroup().GetMembers())))
 	}
 	s.with(func() {
 		for _, o := range s.objects {
 			if !o.deleted && strings.HasSuffix(o.dn, "ou=in") {
-				want = append(want, fmt.Sprint(o.dn, []string{o.mail}, o.memberDNs()))
+				want = append(want, fmt.Sprint(o.dn, []string{o.mail}, inside(o.memberDNs())))
 			}
 		}
 	})
@@ -82,7 +86,7 @@ func TestFollowsAnyChanges(t *testing.T) {
 			"change": change(func(o *object) { o.mail, o.usn = "x"+o.mail, s.usn }),
 			"move":   change(func(o *object) { o.dn = fmt.Sprintf("cn=p%05d,%s", s.usn, parent.Draw(t, "parent")) }),
 			"swap":   change(func(o *object) { other := pick(); o.dn, other.dn = other.dn, o.dn }),
-			"delete": change(func(o *object) { o.deleted = o.deleted || strings.HasSuffix(o.dn, "ou=in") }),
+			"delete": change(func(o *object) { o.deleted = true }),
 			"fail": func(*rapid.T) {
 				left := rapid.IntRange(0, 8).Draw(t, "searches")
 				s.with(func() { s.before = func(search) int { left--; return max(cut, min(left, 0)) } })
