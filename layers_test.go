@@ -38,9 +38,13 @@ var rules = []rule{
 	{pkg: "syntax", not: impure},
 
 	// directory is what nodes and people know of the configuration; etcd keeps it.
-	{pkg: "store/directory", imports: []string{"filter", "node/mail", "proto/", "store/textfile", "syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
+	{pkg: "store/directory", imports: []string{"filter", "node/mail", "proto/", "store/people", "store/textfile", "syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
 	// textfile is text as people save it: organisation files, node.yaml, passwords.
 	{pkg: "store/textfile", imports: []string{"syntax"}, not: impure},
+	// people knows what other directories mean; export reads their files, ldap asks their servers.
+	{pkg: "store/people", imports: []string{"proto/", "syntax"}, not: impure},
+	{pkg: "store/export", imports: []string{"proto/", "store/people", "store/textfile", "syntax"}, not: impure},
+	{pkg: "store/ldap", imports: []string{"proto/", "store/directory", "store/people", "store/textfile"}},
 	{pkg: "store/etcd", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/spool", imports: []string{"store/spool/disk", "store/spool/salvage"}},
@@ -74,6 +78,8 @@ var rules = []rule{
 	{pkg: "node/resolve", imports: []string{"node/mail"}},
 	// dequeue decides when to ask providers for mail; deliver knows how.
 	{pkg: "node/dequeue", imports: []string{"node/mail"}},
+	// dirsync decides when a directory source is read, and by whom.
+	{pkg: "node/dirsync", imports: []string{"proto/", "store/directory", "store/ldap"}},
 	{pkg: "node/dsn", imports: []string{"node/header", "node/dsn/codes", "node/mail"}, not: impure},
 	// codes are the words of reports; `postroadctl ndr explain` has them too.
 	{pkg: "node/dsn/codes", imports: []string{"node/mail"}, not: impure},
@@ -105,7 +111,7 @@ var rules = []rule{
 	{pkg: "node", imports: []string{"linkstate", "node/", "proto/", "routing", "store/", "syntax"}},
 	{pkg: "cmd/endpoints"},
 	{pkg: "cmd/buildinfo"},
-	{pkg: "cmd/postroadctl/", imports: []string{"cmd/buildinfo", "cmd/endpoints", "cmd/postroadctl/", "filter", "node/dsn/codes", "node/mail", "node/transport", "node/trust", "proto/", "store/directory", "syntax"}},
+	{pkg: "cmd/postroadctl/", imports: []string{"cmd/buildinfo", "cmd/endpoints", "cmd/postroadctl/", "filter", "node/dsn/codes", "node/mail", "node/transport", "node/trust", "proto/", "store/directory", "store/export", "syntax"}},
 	// node/mail, node/pickup, node/queue and store/spool: `postroad spool` and
 	// `postroad sendmail` work without a node.
 	{pkg: "cmd/postroad/", imports: []string{"cmd/buildinfo", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/mail", "node/pickup", "node/queue", "node/smtpd", "node/trust", "proto/", "store/directory", "store/etcd", "store/spool", "syntax"}},

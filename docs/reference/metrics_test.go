@@ -64,7 +64,7 @@ func metricOf(args []ast.Expr) (name string, m metric) {
 			if !ok {
 				return "", m
 			}
-			switch key, _ := kv.Key.(*ast.Ident); key.Name {
+			switch key, _ := kv.Key.(*ast.Ident); key.String() {
 			case "Name":
 				name = text(kv.Value)
 			case "Help":

@@ -7208,7 +7208,7 @@ type DirectorySource struct {
 	// file. Otherwise it stays as it is, and the entry is skipped.
 	Adopt bool `protobuf:"varint,10,opt,name=adopt,proto3" json:"adopt,omitempty"`
 	// The servers that may read it. One does so for all: the first that is up.
-	// Default: all, by name. Example: [paris-1].
+	// Default: all without hashedRecipients, by name. Example: [paris-1].
 	Servers []string `protobuf:"bytes,11,rep,name=servers,proto3" json:"servers,omitempty"`
 	// How often changes are read.
 	// Default: 5m. Range: 1s or more. Example: 30s.
