@@ -108,7 +108,13 @@ func (r *Resolver) overTCP(ctx context.Context, server string, m *dns.Msg) (*dns
 
 func (r *Resolver) over(ctx context.Context, network, server string, m *dns.Msg) (*dns.Msg, error) {
 	client := dns.Client{Net: network, Timeout: r.opts.Timeout, UDPSize: udpSize}
-	reply, _, err := client.ExchangeContext(ctx, m, server)
+	conn, err := client.DialContext(ctx, server)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })() // the library would wait for the timeout
+	reply, _, err := client.ExchangeWithConnContext(ctx, m, conn)
 	if err != nil {
 		return nil, err
 	}

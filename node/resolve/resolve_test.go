@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -480,5 +481,23 @@ func TestSilentServerComesLast(t *testing.T) {
 			now = now.Add(silentFor)
 			mu.Unlock()
 		}
+	}
+}
+
+// The library heeds a context's deadline, not its end. TestMain finds a reader that is left.
+func TestCancelledWhileAsking(t *testing.T) {
+	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		defer cancel()
+		_, _, _ = silent.ReadFrom(make([]byte, udpSize))
+	}()
+	r := (&zone{addr: silent.LocalAddr().String()}).resolver(t, func(o *Options) { o.Timeout = time.Hour })
+	if _, err := r.MX(ctx, "x.example"); err == nil {
+		t.Error("an answer came from a silent server")
 	}
 }
