@@ -92,7 +92,7 @@ func printChanges(w io.Writer, changes []*directoryv1.Change, suffix string) err
 	return err
 }
 
-// readdressed says what policies do to a recipient's addresses.
+// readdressed says what policies and sources do to a recipient's addresses.
 func readdressed(ch *directoryv1.Change) string {
 	before, after := ch.GetBefore(), ch.GetAfter()
 	var words []string
@@ -101,7 +101,11 @@ func readdressed(ch *directoryv1.Change) string {
 			words = append(words, "+"+a)
 		}
 	}
-	for _, a := range before.GetMetadata().GetGenerated() {
+	unwritten := before.GetMetadata().GetGenerated()
+	if before.GetMetadata().GetSource() != nil {
+		unwritten = before.GetRecipient().GetAddresses()
+	}
+	for _, a := range unwritten {
 		if after != nil && !directory.HasAddress(after.GetRecipient(), a) {
 			words = append(words, "-"+a)
 		}

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 
@@ -67,8 +68,9 @@ func (m mailboxes) at(key string) (who maildir.Recipient, ok bool) {
 		return who, false
 	}
 	name := o.GetMetadata().GetName()
-	if id := o.GetMetadata().GetSource().GetId(); id != "" {
-		name = "id:" + url.PathEscape(id) // a new jsmith must not get the mail of the one who left
+	if s := o.GetMetadata().GetSource(); s != nil {
+		// Nobody has chosen its name: a new jsmith must not get the mail of the one who left.
+		name = url.PathEscape(s.GetName() + ":" + cmp.Or(s.GetId(), directory.PrimaryKey(o.GetRecipient())+":"+o.GetRecipient().GetDisplayName()))
 	}
 	return maildir.Recipient{GUID: guid, Name: name, Address: directory.PrimaryKey(o.GetRecipient())}, true
 }

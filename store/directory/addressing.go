@@ -162,7 +162,7 @@ func (a *Addressing) policyOf(o *Object) addressPolicy {
 	r, own := o.GetRecipient(), ownAddresses(o)
 	// An address of ours would let the world write through us to somebody who is only known here.
 	stranger := r.GetContact() != nil && len(own) > 0 && !slices.ContainsFunc(own, func(address string) bool {
-		return a.ours(address) && AddressKey(address) != AddressKey(r.GetContact().GetTargetAddress())
+		return a.ours(address) && !strings.HasPrefix(address, "*@") && AddressKey(address) != AddressKey(r.GetContact().GetTargetAddress())
 	})
 	for _, p := range a.policies {
 		// What a policy makes must not decide which one counts.
@@ -186,16 +186,21 @@ func (a *Addressing) give(o *Object, take func(addressKey string) bool) {
 		due[i] = a.addressBy(t, o, take)
 	}
 	r.Addresses = slices.DeleteFunc(r.Addresses, func(address string) bool {
-		if r.GetExemptFromPolicies() || !slices.Contains(meta.Generated, address) || slices.Contains(due, address) {
-			return false
-		}
-		return domainOf(address) != "" && !a.ours(address) ||
-			slices.ContainsFunc(a.retired, func(t template) bool { return t.made(t.stem(o), address) })
+		return !slices.Contains(due, address) && a.ends(o, address)
 	})
 	if p.primary {
 		putFirst(r, due[0])
 	}
 	meta.Generated = slices.DeleteFunc(slices.Clone(r.Addresses), func(address string) bool { return !slices.Contains(meta.Generated, address) })
+}
+
+// ends says whether an address is a generated one that is retired, or whose domain is gone.
+func (a *Addressing) ends(o *Object, address string) bool {
+	if o.GetRecipient().GetExemptFromPolicies() || !slices.Contains(o.Metadata.Generated, address) {
+		return false
+	}
+	return domainOf(address) != "" && !a.ours(address) ||
+		slices.ContainsFunc(a.retired, func(t template) bool { return t.made(t.stem(o), address) })
 }
 
 // addressBy finds the address that a recipient has by a template, or adds the first free one.
@@ -208,9 +213,8 @@ func (a *Addressing) addressBy(t template, o *Object, take func(string) bool) st
 	if i := indexOfAddress(r.Addresses, first); i >= 0 {
 		return r.Addresses[i]
 	}
-	numbered := func(address string) bool { return t.made(stem, address) }
-	if i := slices.IndexFunc(o.Metadata.Generated, numbered); i >= 0 {
-		return o.Metadata.Generated[i] // also if the first is free by now: mail to that is for the one who left
+	if i := slices.IndexFunc(r.Addresses, func(address string) bool { return t.made(stem, address) }); i >= 0 {
+		return r.Addresses[i] // also if the first is free by now: mail to that is for the one who left
 	}
 	onward := AddressKey(r.GetContact().GetTargetAddress() + r.GetMailbox().GetForwardTo()) // as its own it would be a loop
 	for {
@@ -218,9 +222,6 @@ func (a *Addressing) addressBy(t template, o *Object, take func(string) bool) st
 		if address := t.address(stem, a.tried[first]); AddressKey(address) != onward && take(AddressKey(address)) {
 			r.Addresses, o.Metadata.Generated = append(r.Addresses, address), append(o.Metadata.Generated, address)
 			return address
-		}
-		if i := slices.IndexFunc(r.Addresses, numbered); i >= 0 {
-			return r.Addresses[i] // somebody has settled this collision by hand
 		}
 	}
 }

@@ -321,7 +321,11 @@ func yamlValues(text []byte, yield func(any, error) bool) {
 			v, err = plain(v)
 		}
 		if err != nil {
-			yield(nil, syntaxError{"YAML", strings.TrimPrefix(err.Error(), "yaml: ") + syntax.Foreign(text)})
+			hint := syntax.Foreign(text)
+			if hint == "" && strings.Contains(err.Error(), "cannot start any token") {
+				hint = "; put quotes around a value that begins with % or @"
+			}
+			yield(nil, syntaxError{"YAML", strings.TrimPrefix(err.Error(), "yaml: ") + hint})
 			return
 		}
 		if !yield(v, nil) {

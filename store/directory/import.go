@@ -188,6 +188,9 @@ func (r *importRow) wish() string {
 	if target := r.spec.GetContact().GetTargetAddress(); target != "" && AddressKey(target) == PrimaryKey(r.spec) {
 		local = PrimaryKey(r.spec) // the short name may be that of an Account, which would send as the contact
 	}
+	if local == "*" {
+		local = "catch-all"
+	}
 	p := r.spec.GetPerson()
 	for _, name := range []string{r.spec.GetAlias(), local, p.GetGivenName() + "." + p.GetSurname(), r.spec.GetDisplayName()} {
 		if name = strings.ToLower(name); !ValidName(name) || len(name) > maxName/2 || strings.HasSuffix(name, ".") {
@@ -227,6 +230,9 @@ func (im *importer) build() {
 		r.next = &Object{Metadata: meta, Spec: &directoryv1.Object_Recipient{Recipient: spec}}
 		if r.current != nil {
 			im.update(r)
+		}
+		if meta.Source.Id == "" {
+			meta.Source.Address = cmp.Or(PrimaryKey(r.spec), was.GetSource().GetAddress())
 		}
 		if r.current != nil && len(r.spec.Addresses) == 0 {
 			spec.Alias = cmp.Or(spec.Alias, r.current.GetRecipient().GetAlias())
@@ -307,8 +313,13 @@ func (im *importer) home(r *importRow) string {
 // unfit says why a recipient cannot be stored, whatever the others are.
 func (im *importer) unfit(o *Object) string {
 	r := o.GetRecipient()
-	if len(r.Addresses) == 0 && !im.addressing.serves(o) {
+	if !slices.ContainsFunc(r.Addresses, func(a string) bool { return !im.addressing.ends(o, a) }) && !im.addressing.serves(o) {
 		return "has no address, and no RecipientPolicy makes one; give it one"
+	}
+	// Every aliases file has "postmaster: root".
+	if named := im.conf.Organization().Spec.GetPostmaster(); named != "" && !HasAddress(r, named) && strings.HasPrefix(PrimaryKey(r), "postmaster@") &&
+		r.GetContact() != nil && im.addressing.ours(PrimaryKey(r)) {
+		return fmt.Sprintf("would take the mail of %s, the Organization's postmaster; leave it out, or change that one", named)
 	}
 	// It would swallow our mail to somebody's private address.
 	if own := ownAddresses(o); r.GetContact() == nil && len(own) > 0 && !slices.ContainsFunc(own, im.addressing.ours) {
@@ -378,10 +389,12 @@ func (im *importer) whose(address string) string {
 	o := im.after[im.owners[AddressKey(address)]]
 	text, source := fmt.Sprintf("%s belongs to %s", address, KeyOf(o)), o.GetMetadata().GetSource()
 	switch {
+	case indexOfAddress(o.Metadata.Generated, address) >= 0:
+		return text + " by a RecipientPolicy; apply that recipient with exemptFromPolicies and without the address, or choose another here"
 	case source == nil:
-		return text + ", which was made by hand; take the address from one of them, or adopt the recipient"
+		return text + ", which was made by hand; take the address from one of them, or adopt the recipient, which this source may then delete"
 	case !im.owns(o) && im.config[Key{KindDirectorySource, source.GetName()}] == nil:
-		return text + " of the source " + source.GetName() + "; take the address from one of them, or adopt the recipient"
+		return text + " of the source " + source.GetName() + "; take the address from one of them, or adopt the recipient, which this source may then delete"
 	case !im.owns(o):
 		text += " of the source " + source.GetName()
 	case im.places[o] != "":

@@ -5,56 +5,90 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
 // match finds what was made of each entry before. The surest signs go first for all entries: a
 // wrong match would give somebody another's mailbox.
 func (im *importer) match() {
-	byID, byDN, byAlias, groups := index{}, index{}, index{}, index{}
+	m := matcher{im, index{}, index{}, index{}, index{}, index{}}
 	for _, name := range im.names {
-		if o := im.stored[name]; im.owns(o) {
-			byID.add(o.Metadata.Source.Id, o)
-			byDN.add(o.Metadata.Source.Dn, o)
-			byAlias.add(aliasOf(o), o)
-			if o.GetRecipient().GetGroup() != nil {
-				groups.add(o.GetRecipient().GetDisplayName(), o)
-			}
-		}
-	}
-	named := func(r *importRow, alike func(a, b *directoryv1.Recipient) bool) []*Object {
-		list := byAlias.get(cmp.Or(r.spec.Alias, r.wish()))
-		switch {
-		case len(r.spec.Addresses) == 0 && r.spec.GetGroup() != nil:
-			return slices.Concat(list, groups.get(cmp.Or(r.spec.DisplayName, r.spec.Alias)))
-		case len(r.spec.Addresses) > 0 && (!im.req.GetPrune() || r.spec.Alias == ""):
-			return nil // two files may each have a jsmith; one that lists everybody has one
-		}
-		return slices.DeleteFunc(slices.Clone(list), func(o *Object) bool { return !alike(r.spec, o.GetRecipient()) })
+		m.add(im.stored[name])
 	}
 	matched := map[*Object]bool{}
-	for _, candidates := range []func(*importRow) []*Object{
-		func(r *importRow) []*Object { return byID.get(printable(r.entry.GetId())) },
-		func(r *importRow) []*Object {
-			return im.primaryOwners(r.spec.Addresses[:min(1, len(r.spec.Addresses))])
-		},
-		func(r *importRow) []*Object { return byDN.get(r.entry.GetDn()) },
-		func(r *importRow) []*Object { return named(r, sameDetails) },
-		func(r *importRow) []*Object { return named(r, sameGivenName) },
-		func(r *importRow) []*Object { return im.primaryOwners(r.spec.Addresses) },
+	for _, sign := range []struct {
+		candidates func(*importRow) []*Object
+		alike      func(entry, stored *directoryv1.Recipient) bool // nil: the sign is enough
+		unsure     bool                                            // it does not tell several apart
+	}{
+		{candidates: func(r *importRow) []*Object { return m.byID.get(printable(r.entry.GetId())) }},
+		{candidates: func(r *importRow) []*Object { return m.byAddress.get(PrimaryKey(r.spec)) }},
+		{candidates: func(r *importRow) []*Object { return m.byDN.get(r.entry.GetDn()) }},
+		{candidates: m.named, alike: sameDetails},
+		{candidates: m.named, alike: agree, unsure: true},
+		{candidates: m.named, alike: sameGivenName, unsure: true},
+		{candidates: m.formerly, alike: sameGivenName, unsure: true},
 	} {
 		for _, r := range im.rows {
 			if r.current != nil {
 				continue
 			}
-			list := candidates(r)
-			if i := slices.IndexFunc(list, func(o *Object) bool { return !matched[o] && im.mayBe(r, o) }); i >= 0 {
-				r.current, matched[list[i]] = list[i], true
+			list := slices.DeleteFunc(slices.Clone(sign.candidates(r)), func(o *Object) bool {
+				return matched[o] || !im.mayBe(r, o) || sign.alike != nil && !sign.alike(r.spec, o.GetRecipient())
+			})
+			switch list = slices.Compact(list); {
+			case len(list) == 1 || len(list) > 1 && !sign.unsure:
+				r.current, matched[list[0]] = list[0], true
+			case len(list) > 1 && !r.skipped:
+				r.skip("may be %s or %s; give it the address of the one that it is", KeyOf(list[0]), KeyOf(list[1]))
 			}
 		}
 	}
+}
+
+type matcher struct {
+	*importer
+	byID, byAddress, byDN, byAlias, groups index
+}
+
+func (m matcher) add(o *Object) {
+	source := o.Metadata.Source
+	if own := ownAddresses(o); len(own) > 0 || source.GetAddress() != "" {
+		m.byAddress.add(AddressKey(cmp.Or(source.GetAddress(), cmp.Or(own...))), o)
+	}
+	if !m.owns(o) {
+		return
+	}
+	m.byID.add(source.Id, o)
+	m.byDN.add(source.Dn, o)
+	m.byAlias.add(aliasOf(o), o)
+	if o.GetRecipient().GetGroup() != nil {
+		m.groups.add(o.GetRecipient().GetDisplayName(), o)
+	}
+}
+
+func (m matcher) named(r *importRow) []*Object {
+	list := m.byAlias.get(cmp.Or(r.spec.Alias, r.wish()))
+	switch {
+	case len(r.spec.Addresses) == 0 && r.spec.GetGroup() != nil:
+		return slices.Concat(list, m.groups.get(cmp.Or(r.spec.DisplayName, r.spec.Alias)))
+	case len(r.spec.Addresses) > 0 && (!m.req.GetPrune() || r.spec.Alias == ""):
+		return nil // two files may each have a jsmith; one that lists everybody has one
+	}
+	return list
+}
+
+// formerly are those whose primary address is among an entry's. One that a policy has made says
+// something only of who has no other.
+func (m matcher) formerly(r *importRow) (list []*Object) {
+	for _, a := range r.spec.Addresses {
+		key := AddressKey(a)
+		list = append(list, m.byAddress.get(key)...)
+		if o := m.stored[m.held[key]]; o != nil && indexOfAddress(append(ownAddresses(o), PrimaryKey(o.GetRecipient())), a) == 0 {
+			list = append(list, o)
+		}
+	}
+	return list
 }
 
 // index finds recipients by a text in any letter case.
@@ -68,34 +102,31 @@ func (x index) add(text string, o *Object) {
 	}
 }
 
-func sameDetails(a, b *directoryv1.Recipient) bool {
-	return a.DisplayName == b.DisplayName && proto.Equal(a.Person, b.Person)
+// details are the texts that tell namesakes apart.
+func details(r *directoryv1.Recipient) [10]string {
+	p := r.GetPerson()
+	return [...]string{r.GetDisplayName(), p.GetGivenName(), p.GetInitials(), p.GetSurname(), p.GetCompany(),
+		p.GetDepartment(), p.GetOffice(), p.GetTitle(), p.GetCity(), p.GetCountry()}
 }
 
-// sameGivenName tells one who has married from one who has inherited an alias. An entry without
-// addresses has nothing but its alias to go by.
-func sameGivenName(entry, stored *directoryv1.Recipient) bool {
+func sameDetails(a, b *directoryv1.Recipient) bool { return details(a) == details(b) }
+
+func compatible(a, b string) bool { return a == "" || b == "" || strings.EqualFold(a, b) }
+
+// agree says whether all details that both have are the same.
+func agree(a, b *directoryv1.Recipient) bool {
+	x, y := details(a), details(b)
+	return slices.EqualFunc(x[:], y[:], compatible) && sameGivenName(a, b)
+}
+
+// sameGivenName tells one who has married from one who has inherited an alias or an address.
+func sameGivenName(a, b *directoryv1.Recipient) bool {
 	given := func(r *directoryv1.Recipient) string {
 		name := r.DisplayName[strings.IndexByte(r.DisplayName, ',')+1:] // "Smith, Jo"
 		name, _, _ = strings.Cut(strings.TrimSpace(cmp.Or(r.Person.GetGivenName(), name)), " ")
 		return name
 	}
-	return len(entry.Addresses) == 0 || strings.EqualFold(given(entry), given(stored))
-}
-
-// primaryOwners are the stored recipients whose primary address is among these, or would be
-// without what policies and people have added.
-func (im *importer) primaryOwners(addresses []string) (list []*Object) {
-	for _, a := range addresses {
-		o := im.stored[im.held[AddressKey(a)]]
-		imported := slices.DeleteFunc(ownAddresses(o), func(own string) bool {
-			return slices.Contains(o.GetMetadata().GetSource().GetEdited(), "addresses="+own)
-		})
-		if AddressKey(a) == PrimaryKey(o.GetRecipient()) || indexOfAddress(imported, a) == 0 {
-			list = append(list, o)
-		}
-	}
-	return list
+	return a.GetGroup() != nil || compatible(given(a), given(b))
 }
 
 // mayBe says whether nothing speaks against an entry being a stored recipient.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -25,7 +26,7 @@ func (im *importer) prune() (notes []*directoryv1.ImportNote) {
 	}
 	for _, o := range slices.AppendSeq(slices.Collect(maps.Values(im.config)), maps.Values(im.stored)) {
 		if !im.owns(o) {
-			for _, name := range RecipientsNamed(o) {
+			for _, name := range im.usedBy(o) {
 				users[name] = append(users[name], KeyOf(o))
 			}
 		}
@@ -42,10 +43,26 @@ func (im *importer) prune() (notes []*directoryv1.ImportNote) {
 	return notes
 }
 
+// usedBy names the stored recipients that an object needs.
+func (im *importer) usedBy(o *Object) []string {
+	r := o.GetRecipient()
+	switch account := o.GetAccount(); {
+	case o.GetOrganization() != nil:
+		return []string{im.held[AddressKey(Postmaster(o.GetOrganization(), im.conf.FirstDomain()))]}
+	case account != nil && !account.GetDisabled(): // its password would send as the next one of that name
+		name := cmp.Or(account.GetRecipient(), o.Metadata.Name)
+		return []string{name, strings.ToLower(name), im.held[AddressKey(name)]}
+	}
+	if to := r.GetMailbox().GetForwardTo() + r.GetContact().GetTargetAddress(); im.addressing.ours(to) {
+		return append(RecipientsNamed(o), im.held[AddressKey(to)])
+	}
+	return RecipientsNamed(o)
+}
+
 func stillNamed(o *Object, users []Key) *directoryv1.ImportNote {
 	slices.SortFunc(users, compareKeys)
 	return &directoryv1.ImportNote{
-		Place: KeyOf(o).String(), Reason: "is gone from the source, and stays while it is used by " + listed(slices.Compact(users)) + "; take it out there",
+		Place: KeyOf(o).String(), Reason: "is gone from the source, and stays while it is used by " + listed(slices.Compact(users)) + "; change or delete that",
 	}
 }
 
@@ -65,6 +82,13 @@ func losses() []loss {
 	return []loss{
 		{"recipients would be deleted or lose an address", func(*directoryv1.Recipient) bool { return true }, func(before, after *directoryv1.Recipient) bool {
 			return slices.ContainsFunc(before.GetAddresses(), func(a string) bool { return !HasAddress(after, a) })
+		}},
+		{"mailboxes would become something else", func(r *directoryv1.Recipient) bool { return r.GetMailbox() != nil }, func(_, after *directoryv1.Recipient) bool {
+			return after != nil && after.GetMailbox() == nil
+		}},
+		{"people would lose a detail that filters see", func(r *directoryv1.Recipient) bool { return r.GetPerson() != nil }, func(before, after *directoryv1.Recipient) bool {
+			was, is := details(before), details(after)
+			return after != nil && !slices.EqualFunc(was[:], is[:], func(was, is string) bool { return was == "" || is != "" })
 		}},
 		{"groups would lose all members", func(r *directoryv1.Recipient) bool { return size(r) > 1 }, func(_, after *directoryv1.Recipient) bool {
 			return after != nil && size(after) == 0

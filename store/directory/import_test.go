@@ -14,15 +14,16 @@ import (
 )
 
 type importCase struct {
-	first, hand, then []string // an import, an apply, the import in question
-	with              func(*directoryv1.ImportRequest)
-	want, note        string
+	before, first, hand, then []string // an apply, an import, an apply, the import in question
+	with                      func(*directoryv1.ImportRequest)
+	want, note                string
 }
 
 func runImports(t *testing.T, cases map[string]importCase) {
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			o := newOffice(t)
+			o.apply(c.before...)
 			o.run(o.request(c.first...))
 			o.apply(c.hand...)
 			req := o.request(c.then...)
@@ -118,6 +119,11 @@ func TestImportAndHand(t *testing.T) {
 		"detached":      {first: texts{ada}, hand: texts{"source: {}, " + mailboxText("ada", "addresses: [ada@x.test]")}, want: "ada ada@"},
 		"still a member": {first: texts{ada, bob}, hand: texts{`kind: Recipient, name: g, spec: {addresses: [g@x.test], group: {members: [ada]}}`},
 			want: "ada ada@; g g@ has:ada", note: "Recipient/ada: is gone from the source, and stays while it is used by Recipient/g"},
+		"address replaced": {first: texts{ada[1:]}, hand: texts{mailboxText("ada", "addresses: [new@x.test]")}, then: texts{ada[1:]}, want: "ada new@ ada@"},
+		"still a password": {first: texts{ada}, hand: texts{"kind: Account, name: Ada, spec: {password: x}"}, want: "ada ada@", note: "used by Account/Ada"},
+		"still a target":   {first: texts{ada}, hand: texts{"kind: Recipient, name: c, spec: {addresses: [c@x.test], contact: {targetAddress: ada@x.test}}"}, want: "ada ada@; c c@ >ada@", note: "used by Recipient/c"},
+		"postmaster": {first: texts{ada}, hand: texts{"kind: Organization, name: o, spec: {postmaster: ada@x.test}"},
+			then: texts{": addresses: [postmaster@x.test], contact: {targetAddress: root@x.test}"}, want: "ada ada@", note: "would take the mail of ada@x.test"},
 		"other source": {first: texts{ada}, then: texts{bob}, with: func(r *directoryv1.ImportRequest) { r.Source = "it" }, want: "ada ada@; bob bob@"},
 	})
 }
@@ -140,7 +146,7 @@ func TestEditIsGivenBack(t *testing.T) {
 func TestRemovalsWait(t *testing.T) {
 	var all texts
 	for i := range 98 {
-		all = append(all, fmt.Sprintf("%d: addresses: [u%[1]d@x.test, second%[1]d@x.test]", i))
+		all = append(all, fmt.Sprintf("%d: addresses: [u%[1]d@x.test, second%[1]d@x.test], mailbox: {}, person: {city: Oslo}", i))
 	}
 	for _, g := range []string{"g", "h"} {
 		all = append(all, g+": addresses: ["+g+"@x.test], group: {members: [u90, u91]}, restrictions: {authenticatedSendersOnly: true}")
@@ -153,6 +159,8 @@ func TestRemovalsWait(t *testing.T) {
 		"6 of 100 recipients would be":    all[6:],
 		"100 of 100 recipients would be":  nil,
 		"98 of 100 recipients would be":   replaced("second", "third"),
+		"98 of 98 mailboxes would become": replaced("mailbox: {}", "contact: {targetAddress: a@out.test}"),
+		"98 of 98 people would lose":      replaced("city", "office"),
 		"2 of 2 groups would lose all":    replaced("u90, u91", ""),
 		"2 of 2 closed recipients would":  replaced("true", "false"),
 		"line 1 is skipped, and may be o": append(texts{": addresses: [u0@]"}, all[1:]...),
@@ -248,4 +256,21 @@ func BenchmarkPlanImport(b *testing.B) {
 			}
 		})
 	}
+}
+
+func TestImportWithPolicy(t *testing.T) {
+	policy := texts{policyText("p", `primaryAddress: "%g@x.test", filter: department != T, retiredAddresses: ["@x.test"]`)}
+	sam, jo := ": addresses: [sf@x.test], person: {givenName: Sam}", ": person: {givenName: Jo, department: "
+	runImports(t, map[string]importCase{
+		"given away": {before: policy, first: texts{sam}, then: texts{": addresses: [sam@x.test]", sam}, want: "sf sam@ sf@", note: "line 1: sam@x.test belongs to Recipient/sf by a RecipientPolicy"},
+		"given back": {before: policy, first: texts{sam}, hand: texts{"generated: [sam@x.test], " + mailboxText("sf", "addresses: [sf@x.test], exemptFromPolicies: true")},
+			then: texts{": addresses: [sam@x.test]", sam}, want: "sam sam@; sf sf@"},
+		"namesakes in another order": {before: policy, first: texts{jo + "A}", jo + "B}"}, then: texts{jo + "B}, displayName: Jo B", jo + "A}, displayName: Jo A"},
+			want: "jo jo@ called:Jo A; jo-2 jo2@ called:Jo B"},
+		"namesakes who both move": {before: policy, first: texts{jo + "A}", jo + "B}"}, then: texts{jo + "C}", jo + "D}"}, with: func(r *directoryv1.ImportRequest) { r.Prune = false },
+			want: "jo jo@; jo-2 jo2@", note: "may be Recipient/jo or Recipient/jo-2"},
+		"namesake with its address": {before: policy, first: texts{jo + "A}", jo + "B}"}, then: texts{jo + "C}, addresses: [jo2@x.test]"}, want: "jo-2 jo2@"},
+		"last address retired":      {before: policy, first: texts{jo + "A}"}, then: texts{jo + "T}", ada}, want: "ada ada@; jo jo@", note: "has no address"},
+		"catch-all":                 {before: policy, then: texts{": addresses: ['*@x.test'], contact: {targetAddress: ada@x.test}", ada}, want: "ada ada@; catch-all *@ >ada@"},
+	})
 }

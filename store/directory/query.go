@@ -2,6 +2,7 @@ package directory
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
 
 	"github.com/postroad/postroad/filter"
@@ -96,9 +97,14 @@ func aliasOf(o *Object) string {
 	return cmp.Or(o.GetRecipient().GetAlias(), name)
 }
 
+// ldapFilter is what would be refused in other words, or would fit nobody: a pattern needs "~".
+var ldapFilter = regexp.MustCompile(`^\s*\(([&|!]|\w+=[^()@~]*\*[^()@]*\)\s*$)`)
+
 func (c *checker) query(field, text string) Query {
 	q, err := ParseQuery(text)
-	if err != nil {
+	if ldapFilter.MatchString(text) {
+		c.failf(field, "is written as for LDAP; write it like `department ~ Sal* and not office = Oslo`")
+	} else if err != nil {
 		c.failf(field, "%s", err)
 	}
 	return q

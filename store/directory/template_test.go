@@ -61,3 +61,10 @@ func FuzzTemplate(f *testing.F) {
 		}
 	})
 }
+
+func TestTemplateWithoutQuotes(t *testing.T) {
+	_, err := DecodeYAML(strings.NewReader("kind: RecipientPolicy\nname: p\nspec:\n  primaryAddress: %g@example.com\n"), "file")
+	if err == nil || !strings.Contains(err.Error(), "put quotes around") {
+		t.Errorf("got %v", err)
+	}
+}

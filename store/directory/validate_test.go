@@ -195,6 +195,7 @@ func TestValidate(t *testing.T) {
 		"template of a server":    {"kind: RecipientPolicy\nname: x\nspec: {primaryAddress: '@oslo-1.example.test'}", "is the FQDN of Server/oslo-1"},
 		"filter of a policy":      {"kind: RecipientPolicy\nname: x\nspec: {primaryAddress: '@a.test', filter: size > 1}", "recipients have no field"},
 		"filter of a group":       {"kind: Recipient\nname: x\nspec: {addresses: [x@example.test], group: {filter: Sales}}", "write department = Sales"},
+		"filter as for LDAP":      {"kind: Recipient\nname: x\nspec: {addresses: [x@example.test], group: {filter: (department=Sal*)}}", "is written as for LDAP"},
 		"list without owner":      {"kind: Recipient\nname: x\nspec: {addresses: [x@example.test], group: {reportToOwner: true}}", "group.owner: is missing"},
 		"unknown sender":          {"kind: Recipient\nname: x\nspec: {addresses: [x@example.test], group: {}, restrictions: {acceptFrom: [zoe]}}", "restrictions.acceptFrom[0]: Recipient/zoe does not exist"},
 		"negative limit":          {"kind: Recipient\nname: x\nspec: {addresses: [x@example.test], group: {}, restrictions: {maxRecipients: -1}}", "must not be negative"},

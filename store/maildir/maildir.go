@@ -65,7 +65,7 @@ func (r *Root) Take(who Recipient) (string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	name, his, err := r.find(who)
-	if err != nil || his {
+	if err != nil || his && (who.Name == "" || who.Name == r.owner[name].Name) {
 		return name, err
 	}
 	return name, r.note(name, who)
@@ -183,7 +183,7 @@ func (r *Root) enter(line string) {
 		return
 	}
 	who := Recipient{GUID: [16]byte(guid), Name: name}
-	if before, ok := r.owner[folder]; ok && before.GUID != who.GUID && r.folder[before.GUID] == folder {
+	if before, ok := r.owner[folder]; ok && r.folder[before.GUID] == folder {
 		delete(r.folder, before.GUID)
 		if r.named[before.Name] == folder {
 			delete(r.named, before.Name)

@@ -90,9 +90,24 @@ func TestPruneByLabel(t *testing.T) {
 // Who comes with the name and the address of one who left does not get the other's mail.
 func TestNamesakeHasAnotherMaildir(t *testing.T) {
 	s := site{harness.Up(t, organization), t}
-	for id, maildir := range []string{"jo@example.com", "jo@example.com~2"} {
-		s.with(fmt.Sprintf(`{kind: Recipient, name: jo, source: {name: ad, id: "%d"}, spec: {addresses: [jo%[1]d@example.com], mailbox: {homeServer: mail}}}`, 10+id), "apply", "-f").OK(t)
-		s.reaches(fmt.Sprintf("jo%d@example.com", 10+id), maildir)
-		s.Ctl("delete", "Recipient", "jo").OK(t)
+	for i, c := range []struct {
+		source, called, maildir string
+		stays                   bool
+	}{
+		{`{}`, "Jo", "", true},
+		{`{name: paris, id: "1"}`, "Jo", "", false}, // adopted
+		{`{name: paris, id: "1"}`, "Jo", "", false}, // back again
+		{`{name: paris, id: "2"}`, "Jo", "~2", false},
+		{`{name: oslo, id: "2"}`, "Jo", "~3", false},
+		{`{name: file}`, "John", "~4", false},
+		{`{name: file}`, "Joan", "~5", false},
+		{`{name: file}`, "John", "~4", false},
+	} {
+		address := fmt.Sprintf("step%d@example.com", i)
+		s.with(fmt.Sprintf(`{kind: Recipient, name: jo, source: %s, spec: {addresses: [%s], displayName: %s, mailbox: {homeServer: mail}}}`, c.source, address, c.called), "apply", "-f").OK(t)
+		s.reaches(address, "jo@example.com"+c.maildir)
+		if !c.stays {
+			s.Ctl("delete", "Recipient", "jo").OK(t)
+		}
 	}
 }

@@ -975,7 +975,9 @@ type Provenance struct {
 	// Its distinguished name there.
 	Dn string `protobuf:"bytes,3,opt,name=dn,proto3" json:"dn,omitempty"`
 	// What was set by hand and outlasts imports: "FIELD", or "FIELD=ENTRY" of a list.
-	Edited        []string `protobuf:"bytes,4,rep,name=edited,proto3" json:"edited,omitempty"`
+	Edited []string `protobuf:"bytes,4,rep,name=edited,proto3" json:"edited,omitempty"`
+	// Its primary address there, if it has no id.
+	Address       string `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1036,6 +1038,13 @@ func (x *Provenance) GetEdited() []string {
 		return x.Edited
 	}
 	return nil
+}
+
+func (x *Provenance) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 // One entry of the directory.
@@ -7442,13 +7451,14 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x05added\x18\x05 \x01(\x03R\x05added\x12\x14\n" +
 	"\x05label\x18\x06 \x01(\tR\x05label\x129\n" +
 	"\x06source\x18\a \x01(\v2!.postroad.directory.v1.ProvenanceR\x06source\x12\x1c\n" +
-	"\tgenerated\x18\b \x03(\tR\tgenerated\"X\n" +
+	"\tgenerated\x18\b \x03(\tR\tgenerated\"r\n" +
 	"\n" +
 	"Provenance\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x0e\n" +
 	"\x02dn\x18\x03 \x01(\tR\x02dn\x12\x16\n" +
-	"\x06edited\x18\x04 \x03(\tR\x06edited\"\xc0\t\n" +
+	"\x06edited\x18\x04 \x03(\tR\x06edited\x12\x18\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xc0\t\n" +
 	"\x06Object\x12;\n" +
 	"\bmetadata\x18\x01 \x01(\v2\x1f.postroad.directory.v1.MetadataR\bmetadata\x12I\n" +
 	"\forganization\x18\n" +
