@@ -139,7 +139,7 @@ func lastImport(s *directoryv1.SourceStatus, now time.Time) string {
 	if s.GetLastChangeUnixMs() == 0 {
 		return "-"
 	}
-	return fmt.Sprintf("%s: %d created, %d updated, %d deleted", when(s.GetLastChangeUnixMs(), now), s.GetCreated(), s.GetUpdated(), s.GetDeleted())
+	return fmt.Sprintf("%s: %d created, %d changed, %d deleted", when(s.GetLastChangeUnixMs(), now), s.GetCreated(), s.GetChanged(), s.GetDeleted())
 }
 
 func sourceTroubles(s *directoryv1.SourceStatus) (lines []string) {

@@ -116,7 +116,7 @@ func (s *source) recordChanges(changes []directory.Change) {
 		return
 	}
 	st := s.status
-	st.LastChangeUnixMs, st.Created, st.Updated, st.Deleted = st.LastRunUnixMs, 0, 0, 0
+	st.LastChangeUnixMs, st.Created, st.Changed, st.Deleted = st.LastRunUnixMs, 0, 0, 0
 	for _, c := range changes {
 		switch {
 		case c.Before == nil:
@@ -124,10 +124,10 @@ func (s *source) recordChanges(changes []directory.Change) {
 		case c.After == nil:
 			st.Deleted++
 		default:
-			st.Updated++
+			st.Changed++
 		}
 	}
-	s.Logger.Info("source_imported", zap.String("source", s.name), zap.Int("created", int(st.Created)), zap.Int("updated", int(st.Updated)), zap.Int("deleted", int(st.Deleted)))
+	s.Logger.Info("source_imported", zap.String("source", s.name), zap.Int("created", int(st.Created)), zap.Int("changed", int(st.Changed)), zap.Int("deleted", int(st.Deleted)))
 }
 
 func newRuns() *prometheus.CounterVec {

@@ -37,7 +37,7 @@ func TestSyncByHand(t *testing.T) {
 		})
 	}
 	w.unknown("pat")
-	w.says("source sync corp --reason married", 0, "1 updated")
+	w.says("source sync corp --reason married", 0, "1 changed")
 	w.reaches("pat", "p0")
 	w.says("directory log", 0, "source sync corp.*married")
 	w.says("source list", 0, "corp +first +ok")

@@ -205,7 +205,7 @@ type SourceStatus struct {
 	Entries int32  `protobuf:"varint,15,opt,name=entries,proto3" json:"entries,omitempty"`
 	// Recipients of the last change.
 	Created int32 `protobuf:"varint,16,opt,name=created,proto3" json:"created,omitempty"`
-	Updated int32 `protobuf:"varint,17,opt,name=updated,proto3" json:"updated,omitempty"`
+	Changed int32 `protobuf:"varint,17,opt,name=changed,proto3" json:"changed,omitempty"`
 	Deleted int32 `protobuf:"varint,18,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	// How many entries were skipped, and how many notes there are, theirs included.
 	Skipped int32 `protobuf:"varint,19,opt,name=skipped,proto3" json:"skipped,omitempty"`
@@ -358,9 +358,9 @@ func (x *SourceStatus) GetCreated() int32 {
 	return 0
 }
 
-func (x *SourceStatus) GetUpdated() int32 {
+func (x *SourceStatus) GetChanged() int32 {
 	if x != nil {
-		return x.Updated
+		return x.Changed
 	}
 	return 0
 }
@@ -543,7 +543,7 @@ const file_postroad_directory_v1_source_proto_rawDesc = "" +
 	"\x03url\x18\x0e \x01(\tR\x03url\x12\x18\n" +
 	"\aentries\x18\x0f \x01(\x05R\aentries\x12\x18\n" +
 	"\acreated\x18\x10 \x01(\x05R\acreated\x12\x18\n" +
-	"\aupdated\x18\x11 \x01(\x05R\aupdated\x12\x18\n" +
+	"\achanged\x18\x11 \x01(\x05R\achanged\x12\x18\n" +
 	"\adeleted\x18\x12 \x01(\x05R\adeleted\x12\x18\n" +
 	"\askipped\x18\x13 \x01(\x05R\askipped\x12\x14\n" +
 	"\x05noted\x18\x14 \x01(\x05R\x05noted\x127\n" +
