@@ -25,10 +25,7 @@ func sourceCommand(c *client) *cobra.Command {
 func listSources(ctx context.Context, conn grpc.ClientConnInterface, req *directoryv1.ListSourcesRequest) (*directoryv1.ListSourcesResponse, error) {
 	req.Name = directory.TrimKind(directory.KindDirectorySource, req.GetName())
 	m, err := directoryv1.NewSourceServiceClient(conn).ListSources(ctx, req)
-	if status.Code(err) == codes.Unimplemented {
-		err = errors.New("this node's version has no directory sources; upgrade it, or ask another")
-	}
-	return m, err
+	return m, older(err)
 }
 
 func oneSource(ctx context.Context, conn grpc.ClientConnInterface, req *directoryv1.ListSourcesRequest) (*directoryv1.SourceStatus, error) {
@@ -177,7 +174,7 @@ func sourceSync(c *client) *cobra.Command {
 --nodes-read-only this is the only way in which a source changes recipients: give an administrator's --ca, --cert
 and --key.
 
-Exit code 0: done; 1: the source cannot be read, or too much would be removed.`,
+Exit code 0: done; 1: the source cannot be read; 4: too much would be removed.`,
 		Example: "  postroadctl source sync corp --dry-run",
 		Args:    needs("SOURCE"),
 		RunE: c.stay(func(cmd *cobra.Command, conn grpc.ClientConnInterface, args []string) error {
@@ -241,7 +238,7 @@ func (c *client) syncAndPrint(cmd *cobra.Command, conn grpc.ClientConnInterface,
 	if req.GetConfirm() != "" {
 		return status.Error(codes.Aborted, "the removals are not those that were confirmed: "+sourceHold(req.GetName(), m.GetHold()))
 	}
-	return errors.New(sourceHold(req.GetName(), m.GetHold()))
+	return status.Error(codes.Aborted, sourceHold(req.GetName(), m.GetHold()))
 }
 
 // syncSource asks first who reads, for an administrator signs for the node that writes.

@@ -153,6 +153,7 @@ func (w *world) confirms(token string) {
 		w.Error("no metric shows the hold")
 	}
 	w.must(w.Admin.Del(ldap.NewDelRequest("cn=fay,"+staff, nil)))
+	w.says("source sync corp", 4, "4 of 8 recipients")
 	w.says("source confirm corp --token "+token, 4, "not those that were confirmed: 4 of 8")
 	answer := func(word string, code int, pattern string) {
 		w.Helper()
