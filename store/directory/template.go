@@ -35,7 +35,7 @@ func parseTemplate(text string) (t template, err error) {
 		if at < 0 {
 			return t, errors.New("it has no @")
 		}
-		if err := mail.CheckDomain(rest[at+1:]); err != nil {
+		if err := mail.CheckDomain(strings.ToLower(rest[at+1:])); err != nil {
 			return t, err
 		}
 		if text, t.tail, t.domain = rest[:at], strings.ToLower(rest[at:]), rest[at+1:]; text == "" {
