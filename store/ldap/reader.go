@@ -34,7 +34,7 @@ type Reader struct {
 // item is an entry as it was last fetched.
 type item struct {
 	entry *directoryv1.ImportEntry // nil: no recipient
-	dn    string                   // as the server writes it
+	dn    string                   // as the server writes it; empty once a listing had another or none
 	stamp string
 	since time.Time // when that stamp was first seen
 	// stale: it is to be fetched whatever its stamp says. missed: the last listing lacked it.
@@ -181,7 +181,10 @@ func (r *Reader) pass(c *conn) (again bool, err error) {
 	}
 	r.suspectReferences(listed)
 	for key, it := range r.known {
-		_, there := listed[key]
+		dn, there := listed[key]
+		if dn != it.dn {
+			it.dn = "" // a group fetched from now on may mean another entry by that DN, even if this one returns
+		}
 		if !there && it.missed {
 			delete(r.known, key)
 			r.version++
@@ -196,6 +199,7 @@ func (r *Reader) pass(c *conn) (again bool, err error) {
 			wanted = append(wanted, dn)
 		}
 	}
+	slices.Sort(wanted) // so that a read that fails halfway can be repeated exactly
 	before, fetched := r.version, 0
 	err = r.fetch(c, wanted, func(rec people.Record) {
 		fetched++
@@ -222,7 +226,7 @@ func (r *Reader) fetch(c *conn, dns []string, each func(people.Record)) error {
 func (r *Reader) suspectReferences(listed map[string]string) {
 	var stayed []*item
 	for key, it := range r.known {
-		if listed[key] == it.dn {
+		if dn, there := listed[key]; there && dn == it.dn {
 			stayed = append(stayed, it)
 		}
 	}

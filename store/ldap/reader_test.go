@@ -99,6 +99,35 @@ func TestFollowsAnyChanges(t *testing.T) {
 	})
 }
 
+// A read fetches a group while its member has the DN of another entry, and then fails. When the
+// other entry is back at that DN, the group must not go on naming it.
+func TestMemberBorrowsANameDuringAFailedRead(t *testing.T) {
+	for _, parent := range []string{"ou=out", "ou=in"} {
+		s := newServer(t, 0)
+		var owner, member *object
+		s.with(func() {
+			owner, member = s.add("ou=in"), s.add(parent)
+			s.add("ou=in", member).dn = "cn=a,ou=in"
+		})
+		r, swap := readerOf(t, s), func() { owner.dn, member.dn = member.dn, owner.dn }
+		agrees(t, r, s, false)
+		s.with(func() {
+			swap()
+			s.before = func(q search) int {
+				if q.base == member.dn {
+					return cut
+				}
+				return 0
+			}
+		})
+		if _, err := r.Read(t.Context(), false); err == nil {
+			t.Fatal("the read did not fail")
+		}
+		s.with(func() { swap(); s.before = nil })
+		agrees(t, r, s, false)
+	}
+}
+
 func TestFetchesOnlyWhatChanged(t *testing.T) {
 	s := newServer(t, 100)
 	s.with(func() { s.add("ou=in", s.objects[:2]...) })
