@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
 
@@ -71,6 +72,30 @@ func TestResultsOfATrickleShareSyncs(t *testing.T) {
 			time.Sleep(gatherTime)
 			if n, commits := stored(); n != 0 || commits < c.fewest || commits > c.most {
 				t.Errorf("%s: %d messages are left after %d commits, want none after %d to %d", name, n, commits, c.fewest, c.most)
+			}
+		})
+	}
+}
+
+// Only finished deliveries gather. An administrator waits for an order, and the scheduler for a
+// deferred entry.
+func TestAwaitedResultsDoNotGather(t *testing.T) {
+	for name, c := range map[string]struct {
+		result settled
+		wait   time.Duration
+	}{
+		"a delivery": {settled{}, gatherTime},
+		"an order":   {settled{done: func(error) {}}, 0},
+		"a deferral": {settled{next: &schedule.Ref{}}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cm := newCommitter(&Config{}, nil, nil, nil, nil)
+			began := time.Now()
+			cm.syncs.AllowN(began, promptCommits)
+			cm.submit([]*settled{{}})
+			go cm.submit([]*settled{&c.result})
+			if batch := cm.nextBatch(t.Context()); len(batch) != 2 || time.Since(began) != c.wait {
+				t.Errorf("%s: a commit of %d results begins after %s, want 2 after %s", name, len(batch), time.Since(began), c.wait)
 			}
 		})
 	}

@@ -1,0 +1,85 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// events tells of the outcomes of an entry: one event for each kind of outcome.
+func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.Event {
+	var list []mail.Event
+	var sent *mail.Sent
+	for i := p.from; i < p.to; i++ {
+		o := outcomes[i]
+		kind := mail.EventDefer
+		switch {
+		case o.Quarantine:
+			continue
+		case o.Result == mail.Failed:
+			kind = mail.EventFail
+		case o.Result == mail.Delivered && (hop.Kind == mail.HopLocal || hop.Kind == mail.HopLMTP):
+			kind = mail.EventDeliver
+		case o.Result == mail.Delivered:
+			kind = mail.EventSend
+		}
+		peer := o.Remote
+		switch {
+		case peer == "":
+			peer = hop.Name
+		case hop.Kind == mail.HopNode:
+			peer = hop.Name + " " + peer // a node is known by its name, not by its address
+		}
+		status := o.Status.String()
+		// Recipients that fared alike share an event.
+		if n := len(list); n > 0 && list[n-1].Kind == kind && list[n-1].Status == status && list[n-1].Peer == peer && list[n-1].Detail == o.Text {
+			list[n-1].Recipients = append(list[n-1].Recipients, addressOf(d.Targets[i]))
+			continue
+		}
+		e := eventOf(d.Envelope, kind, "QUEUE", o.At)
+		e.Recipients = []string{addressOf(d.Targets[i])}
+		e.Peer, e.Connector, e.Status, e.Detail, e.Table = peer, hop.ConnectorName, status, o.Text, hop.TableVersion
+		e.Tally.Counts = counts(d.Envelope, p, hop)
+		if sent == nil && o.Result == mail.Delivered && leaves(hop) {
+			sent = &mail.Sent{Destination: d.Targets[i].Destination, Entered: len(d.Envelope.Visited) <= 1}
+			e.Sent = sent
+		}
+		list = append(list, e)
+	}
+	return list
+}
+
+// counts says how the outcomes of an attempt count. A message that was taken over has lost the
+// number of its attempts, so its deferrals may have been counted before.
+func counts(env *mail.Envelope, p part, hop mail.Hop) (c mail.Counts) {
+	if leaves(hop) {
+		c |= mail.CountsConnector
+	}
+	if hop.Kind == mail.HopNode || hop.Options.Joins {
+		return c
+	}
+	if p.ref.Attempts == 0 && !env.TakenOver {
+		c |= mail.CountsDeferral
+	}
+	return c | mail.CountsOut
+}
+
+// leaves says whether a hop leads out of the group: over a connector, or outside
+// without one.
+func leaves(h mail.Hop) bool {
+	return !h.Connector.IsZero() || h.Kind == mail.HopSmartHost || h.Kind == mail.HopMX
+}
+
+func eventOf(env *mail.Envelope, kind mail.EventKind, source string, at time.Time) mail.Event {
+	return mail.Event{
+		At: at, Kind: kind, Source: source, ID: env.ID, Origin: env.Origin, MessageID: env.MessageID,
+		Sender: env.From.String(), Size: env.Size, Tally: env.Tally(0),
+	}
+}
+
+func addressOf(t mail.Target) string {
+	if t.Foreign != "" {
+		return t.Foreign
+	}
+	return t.Address.String()
+}
