@@ -27,7 +27,7 @@ JOBS ?= $(shell echo $$(($$(nproc) + 2)))
 # `make lint` vets everything. The vet of `go test` would analyze all dependencies a second time.
 TEST = $(GO) test -vet=off
 
-.PHONY: all build run test unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz nightly clean man deb release release-check image screenshot
+.PHONY: all build run peers test unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz nightly clean man deb release release-check image screenshot
 
 all: build
 
@@ -37,8 +37,10 @@ build: ## bin/postroad and bin/postroadctl, static
 run: build ## a cluster on this machine, until Ctrl-C; data in ./data
 	$(BIN)/postroad up --demo --data data
 
-test: build $(TOOLS)/grpcurl $(TOOLS)/pebble $(TOOLS)/nfpm ## every test; installs the Debian peers that the end-to-end folders need
+peers: ## the Debian packages that the end-to-end folders talk to
 	deploy/e2e/peers.sh
+
+test: build $(TOOLS)/grpcurl $(TOOLS)/pebble $(TOOLS)/nfpm peers ## every test; installs the Debian peers that the end-to-end folders need
 	$(TEST) -p $(JOBS) -timeout 20m ./...
 
 unit: ## tests that need no other program
@@ -116,7 +118,7 @@ release: build man $(TOOLS)/nfpm ## bin/release: Debian and RPM packages and arc
 	done
 	cd $(BIN)/release && LC_ALL=C sha256sum $$(LC_ALL=C ls) >../SHA256SUMS && mv ../SHA256SUMS .
 
-release-check: release ## that release runs on both architectures, and another checkout builds the same bytes
+release-check: release peers ## that release runs on both architectures, and another checkout builds the same bytes
 	deploy/e2e/peers.sh qemu-user
 	deploy/package/check.sh $(VERSION) $(BIN)/release
 
@@ -128,8 +130,7 @@ image: build ## a container image of the static binary; needs a container engine
 	install -m 644 $(ROOTS) $(BIN)/image/ca-certificates.crt
 	docker build -f deploy/docker/Dockerfile -t $(IMAGE) $(BIN)/image
 
-bench: build ## Postroad beside Postfix, in one run, with ratios, and its growth; about half an hour, see docs/benchmarks.md
-	deploy/e2e/peers.sh
+bench: build peers ## Postroad beside Postfix, in one run, with ratios, and its growth; about half an hour, see docs/benchmarks.md
 	$(GO) test -run '^$$' -bench . -benchtime 1x -timeout 60m ./deploy/bench
 
 cover: ## statement coverage of the unit tests
@@ -141,20 +142,39 @@ KILLS ?= 5000
 ACCIDENTS ?= 20
 CHECKS ?= 5000
 SITES ?= 200
-nightly: build ## random worlds, killed processes and cut lines, many more than in test; a failing seed is in the text
-	RAPID_CHECKS=$(CHECKS) $(GO) test -count 1 -timeout 0 $(UNIT)
-	$(GO) test ./linkstate/sim ./node/cluster/topo/mailsim ./node/secondcopy/custody -timeout 0 -seeds $(SEEDS)
-	$(GO) test ./node/admin/operator -run TestExplainTellsWhatHappens -timeout 0 -organizations 1000
-	$(GO) test ./store/spool -run TestKilledAgainAndAgain -timeout 0 -v -args -kills $(KILLS)
-	$(GO) test ./store/spool -run 'EveryOperation' -timeout 0 -args -each
-	$(GO) test ./deploy/e2e/movein -timeout 0 -sites $(SITES)
-	$(GO) test ./deploy/e2e/hosts -run TestMailFindsItsWay -timeout 0 -accidents $(ACCIDENTS)
-	$(GO) test ./deploy/e2e/hosts -run 'TestCertificateExpires|TestEtcdFollowsItsAuthority' -timeout 0 -certificates
-	$(GO) test ./deploy/e2e/hosts -run TestNewAddress -timeout 0 -moves $(ACCIDENTS)
-	$(GO) test ./deploy/e2e/renewal -count 1 -timeout 0 -long
-	$(GO) test ./deploy/e2e/secondcopy -count 1 -timeout 0 -long -kills 100
-	$(MAKE) image && $(GO) test ./deploy/e2e/setup -count 1 -run TestCompose -image $(IMAGE)
-	$(MAKE) release-check
+
+# Each part is a target, so that a failed one can be repeated alone. The longest come first, for `make -j`.
+NIGHTLY := $(addprefix nightly-,kills accidents properties worlds explain movein renewal secondcopy moves certificates faults compose)
+LONG = $(TEST) -count 1 -timeout 0
+.PHONY: $(NIGHTLY)
+
+nightly: $(NIGHTLY) release-check ## random worlds, killed processes and cut lines, many more than in test; a failing seed is in the text
+$(NIGHTLY): build peers
+
+nightly-kills:
+	$(LONG) ./store/spool -run TestKilledAgainAndAgain -v -args -kills $(KILLS)
+nightly-accidents:
+	$(LONG) ./deploy/e2e/hosts -run TestMailFindsItsWay -accidents $(ACCIDENTS)
+nightly-properties:
+	RAPID_CHECKS=$(CHECKS) $(LONG) $(UNIT)
+nightly-worlds:
+	$(LONG) ./linkstate/sim ./node/cluster/topo/mailsim ./node/secondcopy/custody -seeds $(SEEDS)
+nightly-explain:
+	$(LONG) ./node/admin/operator -run TestExplainTellsWhatHappens -organizations 1000
+nightly-movein:
+	$(LONG) ./deploy/e2e/movein -sites $(SITES)
+nightly-renewal:
+	$(LONG) ./deploy/e2e/renewal -long
+nightly-secondcopy:
+	$(LONG) ./deploy/e2e/secondcopy -long -kills 100
+nightly-moves:
+	$(LONG) ./deploy/e2e/hosts -run TestNewAddress -moves $(ACCIDENTS)
+nightly-certificates:
+	$(LONG) ./deploy/e2e/hosts -run 'TestCertificateExpires|TestEtcdFollowsItsAuthority' -certificates
+nightly-faults:
+	$(LONG) ./store/spool -run EveryOperation -args -each
+nightly-compose: image
+	$(LONG) ./deploy/e2e/setup -run TestCompose -image $(IMAGE)
 
 FUZZTIME ?= 20s
 fuzz: ## every fuzz target for FUZZTIME each
