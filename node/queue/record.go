@@ -142,10 +142,16 @@ func (r itemRecord) created() time.Time       { return time.UnixMilli(r.Created)
 func (r itemRecord) attempts() (int, string)  { return r.Attempts, r.LastErr }
 
 func (r itemRecord) state() string {
-	if (r.Attempts > 0 || r.Item.failed != 0) && r.Due > r.now.UnixMilli() {
+	return stateIn(r.Queue, (r.Attempts > 0 || r.Item.failed != 0) && r.Due > r.now.UnixMilli())
+}
+
+// stateIn is the state of a message in a queue. A deferred message waits for its own retry, unless
+// the queue is frozen and would not let it go then.
+func stateIn(q schedule.Info, deferred bool) string {
+	if deferred && q.State != schedule.Frozen {
 		return schedule.Retry.String()
 	}
-	return r.Queue.Word()
+	return q.Word()
 }
 
 // Text implements filter.Record.

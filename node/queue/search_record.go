@@ -121,10 +121,7 @@ func (r *record) state() string {
 	if r.order.frozen() {
 		return schedule.Frozen.String()
 	}
-	if (r.tag.Attempts > 0 || r.tag.Failed != 0) && r.ready() > r.now.UnixMilli() {
-		return schedule.Retry.String()
-	}
-	return r.at.Word()
+	return stateIn(r.at.Info, (r.tag.Attempts > 0 || r.tag.Failed != 0) && r.ready() > r.now.UnixMilli())
 }
 
 func (r *record) hold() string {

@@ -369,3 +369,40 @@ func TestSearchQuarantine(t *testing.T) {
 		g.stop()
 	})
 }
+
+// A message that was deferred is not tried again while it is frozen, so its state is "frozen", for
+// lists and for orders alike.
+func TestDeferredMessageThatIsFrozen(t *testing.T) {
+	for name, freeze := range map[string]func(*testing.T, *rig){
+		"by hand": func(t *testing.T, g *rig) { g.act(t, Selection{}, byHand) },
+		"by rule": func(_ *testing.T, g *rig) { g.SetRules([]Rule{rule("audit", Order{Verb: VerbFreeze}, "b")}) },
+		"with its queue": func(t *testing.T, g *rig) {
+			_, name := g.idOf(t, "x")
+			must(g.FreezeQueues([]string{name}, byHand.Note))
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newRig()
+			g.agent.answer = func(mail.Hop, *mail.Transaction, mail.Target) mail.Outcome {
+				return mail.Outcome{Result: mail.Deferred, Status: mail.Status{Class: 4, Subject: 2, Detail: 2}, Reply: &mail.Reply{Code: 452}}
+			}
+			defer g.start().stop()
+			is := func(state string) {
+				t.Helper()
+				synctest.Wait()
+				f := parse(t, "state = "+state)
+				if list := found(t, g.Runner, Search{Filter: f, Limit: 10}); len(list) != 1 {
+					t.Errorf("%s: the messages in state %s are %q, want one", name, state, list)
+				}
+				tally, err := g.Act(t.Context(), Selection{Match: Matcher(f, "", nil)}, Order{Verb: VerbDelete}, true)
+				if err != nil || tally.Messages != 1 {
+					t.Errorf("%s: an order for state %s means %d messages, want one; %v", name, state, tally.Messages, err)
+				}
+			}
+			g.send(1, "b@x")
+			is("retry")
+			freeze(t, g)
+			is("frozen")
+		})
+	}
+}
