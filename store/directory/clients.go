@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"go4.org/netipx"
+
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -27,7 +29,7 @@ func ParseClientRange(s string) (ClientRange, error) {
 		r.First, _ = netip.ParseAddr(strings.TrimSpace(first))
 		r.Last, _ = netip.ParseAddr(strings.TrimSpace(last))
 	} else if p, err := ParseNetwork(s); err == nil {
-		r = rangeOf(p)
+		r = ClientRange{p.Masked().Addr(), netipx.PrefixLastIP(p)}
 	}
 	r.First, r.Last = r.First.Unmap(), r.Last.Unmap()
 	switch {
@@ -41,34 +43,11 @@ func ParseClientRange(s string) (ClientRange, error) {
 	return r, nil
 }
 
-func rangeOf(p netip.Prefix) ClientRange {
-	first := p.Masked().Addr()
-	b := first.AsSlice()
-	for i := p.Bits(); i < first.BitLen(); i++ {
-		b[i/8] |= 0x80 >> (i % 8)
-	}
-	last, _ := netip.AddrFromSlice(b)
-	return ClientRange{first, last}
-}
-
 // Contains expects an address without a zone, and IPv4 addresses in their own form.
 func (r ClientRange) Contains(ip netip.Addr) bool { return !ip.Less(r.First) && !r.Last.Less(ip) }
 
 // Networks lists the fewest networks that have exactly the addresses of the range.
-func (r ClientRange) Networks() (list []netip.Prefix) {
-	for at := r.First; at.IsValid() && !r.Last.Less(at); {
-		p := netip.PrefixFrom(at, at.BitLen())
-		for p.Bits() > 0 {
-			wider := netip.PrefixFrom(at, p.Bits()-1)
-			if w := rangeOf(wider); w.First != at || r.Last.Less(w.Last) {
-				break
-			}
-			p = wider
-		}
-		list, at = append(list, p), rangeOf(p).Last.Next()
-	}
-	return list
-}
+func (r ClientRange) Networks() []netip.Prefix { return netipx.IPRangeFrom(r.First, r.Last).Prefixes() }
 
 // width orders ranges by their number of addresses. Its first element is 1 for "all clients".
 type width [3]uint64
