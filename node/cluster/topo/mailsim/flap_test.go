@@ -1,6 +1,7 @@
 package mailsim
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,8 +40,13 @@ func flap(seed uint64, change func(*post)) error {
 		}
 	}
 	clear(p.stale)
-	if err := w.Run(patience); err != nil {
-		return err
+	// A message that went back and forth may have a return delay to sit out at each server on its way.
+	// One that circles for ever reaches the limit of hops.
+	excused := func(m *message) bool { return m.excused > 0 && p.due(m) }
+	for more := true; more; more = slices.ContainsFunc(p.messages, excused) {
+		if err := w.Run(patience); err != nil {
+			return err
+		}
 	}
 	w.After(0, func() {
 		p.arrived()
@@ -52,10 +58,15 @@ func flap(seed uint64, change func(*post)) error {
 // arrived: no message is under way that has a way of working links.
 func (p *post) arrived() {
 	for _, m := range p.messages {
-		if m.delivered == 0 && p.open(p.groups[m.at], p.groups[m.home]) {
+		if p.due(m) {
 			p.w.Break("message %d for %s is at %s after %d hops, though a way was open for %s: %s", m.id, sim.Label(m.home), sim.Label(m.at), m.hops, patience, way(m.visited))
 		}
 	}
+}
+
+// due says whether a message is still under way although working links lead to its home.
+func (p *post) due(m *message) bool {
+	return m.delivered == 0 && p.open(p.groups[m.at], p.groups[m.home])
 }
 
 // open says whether working connectors lead from one group to another.
@@ -77,6 +88,13 @@ func (p *post) open(from, to linkstate.GUID) bool {
 
 func TestFlappingLines(t *testing.T) {
 	each(t, func(seed uint64) error { return flap(seed, func(*post) {}) })
+}
+
+// In this world a message comes back so often that two return delays of 15 s lie on its way.
+func TestReturnDelaysOutlastPatience(t *testing.T) {
+	if err := flap(27825, func(*post) {}); err != nil {
+		t.Error(err)
+	}
 }
 
 // The two halves of the rule are both needed: mail that may not turn back is trapped, and

@@ -30,6 +30,7 @@ type message struct {
 	hops      int
 	travels   bool // between two servers; it stays at the first until the second has it
 	waits     bool // it came back too often, see schedule.ReturnDelay
+	excused   int  // the return delays that still last, or ended less than patience ago
 	delivered int
 }
 
@@ -86,6 +87,8 @@ func (p *post) arrive(m *message, at linkstate.GUID) {
 	if d := p.delay(m.been[at]); d > 0 && at != m.home {
 		m.waits = true
 		p.w.After(d, func() { m.waits = false })
+		m.excused++
+		p.w.After(d+patience, func() { m.excused-- })
 	}
 	m.been[at]++
 	if m.hops++; m.hops > directory.MaxHopCount {
