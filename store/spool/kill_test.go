@@ -125,6 +125,10 @@ func finishOne(s *Spool, id ID) error {
 	return nil
 }
 
+// killsPerSpool keeps the time of a long run in proportion to its kills: a spool grows with each life,
+// and all of it is checked after each kill.
+const killsPerSpool = 200
+
 // A process that accepts, plans and settles is killed hundreds of times, at any
 // moment. After each time everything that it acknowledged is there, whole, and
 // nothing that was finished came back.
@@ -138,6 +142,12 @@ func TestKilledAgainAndAgain(t *testing.T) {
 	fates := map[ID]fate{}
 	accepted, finished := 0, 0
 	for life := range *kills {
+		if life%killsPerSpool == 0 {
+			if err := os.RemoveAll(dir); err != nil {
+				t.Fatal(err)
+			}
+			clear(fates)
+		}
 		early := r.IntN(5) == 0 // while it starts
 		said := lifeAndDeath(t, dir, life, early, time.Duration(20+r.IntN(40))*time.Millisecond)
 		for line := range strings.Lines(said) {
