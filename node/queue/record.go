@@ -142,16 +142,10 @@ func (r itemRecord) created() time.Time       { return time.UnixMilli(r.Created)
 func (r itemRecord) attempts() (int, string)  { return r.Attempts, r.LastErr }
 
 func (r itemRecord) state() string {
-	return stateIn(r.Queue, (r.Attempts > 0 || r.Item.failed != 0) && r.Due > r.now.UnixMilli())
-}
-
-// stateIn is the state of a message in a queue. A deferred message waits for its own retry, unless
-// the queue is frozen and would not let it go then.
-func stateIn(q schedule.Info, deferred bool) string {
-	if deferred && q.State != schedule.Frozen {
+	if (r.Attempts > 0 || r.Item.failed != 0) && r.Due > r.now.UnixMilli() {
 		return schedule.Retry.String()
 	}
-	return q.Word()
+	return r.Queue.Word()
 }
 
 // Text implements filter.Record.

@@ -121,7 +121,10 @@ func (r *record) state() string {
 	if r.order.frozen() {
 		return schedule.Frozen.String()
 	}
-	return stateIn(r.at.Info, (r.tag.Attempts > 0 || r.tag.Failed != 0) && r.ready() > r.now.UnixMilli())
+	if (r.tag.Attempts > 0 || r.tag.Failed != 0) && r.ready() > r.now.UnixMilli() {
+		return schedule.Retry.String()
+	}
+	return r.at.Word()
 }
 
 func (r *record) hold() string {
