@@ -143,7 +143,7 @@ ACCIDENTS ?= 20
 CHECKS ?= 5000
 SITES ?= 200
 
-# Each part is a target, so that a failed one can be repeated alone. The longest come first, for `make -j`.
+# Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
 NIGHTLY := $(addprefix nightly-,kills accidents properties worlds explain movein renewal secondcopy moves certificates faults compose)
 LONG = $(TEST) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)

@@ -34,7 +34,7 @@ type Reader struct {
 // item is an entry as it was last fetched.
 type item struct {
 	entry *directoryv1.ImportEntry // nil: no recipient
-	dn    string                   // as the server writes it; empty once a listing had another or none
+	dn    string                   // as the server writes it; empty if the entry has moved or gone since
 	stamp string
 	since time.Time // when that stamp was first seen
 	// stale: it is to be fetched whatever its stamp says. missed: the last listing lacked it.
@@ -183,7 +183,9 @@ func (r *Reader) pass(c *conn) (again bool, err error) {
 	for key, it := range r.known {
 		dn, there := listed[key]
 		if dn != it.dn {
-			it.dn = "" // a group fetched from now on may mean another entry by that DN, even if this one returns
+			// Another entry may have this DN for a while. Forgetting it has the groups that name it
+			// fetched again, even if this entry gets it back.
+			it.dn = ""
 		}
 		if !there && it.missed {
 			delete(r.known, key)

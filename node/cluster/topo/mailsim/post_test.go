@@ -30,7 +30,7 @@ type message struct {
 	hops      int
 	travels   bool // between two servers; it stays at the first until the second has it
 	waits     bool // it came back too often, see schedule.ReturnDelay
-	excused   int  // the return delays that still last, or ended less than patience ago
+	excused   int  // counts its return delays, each until patience has passed after its end
 	delivered int
 }
 
