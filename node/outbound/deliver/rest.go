@@ -16,9 +16,13 @@ const (
 // to go over another connection. Neither can wait for mail that perhaps never comes.
 func (s *session) rest() bool {
 	piece := restless
-	for left := s.peer.limits.Idle; left > 0 && s.healthy(); {
+	for left := s.peer.limits.Idle; left > 0; {
+		healthy, expects := s.standing()
+		if !healthy {
+			return false
+		}
 		d := left
-		if s.expects() {
+		if expects {
 			d, piece = min(left, piece), min(2*piece, restlessMost)
 		}
 		began := time.Now()

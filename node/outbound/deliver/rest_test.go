@@ -57,31 +57,35 @@ func TestDoubtsDoNotWaitForMail(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer, quit time.Duration // what they take
 		by           time.Duration // when it is reported
+		rounds       int
 	}{
-		"at once":               {0, 0, restless},
-		"slow to take the mail": {3 * time.Second, 0, 4 * time.Second},
-		"slow to say goodbye":   {0, time.Minute, time.Minute + restless},
+		// In a few rounds of a thousand, this answer comes just as the session begins to rest.
+		"at once":               {0, 0, restless, 1000},
+		"slow to take the mail": {3 * time.Second, 0, 4 * time.Second, 1},
+		"slow to say goodbye":   {0, time.Minute, time.Minute + restless, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				f := earnest(func(verb string) string {
-					switch verb {
-					case "BDAT":
-						time.Sleep(c.answer)
-					case "QUIT":
-						time.Sleep(c.quit)
+			for range c.rounds {
+				synctest.Test(t, func(t *testing.T) {
+					f := earnest(func(verb string) string {
+						switch verb {
+						case "BDAT":
+							time.Sleep(c.answer)
+						case "QUIT":
+							time.Sleep(c.quit)
+						}
+						return ""
+					})
+					d := &pipeDialer{server: f.serve}
+					feed := newQuietFeed(t, many(1)...)
+					err := New(Options{Hostname: "me.example", Dialer: d}).Serve(t.Context(), smartHost(), feed)
+					d.wg.Wait()
+					feed.expect(map[string]string{"u0@x.example": "delivered 2.1.5"})
+					if at := feed.at["u0@x.example"]; err != nil || at > c.by {
+						t.Errorf("reported after %v, %v", at, err)
 					}
-					return ""
 				})
-				d := &pipeDialer{server: f.serve}
-				feed := newQuietFeed(t, many(1)...)
-				err := New(Options{Hostname: "me.example", Dialer: d}).Serve(t.Context(), smartHost(), feed)
-				d.wg.Wait()
-				feed.expect(map[string]string{"u0@x.example": "delivered 2.1.5"})
-				if at := feed.at["u0@x.example"]; err != nil || at > c.by {
-					t.Errorf("reported after %v, %v", at, err)
-				}
-			})
+			}
 		})
 	}
 }

@@ -264,16 +264,17 @@ func (s *session) await(ok func() bool) bool {
 }
 
 func (s *session) healthy() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.failed == nil && !s.closing && !s.adrift && len(s.doubted) == 0 && len(s.carry) == 0
+	healthy, _ := s.standing()
+	return healthy
 }
 
-// expects says whether answers are to come, or have just left mail for another connection.
-func (s *session) expects() bool {
+// standing says whether the session takes more mail, and whether answers are to come. Both are
+// read in one step: between two, the last answer could come and leave a doubt, and the session
+// would seem both healthy and free to rest.
+func (s *session) standing() (healthy, expects bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.flights) > 0 || len(s.carry) > 0
+	return s.failed == nil && !s.closing && !s.adrift && len(s.doubted) == 0 && len(s.carry) == 0, len(s.flights) > 0
 }
 
 // awaitReply arms once for each reply: a peer that says it octet by octet has no more
