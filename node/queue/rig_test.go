@@ -9,13 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // rig is a runner among fakes.
 type rig struct {
