@@ -369,3 +369,36 @@ func TestSearchQuarantine(t *testing.T) {
 		g.stop()
 	})
 }
+
+// A deferred message keeps the state "retry" while it is frozen. The field hold finds it, unless
+// only its queue is frozen.
+func TestDeferredMessageThatIsFrozen(t *testing.T) {
+	for name, c := range map[string]struct {
+		freeze func(*testing.T, *rig)
+		held   int
+	}{
+		"by hand": {func(t *testing.T, g *rig) { g.act(t, Selection{}, byHand) }, 1},
+		"by rule": {func(_ *testing.T, g *rig) { g.SetRules([]Rule{rule("audit", Order{Verb: VerbFreeze}, "b")}) }, 1},
+		"with its queue": {func(t *testing.T, g *rig) {
+			_, name := g.idOf(t, "x")
+			must(g.FreezeQueues([]string{name}, byHand.Note))
+		}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newRig()
+			g.agent.answer = func(mail.Hop, *mail.Transaction, mail.Target) mail.Outcome {
+				return mail.Outcome{Result: mail.Deferred, Status: mail.Status{Class: 4, Subject: 2, Detail: 2}, Reply: &mail.Reply{Code: 452}}
+			}
+			defer g.start().stop()
+			g.send(1, "b@x")
+			synctest.Wait()
+			c.freeze(t, g)
+			synctest.Wait()
+			for text, want := range map[string]int{"state = retry": 1, "state = frozen": 0, "hold != none": c.held} {
+				if list := found(t, g.Runner, Search{Filter: parse(t, text), Limit: 10}); len(list) != want {
+					t.Errorf("%s: %s finds %q, want %d", name, text, list, want)
+				}
+			}
+		})
+	}
+}
