@@ -1,9 +1,12 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -33,11 +36,40 @@ func (d demo) TestALinkWorksOnce(t *testing.T) {
 	first.See("postroadctl console")
 }
 
+// A live page can learn that its session is gone while the browser still waits for the next page.
+func (d demo) TestSigningOutOverASlowLine(t *testing.T) {
+	link, err := url.Parse(d.link(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	refused, refuse := context.WithCancel(t.Context())
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: link.Scheme, Host: link.Host})
+	proxy.ModifyResponse = func(r *http.Response) error {
+		if r.StatusCode == http.StatusUnauthorized {
+			refuse()
+		}
+		if r.Request.URL.Path == "/sign-out" {
+			<-refused.Done()
+			time.Sleep(time.Second) // the page has time to act on the refusal
+		}
+		return nil
+	}
+	line := httptest.NewServer(proxy)
+	t.Cleanup(line.Close)
+
+	tab := d.browser.Tab(t)
+	tab.ExpectStatus(http.StatusUnauthorized)
+	tab.Open(line.URL + link.Path)
+	tab.Press("Sign in as operator")
+	tab.Press("Sign out")
+	tab.See("You have signed out")
+}
+
 func (d demo) TestAWithdrawalEndsTheSession(t *testing.T) {
 	tab := d.as(t, "operator", "walter")
 	tab.ExpectStatus(http.StatusUnauthorized)
 	d.Ctl("ca", "withdraw", "operator/walter", "--reason", "laptop lost", "--yes").OK(t)
-	tab.See("postroadctl console") // the live page notices by itself
+	tab.See("Your certificate is not accepted", "postroadctl console") // the live page notices by itself
 	if log, _ := os.ReadFile(d.Node(consoleNode).Log); !strings.Contains(string(log), "console_session_refused") {
 		t.Error("the node has not logged the end of the session")
 	}

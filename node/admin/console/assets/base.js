@@ -44,6 +44,13 @@ function morphChildren(old, next) {
   for (const child of wanted) child === at ? (at = at.nextSibling) : old.insertBefore(child, at);
 }
 
+// replacePage shows another document without a navigation, which would cancel one that has begun.
+function replacePage(html) {
+  const next = new DOMParser().parseFromString(html, "text/html");
+  document.title = next.title;
+  document.body = next.body;
+}
+
 // follow keeps the page's content current, unless it is paused or nobody can see it.
 function follow(main) {
   const pause = document.getElementById("pause");
@@ -65,7 +72,7 @@ function follow(main) {
       headers: { "Postroad-Refresh": "1", "If-None-Match": tag },
       signal: AbortSignal.timeout(20000),
     });
-    if (answer.status === 401) return location.reload();
+    if (answer.status === 401) return replacePage(await answer.text()); // it says why the session has ended
     if (answer.status !== 304) {
       if (!answer.ok) throw new Error(answer.statusText);
       const next = document.createElement("template");
@@ -88,7 +95,7 @@ function follow(main) {
       stale.textContent = `The node does not answer. This page shows the state of ${shown.toLocaleTimeString()}, and keeps trying.`;
       stale.hidden = false;
     }
-    setTimeout(tick, Math.max(every - (Date.now() - began), every / 4));
+    if (main.isConnected) setTimeout(tick, Math.max(every - (Date.now() - began), every / 4));
   }
   setTimeout(tick, every);
 }
