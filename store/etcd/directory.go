@@ -98,7 +98,7 @@ func Open(ctx context.Context, c Config) (*Directory, error) {
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(c.dialer()), grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: firstPause, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxRedial},
 			MinConnectTimeout: orDefault(c.DialTimeout, 2*time.Second),
-		}), grpc.WithChainStreamInterceptor(d.countStreams, d.salt.stream), grpc.WithChainUnaryInterceptor(d.salt.unary), c.renewing()},
+		}), grpc.WithChainStreamInterceptor(d.countStreams, d.salt.stream), grpc.WithChainUnaryInterceptor(pastElection, d.salt.unary), c.renewing()},
 		// etcd's own limit is the one that counts; see errTooLarge.
 		MaxCallSendMsgSize: 64 << 20,
 		Logger:             zap.NewNop(),

@@ -123,8 +123,9 @@ type authorityFile struct {
 // awaitChange returns when ctx ends, or when the file holds something else than inUse, the
 // member can start with that, and it is the member's turn.
 func (a *authorityFile) awaitChange(ctx context.Context, inUse []byte, untilTurn func(time.Time) time.Duration) {
+	due := func() bool { return a.matters() && a.changed(inUse) }
 	for pace.Sleep(ctx, lookAtAuthority) {
-		if a.matters() && a.changed(inUse) && pace.Sleep(ctx, untilTurn(time.Now())) && a.changed(inUse) {
+		if due() && pace.Sleep(ctx, untilTurn(time.Now())) && due() {
 			return
 		}
 	}

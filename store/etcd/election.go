@@ -1,0 +1,31 @@
+package etcd
+
+import (
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/postroad/postroad/pace"
+)
+
+// pastElection repeats a request that met a change of leader or a restarting member, until the
+// request's time is over. etcd's client repeats no transaction, even one that only reads.
+func pastElection(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	for {
+		if err := call(ctx, method, req, reply, cc, opts...); !mayRepeat(req, status.Convert(err)) || !pace.Sleep(ctx, firstPause) {
+			return err
+		}
+	}
+}
+
+// mayRepeat reports whether a request has failed for the moment, and has certainly changed nothing.
+func mayRepeat(req any, answer *status.Status) bool {
+	if _, ofOneMember := req.(*pb.StatusRequest); ofOneMember {
+		return false // the failure is what the caller wants to know
+	}
+	return answer.Code() == codes.Unavailable && reads(req) || answer.Message() == raft.ErrProposalDropped.Error()
+}
