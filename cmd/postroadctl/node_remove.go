@@ -200,10 +200,12 @@ func (r *removal) findMember(ctx context.Context, l layout.Layout, server *direc
 
 // drainHard drains the node, or with dryRun only asks what that would do.
 func (r *removal) drainHard(ctx context.Context, reason string, dryRun bool) (*topologyv1.DrainResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, questionWithin)
-	defer cancel()
-	return topologyv1.NewTopologyServiceClient(r.conn).Drain(ctx, &topologyv1.DrainRequest{
-		Kind: directory.KindServer, Name: r.name, Mode: "hard", By: operator(), Reason: reason, DryRun: dryRun,
+	return pastElection(ctx, func(ctx context.Context) (*topologyv1.DrainResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, questionWithin)
+		defer cancel()
+		return topologyv1.NewTopologyServiceClient(r.conn).Drain(ctx, &topologyv1.DrainRequest{
+			Kind: directory.KindServer, Name: r.name, Mode: "hard", By: operator(), Reason: reason, DryRun: dryRun,
+		})
 	})
 }
 
@@ -289,7 +291,8 @@ func (r *removal) deleteServer(ctx context.Context) (*directoryv1.ApplyResponse,
 	return m, nil
 }
 
-// pastElection repeats a step while etcd is unavailable, as it is for a moment after its leader was removed.
+// pastElection repeats a step while etcd is unavailable. It is so for a moment after its leader was
+// removed, and when its members restart after `ca issuer`, which often comes just before.
 func pastElection[T any](ctx context.Context, step func(context.Context) (T, error)) (T, error) {
 	for deadline := time.Now().Add(settleWithin); ; {
 		result, err := step(ctx)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/syntax"
@@ -53,12 +54,8 @@ func (r *removal) empty(ctx context.Context, server *directory.Object) error {
 
 // endSessions stops the virtual servers, and waits until their last connection has ended.
 func (r *removal) endSessions(ctx context.Context) error {
-	l, err := r.readLayout(ctx, true)
-	if err != nil {
+	if _, err := pastElection(ctx, r.stopVirtualServers); err != nil {
 		return err
-	}
-	if _, err := client.Edit(ctx, questionWithin, r.conn, l.StopVirtualServers(r.name), "node remove", false); err != nil {
-		return refused(err)
 	}
 	fmt.Fprintf(r.w, "virtual servers of %s stopped\n", r.name)
 	return retry(ctx, r.timeoutOr(time.Hour), func(ctx context.Context) error {
@@ -73,6 +70,15 @@ func (r *removal) endSessions(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+func (r *removal) stopVirtualServers(ctx context.Context) (*directoryv1.ApplyResponse, error) {
+	l, err := r.readLayout(ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	m, err := client.Edit(ctx, questionWithin, r.conn, l.StopVirtualServers(r.name), "node remove", false)
+	return m, refused(err)
 }
 
 // awaitRevision waits until the nodes know of the drain. Empty queues prove nothing before that.

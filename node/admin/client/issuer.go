@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/x509"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/pace"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
@@ -67,15 +69,24 @@ func MoveIssuer(ctx context.Context, conn grpc.ClientConnInterface, m IssuerMove
 	return authority, err
 }
 
+// restartWithin is how long a member of etcd may be silent while it restarts to use a new authority.
+const restartWithin = 10 * time.Second
+
 // AwaitRenewals waits until the host authority has signed the certificates of all nodes and etcd
 // members that answer, but no longer than within. It returns the last state.
 func AwaitRenewals(ctx context.Context, conn grpc.ClientConnInterface, authority *x509.Certificate, within time.Duration) (verify.Renewals, error) {
-	for end := time.Now().Add(within); ; {
+	silent := func(m *directoryv1.Member) bool { return m.GetRole() == "" }
+	for end, allHeard := time.Now().Add(within), time.Now(); ; {
 		asking, cancel := context.WithTimeout(ctx, 10*time.Second)
 		nodes, err := nodev1.NewNodeServiceClient(conn).Nodes(asking, &nodev1.NodesRequest{})
 		cancel()
 		r := verify.RenewalsBy(nodes, string(trust.KeyOf(authority)))
-		if err == nil && len(r.Pending) == 0 || time.Now().After(end) || !pace.Sleep(ctx, 250*time.Millisecond) {
+		restarting := len(r.Silent) > 0 && slices.ContainsFunc(nodes.GetEtcd(), silent)
+		if !restarting {
+			allHeard = time.Now()
+		}
+		settled := len(r.Pending) == 0 && (!restarting || time.Since(allHeard) > restartWithin)
+		if err == nil && settled || time.Now().After(end) || !pace.Sleep(ctx, 250*time.Millisecond) {
 			return r, err
 		}
 	}
