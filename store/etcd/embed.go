@@ -79,7 +79,7 @@ type Embedded struct {
 	stopping atomic.Bool
 	ended    chan error // why it ended by itself
 	attended sync.WaitGroup
-	leave    context.CancelFunc // ends attended, and the watches of clients
+	leave    context.CancelFunc // ends the jobs beside etcd, and the watches of clients
 }
 
 // errRemoved: the others do not know this member any more.
@@ -145,7 +145,7 @@ func Embed(ctx context.Context, c EmbedConfig) (*Embedded, error) {
 	if started.ports != nil {
 		admitted.start(c.Dir, started.ports)
 	}
-	started.attended.Go(func() { c.informRenewal(running, e.Server.KV()) })
+	started.withStore(running, func(ctx context.Context) { c.informRenewal(ctx, e.Server.KV()) })
 	started.attended.Go(func() { c.followPeers(running, e.Server) })
 	if several := c.Members != nil || c.Join != nil || len(e.Server.Cluster().Members()) > 1; several && c.Waiting != nil {
 		c.Waiting()
@@ -174,8 +174,8 @@ func Embed(ctx context.Context, c EmbedConfig) (*Embedded, error) {
 func (e *Embedded) attend(ctx context.Context, perimeter Perimeter, log *zap.Logger) {
 	e.ended = make(chan error, 1)
 	keeper := &spaceKeeper{s: e.etcd.Server, log: log}
-	e.attended.Go(func() { keeper.run(ctx) })
-	e.attended.Go(func() { perimeter.logUnknown(ctx, e.etcd.Server.KV(), log) })
+	e.withStore(ctx, keeper.run)
+	e.withStore(ctx, func(ctx context.Context) { perimeter.logUnknown(ctx, e.etcd.Server.KV(), log) })
 	e.attended.Go(func() {
 		select {
 		case err := <-e.etcd.Err():
@@ -184,6 +184,20 @@ func (e *Embedded) attend(ctx context.Context, perimeter Perimeter, log *zap.Log
 			e.ended <- errRemoved
 		case <-ctx.Done():
 		}
+	})
+}
+
+// withStore runs a job that uses etcd's store, until ctx ends or etcd stops. A removed member stops
+// by itself, and has to wait for the job, because any use of a closed store panics.
+func (e *Embedded) withStore(ctx context.Context, job func(context.Context)) {
+	s := e.etcd.Server
+	s.GoAttach(func() {
+		ctx, cancel := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		running.Go(func() { job(ctx) })
+		<-s.StoppingNotify()
+		cancel()
+		running.Wait()
 	})
 }
 

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -140,5 +141,22 @@ func TestEmbedRefuses(t *testing.T) {
 			e.Stop()
 			t.Errorf("%s: it started", name)
 		}
+	}
+}
+
+// A removed member stops by itself, while Postroad's jobs may still be using its store.
+func TestStoreStaysOpenForAJob(t *testing.T) {
+	e := startEtcd(t, EmbedConfig{Dir: t.TempDir()})
+	defer e.Stop()
+	keeper := &spaceKeeper{s: e.etcd.Server}
+	used := make(chan spaceUse, 1)
+	e.withStore(t.Context(), func(ctx context.Context) {
+		<-ctx.Done()
+		time.Sleep(100 * time.Millisecond) // etcd has time to close the store
+		used <- keeper.use()
+	})
+	e.etcd.Server.HardStop()
+	if err := <-e.Err(); !IsRemoved(err) || len(used) == 0 {
+		t.Errorf("the member ended with %v, and %d jobs had ended by then", err, len(used))
 	}
 }
