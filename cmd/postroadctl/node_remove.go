@@ -291,8 +291,8 @@ func (r *removal) deleteServer(ctx context.Context) (*directoryv1.ApplyResponse,
 	return m, nil
 }
 
-// pastElection repeats a step while etcd is unavailable. It is so for a moment after its leader was
-// removed, and when its members restart after `ca issuer`, which often comes just before.
+// pastElection repeats a step while etcd is briefly unavailable. That happens when its leader is
+// removed, and when its members restart after `ca issuer`.
 func pastElection[T any](ctx context.Context, step func(context.Context) (T, error)) (T, error) {
 	for deadline := time.Now().Add(settleWithin); ; {
 		result, err := step(ctx)

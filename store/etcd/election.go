@@ -25,7 +25,7 @@ func pastElection(ctx context.Context, method string, req, reply any, cc *grpc.C
 // mayRepeat reports whether a request has failed for the moment, and has certainly changed nothing.
 func mayRepeat(req any, answer *status.Status) bool {
 	if _, ofOneMember := req.(*pb.StatusRequest); ofOneMember {
-		return false // the failure is what the caller wants to know
+		return false // the caller wants to know why that member does not answer
 	}
 	return answer.Code() == codes.Unavailable && reads(req) || answer.Message() == raft.ErrProposalDropped.Error()
 }

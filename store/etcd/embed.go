@@ -187,8 +187,8 @@ func (e *Embedded) attend(ctx context.Context, perimeter Perimeter, log *zap.Log
 	})
 }
 
-// withStore runs a job that uses etcd's store, until ctx ends or etcd stops. A removed member stops
-// by itself, and has to wait for the job, because any use of a closed store panics.
+// withStore runs a job that uses etcd's store, until ctx ends or etcd stops. Any use of a closed
+// store panics, so etcd waits for the job, also when a removed member stops by itself.
 func (e *Embedded) withStore(ctx context.Context, job func(context.Context)) {
 	s := e.etcd.Server
 	s.GoAttach(func() {

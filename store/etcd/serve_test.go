@@ -8,7 +8,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"go.uber.org/zap/zaptest"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -80,6 +83,26 @@ func TestServeFollowsTheCAFile(t *testing.T) {
 	eventually(t, "the member goes on", func() bool { return d.HasMajority(t.Context()) })
 	if n := starts.Load(); n != 2 {
 		t.Errorf("%d starts, want 2", n)
+	}
+}
+
+// A member needs new authorities only for its peers, and may lose the last one before its turn.
+func TestOnlyAMemberWithPeersRestarts(t *testing.T) {
+	for _, keepsPeers := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			files, _ := certificates(t)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			hasPeers := true
+			ca := &authorityFile{files: *files, log: zaptest.NewLogger(t), matters: func() bool { return hasPeers }}
+			ca.awaitChange(ctx, nil, func(time.Time) time.Duration {
+				hasPeers = keepsPeers
+				return turnLength
+			})
+			if restarts := ctx.Err() == nil; restarts != keepsPeers {
+				t.Errorf("keeps its peers: %v, restarts: %v", keepsPeers, restarts)
+			}
+		})
 	}
 }
 

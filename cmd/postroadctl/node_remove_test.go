@@ -1,0 +1,46 @@
+package main
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// refusing is a node that refuses every call until a given time.
+type refusing struct {
+	grpc.ClientConnInterface
+	code  codes.Code
+	until time.Time
+}
+
+func (r refusing) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
+	if time.Now().Before(r.until) {
+		return status.Error(r.code, "not now")
+	}
+	return nil
+}
+
+func TestRemovalOutlastsAnElection(t *testing.T) {
+	for name, c := range map[string]struct {
+		code, want codes.Code
+		lasts      time.Duration
+	}{
+		"etcd elects":        {codes.Unavailable, codes.OK, 3 * time.Second},
+		"etcd stays away":    {codes.Unavailable, codes.Unavailable, time.Hour},
+		"rights are missing": {codes.PermissionDenied, codes.PermissionDenied, 3 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := &removal{cli: &cli{conn: refusing{code: c.code, until: time.Now().Add(c.lasts)}}, name: "paris-1"}
+				if _, err := r.drainHard(t.Context(), "node remove", false); status.Code(err) != c.want {
+					t.Errorf("the drain ends with %v, want %v", err, c.want)
+				}
+			})
+		})
+	}
+}
