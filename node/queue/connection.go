@@ -296,7 +296,6 @@ func (f *connection) Done(t *mail.Transaction, outcomes []mail.Outcome) {
 	if d.admitted {
 		f.spend(outcomes)
 	}
-	f.holdRefused(d, outcomes)
 	f.settler.finish(d, outcomes, f)
 }
 

@@ -70,22 +70,25 @@ func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 		outcomes[i].Connector, outcomes[i].Exit = f.hop.ConnectorName, f.hop.Exit
 		lost = lost && broken(outcomes[i])
 	}
-	if !lost {
-		se.dispatcher.do(func(now int64) {
-			if allDeferred(outcomes) {
-				se.dispatcher.sched.Slowed(f.id, now)
-			} else {
-				se.dispatcher.sched.Worked(f.id, now)
+	se.dispatcher.do(func(now int64) {
+		f.holdRefused(d, outcomes, now)
+		if lost {
+			return
+		}
+		if allDeferred(outcomes) {
+			se.dispatcher.sched.Slowed(f.id, now)
+		} else {
+			se.dispatcher.sched.Worked(f.id, now)
+		}
+		se.dispatcher.sched.Spoke(f.id, outcomes[0].Remote)
+		se.dispatcher.sched.Replied(f.id, d.Targets, outcomes, now)
+		for _, p := range d.parts {
+			if f.hop.Kind == mail.HopNode && slices.ContainsFunc(outcomes[p.from:p.to], peerTrouble) {
+				se.dispatcher.sched.Recheck(p.queue, now)
 			}
-			se.dispatcher.sched.Spoke(f.id, outcomes[0].Remote)
-			se.dispatcher.sched.Replied(f.id, d.Targets, outcomes, now)
-			for _, p := range d.parts {
-				if f.hop.Kind == mail.HopNode && slices.ContainsFunc(outcomes[p.from:p.to], peerTrouble) {
-					se.dispatcher.sched.Recheck(p.queue, now)
-				}
-			}
-		})
-	} else if se.giveBack(d, outcomes) {
+		}
+	})
+	if lost && se.giveBack(d, outcomes) {
 		return
 	}
 	d.pickSuspects(outcomes)

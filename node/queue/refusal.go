@@ -25,34 +25,32 @@ func (f *connection) refusal(o *mail.Outcome) (r schedule.Refusal, ok bool) {
 }
 
 // holdRefused defers the recipients that a smart host has refused because of our account, or because
-// it refuses everything.
-func (f *connection) holdRefused(d *delivery, outcomes []mail.Outcome) {
+// it refuses everything. The caller holds the dispatcher's lock.
+func (f *connection) holdRefused(d *delivery, outcomes []mail.Outcome, now int64) {
 	if !f.smartHost() {
 		return
 	}
 	accepted := slices.IndexFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Delivered })
-	f.dispatcher.do(func(now int64) {
-		s := f.dispatcher.sched
-		for n := range d.parts {
-			p := &d.parts[n]
-			if reached(outcomes[p.from:p.to]) {
-				s.Accepted(f.id, d.serial, p.queue, p.ref.ID, &outcomes[accepted], now)
+	s := f.dispatcher.sched
+	for n := range d.parts {
+		p := &d.parts[n]
+		if reached(outcomes[p.from:p.to]) {
+			s.Accepted(f.id, d.serial, p.queue, p.ref.ID, &outcomes[accepted], now)
+		}
+		for i := p.from; i < p.to; i++ {
+			o := &outcomes[i]
+			var held schedule.Held
+			r, ok := f.refusal(o)
+			if ok {
+				held = s.Refused(f.id, p.queue, p.ref.ID, r, o, now)
+			} else if accepted < 0 && mayBeTheHost(o) {
+				held, ok = s.Rejected(f.id, d.serial, p.queue, p.ref, o, now)
 			}
-			for i := p.from; i < p.to; i++ {
-				o := &outcomes[i]
-				var held schedule.Held
-				r, ok := f.refusal(o)
-				if ok {
-					held = s.Refused(f.id, p.queue, p.ref.ID, r, o, now)
-				} else if accepted < 0 && mayBeTheHost(o) {
-					held, ok = s.Rejected(f.id, d.serial, p.queue, p.ref, o, now)
-				}
-				if ok {
-					o.Result, o.Status, p.held = mail.Deferred, statusHeld, held
-				}
+			if ok {
+				o.Result, o.Status, p.held = mail.Deferred, statusHeld, held
 			}
 		}
-	})
+	}
 }
 
 // mayBeTheHost reports whether a permanent failure may be the smart host's fault. A failure that this node or its filters
