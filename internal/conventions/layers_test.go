@@ -112,6 +112,7 @@ var rules = []rule{
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
 	{pkg: "node/cluster/member", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "node/cluster/reach", imports: []string{"node/cluster/transport", "store/safefile"}},
+	{pkg: "node/cluster/recovery", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/directory/document", "store/safefile", "store/textfile"}},
 	{pkg: "node/cluster/topo", imports: []string{"linkstate", "node/mail", "proto/", "routing", "store/directory"}, not: impure},
 	{pkg: "node/cluster/topo/mailsim"},
 	{pkg: "node/cluster/transport"},
@@ -184,7 +185,7 @@ var rules = []rule{
 	{pkg: "cmd/buildinfo"},
 	{pkg: "cmd/contexts", imports: []string{"node/cluster/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
-	{pkg: "cmd/postroad/", imports: []string{"cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroad/", imports: []string{"cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/postroadctl/", imports: []string{"cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests

@@ -39,7 +39,7 @@ type Authority struct {
 // Files of an authority's folder.
 const (
 	AuthorityCert = "ca.crt"
-	authorityKey  = "ca.key"
+	AuthorityKey  = "ca.key"
 	IssuedFolder  = "issued" // a copy of each certificate that the root has signed
 )
 
@@ -47,13 +47,13 @@ const (
 // none. It never replaces a key: a folder with only half of the pair is refused.
 func OpenAuthority(dir, organization string, now time.Time) (*Authority, error) {
 	certPEM, errCert := os.ReadFile(filepath.Join(dir, AuthorityCert))
-	keyPEM, errKey := os.ReadFile(filepath.Join(dir, authorityKey))
+	keyPEM, errKey := os.ReadFile(filepath.Join(dir, AuthorityKey))
 	switch {
 	case errors.Is(errCert, fs.ErrNotExist) && errors.Is(errKey, fs.ErrNotExist):
 		return createAuthority(dir, organization, now)
 	case errCert != nil || errKey != nil:
 		return nil, fmt.Errorf("certificate authority in %s: %w; restore both %s and %s, or remove both to start anew",
-			dir, errors.Join(errCert, errKey), AuthorityCert, authorityKey)
+			dir, errors.Join(errCert, errKey), AuthorityCert, AuthorityKey)
 	}
 	cert, err := parseCert(certPEM)
 	if err != nil {
@@ -61,7 +61,7 @@ func OpenAuthority(dir, organization string, now time.Time) (*Authority, error) 
 	}
 	key, err := ParseKey(keyPEM)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, authorityKey), err)
+		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, AuthorityKey), err)
 	}
 	if got := cert.Subject.Organization; len(got) != 1 || got[0] != organization {
 		return nil, fmt.Errorf("certificate authority in %s belongs to organization %q, not %q", dir, got, organization)
@@ -95,7 +95,7 @@ func createAuthority(dir, organization string, now time.Time) (*Authority, error
 	if err := safefile.MakeFolder(dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := writeKey(filepath.Join(dir, authorityKey), key); err != nil {
+	if err := writeKey(filepath.Join(dir, AuthorityKey), key); err != nil {
 		return nil, err
 	}
 	if err := writeCert(filepath.Join(dir, AuthorityCert), der); err != nil {

@@ -135,7 +135,7 @@ func TestAuthorityIsKept(t *testing.T) {
 	if _, err := OpenAuthority(dir, "other", time.Now()); err == nil || !strings.Contains(err.Error(), `belongs to organization`) {
 		t.Errorf("other organisation: %v", err)
 	}
-	if err := os.Remove(filepath.Join(dir, authorityKey)); err != nil {
+	if err := os.Remove(filepath.Join(dir, AuthorityKey)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := OpenAuthority(dir, "example", time.Now()); err == nil || !strings.Contains(err.Error(), "restore both") {

@@ -68,6 +68,10 @@ func (k Keys) Identity() string                { return string(k) + "identity" }
 // withdrawal back, and versions that do not know the record never read it.
 func (k Keys) TrustRecord() string { return string(k) + "trust/record" }
 
+// Escrow is the key of the record of the recovery key, and Deposit that of a server's sealed ACME keys.
+func (k Keys) Escrow() string               { return string(k) + "recovery/escrow" }
+func (k Keys) Deposit(server string) string { return string(k) + "recovery/acme/" + server }
+
 // Hashed marks a server whose node has shown that it reads hashes.
 func (k Keys) Hashed(server string) string { return string(k) + "hashed/server/" + server }
 
