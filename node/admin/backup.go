@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -21,7 +23,7 @@ func (d *directoryService) Backup(req *directoryv1.BackupRequest, out grpc.Serve
 		return err
 	}
 	if req.GetKept() {
-		return d.backupKept(out)
+		return d.backupKept(req, out)
 	}
 	ctx := out.Context()
 	origin, err := d.s.cfg.Directory.Origin(ctx)
@@ -48,9 +50,11 @@ func (d *directoryService) Backup(req *directoryv1.BackupRequest, out grpc.Serve
 }
 
 // backupKept is the way back without a backup when etcd has lost everything.
-func (d *directoryService) backupKept(out grpc.ServerStreamingServer[directoryv1.BackupResponse]) error {
+func (d *directoryService) backupKept(req *directoryv1.BackupRequest, out grpc.ServerStreamingServer[directoryv1.BackupResponse]) error {
 	revision, _ := d.s.cfg.Catalog.Version()
-	err := d.fromCatalog("", haveKeys)
+	err := d.fromCatalog("", func(page []*directoryv1.Object) error {
+		return haveKeys(slices.DeleteFunc(slices.Clone(page), func(o *directoryv1.Object) bool { return req.GetDkimOptional() && o.GetDkimKey() != nil }))
+	})
 	if err != nil {
 		return grpcError(err)
 	}
@@ -90,6 +94,9 @@ func (d *directoryService) Restore(s grpc.BidiStreamingServer[directoryv1.Restor
 	if err != nil {
 		return err
 	}
+	if err := keepsServer(objs, d.s.cfg.Node.Status().GetName()); err != nil {
+		return err
+	}
 	ctx, err := d.s.authored(s.Context(), "restore", "", first.GetReason())
 	if err != nil {
 		return err
@@ -104,6 +111,16 @@ func (d *directoryService) Restore(s grpc.BidiStreamingServer[directoryv1.Restor
 		changes, revision, err := d.s.cfg.Directory.Restore(ctx, first.GetOrigin(), objs, first.GetSeenRevision(), first.GetDryRun())
 		return changes, revision, directory.Weakenings(changes), err
 	})
+}
+
+// keepsServer refuses a backup without the Server of the node that restores it. etcd would shut that
+// node out, and on a new host no other node is left to take the restore back.
+func keepsServer(objs []*directoryv1.Object, name string) error {
+	if slices.ContainsFunc(objs, func(o *directoryv1.Object) bool { return o.GetServer() != nil && strings.EqualFold(o.GetMetadata().GetName(), name) }) {
+		return nil
+	}
+	return status.Errorf(codes.FailedPrecondition, "the backup has no Server/%s, so the restore would shut out the node that makes it; nothing was changed. "+
+		"Restore through a node that is in the backup (--endpoint), or run 'postroad recover' on a host that is not set up", name)
 }
 
 // received reads a request that comes in parts: the first one, which says what is wanted, and

@@ -69,9 +69,28 @@ func TestBackupOfWhatIsKept(t *testing.T) {
 	}
 }
 
-func TestRestoreInParts(t *testing.T) {
+func TestRestoreKeepsTheOwnServer(t *testing.T) {
 	w := newWorld(t)
 	r := w.start(&fakeNode{name: "paris"})
+	for _, dryRun := range []bool{true, false} {
+		s, err := directoryv1.NewDirectoryServiceClient(w.local(r)).Restore(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(s.Send(&directoryv1.RestoreRequest{DryRun: dryRun, Objects: []*directoryv1.Object{server("oslo-1")}}), s.CloseSend()); err != nil {
+			t.Fatal(err)
+		}
+		_, err = s.Recv()
+		requireCode(t, err, codes.FailedPrecondition)
+	}
+	if len(r.directory.objs) != 0 {
+		t.Errorf("restored %v", r.directory.objs)
+	}
+}
+
+func TestRestoreInParts(t *testing.T) {
+	w := newWorld(t)
+	r := w.start(&fakeNode{name: "oslo-2"})
 	for range 3000 { // some 6 MB
 		o := server("oslo-1")
 		o.GetServer().Fqdn = strings.Repeat("x", 1000)

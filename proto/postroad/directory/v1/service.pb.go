@@ -2005,7 +2005,9 @@ func (x *ApplyAllResponse) GetPart() *ApplyResponse {
 type BackupRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// True to return the node's own copy of the configuration instead of the one in etcd.
-	Kept          bool `protobuf:"varint,1,opt,name=kept,proto3" json:"kept,omitempty"`
+	Kept bool `protobuf:"varint,1,opt,name=kept,proto3" json:"kept,omitempty"`
+	// With kept, true to accept DKIM keys without their private part from a node that does not sign.
+	DkimOptional  bool `protobuf:"varint,2,opt,name=dkim_optional,json=dkimOptional,proto3" json:"dkim_optional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2043,6 +2045,13 @@ func (*BackupRequest) Descriptor() ([]byte, []int) {
 func (x *BackupRequest) GetKept() bool {
 	if x != nil {
 		return x.Kept
+	}
+	return false
+}
+
+func (x *BackupRequest) GetDkimOptional() bool {
+	if x != nil {
+		return x.DkimOptional
 	}
 	return false
 }
@@ -3042,9 +3051,10 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\x0fApplyAllRequest\x127\n" +
 	"\x04part\x18\x01 \x01(\v2#.postroad.directory.v1.ApplyRequestR\x04part\"L\n" +
 	"\x10ApplyAllResponse\x128\n" +
-	"\x04part\x18\x01 \x01(\v2$.postroad.directory.v1.ApplyResponseR\x04part\"#\n" +
+	"\x04part\x18\x01 \x01(\v2$.postroad.directory.v1.ApplyResponseR\x04part\"H\n" +
 	"\rBackupRequest\x12\x12\n" +
-	"\x04kept\x18\x01 \x01(\bR\x04kept\"\xe0\x01\n" +
+	"\x04kept\x18\x01 \x01(\bR\x04kept\x12#\n" +
+	"\rdkim_optional\x18\x02 \x01(\bR\fdkimOptional\"\xe0\x01\n" +
 	"\fBackupOrigin\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\x05R\x06format\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x1a\n" +
