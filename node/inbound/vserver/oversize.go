@@ -1,6 +1,7 @@
 package vserver
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/postroad/postroad/node/mail"
@@ -27,16 +28,32 @@ func (g *oversizeGuard) guard(content io.Reader, f Forecast) io.Reader {
 
 func (g *oversizeGuard) Read(p []byte) (int, error) {
 	n, err := g.content.Read(p)
-	if g.size += int64(n); err != io.EOF || g.size <= mail.SizeAlwaysTaken {
+	if g.size += int64(n); err == io.EOF {
+		err = cmp.Or(g.refusal(), io.EOF)
+	}
+	return n, err
+}
+
+// WriteTo implements io.WriterTo, so that the content goes from the receive buffer to the spool without a copy.
+func (g *oversizeGuard) WriteTo(w io.Writer) (int64, error) {
+	n, err := io.Copy(w, g.content)
+	if g.size += n; err != nil {
 		return n, err
 	}
-	refusal := io.EOF
+	return n, g.refusal()
+}
+
+// refusal judges the size of the whole content.
+func (g *oversizeGuard) refusal() (err error) {
+	if g.size <= mail.SizeAlwaysTaken {
+		return nil
+	}
 	for _, to := range g.recipients {
 		o := g.forecast.Oversize(to, g.size)
 		if o == nil {
-			return n, io.EOF
+			return nil
 		}
-		refusal = foreseen(*o)
+		err = foreseen(*o)
 	}
-	return n, refusal
+	return err
 }
