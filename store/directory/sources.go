@@ -70,10 +70,15 @@ func ParseFingerprint(text string) (sum [sha256.Size]byte, err error) {
 }
 
 // SourceReader is the first of the servers that may read a source and is up; empty: none is.
+// Unless the source names its servers, those in the perimeter come last, since etcd takes no import from them.
 func (c *Configuration) SourceReader(s *directoryv1.DirectorySource, up func(Server) bool) string {
 	names := s.GetServers()
 	if len(names) == 0 {
-		names = c.Names(KindServer)
+		names = slices.SortedStableFunc(slices.Values(c.Names(KindServer)), func(a, b string) int {
+			first, _ := c.Server(a)
+			second, _ := c.Server(b)
+			return trueFirst(IsInside(first.Spec), IsInside(second.Spec))
+		})
 	}
 	for _, name := range names {
 		if server, ok := c.Server(name); ok && !server.Spec.GetHashedRecipients() && up(server) {

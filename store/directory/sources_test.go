@@ -72,10 +72,15 @@ func TestSourceRules(t *testing.T) {
 }
 
 func TestSourceReader(t *testing.T) {
-	for _, tc := range []struct{ servers, down, want string }{{"", "", "b"}, {"", "b", "c"}, {"c, b", "", "c"}, {"c", "c", ""}} {
+	for _, tc := range []struct{ servers, down, perimeter, want string }{
+		{"", "", "", "b"}, {"", "b", "", "c"}, {"c, b", "", "", "c"}, {"c", "c", "", ""}, {"", "", "b", "c"}, {"", "c", "b", "b"},
+	} {
 		objs := withSource(t, "servers: ["+tc.servers+"]")
 		for i, o := range objs {
 			o.Metadata.Guid = directory.GUID{1, byte(i)}.String()
+			if s := o.GetServer(); s != nil {
+				s.Perimeter = o.Metadata.Name == tc.perimeter
+			}
 		}
 		c, err := directory.NewConfiguration(1, objs)
 		if err != nil {

@@ -12,14 +12,6 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-const (
-	// A new record gets its TTL, within these bounds, to reach secondary servers and caches.
-	minSpread = time.Hour
-	maxSpread = 24 * time.Hour
-	// elsewhere is how long signed mail may wait in the queues of others.
-	elsewhere = 7 * 24 * time.Hour
-)
-
 // key is a copy of a DKIMKey to work on.
 type key struct {
 	*directoryv1.DKIMKey
@@ -92,10 +84,7 @@ func (r *ring) enter(k *key, state directoryv1.KeyState, wait time.Duration) {
 	}
 }
 
-func (r *ring) due(k *key) bool {
-	at, _ := time.Parse(time.RFC3339, k.Due) // without one there is nothing to wait for
-	return !r.now.Before(at)
-}
+func (r *ring) due(k *key) bool { return directory.KeyIsDue(k.DKIMKey, r.now) }
 
 // spent says whether the record of a key should go.
 func (r *ring) spent(k *key) bool { return !k.lives() && r.due(k) }
@@ -121,21 +110,12 @@ func (r *ring) promote(k *key, hurry bool) {
 		r.enter(k, directory.KeySigning, 0)
 	case hurry || k.State == directory.KeySeen && r.due(k):
 		for ; old != nil; old = r.find(k.domain, k.typ, (*key).signs) { // undo can bring a second one back
-			r.enter(old, directory.KeyRetired, queueLifetime(r.conf)+elsewhere)
+			r.enter(old, directory.KeyRetired, r.conf.KeyRetirement())
 		}
 		r.enter(k, directory.KeySigning, 0)
 	case k.State != directory.KeySeen:
-		r.enter(k, directory.KeySeen, min(max(k.dns.ttl, minSpread), maxSpread))
+		r.enter(k, directory.KeySeen, directory.KeySpread(k.dns.ttl))
 	}
-}
-
-// queueLifetime is the longest that any server keeps mail for the outside.
-func queueLifetime(conf *directory.Configuration) (longest time.Duration) {
-	for _, v := range conf.VirtualServers() {
-		t := directory.Retry(v.Spec.GetRetry())
-		longest = max(longest, t.Expiration, t.HighExpiration, t.LowExpiration)
-	}
-	return longest
 }
 
 // changes are the keys to be written, nil for one to be deleted.
