@@ -101,7 +101,7 @@ func (n *Node) followDirectory(ctx context.Context, p *parts, c *catalog.Catalog
 		return nil
 	})
 	p.run("watch over unconfirmed changes", func(ctx context.Context) error {
-		d.UndoUnconfirmed(context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: n.cfg.Name}))
+		d.UndoUnconfirmed(context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: n.cfg.Name}), func() bool { return false })
 		return nil
 	})
 	n.reached("directory")

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -29,9 +28,8 @@ func (d *Directory) ApplyProvisionally(ctx context.Context, objs []*directoryv1.
 // mayWait says why a change cannot wait for its confirmation.
 func (d *Directory) mayWait(ctx context.Context, e *directoryv1.LogEntry, changes []directory.Change) error {
 	for _, ch := range changes {
-		if gained := directory.LostProtections(ch.After, ch.Before); len(gained) > 0 && (directory.IsStrict(ch.After) || ch.After.GetServer().GetPerimeter()) {
-			return fmt.Errorf("the change %w by nodes, because only an administrator may take `%s` from %s; apply it without --confirm",
-				directory.ErrFinal, gained[0], ch.Key())
+		if err := lowersProtection(ch.After, ch.Before); err != nil {
+			return fmt.Errorf("%w; apply it without --confirm", err)
 		}
 	}
 	if e.GetFinal() != "" {
@@ -54,6 +52,16 @@ func (d *Directory) mayWait(ctx context.Context, e *directoryv1.LogEntry, change
 			"apply it without --confirm, and take it back with `postroadctl directory undo` if it is wrong", directory.ErrFinal)
 	}
 	return err
+}
+
+// lowersProtection refuses an automatic undo that would switch off `security: strict` or open the
+// perimeter. Where nodes may write, they can forge the log, and a member must not do for them what
+// it refuses them.
+func lowersProtection(now, undone *directoryv1.Object) error {
+	if lost := directory.LostProtections(now, undone); len(lost) > 0 && (directory.IsStrict(now) || now.GetServer().GetPerimeter()) {
+		return fmt.Errorf("the change %w automatically, because only an administrator may take `%s` from %s", directory.ErrFinal, lost[0], directory.KeyOf(now))
+	}
+	return nil
 }
 
 func deadline(within time.Duration, now time.Time) string {
@@ -98,24 +106,28 @@ func (d *Directory) settle(ctx context.Context, revision int64) error {
 	return err
 }
 
-// UndoUnconfirmed undoes changes that were not confirmed in time, until ctx ends. Every node
-// runs it, so that it happens whoever is gone; one of them is first.
-func (d *Directory) UndoUnconfirmed(ctx context.Context) {
+// UndoUnconfirmed undoes changes that were not confirmed in time, until ctx ends. The leading member
+// of etcd does it. Whoever else runs this steps in a moment later, because the leader may be too old
+// to know of it, or an etcd of the user's own. Only one transaction can succeed.
+func (d *Directory) UndoUnconfirmed(ctx context.Context, leads func() bool) {
 	every := 2 * d.heartbeat
 	var known int64
 	var due time.Time
 	for starting := true; ; {
-		pause := every/2 + rand.N(every)
+		pause := every
 		u, err := d.Unconfirmed(ctx)
 		if err == nil {
 			if u.GetRevision() != known {
-				// The nodes take turns: one is enough.
-				known, due = u.GetRevision(), time.Now().Add(remaining(u, time.Now(), starting, 2*every)+rand.N(every/4))
+				known, due = u.GetRevision(), time.Now().Add(remaining(u, time.Now(), starting, 2*every))
 			}
 			starting = false
 		}
 		if err == nil && u != nil {
-			if left := time.Until(due); left > 0 {
+			left := time.Until(due)
+			if !leads() {
+				left += every / 4
+			}
+			if left > 0 {
 				pause = min(pause, left)
 			} else {
 				d.takeBack(ctx, u)
@@ -127,8 +139,8 @@ func (d *Directory) UndoUnconfirmed(ctx context.Context) {
 	}
 }
 
-// remaining is how long a change that this node has just found may still wait. A clock that
-// is wrong must not undo it at once: a node that has been here for longer than the change
+// remaining is how long a change that this process has just found may still wait. A clock that
+// is wrong must not undo it at once: a process that has been here for longer than the change
 // counts by itself. One that has just started may have done so again and again, and
 // goes by the time that was written.
 func remaining(u *directoryv1.Unconfirmed, now time.Time, starting bool, late time.Duration) time.Duration {
@@ -154,7 +166,7 @@ func (d *Directory) takeBack(ctx context.Context, u *directoryv1.Unconfirmed) {
 	switch {
 	case err == nil:
 		d.log.Warn("unconfirmed_change_undone", zap.Int64("revision", revision))
-	case errors.Is(err, directory.ErrInvalid), errors.Is(err, directory.ErrNotFound):
+	case errors.Is(err, directory.ErrInvalid), errors.Is(err, directory.ErrNotFound), errors.Is(err, directory.ErrFinal):
 		// Trying again would not help, and no other change could wait.
 		if d.settle(ctx, revision) == nil {
 			d.log.Error("unconfirmed_change_stays", zap.Int64("revision", revision), zap.Error(err),

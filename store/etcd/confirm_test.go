@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/postroad/postroad/node/cluster/member"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -63,7 +65,7 @@ func TestUndoUnconfirmed(t *testing.T) {
 	for _, name := range []string{"oslo-1", "paris-1"} {
 		node := openDirectory(t, e.Endpoints())
 		nodes.Go(func() {
-			node.UndoUnconfirmed(context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: name}))
+			node.UndoUnconfirmed(context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: name}), func() bool { return name == "oslo-1" })
 		})
 	}
 	eventually(t, "the change is undone", func() bool {
@@ -122,5 +124,33 @@ func TestConfirm(t *testing.T) {
 		if u, err := d.Unconfirmed(t.Context()); u != nil || err != nil {
 			t.Errorf("still waiting: %v, %v", u, err)
 		}
+	}
+}
+
+// A node of an organisation that is not strict can mark any change as unconfirmed.
+func TestAutomaticUndoKeepsThePerimeter(t *testing.T) {
+	d := newDirectory(t)
+	apply(t, d, loadThreeSites(t)...)
+	server := get(t, d, directory.KindServer, "oslo-1")
+	server.GetServer().Perimeter = true
+	_, err := provisionally(t, d, time.Hour, server)
+	requireIs(t, err, directory.ErrFinal)
+
+	apply(t, d, server)
+	entry, err := d.get(t.Context(), d.keys.LogEntries(), clientv3.WithLastRev()...)
+	requireIs(t, err, nil)
+	_, err = d.txn(t.Context(), nil, []clientv3.Op{
+		clientv3.OpPut(string(entry.Kvs[0].Key), string(entry.Kvs[0].Value)), clientv3.OpPut(d.keys.Unconfirmed(), deadline(0, time.Now())),
+	})
+	requireIs(t, err, nil)
+	u, err := d.Unconfirmed(t.Context())
+	requireIs(t, err, nil)
+	_, logged, err := d.Logged(t.Context(), u.GetRevision())
+	if err != nil || len(logged) != 1 {
+		t.Fatal(logged, err)
+	}
+	d.takeBack(t.Context(), u)
+	if u, err := d.Unconfirmed(t.Context()); u != nil || err != nil || !get(t, d, directory.KindServer, "oslo-1").GetServer().GetPerimeter() {
+		t.Errorf("the perimeter is open, or the change still waits: %v, %v", u, err)
 	}
 }

@@ -97,6 +97,11 @@ func (d *Directory) undo(ctx context.Context, revision int64, logged []directory
 		if err != nil {
 			return nil, 0, err
 		}
+		for _, ch := range p.changes {
+			if err := lowersProtection(p.current(directory.KeyOf(cmp.Or(ch.After, ch.Before))), ch.After); err != nil && rule == leaveTouched {
+				return nil, 0, err
+			}
+		}
 		if changes == nil {
 			changes = p.changes
 		}
