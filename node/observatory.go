@@ -95,22 +95,21 @@ func (o *observatory) readyz(w http.ResponseWriter, _ *http.Request) {
 
 // watch adds what the stages can tell at any moment.
 func (o *observatory) watch(p *pipeline.Pipeline, op *operator.Operator, s *spool.Spool, c *catalog.Catalog, pressed *pressure.Sampler) {
-	gauge := func(name, help string, value func() float64) {
-		o.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
-	}
-	gauge("postroad_spool_messages", "Queued messages: accepted, and not yet finished for all recipients.",
+	o.watchLinkState(p, op)
+	o.watchCertificate()
+	o.gauge("postroad_spool_messages", "Queued messages: accepted, and not yet finished for all recipients.",
 		func() float64 { return float64(s.Stats().Messages) })
-	gauge("postroad_spool_quarantined_messages", "Messages in quarantine, because they cannot be read or caused a crash.",
+	o.gauge("postroad_spool_quarantined_messages", "Messages in quarantine, because they cannot be read or caused a crash.",
 		func() float64 { return float64(s.Stats().Aside) })
-	gauge("postroad_spool_lost_messages",
+	o.gauge("postroad_spool_lost_messages",
 		"Messages that were lost with an earlier spool of this node, according to other nodes. 'postroadctl node accept-loss' resets it.", func() float64 {
 			return float64(p.Links.LostMail())
 		})
-	gauge("postroad_spool_bytes", "Total size of the queued messages.", func() float64 { return float64(s.Stats().Bytes) })
-	gauge("postroad_spool_disk_free_bytes", "Free space on the spool's disk.", func() float64 { return float64(s.Stats().DiskFree) })
-	gauge("postroad_spool_disk_wait_seconds", "How long the oldest unfinished operation on the spool's disk has been running.",
+	o.gauge("postroad_spool_bytes", "Total size of the queued messages.", func() float64 { return float64(s.Stats().Bytes) })
+	o.gauge("postroad_spool_disk_free_bytes", "Free space on the spool's disk.", func() float64 { return float64(s.Stats().DiskFree) })
+	o.gauge("postroad_spool_disk_wait_seconds", "How long the oldest unfinished operation on the spool's disk has been running.",
 		func() float64 { return s.Stats().DiskWait.Seconds() })
-	gauge("postroad_back_pressure_level", "Back pressure on the node: 0 normal, 1 medium (outside mail is slowed down), 2 high (mail is refused with 452).",
+	o.gauge("postroad_back_pressure_level", "Back pressure on the node: 0 normal, 1 medium (outside mail is slowed down), 2 high (mail is refused with 452).",
 		func() float64 { level, _ := pressed.Level(); return float64(level) })
 	for i, r := range pressure.Resources() {
 		o.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -118,54 +117,25 @@ func (o *observatory) watch(p *pipeline.Pipeline, op *operator.Operator, s *spoo
 			ConstLabels: prometheus.Labels{"resource": r.String()},
 		}, func() float64 { return float64(pressed.States()[i].Level) }))
 	}
-	gauge("postroad_catalog_age_seconds", "Time since etcd last confirmed that the node's copy of the configuration is current.",
+	o.gauge("postroad_catalog_age_seconds", "Time since etcd last confirmed that the node's copy of the configuration is current.",
 		func() float64 { return c.Age(time.Now()).Seconds() })
-	gauge("postroad_directory_refused", "1 while the node keeps its last good configuration, because etcd has a different one, an older one or none.",
+	o.gauge("postroad_directory_refused", "1 while the node keeps its last good configuration, because etcd has a different one, an older one or none.",
 		func() float64 {
 			if o.refused() != "" {
 				return 1
 			}
 			return 0
 		})
-	gauge("postroad_catalog_revision", "Revision of the node's copy of the configuration.", func() float64 { return float64(c.Revision()) })
-	gauge("postroad_routing_table_version", "Version of the routing table in use. A restart does not reset it.",
+	o.gauge("postroad_catalog_revision", "Revision of the node's copy of the configuration.", func() float64 { return float64(c.Revision()) })
+	o.gauge("postroad_routing_table_version", "Version of the routing table in use. A restart does not reset it.",
 		func() float64 { return float64(p.Table.Newest()) })
-	gauge("postroad_outbound_connections", "Open connections to other hosts.", func() float64 { return float64(p.Queues.Connections().Open) })
-	gauge("postroad_outbound_connections_limit", "Limit on the open connections to other hosts; 0 means no limit.", func() float64 {
+	o.gauge("postroad_outbound_connections", "Open connections to other hosts.", func() float64 { return float64(p.Queues.Connections().Open) })
+	o.gauge("postroad_outbound_connections_limit", "Limit on the open connections to other hosts; 0 means no limit.", func() float64 {
 		return float64(p.Queues.Connections().Limit)
 	})
-	gauge("postroad_links_waiting", "Next hops whose mail needs another connection, which a connection limit prevents.", func() float64 {
+	o.gauge("postroad_links_waiting", "Next hops whose mail needs another connection, which a connection limit prevents.", func() float64 {
 		return float64(p.Queues.Connections().Waiting)
 	})
-	gauge("postroad_links_down", "Bridgeheads whose connector is down, according to this node's link state.", func() float64 { return float64(op.LinksDown()) })
-	gauge("postroad_servers_down", "Servers that are down or suspected of being down, according to this node's link state.",
-		func() float64 { return float64(op.ServersDown()) })
-	gauge("postroad_linkstate_diverged_neighbours", "Neighbours whose link state has differed from this node's for longer than divergedAfter.",
-		func() float64 { return float64(p.Links.Diverged()) })
-	gauge("postroad_certificate_expires_timestamp_seconds", "When the node's own certificate expires, as a Unix time.", func() float64 {
-		return float64(o.node.identity.NotAfter().Unix())
-	})
-	gauge("postroad_certificate_issued_timestamp_seconds", "When the node's own certificate was issued, as a Unix time.", func() float64 {
-		return float64(trust.IssuedAt(o.node.identity.Certificate().Leaf).Unix())
-	})
-	gauge("postroad_certificate_renewal_failing", "1 while the node's certificate is due for renewal and the issuer does not renew it.", func() float64 {
-		if o.node.renewer.Status().GetFault() != "" {
-			return 1
-		}
-		return 0
-	})
-	for _, carrier := range []string{"grpc", "smtp"} {
-		o.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "postroad_gossip_streams", Help: "Link state connections to neighbours, by carrier: grpc (the gossip port) or smtp.",
-			ConstLabels: prometheus.Labels{"carrier": carrier},
-		}, func() float64 { return float64(op.GossipStreams()[carrier]) }))
-	}
-	for kind := range p.Links.Sent() {
-		o.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "postroad_gossip_sent_bytes_total", Help: "Bytes of link state sent to neighbours, by kind of frame.",
-			ConstLabels: prometheus.Labels{"frame": kind},
-		}, func() float64 { return float64(p.Links.Sent()[kind]) }))
-	}
 	for kind := range op.Stalls() {
 		o.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "postroad_queue_stalls_total", Help: "Times that the watchdog restarted a stuck connection, link or queue.",
@@ -183,6 +153,47 @@ func (o *observatory) watch(p *pipeline.Pipeline, op *operator.Operator, s *spoo
 			ConstLabels: prometheus.Labels{"action": action},
 		}, func() float64 { return float64(op.Acted()[action]) }))
 	}
+}
+
+// watchLinkState registers the metrics of gossip and of what it has found.
+func (o *observatory) watchLinkState(p *pipeline.Pipeline, op *operator.Operator) {
+	o.gauge("postroad_links_down", "Bridgeheads whose connector is down, according to this node's link state.", func() float64 { return float64(op.LinksDown()) })
+	o.gauge("postroad_servers_down", "Servers that are down or suspected of being down, according to this node's link state.",
+		func() float64 { return float64(op.ServersDown()) })
+	o.gauge("postroad_linkstate_diverged_neighbours", "Neighbours whose link state has differed from this node's for longer than divergedAfter.",
+		func() float64 { return float64(p.Links.Diverged()) })
+	for _, carrier := range []string{"grpc", "smtp"} {
+		o.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "postroad_gossip_streams", Help: "Link state connections to neighbours, by carrier: grpc (the gossip port) or smtp.",
+			ConstLabels: prometheus.Labels{"carrier": carrier},
+		}, func() float64 { return float64(op.GossipStreams()[carrier]) }))
+	}
+	for kind := range p.Links.Sent() {
+		o.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "postroad_gossip_sent_bytes_total", Help: "Bytes of link state sent to neighbours, by kind of frame.",
+			ConstLabels: prometheus.Labels{"frame": kind},
+		}, func() float64 { return float64(p.Links.Sent()[kind]) }))
+	}
+}
+
+// watchCertificate registers the metrics of the node's own certificate.
+func (o *observatory) watchCertificate() {
+	o.gauge("postroad_certificate_expires_timestamp_seconds", "When the node's own certificate expires, as a Unix time.", func() float64 {
+		return float64(o.node.identity.NotAfter().Unix())
+	})
+	o.gauge("postroad_certificate_issued_timestamp_seconds", "When the node's own certificate was issued, as a Unix time.", func() float64 {
+		return float64(trust.IssuedAt(o.node.identity.Certificate().Leaf).Unix())
+	})
+	o.gauge("postroad_certificate_renewal_failing", "1 while the node's certificate is due for renewal and the issuer does not renew it.", func() float64 {
+		if o.node.renewer.Status().GetFault() != "" {
+			return 1
+		}
+		return 0
+	})
+}
+
+func (o *observatory) gauge(name, help string, value func() float64) {
+	o.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 }
 
 // collectStopped reports what an administrator or a rule holds back.
