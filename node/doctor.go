@@ -102,6 +102,7 @@ func (n *Node) readConfiguration(ctx context.Context) (*directory.Configuration,
 		return nil, err
 	}
 	defer d.Close()
+	d.KeepToCluster(n.cfg.Data, n.cfg.Etcd.Endpoints)
 	var objs []*directoryv1.Object
 	var revision int64
 	for _, kind := range slices.DeleteFunc(directory.Kinds(), func(k string) bool { return k == directory.KindRecipient }) {

@@ -71,6 +71,7 @@ you give every member a larger --quota.`,
 			if err != nil {
 				return err
 			}
+			askOwnNode(&c, id, f.Cert)
 			err = runEtcd(cmd.Context(), c, id)
 			if member.IsRemoved(err) {
 				return configError{err} // it would only be refused again

@@ -69,6 +69,7 @@ type Directory struct {
 	refused        atomic.Pointer[refusal]
 	streams        atomic.Int64 // watch streams opened so far
 	salt           lastSalt
+	own            ownCluster
 }
 
 // Open makes a client. It does not connect: a node must start while etcd is
@@ -99,7 +100,8 @@ func Open(ctx context.Context, c Config) (*Directory, error) {
 		DialOptions: []grpc.DialOption{grpc.WithNoProxy(), grpc.WithContextDialer(c.dialer()), grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: firstPause, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxRedial},
 			MinConnectTimeout: dialTimeout,
-		}), grpc.WithChainStreamInterceptor(d.countStreams, d.salt.stream), grpc.WithChainUnaryInterceptor(pastElection, d.salt.unary), c.renewing()},
+		}), grpc.WithChainStreamInterceptor(d.countStreams, d.salt.stream, d.endForeign),
+			grpc.WithChainUnaryInterceptor(pastElection, d.salt.unary, d.pastForeign), c.renewing()},
 		// etcd's own limit is the one that counts; see errTooLarge.
 		MaxCallSendMsgSize: 64 << 20,
 		Logger:             zap.NewNop(),

@@ -34,6 +34,9 @@ type knownMembers struct {
 	Members []string `json:"members"`
 	// Cluster is the ID of the etcd that has listed them.
 	Cluster uint64 `json:"cluster"`
+	// IDs are those of its members, and Removed those of its earlier members.
+	IDs     []uint64 `json:"ids,omitempty"`
+	Removed []uint64 `json:"removed,omitempty"`
 }
 
 // readMembers starts afresh if the file is missing or damaged, because etcd can be asked again.
@@ -71,6 +74,18 @@ func (k knownMembers) with(members []*pb.Member) knownMembers {
 	return next
 }
 
+// listedBy returns k with the IDs of the cluster and of the members that a list has.
+func (k knownMembers) listedBy(list *pb.MemberListResponse, before knownMembers) knownMembers {
+	k.Cluster, k.IDs, k.Removed = list.GetHeader().GetClusterId(), nil, nil
+	for _, m := range list.GetMembers() {
+		k.IDs = append(k.IDs, m.GetID())
+	}
+	if k.Cluster == before.Cluster {
+		k.Removed = slices.DeleteFunc(slices.Concat(before.Removed, before.IDs), func(id uint64) bool { return slices.Contains(k.IDs, id) })
+	}
+	return k
+}
+
 // endpoints are the configured ones without the removed members, and then the new members.
 func (k knownMembers) endpoints() []string {
 	removed := func(e string) bool { return slices.Contains(k.Direct, e) && !slices.Contains(k.Members, e) }
@@ -100,9 +115,16 @@ func (d *Directory) Endpoints() []string { return d.client.Endpoints() }
 // FollowMembers makes the client use the members that join etcd and drop those that are removed,
 // until ctx ends. It remembers them in folder for [KnownEndpoints].
 func (d *Directory) FollowMembers(ctx context.Context, folder string, configured []string) {
-	known := readMembers(folder, configured)
+	d.KeepToCluster(folder, configured)
+	known := *d.own.known.Load()
+	if len(known.Members) > 1 {
+		d.avoidForeign(ctx)
+	}
 	saved, complained := known, false
 	for ok := true; ok; ok = pace.Sleep(ctx, d.heartbeat) {
+		if d.doubtsMembers() {
+			d.avoidForeign(ctx)
+		}
 		list, embedded, err := d.listMembers(ctx)
 		if err != nil {
 			continue // the watch reports an etcd that is away
@@ -112,17 +134,12 @@ func (d *Directory) FollowMembers(ctx context.Context, folder string, configured
 			pace.Sleep(ctx, 12*d.heartbeat)
 			continue
 		}
-		cluster := list.GetHeader().GetClusterId()
-		if cluster != known.Cluster && d.stillRuns(ctx, known) {
+		if cluster := list.GetHeader().GetClusterId(); cluster != known.Cluster && !d.succeedsKnown(ctx, cluster) {
 			continue
 		}
-		known = known.with(list.GetMembers())
-		known.Cluster = cluster
-		if endpoints := known.endpoints(); !slices.Equal(endpoints, d.Endpoints()) {
-			d.client.SetEndpoints(endpoints...)
-			d.log.Info("etcd_members_changed", zap.Strings("endpoints", endpoints))
-		}
-		if len(known.Members) == 0 || slices.Equal(saved.Members, known.Members) && saved.Cluster == known.Cluster {
+		known = known.with(list.GetMembers()).listedBy(list, known)
+		d.use(known)
+		if len(known.Members) == 0 || slices.Equal(saved.Members, known.Members) && slices.Equal(saved.IDs, known.IDs) {
 			continue
 		}
 		if err := known.save(folder); err == nil {
@@ -132,19 +149,6 @@ func (d *Directory) FollowMembers(ctx context.Context, folder string, configured
 			d.log.Warn("etcd_members_not_saved", zap.Error(err))
 		}
 	}
-}
-
-// stillRuns reports whether a member of the known etcd answers. If so, another etcd at one of its
-// addresses is a member that started with an empty folder, and no replacement for the whole.
-func (d *Directory) stillRuns(ctx context.Context, k knownMembers) bool {
-	ctx, cancel := context.WithTimeout(ctx, membersWithin)
-	defer cancel()
-	for _, a := range d.statuses(ctx, k.Members) {
-		if a.err == nil && a.Header.GetClusterId() == k.Cluster {
-			return true
-		}
-	}
-	return false
 }
 
 func (k knownMembers) save(folder string) error {

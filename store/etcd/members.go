@@ -180,7 +180,7 @@ func describe(to *directoryv1.Member, m *pb.Member, answers map[string]answer, c
 	}
 	to.Error = "has not started yet"
 	for _, u := range m.GetClientURLs() {
-		to.Error = "another etcd answers there"
+		to.Error, to.Foreign = "another etcd answers there", answers[u].err == nil && answers[u].Header.GetClusterId() != cluster
 		if err := answers[u].err; err != nil {
 			to.Error = why(err)
 			return

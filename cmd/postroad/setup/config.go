@@ -44,8 +44,7 @@ func (h *Host) writeEtcdFlags(flags ...string) error {
 	return h.write("etcd.env", etcdEnvironment(flags))
 }
 
-// joinAt tells a member without data where etcd runs. Otherwise the member of the first host, after
-// the loss of its disk, would begin a second etcd.
+// joinAt tells a member without data where etcd runs, because the node of its host may not know that.
 func (h *Host) joinAt(endpoints []string) error {
 	flags, err := h.etcdFlags()
 	if err != nil || exists(filepath.Join(h.etcdData(), "member")) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/node/cluster/issuer"
+	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/cluster/trustsync"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -104,6 +105,9 @@ func (h *Host) found(ctx context.Context, s services, p progress) error {
 	}
 	h.say("Wrote node.yaml, etcd.env and %s in %s.", organizationFile, h.etc())
 
+	if err := member.AllowFounding(h.etcdData()); err != nil {
+		return err
+	}
 	if err := s.start(ctx, etcdService); err != nil {
 		return err
 	}

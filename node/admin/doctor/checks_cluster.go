@@ -2,51 +2,55 @@ package doctor
 
 // Codes of the area Cluster.
 const (
-	EtcdDown         = "etcd-down"
-	EtcdMemberDown   = "etcd-member-down"
-	EtcdNoSpareVote  = "etcd-no-spare-vote"
-	EtcdStorage      = "etcd-storage"
-	EtcdSettings     = "etcd-settings"
-	EtcdUnreachable  = "etcd-unreachable"
-	ServerUnknown    = "server-unknown"
-	DirectoryRefused = "directory-refused"
-	NodeSilent       = "node-silent"
-	NodeUnchecked    = "node-unchecked"
-	NoIssuer         = "no-issuer"
-	IssuerBroken     = "issuer-broken"
-	RenewalOverdue   = "renewal-overdue"
-	MailLost         = "mail-lost"
-	LedgerUnbalanced = "ledger-unbalanced"
-	SecondCopy       = "second-copy"
-	ObjectDegraded   = "object-degraded"
-	NodeRefusesMail  = "node-refuses-mail"
-	NodeTakesNoMail  = "node-takes-no-mail"
-	OutboundDisabled = "outbound-disabled"
-	Drained          = "drained"
-	GroupUnjoined    = "group-unjoined"
-	LinkDown         = "link-down"
-	ServerDown       = "server-down"
-	GroupCutOff      = "group-cut-off"
-	NoWayOut         = "no-way-out"
-	NodesDisagree    = "nodes-disagree"
-	LinkOneWay       = "link-one-way"
-	ConnectorUnused  = "connector-unused"
-	LoadUneven       = "load-uneven"
-	ValidateOther    = "validate-other"
-	MailQuarantined  = "mail-quarantined"
-	MailFrozen       = "mail-frozen"
-	ProviderHold     = "provider-hold"
-	MailStalled      = "mail-stalled"
+	EtcdDown          = "etcd-down"
+	EtcdForeignMember = "etcd-foreign-member"
+	EtcdMemberDown    = "etcd-member-down"
+	EtcdNoSpareVote   = "etcd-no-spare-vote"
+	EtcdStorage       = "etcd-storage"
+	EtcdSettings      = "etcd-settings"
+	EtcdUnreachable   = "etcd-unreachable"
+	ServerUnknown     = "server-unknown"
+	DirectoryRefused  = "directory-refused"
+	NodeSilent        = "node-silent"
+	NodeUnchecked     = "node-unchecked"
+	NoIssuer          = "no-issuer"
+	IssuerBroken      = "issuer-broken"
+	RenewalOverdue    = "renewal-overdue"
+	MailLost          = "mail-lost"
+	LedgerUnbalanced  = "ledger-unbalanced"
+	SecondCopy        = "second-copy"
+	ObjectDegraded    = "object-degraded"
+	NodeRefusesMail   = "node-refuses-mail"
+	NodeTakesNoMail   = "node-takes-no-mail"
+	OutboundDisabled  = "outbound-disabled"
+	Drained           = "drained"
+	GroupUnjoined     = "group-unjoined"
+	LinkDown          = "link-down"
+	ServerDown        = "server-down"
+	GroupCutOff       = "group-cut-off"
+	NoWayOut          = "no-way-out"
+	NodesDisagree     = "nodes-disagree"
+	LinkOneWay        = "link-one-way"
+	ConnectorUnused   = "connector-unused"
+	LoadUneven        = "load-uneven"
+	ValidateOther     = "validate-other"
+	MailQuarantined   = "mail-quarantined"
+	MailFrozen        = "mail-frozen"
+	ProviderHold      = "provider-hold"
+	MailStalled       = "mail-stalled"
 )
 
 // clusterChecks are the rows of the area Cluster.
 var clusterChecks = []Check{
-	{Code: EtcdDown, Area: Cluster, Limit: LongestLimit, Causes: []string{CertExpired, CertWithdrawn}, Passed: "etcd accepts changes.",
+	{Code: EtcdForeignMember, Area: Cluster, Limit: LongestLimit, Passed: "All members belong to the same etcd.",
+		Explanation: "A member of another etcd answers at the address of a member, as after a start with an empty disk. " +
+			"Nodes do not use it while one of their own members answers."},
+	{Code: EtcdDown, Area: Cluster, Limit: LongestLimit, Causes: []string{CertExpired, CertWithdrawn, EtcdForeignMember}, Passed: "etcd accepts changes.",
 		Explanation: "The node that you are connected to does not reach a majority of etcd's members. Mail still flows, because each " +
 			"node has its own copy of the configuration, but the configuration cannot be changed."},
 	{Code: EtcdMemberDown, Area: Cluster, Limit: LongestLimit, Causes: []string{CertExpired, NodeSilent}, Passed: "Every member of etcd answers.",
 		Explanation: "A member of etcd does not answer, or cannot take changes. The other members still have a majority."},
-	{Code: EtcdNoSpareVote, Area: Cluster, Limit: LongestLimit, Causes: []string{EtcdMemberDown}, Passed: "etcd can lose a member.",
+	{Code: EtcdNoSpareVote, Area: Cluster, Limit: LongestLimit, Causes: []string{EtcdMemberDown, EtcdForeignMember}, Passed: "etcd can lose a member.",
 		Explanation: "If one more member of etcd stops, the configuration cannot be changed. Three members can lose one, and five can " +
 			"lose two. The check is skipped if the whole installation is on one host."},
 	{Code: EtcdStorage, Area: Cluster, Limit: LongestLimit, Passed: "etcd has space, and the same data everywhere.",

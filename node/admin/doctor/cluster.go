@@ -45,7 +45,7 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	for _, s := range c.Nodes {
 		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
-	codes := []string{ClockWrong, CertExpired, CertExpiring, EtcdDown, EtcdMemberDown, EtcdNoSpareVote,
+	codes := []string{ClockWrong, CertExpired, CertExpiring, EtcdDown, EtcdForeignMember, EtcdMemberDown, EtcdNoSpareVote,
 		NodeSilent, NodeUnchecked, NoIssuer, NotStrict, StrictIgnored, ValidateOther}
 	for _, v := range validations {
 		codes = append(codes, v.code)

@@ -31,6 +31,10 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		if works(m) {
 			continue
 		}
+		if m.GetForeign() {
+			found, reasons, causes = append(found, foreignMember(m)), append(reasons, m.GetAddress()+": "+m.GetError()), append(causes, object)
+			continue
+		}
 		f := Finding{Code: EtcdMemberDown, Result: Fail, Object: object, DependsOn: causes[:2:2],
 			Text: fmt.Sprintf("The member at %s does not work: %s", m.GetAddress(), sentence(m.GetError())),
 			Cure: "Start it on its host, or open its ports. If the host is gone for good, use `postroadctl directory remove-member`.", Paste: startMember}
@@ -53,6 +57,13 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			Cure: "Start the members on their hosts, or open their ports.", Paste: startMember})
 	}
 	return slices.Concat(found, down, c.spareVote(causes[2:]))
+}
+
+func foreignMember(m *directoryv1.Member) Finding {
+	return Finding{Code: EtcdForeignMember, Result: Fail, Object: memberObject(m),
+		Text:  fmt.Sprintf("The member at %s has lost its data and begun an etcd of its own. The other members still have the configuration.", m.GetAddress()),
+		Cure:  "Upgrade its host to this version, and run these commands there. The member then joins the others again:",
+		Paste: "systemctl stop postroad-etcd\nmv /var/lib/postroad-etcd/member /var/lib/postroad-etcd/member.$(date +%s)\n" + startMember}
 }
 
 func (c ClusterFacts) spareVote(down []string) []Finding {

@@ -67,6 +67,8 @@ func (i *Issuer) answer(ctx context.Context, p *issuerv1.Petition, chain []*x509
 	case p.GetJoin() != nil:
 		j, err := i.admit(ctx, p.GetJoin())
 		return &issuerv1.Reply{Kind: &issuerv1.Reply_Joined{Joined: j}}, err
+	case p.GetEndpoints() != nil:
+		return i.endpoints(chain)
 	case p.GetRenew() == nil:
 		return nil, errors.New("this node does not know that petition; upgrade it")
 	}

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +20,6 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
-	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -41,7 +39,7 @@ const (
 // and it comes back with a new one. cfg is left as it is where no such etcd answers, as
 // when all members start for the first time.
 func (c Config) join(ctx context.Context, cfg *embed.Config) error {
-	if c.Members == nil && len(c.Join) == 0 || wal.Exist(filepath.Join(c.Dir, "member", "wal")) {
+	if c.Members == nil && len(c.Join) == 0 && c.KnownMembers == nil || HasData(c.Dir) {
 		return nil
 	}
 	// A member that still runs at this address is not lost.
@@ -54,7 +52,7 @@ func (c Config) join(ctx context.Context, cfg *embed.Config) error {
 	if err != nil {
 		return err
 	}
-	if len(c.Join) > 0 {
+	if c.Members == nil {
 		return c.joinAsLearner(ctx, cfg, ask)
 	}
 	own := cfg.AdvertisePeerUrls[0]

@@ -42,22 +42,32 @@ func (c Config) checkJoin() error {
 	return nil
 }
 
-// joinAsLearner adds this member to the etcd at c.Join, and completes cfg. A learner has no vote,
-// so the others keep their majority if it never starts. It tries until ctx ends, and never
-// begins an etcd of its own.
+// joinAsLearner adds this member to a running etcd, and completes cfg. A learner has no vote, so
+// the others keep their majority if it never starts. It tries until ctx ends. It leaves cfg as it
+// is if whereToJoin lets the member found an etcd.
 func (c Config) joinAsLearner(ctx context.Context, cfg *embed.Config, ask http.RoundTripper) error {
-	client, err := c.client(ctx, cfg, c.Join)
+	stop, err := c.sayEmpty(ctx, cfg.ListenClientUrls[0].Host)
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer stop()
 	var added uint64
 	return c.persist(ctx, func(ctx context.Context) error {
+		endpoints, err := c.whereToJoin(ctx)
+		if len(endpoints) == 0 {
+			return err
+		}
+		client, err := c.client(ctx, cfg, endpoints)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
 		own := cfg.AdvertisePeerUrls[0].String()
 		// The client's own call would wait for a connection, and not say why it gets none.
 		list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
 		if err != nil {
-			return fmt.Errorf("ask %s for the members: %s", strings.Join(c.Join, ", "), status.Convert(err).Message())
+			return fmt.Errorf("ask %s for the members: %s; start them, or run `postroad recover` if most of them are lost",
+				strings.Join(endpoints, ", "), status.Convert(err).Message())
 		}
 		earlier, others := predecessors(list.Members, c.Name, own)
 		if len(others) == 0 {
@@ -122,7 +132,7 @@ func replaceByLearner(ctx context.Context, client *clientv3.Client, earlier []ui
 // promote gives a member that has joined as a learner its vote. etcd refuses that until the
 // learner has caught up. A member that was stopped before its promotion gets it at the next start.
 func (c Config) promote(ctx context.Context, cfg *embed.Config, s *etcdserver.EtcdServer) error {
-	if len(c.Join) == 0 || !s.IsLearner() {
+	if c.Members != nil || !s.IsLearner() {
 		return nil
 	}
 	endpoints := slices.Clone(c.Join)

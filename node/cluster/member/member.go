@@ -42,6 +42,9 @@ type Config struct {
 	// Join has client URLs of a running etcd, which a member with an empty folder joins. It
 	// takes the place of Members.
 	Join []string
+	// KnownMembers, if not nil, returns the client URLs that this host's node uses. A member with an
+	// empty folder then joins those too, and founds no etcd while one of them may have data. It needs an Identity.
+	KnownMembers func(context.Context) ([]string, error)
 	// PeersChanged, if not nil, is told the peer addresses of all members, at the start and
 	// after each change.
 	PeersChanged func(addresses []string)
@@ -69,6 +72,9 @@ type Config struct {
 	dial      *dialFiles     // set by useIdentity
 
 	peers *atomic.Pointer[map[string]string] // set by Serve; see currentMembers
+
+	startAlone func() // set by Serve: it ends this start, and the next one has alone set
+	alone      bool   // this start drops the other members
 }
 
 // TLSFiles names PEM files. Clients and peers must show a certificate of the CA.
@@ -86,8 +92,9 @@ type Member struct {
 }
 
 // errRemoved: the others do not know this member any more.
-var errRemoved = errors.New("this member was removed from etcd: disable its service; to let it join anew, empty its folder and " +
-	"use `postroadctl node add NAME --etcd`, or start it with a new certificate from `postroad ca issue`")
+var errRemoved = errors.New("this member was removed from etcd: disable its service, or let it join anew: move the folder `member` out of " +
+	"its data folder and start it again; a member that was set up by hand first needs a new certificate from `postroad ca issue`, " +
+	"and a host that was removed as a whole needs `postroadctl node add NAME --etcd`")
 
 // IsRemoved says whether a start is in vain because of that.
 func IsRemoved(err error) bool { return errors.Is(err, errRemoved) }
@@ -151,6 +158,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	}
 	started.withStore(running, func(ctx context.Context) { c.informRenewal(ctx, e.Server.KV()) })
 	started.attended.Go(func() { c.followPeers(running, e.Server) })
+	started.attended.Go(func() { c.awaitForce(running, e.Server) })
 	if several := c.Members != nil || c.Join != nil || len(e.Server.Cluster().Members()) > 1; several && c.Waiting != nil {
 		c.Waiting()
 	}
@@ -159,7 +167,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 		if started.ports != nil {
 			started.ports.serveClients(e.Server, cfg.GRPCAdditionalServerOptions)
 		}
-		if err = c.promote(ctx, cfg, e.Server); err != nil {
+		if err = cmp.Or(c.closeRequests(), c.promote(ctx, cfg, e.Server)); err != nil {
 			break
 		}
 		c.announcePeerAddress(ctx, cfg, e.Server)
@@ -219,7 +227,7 @@ func (c Config) server() (*embed.Config, string, error) {
 		return nil, "", err
 	}
 	cfg := embed.NewConfig()
-	cfg.Dir = c.Dir
+	cfg.Dir, cfg.ForceNewCluster = c.Dir, c.alone
 	cfg.Name = cmp.Or(c.Name, "postroad")
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{binding(client)}, []url.URL{client}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{binding(peer)}, []url.URL{peer}

@@ -35,7 +35,7 @@ const (
 // and it has no hook to replace them in its listeners or in its connections to peers. So Serve
 // starts the server again, inside this process, when the authorities have changed. A member with
 // an Identity has listeners of its own, and restarts only if it has peers. Serve calls listening
-// after each start.
+// after each start. It also restarts the server for [ForceNewCluster].
 func Serve(ctx context.Context, c Config, listening func(endpoints []string)) error {
 	if err := c.useIdentity(); err != nil {
 		return err
@@ -70,6 +70,8 @@ func Serve(ctx context.Context, c Config, listening func(endpoints []string)) er
 			ca.awaitChange(run, inUse, c.untilTurn)
 			end()
 		})
+		var forced atomic.Bool
+		c.startAlone = func() { forced.Store(true); end() }
 		err = serveOnce(run, c, listening)
 		ended := run.Err() != nil
 		end()
@@ -80,7 +82,11 @@ func Serve(ctx context.Context, c Config, listening func(endpoints []string)) er
 		case ctx.Err() != nil:
 			return nil
 		}
-		announce()
+		if c.alone = forced.Load(); !c.alone {
+			announce()
+		} else if err := c.keepData(time.Now()); err != nil {
+			return err
+		}
 	}
 }
 

@@ -692,7 +692,9 @@ type Member struct {
 	Warnings []string `protobuf:"bytes,152,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The state of the automatic renewal of its certificate. It is left out by older versions, and by
 	// an etcd that is not `postroad etcd`.
-	Renewal       *Renewal `protobuf:"bytes,160,opt,name=renewal,proto3" json:"renewal,omitempty"`
+	Renewal *Renewal `protobuf:"bytes,160,opt,name=renewal,proto3" json:"renewal,omitempty"`
+	// True if a member of another etcd answers at its address. Nodes do not use that member.
+	Foreign       bool `protobuf:"varint,180,opt,name=foreign,proto3" json:"foreign,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -823,6 +825,13 @@ func (x *Member) GetRenewal() *Renewal {
 		return x.Renewal
 	}
 	return nil
+}
+
+func (x *Member) GetForeign() bool {
+	if x != nil {
+		return x.Foreign
+	}
+	return false
 }
 
 // Renewal is the state of the automatic renewal of the certificate of a node or an etcd member.
@@ -2960,7 +2969,7 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\n" +
 	"ImportHold\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token\"\xb6\x03\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\"\xd1\x03\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -2976,7 +2985,8 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\x1bcertificate_expires_unix_ms\x18\x96\x01 \x01(\x03R\x18certificateExpiresUnixMs\x120\n" +
 	"\x13certificate_refused\x18\x97\x01 \x01(\bR\x12certificateRefused\x12\x1b\n" +
 	"\bwarnings\x18\x98\x01 \x03(\tR\bwarnings\x129\n" +
-	"\arenewal\x18\xa0\x01 \x01(\v2\x1e.postroad.directory.v1.RenewalR\arenewal\"\xd2\x01\n" +
+	"\arenewal\x18\xa0\x01 \x01(\v2\x1e.postroad.directory.v1.RenewalR\arenewal\x12\x19\n" +
+	"\aforeign\x18\xb4\x01 \x01(\bR\aforeign\"\xd2\x01\n" +
 	"\aRenewal\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x123\n" +
 	"\x16issuer_expires_unix_ms\x18\x02 \x01(\x03R\x13issuerExpiresUnixMs\x12\x1b\n" +

@@ -407,6 +407,7 @@ type Petition struct {
 	//
 	//	*Petition_Join
 	//	*Petition_Renew
+	//	*Petition_Endpoints
 	Kind          isPetition_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -467,6 +468,15 @@ func (x *Petition) GetRenew() *RenewRequest {
 	return nil
 }
 
+func (x *Petition) GetEndpoints() *EndpointsRequest {
+	if x != nil {
+		if x, ok := x.Kind.(*Petition_Endpoints); ok {
+			return x.Endpoints
+		}
+	}
+	return nil
+}
+
 type isPetition_Kind interface {
 	isPetition_Kind()
 }
@@ -481,9 +491,16 @@ type Petition_Renew struct {
 	Renew *RenewRequest `protobuf:"bytes,2,opt,name=renew,proto3,oneof"`
 }
 
+type Petition_Endpoints struct {
+	// Asks, for an etcd member that has lost its data, where the other members are.
+	Endpoints *EndpointsRequest `protobuf:"bytes,3,opt,name=endpoints,proto3,oneof"`
+}
+
 func (*Petition_Join) isPetition_Kind() {}
 
 func (*Petition_Renew) isPetition_Kind() {}
+
+func (*Petition_Endpoints) isPetition_Kind() {}
 
 // Reply is the answer to a Petition.
 type Reply struct {
@@ -494,6 +511,7 @@ type Reply struct {
 	//	*Reply_Referral
 	//	*Reply_Joined
 	//	*Reply_Renewed
+	//	*Reply_Endpoints
 	Kind          isReply_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -572,6 +590,15 @@ func (x *Reply) GetRenewed() *RenewResponse {
 	return nil
 }
 
+func (x *Reply) GetEndpoints() *EndpointsResponse {
+	if x != nil {
+		if x, ok := x.Kind.(*Reply_Endpoints); ok {
+			return x.Endpoints
+		}
+	}
+	return nil
+}
+
 type isReply_Kind interface {
 	isReply_Kind()
 }
@@ -596,6 +623,11 @@ type Reply_Renewed struct {
 	Renewed *RenewResponse `protobuf:"bytes,4,opt,name=renewed,proto3,oneof"`
 }
 
+type Reply_Endpoints struct {
+	// The answer to the question for the members of etcd.
+	Endpoints *EndpointsResponse `protobuf:"bytes,5,opt,name=endpoints,proto3,oneof"`
+}
+
 func (*Reply_Refusal) isReply_Kind() {}
 
 func (*Reply_Referral) isReply_Kind() {}
@@ -603,6 +635,8 @@ func (*Reply_Referral) isReply_Kind() {}
 func (*Reply_Joined) isReply_Kind() {}
 
 func (*Reply_Renewed) isReply_Kind() {}
+
+func (*Reply_Endpoints) isReply_Kind() {}
 
 // JoinRequest redeems a token.
 type JoinRequest struct {
@@ -905,6 +939,89 @@ func (x *RenewResponse) GetChain() []byte {
 	return nil
 }
 
+// EndpointsRequest asks a node by which URLs it reaches etcd. Only an etcd member may ask.
+type EndpointsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndpointsRequest) Reset() {
+	*x = EndpointsRequest{}
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndpointsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndpointsRequest) ProtoMessage() {}
+
+func (x *EndpointsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndpointsRequest.ProtoReflect.Descriptor instead.
+func (*EndpointsRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{12}
+}
+
+// EndpointsResponse has the members of etcd that a node knows.
+type EndpointsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The client URLs of the members.
+	Urls          []string `protobuf:"bytes,1,rep,name=urls,proto3" json:"urls,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndpointsResponse) Reset() {
+	*x = EndpointsResponse{}
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndpointsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndpointsResponse) ProtoMessage() {}
+
+func (x *EndpointsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_issuer_v1_issuer_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndpointsResponse.ProtoReflect.Descriptor instead.
+func (*EndpointsResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_issuer_v1_issuer_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *EndpointsResponse) GetUrls() []string {
+	if x != nil {
+		return x.Urls
+	}
+	return nil
+}
+
 var File_postroad_issuer_v1_issuer_proto protoreflect.FileDescriptor
 
 const file_postroad_issuer_v1_issuer_proto_rawDesc = "" +
@@ -934,16 +1051,18 @@ const file_postroad_issuer_v1_issuer_proto_rawDesc = "" +
 	"\troot_hash\x18\x03 \x01(\fR\brootHash\x12\x16\n" +
 	"\x06secret\x18\x04 \x01(\fR\x06secret\x12\x16\n" +
 	"\x06server\x18\x05 \x01(\tR\x06server\x12\x16\n" +
-	"\x06member\x18\x06 \x01(\bR\x06member\"\x83\x01\n" +
+	"\x06member\x18\x06 \x01(\bR\x06member\"\xc9\x01\n" +
 	"\bPetition\x125\n" +
 	"\x04join\x18\x01 \x01(\v2\x1f.postroad.issuer.v1.JoinRequestH\x00R\x04join\x128\n" +
-	"\x05renew\x18\x02 \x01(\v2 .postroad.issuer.v1.RenewRequestH\x00R\x05renewB\x06\n" +
-	"\x04kind\"\xc4\x01\n" +
+	"\x05renew\x18\x02 \x01(\v2 .postroad.issuer.v1.RenewRequestH\x00R\x05renew\x12D\n" +
+	"\tendpoints\x18\x03 \x01(\v2$.postroad.issuer.v1.EndpointsRequestH\x00R\tendpointsB\x06\n" +
+	"\x04kind\"\x8b\x02\n" +
 	"\x05Reply\x12\x1a\n" +
 	"\arefusal\x18\x01 \x01(\tH\x00R\arefusal\x12\x1c\n" +
 	"\breferral\x18\x02 \x01(\tH\x00R\breferral\x12:\n" +
 	"\x06joined\x18\x03 \x01(\v2 .postroad.issuer.v1.JoinResponseH\x00R\x06joined\x12=\n" +
-	"\arenewed\x18\x04 \x01(\v2!.postroad.issuer.v1.RenewResponseH\x00R\arenewedB\x06\n" +
+	"\arenewed\x18\x04 \x01(\v2!.postroad.issuer.v1.RenewResponseH\x00R\arenewed\x12E\n" +
+	"\tendpoints\x18\x05 \x01(\v2%.postroad.issuer.v1.EndpointsResponseH\x00R\tendpointsB\x06\n" +
 	"\x04kind\"\x87\x01\n" +
 	"\vJoinRequest\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x16\n" +
@@ -967,7 +1086,10 @@ const file_postroad_issuer_v1_issuer_proto_rawDesc = "" +
 	"\fmember_chain\x18\f \x01(\fR\vmemberChain\"\x0e\n" +
 	"\fRenewRequest\"%\n" +
 	"\rRenewResponse\x12\x14\n" +
-	"\x05chain\x18\x01 \x01(\fR\x05chain2\xcc\x01\n" +
+	"\x05chain\x18\x01 \x01(\fR\x05chain\"\x12\n" +
+	"\x10EndpointsRequest\"'\n" +
+	"\x11EndpointsResponse\x12\x12\n" +
+	"\x04urls\x18\x01 \x03(\tR\x04urls2\xcc\x01\n" +
 	"\rIssuerService\x12^\n" +
 	"\vCreateToken\x12&.postroad.issuer.v1.CreateTokenRequest\x1a'.postroad.issuer.v1.CreateTokenResponse\x12[\n" +
 	"\n" +
@@ -985,7 +1107,7 @@ func file_postroad_issuer_v1_issuer_proto_rawDescGZIP() []byte {
 	return file_postroad_issuer_v1_issuer_proto_rawDescData
 }
 
-var file_postroad_issuer_v1_issuer_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_postroad_issuer_v1_issuer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_postroad_issuer_v1_issuer_proto_goTypes = []any{
 	(*CreateTokenRequest)(nil),  // 0: postroad.issuer.v1.CreateTokenRequest
 	(*MemberAddresses)(nil),     // 1: postroad.issuer.v1.MemberAddresses
@@ -999,23 +1121,27 @@ var file_postroad_issuer_v1_issuer_proto_goTypes = []any{
 	(*JoinResponse)(nil),        // 9: postroad.issuer.v1.JoinResponse
 	(*RenewRequest)(nil),        // 10: postroad.issuer.v1.RenewRequest
 	(*RenewResponse)(nil),       // 11: postroad.issuer.v1.RenewResponse
+	(*EndpointsRequest)(nil),    // 12: postroad.issuer.v1.EndpointsRequest
+	(*EndpointsResponse)(nil),   // 13: postroad.issuer.v1.EndpointsResponse
 }
 var file_postroad_issuer_v1_issuer_proto_depIdxs = []int32{
 	1,  // 0: postroad.issuer.v1.CreateTokenRequest.member:type_name -> postroad.issuer.v1.MemberAddresses
 	8,  // 1: postroad.issuer.v1.Petition.join:type_name -> postroad.issuer.v1.JoinRequest
 	10, // 2: postroad.issuer.v1.Petition.renew:type_name -> postroad.issuer.v1.RenewRequest
-	9,  // 3: postroad.issuer.v1.Reply.joined:type_name -> postroad.issuer.v1.JoinResponse
-	11, // 4: postroad.issuer.v1.Reply.renewed:type_name -> postroad.issuer.v1.RenewResponse
-	1,  // 5: postroad.issuer.v1.JoinResponse.member:type_name -> postroad.issuer.v1.MemberAddresses
-	0,  // 6: postroad.issuer.v1.IssuerService.CreateToken:input_type -> postroad.issuer.v1.CreateTokenRequest
-	3,  // 7: postroad.issuer.v1.IssuerService.PrepareKey:input_type -> postroad.issuer.v1.PrepareKeyRequest
-	2,  // 8: postroad.issuer.v1.IssuerService.CreateToken:output_type -> postroad.issuer.v1.CreateTokenResponse
-	4,  // 9: postroad.issuer.v1.IssuerService.PrepareKey:output_type -> postroad.issuer.v1.PrepareKeyResponse
-	8,  // [8:10] is the sub-list for method output_type
-	6,  // [6:8] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	12, // 3: postroad.issuer.v1.Petition.endpoints:type_name -> postroad.issuer.v1.EndpointsRequest
+	9,  // 4: postroad.issuer.v1.Reply.joined:type_name -> postroad.issuer.v1.JoinResponse
+	11, // 5: postroad.issuer.v1.Reply.renewed:type_name -> postroad.issuer.v1.RenewResponse
+	13, // 6: postroad.issuer.v1.Reply.endpoints:type_name -> postroad.issuer.v1.EndpointsResponse
+	1,  // 7: postroad.issuer.v1.JoinResponse.member:type_name -> postroad.issuer.v1.MemberAddresses
+	0,  // 8: postroad.issuer.v1.IssuerService.CreateToken:input_type -> postroad.issuer.v1.CreateTokenRequest
+	3,  // 9: postroad.issuer.v1.IssuerService.PrepareKey:input_type -> postroad.issuer.v1.PrepareKeyRequest
+	2,  // 10: postroad.issuer.v1.IssuerService.CreateToken:output_type -> postroad.issuer.v1.CreateTokenResponse
+	4,  // 11: postroad.issuer.v1.IssuerService.PrepareKey:output_type -> postroad.issuer.v1.PrepareKeyResponse
+	10, // [10:12] is the sub-list for method output_type
+	8,  // [8:10] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_postroad_issuer_v1_issuer_proto_init() }
@@ -1026,12 +1152,14 @@ func file_postroad_issuer_v1_issuer_proto_init() {
 	file_postroad_issuer_v1_issuer_proto_msgTypes[6].OneofWrappers = []any{
 		(*Petition_Join)(nil),
 		(*Petition_Renew)(nil),
+		(*Petition_Endpoints)(nil),
 	}
 	file_postroad_issuer_v1_issuer_proto_msgTypes[7].OneofWrappers = []any{
 		(*Reply_Refusal)(nil),
 		(*Reply_Referral)(nil),
 		(*Reply_Joined)(nil),
 		(*Reply_Renewed)(nil),
+		(*Reply_Endpoints)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1039,7 +1167,7 @@ func file_postroad_issuer_v1_issuer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_issuer_v1_issuer_proto_rawDesc), len(file_postroad_issuer_v1_issuer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
