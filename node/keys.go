@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/border/keyring"
+	"github.com/postroad/postroad/node/cluster/changes"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/pipeline"
 	"github.com/postroad/postroad/store/catalog"
@@ -14,7 +15,7 @@ import (
 
 func (n *Node) rotateKeys(p *parts, d *etcd.Directory, c *catalog.Catalog, pipe *pipeline.Pipeline) *keyring.Keyring {
 	k := keyring.New(keyring.Config{
-		Directory: d, Catalog: c, Logger: n.log.Named("keys"),
+		Directory: changes.Client{Directory: d}, Catalog: c, Logger: n.log.Named("keys"),
 		// The server that would read a source which names none: the first inside that is up.
 		MyTurn: func() bool { return c.Config().SourceReader(nil, n.isUp(pipe.Links)) == n.cfg.Name },
 		TXT: func(ctx context.Context, name string) ([]string, time.Duration, error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin"
 	"github.com/postroad/postroad/node/admin/operator"
+	"github.com/postroad/postroad/node/cluster/changes"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/cluster/issuer"
 	"github.com/postroad/postroad/node/cluster/reach"
@@ -337,8 +338,8 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 	a, err := admin.New(admin.Config{
 		Socket: n.cfg.AdminSocket, Listener: l, TLS: n.identity.ServerTLS(), Admits: n.admits(v.catalog), Verify: n.identity.Verify, FromNode: n.fromNode,
 		Delegated: n.identity.Delegated, Hashed: v.hashed, Certificate: n.identity.Certificate, Console: web.forAPI(),
-		ClientTLS: n.identity.ClientTLS, Dial: n.hosts.Dial, Node: v, Directory: v.directory, Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"),
-		Top: n.topOf(v.stages.Tracking), ACME: v.stages.ACME,
+		ClientTLS: n.identity.ClientTLS, Dial: n.hosts.Dial, Node: v, Directory: changes.Client{Directory: v.directory},
+		Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"), Top: n.topOf(v.stages.Tracking), ACME: v.stages.ACME,
 
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
 		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Connections: n.connections,

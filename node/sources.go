@@ -10,6 +10,7 @@ import (
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/linkstate"
+	"github.com/postroad/postroad/node/cluster/changes"
 	"github.com/postroad/postroad/node/cluster/dirsync"
 	"github.com/postroad/postroad/node/cluster/gossip"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -34,7 +35,8 @@ func (n *Node) isUp(links *gossip.Runner) func(directory.Server) bool {
 
 func (n *Node) followSources(p *parts, d *etcd.Directory, c *catalog.Catalog, links *gossip.Runner, metrics prometheus.Registerer) *dirsync.Runner {
 	r := dirsync.New(dirsync.Config{
-		Self: n.cfg.Name, Directory: sourceDirectory{d, n.cfg.Name}, Revision: c.Revision, Metrics: metrics, Logger: n.log.Named("sources"),
+		Self: n.cfg.Name, Directory: sourceDirectory{changes.Client{Directory: d}, n.cfg.Name},
+		Revision: c.Revision, Metrics: metrics, Logger: n.log.Named("sources"),
 		Turn: func(s *directoryv1.DirectorySource) string { return c.Config().SourceReader(s, n.isUp(links)) },
 		Open: func(s *directoryv1.DirectorySource) (dirsync.Reader, error) { return ldap.NewReader(s) },
 	})
@@ -47,7 +49,7 @@ func (n *Node) followSources(p *parts, d *etcd.Directory, c *catalog.Catalog, li
 
 // sourceDirectory is the directory for writes that nobody attends.
 type sourceDirectory struct {
-	*etcd.Directory
+	changes.Client
 	node string
 }
 
@@ -65,7 +67,7 @@ func (d sourceDirectory) ImportSource(ctx context.Context, req *directoryv1.Impo
 	if why := d.Refused(); why != "" {
 		return directory.Imported{}, fmt.Errorf("%w: %s", directory.ErrUnavailable, why)
 	}
-	res, err := d.Directory.ImportSource(ctx, req)
+	res, err := d.Client.ImportSource(ctx, req)
 	if errors.As(err, new(protocol.UnsignedError)) {
 		err = fmt.Errorf(string(phrase.ChangesWait)+", because %s may not write to etcd by itself (security: strict, --nodes-read-only or the perimeter); "+
 			"run `postroadctl source sync %s` regularly with an administrator's context (`--context`); "+

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/postroad/postroad/node/admin"
+	"github.com/postroad/postroad/node/cluster/changes"
 	"github.com/postroad/postroad/node/cluster/trustsync"
 	"github.com/postroad/postroad/store/etcd"
 )
@@ -14,5 +15,5 @@ func (n *Node) followTrust(p *parts, d *etcd.Directory) {
 }
 
 func (n *Node) adminTrust(d *etcd.Directory) admin.Trust {
-	return admin.Trust{Identity: n.identity, Store: d, Members: d.MemberCertificates, Issued: n.issuer.Issued}
+	return admin.Trust{Identity: n.identity, Store: changes.Client{Directory: d}, Members: d.MemberCertificates, Issued: n.issuer.Issued}
 }

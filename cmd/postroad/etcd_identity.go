@@ -5,8 +5,12 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/postroad/postroad/node/cluster/changes"
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
+	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
+	"github.com/postroad/postroad/store/etcd"
+	"github.com/postroad/postroad/store/etcd/protocol"
 )
 
 // openMember gives a member its certificates. It returns nil if they come from an authority that
@@ -21,10 +25,20 @@ func openMember(c *member.Config, f trust.Files) (*trust.Identity, error) {
 		return nil, err
 	}
 	c.Identity, c.Perimeter.Organization = id, id.Name.Organization
+	c.Changes = changeService
 	return id, nil
 }
 
 func isForeign(f trust.Files) bool {
 	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
 	return err == nil && !slices.ContainsFunc(pair.Leaf.URIs, func(u *url.URL) bool { return u.Scheme == "postroad" })
+}
+
+// localDirectory is the directory inside a member's process.
+func localDirectory(l member.Local) *etcd.Directory {
+	return etcd.Over(l.Client, l.Identity.Name.Organization, l.Log)
+}
+
+func changeService(l member.Local) changev1.ChangeServiceServer {
+	return &changes.Service{Directory: localDirectory(l), Keys: protocol.KeysOf(l.Identity.Name.Organization), Asker: l.Asker, Log: l.Log}
 }

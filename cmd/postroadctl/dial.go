@@ -59,7 +59,7 @@ func (d *dialer) dial(ctx context.Context, warn func([]string)) (*grpc.ClientCon
 			if d.node != "" && !strings.EqualFold(d.node, n.Name) {
 				continue
 			}
-			if conn := answering(ctx, n.AdminSocket, signing(by, n.Name)...); conn != nil {
+			if conn := answering(ctx, n.AdminSocket, client.Signing(by, n.Name)...); conn != nil {
 				d.asked = n.Name
 				return conn, nil
 			}
@@ -156,7 +156,7 @@ func (d *dialer) dialTo(ctx context.Context, endpoint string) (*grpc.ClientConn,
 		return nil, fmt.Errorf("endpoint %s: over TCP the admin API wants your certificate: choose a context with "+
 			"--context ('postroadctl user add' makes one), or give --ca, --cert and --key", endpoint)
 	}
-	return connect("passthrough:///"+endpoint, watched{credentials.NewTLS(id.ClientTLS(""))}, grpc.WithPerRPCCredentials(delegate{by: id}))
+	return connect("passthrough:///"+endpoint, watched{credentials.NewTLS(id.ClientTLS(""))}, client.Signing(id, "")...)
 }
 
 // watched ends a command that waits or follows when the node's host is gone.
@@ -216,46 +216,5 @@ func (d *dialer) signed(ctx context.Context, conn *grpc.ClientConn, socket strin
 	if err != nil {
 		return nil, err
 	}
-	return connect(socket, insecure.NewCredentials(), signing(by, s.GetName())...)
+	return connect(socket, insecure.NewCredentials(), client.Signing(by, s.GetName())...)
 }
-
-// signing returns the options that sign calls over the socket of the named node.
-func signing(by *trust.Identity, node string) []grpc.DialOption {
-	if by == nil {
-		return nil
-	}
-	return []grpc.DialOption{grpc.WithPerRPCCredentials(delegate{by, node})}
-}
-
-// delegate adds a signed delegation to each call. With it the node may carry out that call for the
-// user at etcd and at other nodes.
-type delegate struct {
-	by   *trust.Identity
-	node string // at a socket; over TCP its certificate says it
-}
-
-func (d delegate) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
-	r, _ := credentials.RequestInfoFromContext(ctx)
-	if !d.by.Name.Role.MayDelegate(r.Method) {
-		return nil, nil
-	}
-	node := trust.Name{Organization: d.by.Name.Organization, Role: trust.RoleServer, Name: d.node}
-	if t, ok := r.AuthInfo.(credentials.TLSInfo); ok {
-		var err error
-		if node, err = trust.NameOf(t.State.PeerCertificates[0]); err != nil {
-			return nil, err
-		}
-	}
-	written, err := d.by.Delegate(node, r.Method, time.Now())
-	if err != nil {
-		return nil, nil // a call that needs the delegation is refused with a reason
-	}
-	md := map[string]string{trust.DelegationKey: string(written)}
-	if node.Name = client.Onward(ctx); node.Name != "" {
-		written, err = d.by.Delegate(node, r.Method, time.Now())
-		md[trust.OnwardKey] = string(written)
-	}
-	return md, err
-}
-
-func (d delegate) RequireTransportSecurity() bool { return d.node == "" }

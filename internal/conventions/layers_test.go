@@ -110,7 +110,9 @@ var rules = []rule{
 	{pkg: "node/cluster/issuer", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
-	{pkg: "node/cluster/member", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
+	{pkg: "node/cluster/changes", imports: []string{"node/cluster/judge", "node/cluster/trust", "node/cluster/trustsync", "proto/", "store/directory", "store/etcd/"}},
+	{pkg: "node/cluster/judge", imports: []string{"node/cluster/trust", "proto/", "store/directory"}, not: impure},
+	{pkg: "node/cluster/member", imports: []string{"node/cluster/judge", "node/cluster/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "node/cluster/reach", imports: []string{"node/cluster/transport", "store/safefile"}},
 	{pkg: "node/cluster/recovery", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/directory/document", "store/safefile", "store/textfile"}},
 	{pkg: "node/cluster/topo", imports: []string{"linkstate", "node/mail", "proto/", "routing", "store/directory"}, not: impure},
@@ -185,7 +187,7 @@ var rules = []rule{
 	{pkg: "cmd/buildinfo"},
 	{pkg: "cmd/contexts", imports: []string{"node/cluster/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
-	{pkg: "cmd/postroad/", imports: []string{"cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroad/", imports: []string{"cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/cluster/changes", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/postroadctl/", imports: []string{"cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests
@@ -200,7 +202,7 @@ var rules = []rule{
 // owners are the only packages that may use gRPC, etcd and Pebble. The etcd client's
 // errors are gRPC's, and so are its redial settings.
 var owners = map[string][]string{
-	"google.golang.org/grpc": {"store/etcd/", "node/cluster/cutoff", "node/cluster/gossip", "node/cluster/member", "node/cluster/trust/trusttest", "node/secondcopy", "node/admin", "node/admin/client", "node/admin/console", "cmd/postroadctl/", "cmd/postroad/", "proto/"},
+	"google.golang.org/grpc": {"store/etcd/", "node/cluster/changes", "node/cluster/cutoff", "node/cluster/gossip", "node/cluster/member", "node/cluster/trust/trusttest", "node/secondcopy", "node/admin", "node/admin/client", "node/admin/console", "cmd/postroadctl/", "cmd/postroad/", "proto/"},
 	"go.etcd.io/etcd":        {"store/etcd/", "node/cluster/member"},
 	"go.etcd.io/etcd/server": {"node/cluster/member"},
 	"github.com/cockroachdb": {"store/spool/", "store/catalog", "deploy/bench"},

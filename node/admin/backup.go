@@ -116,7 +116,9 @@ func (d *directoryService) Restore(s grpc.BidiStreamingServer[directoryv1.Restor
 // keepsServer refuses a backup without the Server of the node that restores it. etcd would shut that
 // node out, and on a new host no other node is left to take the restore back.
 func keepsServer(objs []*directoryv1.Object, name string) error {
-	if slices.ContainsFunc(objs, func(o *directoryv1.Object) bool { return o.GetServer() != nil && strings.EqualFold(o.GetMetadata().GetName(), name) }) {
+	if slices.ContainsFunc(objs, func(o *directoryv1.Object) bool {
+		return o.GetServer() != nil && strings.EqualFold(o.GetMetadata().GetName(), name)
+	}) {
 		return nil
 	}
 	return status.Errorf(codes.FailedPrecondition, "the backup has no Server/%s, so the restore would shut out the node that makes it; nothing was changed. "+

@@ -123,18 +123,18 @@ func New(cfg Config) (*Server, error) {
 			return nil, err
 		}
 		s.add(l, grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.Creds(socketCredentials{}),
-			grpc.ChainUnaryInterceptor(fromSocket, s.spelled, s.logged), grpc.ChainStreamInterceptor(s.fromSocketStream, s.loggedStream)))
+			grpc.ChainUnaryInterceptor(recorded, fromSocket, s.spelled, s.logged), grpc.ChainStreamInterceptor(recordedStream, s.fromSocketStream, s.loggedStream)))
 	}
 	if cfg.Listener != nil {
 		s.add(cfg.Listener, grpc.NewServer(
 			grpc.MaxRecvMsgSize(maxRequest), grpc.Creds(portCredentials(cfg.TLS, cfg.Issuer, cfg.Connections)),
-			grpc.ChainUnaryInterceptor(s.authorized, s.spelled, s.logged),
-			grpc.ChainStreamInterceptor(s.authorizedStream, s.loggedStream)))
+			grpc.ChainUnaryInterceptor(recorded, s.authorized, s.spelled, s.logged),
+			grpc.ChainStreamInterceptor(recordedStream, s.authorizedStream, s.loggedStream)))
 	}
 	if cfg.Console != nil {
 		s.inside = newInsideListener()
 		s.add(s.inside, grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.Creds(insideCredentials{socketCredentials{}}),
-			grpc.ChainUnaryInterceptor(s.authorized, s.spelled, s.logged), grpc.ChainStreamInterceptor(s.authorizedStream, s.loggedStream)))
+			grpc.ChainUnaryInterceptor(recorded, s.authorized, s.spelled, s.logged), grpc.ChainStreamInterceptor(recordedStream, s.authorizedStream, s.loggedStream)))
 	}
 	return s, nil
 }

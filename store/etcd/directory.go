@@ -52,6 +52,11 @@ type Config struct {
 	Logger *zap.Logger
 }
 
+const (
+	defaultRequestTimeout = 3 * time.Second
+	defaultHeartbeat      = 5 * time.Second
+)
+
 // maxRedial is how long after etcd's return a client may still not notice.
 const maxRedial = time.Second
 
@@ -70,6 +75,8 @@ type Directory struct {
 	streams        atomic.Int64 // watch streams opened so far
 	salt           lastSalt
 	own            ownCluster
+	local          bool // inside a member's process, see Over
+	commission     Commission
 }
 
 // Open makes a client. It does not connect: a node must start while etcd is
@@ -81,8 +88,8 @@ func Open(ctx context.Context, c Config) (*Directory, error) {
 	}
 	d := &Directory{
 		keys:           protocol.KeysOf(c.Organization),
-		requestTimeout: cmp.Or(c.RequestTimeout, 3*time.Second),
-		heartbeat:      cmp.Or(c.Heartbeat, 5*time.Second),
+		requestTimeout: cmp.Or(c.RequestTimeout, defaultRequestTimeout),
+		heartbeat:      cmp.Or(c.Heartbeat, defaultHeartbeat),
 		log:            cmp.Or(c.Logger, zap.NewNop()),
 	}
 	client, err := clientv3.New(clientv3.Config{
@@ -130,7 +137,9 @@ func (c Config) dialer() func(context.Context, string) (net.Conn, error) {
 // with another etcd that has come up at the same address.
 func (d *Directory) countStreams(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
 	streamer grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	d.streams.Add(1)
+	if strings.HasPrefix(method, "/etcdserverpb.") {
+		d.streams.Add(1)
+	}
 	return streamer(ctx, desc, cc, method, opts...)
 }
 
@@ -157,9 +166,13 @@ func (d *Directory) touched() { d.contact.Store(time.Now().UnixNano()) }
 func (d *Directory) txn(ctx context.Context, cmps []clientv3.Cmp, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.requestTimeout)
 	defer cancel()
+	cmps, ops, ticket := d.withTicket(cmps, ops)
 	resp, err := d.client.Txn(ctx).If(cmps...).Then(ops...).Commit()
 	if err != nil {
 		return nil, classify(err)
+	}
+	if ticket && resp.Succeeded {
+		d.commission.Ticket = ""
 	}
 	d.touched()
 	return resp, nil

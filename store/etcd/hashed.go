@@ -30,7 +30,8 @@ func (l *lastSalt) note(header metadata.MD) {
 
 func (l *lastSalt) unary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	var header metadata.MD
-	err := call(metadata.AppendToOutgoingContext(ctx, protocol.ReadsHashesKey, "1"), method, req, reply, cc, append(slices.Clip(opts), grpc.Header(&header))...)
+	ctx = metadata.AppendToOutgoingContext(ctx, protocol.ReadsHashesKey, "1", protocol.ProposesKey, "1")
+	err := call(ctx, method, req, reply, cc, append(slices.Clip(opts), grpc.Header(&header))...)
 	if err == nil && ctx.Value(saltless{}) == nil {
 		l.note(header)
 	}

@@ -40,6 +40,11 @@ type record struct {
 
 // logged commits a plan with its entry.
 func (d *Directory) logged(ctx context.Context, r *record, p *plan, commit func() (int64, error)) (int64, error) {
+	if judge := d.commission.Judge; judge != nil {
+		if err := judge(p.config, p.changes); err != nil {
+			return 0, err
+		}
+	}
 	if err := d.describe(ctx, r, p); err != nil {
 		return 0, err
 	}

@@ -18,9 +18,9 @@ import (
 // ConsoleSessionLife is how long a session of the web console lasts at most.
 const ConsoleSessionLife = 8 * time.Hour
 
-// consoleActions are the calls with which the web console changes something. The list limits the
-// console, but not a compromised node: an administrator's signature for any change of the
-// configuration lets the node read and write all of etcd, including secrets and the trust record.
+// consoleActions are the calls with which the web console changes something. Their permits have no
+// digest, so a compromised node can make any change that these calls can make, short of lowering a
+// protection or getting a secret.
 var consoleActions = []string{
 	directoryv1.DirectoryService_Apply_FullMethodName,
 	directoryv1.DirectoryService_ApplyAll_FullMethodName,
@@ -55,8 +55,9 @@ func ConsoleLink(ctx context.Context, conn grpc.ClientConnInterface, by *trust.I
 			if !by.Name.Role.MayDelegate(method) {
 				continue
 			}
+			permit := trust.Permit{Node: node.String(), Method: method, Session: true}
 			// A delegation lasts some minutes beyond the given time, which covers the link's own life.
-			if req.Delegations[method], err = by.Delegate(node, method, now.Add(ConsoleSessionLife)); err != nil {
+			if req.Delegations[method], err = by.Sign(permit, now.Add(ConsoleSessionLife)); err != nil {
 				return nil, err
 			}
 		}

@@ -59,20 +59,21 @@ func exchange[Q, A any, T proto.Message](ctx context.Context, timeout time.Durat
 	open func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[Q, A], error),
 	first *Q, list []T, wrap func([]T) *Q, take func(*A),
 ) error {
-	return inParts(ctx, timeout, func(ctx context.Context, again func()) error {
+	var messages []proto.Message
+	if first != nil {
+		messages = append(messages, any(first).(proto.Message))
+	}
+	for part := range directory.Parts(list) {
+		messages = append(messages, any(wrap(part)).(proto.Message))
+	}
+	return inParts(announce(ctx, messages...), timeout, func(ctx context.Context, again func()) error {
 		s, err := open(ctx)
 		if err != nil {
 			return err
 		}
-		if first != nil {
-			err = s.Send(first)
-		}
-		for part := range directory.Parts(list) {
-			if err != nil {
-				break
-			}
+		for i := 0; i < len(messages) && err == nil; i++ {
 			again()
-			err = s.Send(wrap(part))
+			err = s.SendMsg(messages[i])
 		}
 		if err != nil && !errors.Is(err, io.EOF) { // after EOF Recv says why
 			return err
@@ -86,7 +87,7 @@ func exchange[Q, A any, T proto.Message](ctx context.Context, timeout time.Durat
 func fetch[Q, A any](ctx context.Context, timeout time.Duration,
 	open func(context.Context, *Q, ...grpc.CallOption) (grpc.ServerStreamingClient[A], error), req *Q, take func(*A)) error {
 	return inParts(ctx, timeout, func(ctx context.Context, again func()) error {
-		s, err := open(ctx, req)
+		s, err := open(announce(ctx, any(req).(proto.Message)), req)
 		if err != nil {
 			return err
 		}

@@ -41,7 +41,7 @@ func Source(ctx context.Context, conn grpc.ClientConnInterface, req *directoryv1
 }
 
 // SyncSource has an LDAP source read now. It first asks which node reads the source, because an
-// administrator's delegation must name the node that writes; see Onward.
+// administrator's delegation must name the node that writes.
 func SyncSource(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInterface,
 	req *directoryv1.SyncSourceRequest) (*directoryv1.ImportResponse, error) {
 	sum := &directoryv1.ImportResponse{}
@@ -51,7 +51,7 @@ func SyncSource(ctx context.Context, timeout time.Duration, conn grpc.ClientConn
 			return err
 		}
 		req.Name = source.GetName()
-		s, err := directoryv1.NewSourceServiceClient(conn).SyncSource(context.WithValue(ctx, onwardKey{}, source.GetReader()), req)
+		s, err := directoryv1.NewSourceServiceClient(conn).SyncSource(context.WithValue(announce(ctx, req), onwardKey{}, source.GetReader()), req)
 		if err != nil {
 			return err
 		}
@@ -60,11 +60,5 @@ func SyncSource(ctx context.Context, timeout time.Duration, conn grpc.ClientConn
 	})
 }
 
-// Onward returns the node to which the call with this context will be forwarded, or "". The
-// credentials of a connection use it to sign a delegation for that node.
-func Onward(ctx context.Context) string {
-	node, _ := ctx.Value(onwardKey{}).(string)
-	return node
-}
-
+// onwardKey holds the node to which a call will be forwarded, so that it gets a permit too.
 type onwardKey struct{}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/cluster/trust"
+	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	"github.com/postroad/postroad/store/etcd/protocol"
 )
 
@@ -149,6 +150,9 @@ func (a *admission) unary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	if err == nil {
 		a.noteMembership(ctx, c, req)
 	}
+	if _, ok := resp.(*pb.TxnResponse); ok && err == nil { // it has passed a majority, so the mark will not hang
+		a.noteProposer(ctx, c)
+	}
 	if t, ok := resp.(*pb.TxnResponse); !protocol.Reads(req) && (!ok || t.GetSucceeded()) {
 		a.log.Info("admin_change", zap.String("method", info.FullMethod), zap.String("who", c.cert.Subject.CommonName), zap.Error(err))
 	}
@@ -183,13 +187,16 @@ func (a *admission) stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	if view != nil {
 		return view.refusal()
 	}
+	if info.FullMethod == changev1.ChangeService_Change_FullMethodName {
+		return a.holdingStore(srv, stream, next) // the service asks the judge
+	}
 	if err := a.refuseWrite(ctx, c, nil); err != nil {
 		return err
 	}
 	return next(srv, stream)
 }
 
-// watching is the only stream that a node needs.
+// watching is the only one of etcd's streams that a node needs.
 const watching = "/etcdserverpb.Watch/Watch"
 
 // caller identifies the sender of a request.

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/postroad/postroad/node/cluster/trust"
+	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	"github.com/postroad/postroad/store/etcd/protocol"
 )
 
@@ -60,6 +61,10 @@ type Config struct {
 	// itself sets. The member warns of names in Perimeter that match no Server.
 	NodesReadOnly bool
 	Perimeter     Perimeter
+	// Changes, if not nil, returns the service that makes the changes of nodes. It needs an Identity.
+	Changes func(Local) changev1.ChangeServiceServer
+	// Jobs run from the moment at which the member answers until it stops. They need an Identity.
+	Jobs []func(context.Context, Local)
 	// Quota is the size of the database, in octets, from which on etcd refuses changes; 0: 8 GiB.
 	Quota int64
 	// Logger gets etcd's warnings and errors; nil: none.
@@ -165,13 +170,14 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	select {
 	case <-e.Server.ReadyNotify():
 		if started.ports != nil {
-			started.ports.serveClients(e.Server, cfg.GRPCAdditionalServerOptions)
+			started.ports.serveClients(e.Server, cfg.GRPCAdditionalServerOptions, c.Changes)
 		}
 		if err = cmp.Or(c.closeRequests(), c.promote(ctx, cfg, e.Server)); err != nil {
 			break
 		}
 		c.announcePeerAddress(ctx, cfg, e.Server)
 		started.attend(running, c.Perimeter, cmp.Or(c.Logger, zap.NewNop()))
+		started.runJobs(running, admitted, c.Jobs)
 		return started, nil
 	case <-e.Server.StopNotify():
 		err = errRemoved // that alone stops it without an error

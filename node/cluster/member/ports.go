@@ -30,6 +30,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/node/cluster/trust"
+	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 )
 
 const (
@@ -126,8 +127,11 @@ func asksAsRemoved(s *etcdserver.EtcdServer, r *http.Request) bool {
 
 // serveClients lets every certificate of the organisation through the handshake, so that the
 // answer to each request can say why it is refused.
-func (p *ports) serveClients(s *etcdserver.EtcdServer, options []grpc.ServerOption) {
+func (p *ports) serveClients(s *etcdserver.EtcdServer, options []grpc.ServerOption, changes func(Local) changev1.ChangeServiceServer) {
 	p.grpc = v3rpc.Server(s, nil, nil, options...)
+	if changes != nil {
+		changev1.RegisterChangeServiceServer(p.grpc, changes(p.admitted.local()))
+	}
 	pages := http.NewServeMux()
 	etcdhttp.HandleDebug(pages)
 	etcdhttp.HandleVersion(pages, s)

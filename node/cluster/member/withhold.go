@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"slices"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	mvccpb "go.etcd.io/etcd/api/v3/mvccpb"
@@ -15,7 +14,7 @@ import (
 // has signed for it.
 func (a *admission) withholds(ctx context.Context, delegations []string) bool {
 	c, err := a.caller(ctx)
-	return err != nil || a.inPerimeter(c) && !a.identity.MayReadKeys(c.cert, delegations, time.Now())
+	return err != nil || a.inPerimeter(c) && !a.readsSecrets(ctx, c, delegations)
 }
 
 // withholdsFromStream is withholds for each message of a stream that c has opened. The last verdict

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"sync"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	mvccpb "go.etcd.io/etcd/api/v3/mvccpb"
@@ -17,7 +16,7 @@ import (
 )
 
 // In a strict organisation, a member gives the private DKIM keys only to servers that sign, and to
-// a node that works for an administrator at that moment.
+// a node that makes a backup for an administrator.
 
 // ofDKIM is in the keys of all DKIM keys, whatever organisation has them.
 var ofDKIM = []byte("/object/config/" + directory.KindDKIMKey + "/")
@@ -32,7 +31,7 @@ func (a *admission) getsDKIM(ctx context.Context, delegations []string) bool {
 		return true
 	}
 	c, err := a.caller(ctx)
-	return err == nil && (c.standing == isAdministrator || a.signs(ctx, c.Name) || a.identity.MayReadKeys(c.cert, delegations, time.Now()))
+	return err == nil && (c.standing == isAdministrator || a.signs(ctx, c.Name) || a.readsSecrets(ctx, c, delegations))
 }
 
 // signs need not read at one revision, because a node asks again after each change of these kinds.

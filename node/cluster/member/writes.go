@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
-	"github.com/postroad/postroad/internal/phrase"
+	"github.com/postroad/postroad/node/cluster/judge"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd/protocol"
@@ -25,23 +24,31 @@ func (a *admission) refuseWrite(ctx context.Context, c caller, req any) error {
 	if err != nil || why == "" {
 		return err
 	}
-	if delegations := a.delegations(ctx); len(delegations) > 0 {
-		return protocol.Denied(a.identity.MayWriteDirectory(c.cert, delegations, time.Now()))
+	if len(a.delegations(ctx)) > 0 {
+		return protocol.Denied(a.refuseSigned(ctx, c, req))
 	}
-	return protocol.Unsigned(why + ", and " + string(phrase.Unsigned) + " this change; " +
-		"use an administrator's context (`--context`), or give postroadctl an administrator's --ca, --cert and --key")
+	return protocol.Unsigned(judge.UnsignedError(why).Error())
+}
+
+// guarded says why a host may change nothing by itself, apart from its duties. It is empty if the
+// host may. All settings that take this right away meet here.
+func (a *admission) guarded(ctx context.Context, c caller) (why string) {
+	switch {
+	case a.strict(ctx):
+		return "the organisation has `security: strict`, so nodes may only read the directory"
+	case a.nodesReadOnly:
+		return "nodes may only read the directory here (--nodes-read-only)"
+	case a.inPerimeter(c):
+		return fmt.Sprintf("Server/%s is in the perimeter, where nodes may only read the directory", c.Name)
+	}
+	return ""
 }
 
 // needsSignature says why a host may make a request only for an administrator. It is empty if the
 // host may make it by itself.
 func (a *admission) needsSignature(ctx context.Context, c caller, req any) (why string, err error) {
-	switch {
-	case a.strict(ctx):
-		return "the organisation has `security: strict`, so nodes may only read the directory", nil
-	case a.nodesReadOnly:
-		return "nodes may only read the directory here (--nodes-read-only)", nil
-	case a.inPerimeter(c):
-		return fmt.Sprintf("Server/%s is in the perimeter, where nodes may only read the directory", c.Name), nil
+	if why := a.guarded(ctx, c); why != "" {
+		return why, nil
 	}
 	switch r := req.(type) {
 	case *pb.MemberAddRequest, *pb.MemberUpdateRequest:

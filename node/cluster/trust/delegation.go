@@ -32,10 +32,21 @@ type delegation struct {
 	Signature   []byte `json:"signature"`
 }
 
-type permit struct {
+// Permit is what a person signs. Older versions read only its first three fields.
+type Permit struct {
 	Node   string    `json:"node"`   // its URI
 	Method string    `json:"method"` // as gRPC names it
 	Until  time.Time `json:"until"`
+	// Digest is that of the request, and Nonce lets the permit make only one change. Without them,
+	// it allows whatever its method can change.
+	Digest []byte `json:"digest,omitempty"`
+	Nonce  string `json:"nonce,omitempty"`
+	// DryRun repeats what the request says, because an older node does not show the request.
+	DryRun bool `json:"dry_run,omitempty"`
+	// Session marks a permit that was signed in advance for the web console.
+	Session bool `json:"session,omitempty"`
+
+	By Name `json:"-"` // the signer, once the signature is verified
 }
 
 // digest keeps the signature from being one of anything else: the key is for TLS too.
@@ -46,6 +57,12 @@ func (d delegation) digest() []byte {
 
 // Delegate lets a node do what the method is for.
 func (id *Identity) Delegate(node Name, method string, now time.Time) ([]byte, error) {
+	return id.Sign(Permit{Node: node.String(), Method: method}, now)
+}
+
+// Sign signs a permit that ends some minutes after now.
+func (id *Identity) Sign(p Permit, now time.Time) ([]byte, error) {
+	p.Until = now.Add(delegationLife)
 	own := id.now.Load().cert
 	key, ok := own.PrivateKey.(crypto.Signer)
 	if _, ecdsaKey := own.Leaf.PublicKey.(*ecdsa.PublicKey); !ok || !ecdsaKey {
@@ -53,7 +70,7 @@ func (id *Identity) Delegate(node Name, method string, now time.Time) ([]byte, e
 	}
 	d := delegation{Certificate: own.Leaf.Raw}
 	var err error
-	if d.Order, err = json.Marshal(permit{node.String(), method, now.Add(delegationLife)}); err != nil {
+	if d.Order, err = json.Marshal(p); err != nil {
 		return nil, err
 	}
 	if d.Signature, err = key.Sign(rand.Reader, d.digest(), crypto.SHA256); err != nil {
@@ -75,37 +92,46 @@ func (r Role) MayDelegate(method string) bool {
 // Delegated reads what an administrator or an operator lets the holder of a certificate do; an
 // error says why it is nothing.
 func (id *Identity) Delegated(written []byte, node *x509.Certificate, now time.Time) (by Name, method string, err error) {
+	p, err := id.Permit(written, node, now)
+	return p.By, p.Method, err
+}
+
+// Permit is [Identity.Delegated] with all that was signed.
+func (id *Identity) Permit(written []byte, node *x509.Certificate, now time.Time) (Permit, error) {
 	var d delegation
-	var o permit
+	var o Permit
 	if err := json.Unmarshal(written, &d); err != nil {
-		return Name{}, "", fmt.Errorf("delegation: %w", err)
+		return Permit{}, fmt.Errorf("delegation: %w", err)
 	}
 	c, err := x509.ParseCertificate(d.Certificate)
 	if err != nil {
-		return Name{}, "", fmt.Errorf("delegation: %w", err)
+		return Permit{}, fmt.Errorf("delegation: %w", err)
 	}
-	if by, err = id.Verify([]*x509.Certificate{c}); err != nil {
-		return Name{}, "", fmt.Errorf("delegation: %w", err)
+	by, err := id.Verify([]*x509.Certificate{c})
+	if err != nil {
+		return Permit{}, fmt.Errorf("delegation: %w", err)
 	}
 	if key, ok := c.PublicKey.(*ecdsa.PublicKey); !ok || !ecdsa.VerifyASN1(key, d.digest(), d.Signature) {
-		return Name{}, "", fmt.Errorf("delegation: %s has not signed it", by)
+		return Permit{}, fmt.Errorf("delegation: %s has not signed it", by)
 	}
 	if err := json.Unmarshal(d.Order, &o); err != nil {
-		return Name{}, "", fmt.Errorf("delegation: %w", err)
+		return Permit{}, fmt.Errorf("delegation: %w", err)
 	}
 	to, err := NameOf(node)
 	switch {
 	case err != nil:
-		return Name{}, "", err
+		return Permit{}, err
 	case !by.Role.MayDelegate(o.Method):
-		return Name{}, "", fmt.Errorf("delegation: %s is no administrator", by)
+		return Permit{}, fmt.Errorf("delegation: %s is no administrator", by)
 	case o.Node != to.String():
-		return Name{}, "", fmt.Errorf("delegation: is for %s, not for %s", o.Node, to)
+		return Permit{}, fmt.Errorf("delegation: is for %s, not for %s", o.Node, to)
 	case now.After(o.Until):
-		return Name{}, "", fmt.Errorf("delegation: ended at %s, here it is %s; ask again, and compare the clocks of both hosts",
+		return Permit{}, fmt.Errorf("delegation: ended at %s, here it is %s; ask again, and compare the clocks of both hosts",
 			o.Until.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
-	return by, o.Method, nil
+	// An older postroadctl does not mark the permits of a session, but only those last so long.
+	o.By, o.Session = by, o.Session || o.Digest == nil && o.Until.After(now.Add(2*delegationLife))
+	return o, nil
 }
 
 // Signer returns the certificate in a delegation that [Identity.Delegated] has accepted.
@@ -117,9 +143,8 @@ func Signer(written []byte) (*x509.Certificate, error) {
 	return x509.ParseCertificate(d.Certificate)
 }
 
-// MayWriteDirectory says why the holder of a certificate may not write into the directory at
-// this moment. Administrators may, and a node while an administrator has it do so, which the
-// delegation has to prove.
+// MayWriteDirectory says why the holder of a certificate may ask for no change of the directory at
+// this moment. Administrators may, and a node with a permit. Package judge says which change.
 func (id *Identity) MayWriteDirectory(holder *x509.Certificate, delegations []string, now time.Time) error {
 	// A host's connection has proved its whole chain, and outlasts a certificate that was renewed.
 	if !roleOf(holder).IsHost() {
@@ -136,17 +161,4 @@ func (id *Identity) MayWriteDirectory(holder *x509.Certificate, delegations []st
 		err = fmt.Errorf("delegation: %s does not change the directory", method)
 	}
 	return err
-}
-
-// MayReadKeys says whether the holder of a certificate needs the keys of accounts at this
-// moment, for an administrator who has it write into the directory or back it up.
-func (id *Identity) MayReadKeys(holder *x509.Certificate, delegations []string, now time.Time) bool {
-	if id.MayWriteDirectory(holder, delegations, now) == nil {
-		return true
-	}
-	if len(delegations) == 0 {
-		return false
-	}
-	_, method, err := id.Delegated([]byte(delegations[0]), holder, now)
-	return err == nil && rights[method].ReadsKeys
 }

@@ -34,10 +34,10 @@ type Rights struct {
 	// ReadsMail marks a call that returns the content of messages. A node may forward it only with
 	// an administrator's signature, even without signedOrders.
 	ReadsMail bool
-	// WritesDirectory makes etcd accept writes from a node that shows an administrator's
-	// delegation for this call, and show that node the password hashes.
+	// WritesDirectory marks a call whose permit covers the request. Package judge says what a member
+	// of etcd changes for a node that shows it.
 	WritesDirectory bool
-	// ReadsKeys makes etcd show such a node the password hashes, but accept no writes.
+	// ReadsKeys makes etcd show a node with a permit for this call all secrets.
 	ReadsKeys bool
 	// Impersonal marks a call whose answer names no person, so a server with hashedRecipients
 	// may make it.

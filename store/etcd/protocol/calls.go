@@ -13,6 +13,10 @@ import (
 const (
 	// ReadsHashesKey marks the request of a client that understands hashed recipients (decision 25).
 	ReadsHashesKey = "postroad-reads-hashes"
+	// ProposesKey marks the request of a client that has a member make its signed changes (decision 38).
+	ProposesKey = "postroad-proposes"
+	// RequestKey carries the signed request for the removal of a member.
+	RequestKey = "postroad-request-bin"
 	// SaltKey carries the salt in an answer whose recipients are hashed.
 	SaltKey = "postroad-salt"
 	// MemberKey marks a list of members that comes from `postroad etcd`. The addresses that another

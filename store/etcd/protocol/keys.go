@@ -2,7 +2,10 @@ package protocol
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
@@ -74,6 +77,26 @@ func (k Keys) Deposit(server string) string { return string(k) + "recovery/acme/
 
 // Hashed marks a server whose node has shown that it reads hashes.
 func (k Keys) Hashed(server string) string { return string(k) + "hashed/server/" + server }
+
+// Proposes marks a server whose node has shown that it lets a member make its signed changes.
+func (k Keys) Proposes(server string) string { return string(k) + "proposes/server/" + server }
+
+// Ticket says that a permit has been used for an operation. Tickets sort by the end of their permits.
+func (k Keys) Ticket(until time.Time, nonce, operation string) string {
+	return fmt.Sprintf("%sticket/%012d/%s/%s", k, until.Unix(), nonce, operation)
+}
+
+// ExpiredTickets is the range of the tickets whose permits have ended by the clock of every member.
+func (k Keys) ExpiredTickets(now time.Time) (from, to string) {
+	return string(k) + "ticket/", k.Ticket(now.Add(-24*time.Hour), "", "")
+}
+
+// IsBookkeeping reports whether a key is one that changes write beside the objects.
+func (k Keys) IsBookkeeping(key string) bool {
+	return slices.ContainsFunc([]string{"guard/", "touched/", "deleted/", "succeeds/", "log/", "identity"}, func(part string) bool {
+		return strings.HasPrefix(key, string(k)+part)
+	})
+}
 
 // Gap is the key of an event that the view cannot tell, because what was before it is compacted.
 func (k Keys) Gap() string { return k.Objects() + "gap" }

@@ -19,6 +19,9 @@ func (e UnsignedError) Error() string { return string(e) }
 // ErrNoServer is in a member's refusal of a certificate whose name no Server has.
 var ErrNoServer = errors.New("no Server has the name in this certificate")
 
+// ErrSpent refuses a permit that has made its change.
+var ErrSpent = errors.New("the signature has already been used for a change; `postroadctl directory log` shows it")
+
 // These details mark the gRPC status of the two refusals, so that clients need not read the text.
 const (
 	unsignedDetail = "unsigned write"

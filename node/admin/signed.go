@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/node/cluster/trust"
+)
+
+// recorded keeps a request that changes the directory as it has arrived, before any name in it is
+// corrected. The member of etcd compares it with the administrator's signature.
+func recorded(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+	if rights, _ := trust.RightsOf(info.FullMethod); rights.WritesDirectory {
+		call := &trust.Call{Method: info.FullMethod}
+		if err := call.Add(req.(proto.Message)); err != nil {
+			return nil, err
+		}
+		ctx = context.WithValue(ctx, trust.CallKey{}, call)
+	}
+	return next(ctx, req)
+}
+
+func recordedStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+	if rights, _ := trust.RightsOf(info.FullMethod); rights.WritesDirectory {
+		stream = recordingStream{stream, &trust.Call{Method: info.FullMethod}}
+	}
+	return next(srv, stream)
+}
+
+type recordingStream struct {
+	grpc.ServerStream
+	call *trust.Call
+}
+
+func (s recordingStream) Context() context.Context {
+	return context.WithValue(s.ServerStream.Context(), trust.CallKey{}, s.call)
+}
+
+func (s recordingStream) RecvMsg(m any) error {
+	if err := s.ServerStream.RecvMsg(m); err != nil {
+		return err
+	}
+	return s.call.Add(m.(proto.Message))
+}
