@@ -39,6 +39,7 @@ type admission struct {
 	keys          protocol.Keys
 	nodesReadOnly bool
 	perimeter     Perimeter
+	makesChanges  bool        // it serves ChangeService
 	listed        []string    // the hosts in --cluster
 	log           *zap.Logger // of what is written, by whom: not all of it comes through a node
 	etcd          atomic.Pointer[etcdserver.EtcdServer]

@@ -132,6 +132,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(c.quietLogger(&started.stopping))
 	admitted := &admission{
 		identity: c.Identity, nodesReadOnly: c.NodesReadOnly, perimeter: c.Perimeter, listed: c.memberHosts(), log: cmp.Or(c.Logger, zap.NewNop()),
+		makesChanges: c.Changes != nil,
 	}
 	if c.Identity != nil {
 		admitted.keys = protocol.KeysOf(c.Identity.Name.Organization)

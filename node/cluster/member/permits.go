@@ -39,7 +39,7 @@ func (a *admission) asker(ctx context.Context) (judge.Case, error) {
 // noteProposer remembers for good that a node sends its changes to ChangeService. An intruder on
 // its host could otherwise pose as an older node, whose permits open more.
 func (a *admission) noteProposer(ctx context.Context, c caller) {
-	if c.standing != isNode || len(metadata.ValueFromIncomingContext(ctx, protocol.ProposesKey)) == 0 || a.proposes(ctx, c) {
+	if !a.makesChanges || c.standing != isNode || len(metadata.ValueFromIncomingContext(ctx, protocol.ProposesKey)) == 0 || a.proposes(ctx, c) {
 		return
 	}
 	if _, err := a.etcd.Load().Put(ctx, &pb.PutRequest{Key: []byte(a.keys.Proposes(c.Name))}); err != nil {
@@ -50,7 +50,7 @@ func (a *admission) noteProposer(ctx context.Context, c caller) {
 // proposes reports whether a node is known to use ChangeService. In doubt it is.
 func (a *admission) proposes(ctx context.Context, c caller) bool {
 	marked, err := a.has(ctx, a.keys.Proposes(c.Name))
-	return marked || err != nil
+	return a.makesChanges && (marked || err != nil)
 }
 
 // readsSecrets reports whether a permit shows a node the secrets that it does not get otherwise.
