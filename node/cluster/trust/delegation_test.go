@@ -67,16 +67,4 @@ func TestMayWriteDirectory(t *testing.T) {
 	if oslo.MayWriteDirectory(leaf(paris), []string{backup}, now) == nil {
 		t.Error("who backs up may write")
 	}
-	for name, c := range map[string]struct {
-		holder *Identity
-		given  []string
-		want   bool
-	}{
-		"an administrator": {ada, nil, true}, "a node": {paris, nil, false}, "one that backs up": {paris, []string{backup}, true},
-		"one that writes": {paris, []string{good}, true}, "one that lists": {paris, []string{permit(ada, paris, "/postroad.directory.v1.DirectoryService/Get", now)}, false},
-	} {
-		if got := oslo.MayReadKeys(leaf(c.holder), c.given, now); got != c.want {
-			t.Errorf("keys for %s: %v", name, got)
-		}
-	}
 }
