@@ -342,7 +342,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 		Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"), Top: n.topOf(v.stages.Tracking), ACME: v.stages.ACME,
 
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
-		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Connections: n.connections,
+		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Recovery: v.directory, Connections: n.connections,
 		Probes: v, Examiner: n.startDoctor(p, v, sources, v.stages.Metrics),
 	})
 	if err != nil {

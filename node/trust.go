@@ -1,8 +1,12 @@
 package node
 
 import (
+	"context"
+	"path/filepath"
+
 	"github.com/postroad/postroad/node/admin"
 	"github.com/postroad/postroad/node/cluster/changes"
+	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trustsync"
 	"github.com/postroad/postroad/store/etcd"
 )
@@ -12,6 +16,10 @@ func (n *Node) followTrust(p *parts, d *etcd.Directory) {
 	n.record = &trustsync.Follower{Identity: n.identity, Store: d, Logger: n.log}
 	p.run("trust record", n.record.Run)
 	p.run("watch over connections", n.connections.Run)
+	p.run("ACME keys for backups", func(ctx context.Context) error {
+		recovery.KeepDeposit(ctx, d, n.identity, filepath.Join(n.cfg.Data, "acme"), n.log)
+		return nil
+	})
 }
 
 func (n *Node) adminTrust(d *etcd.Directory) admin.Trust {

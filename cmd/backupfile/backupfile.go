@@ -15,6 +15,7 @@ import (
 	"filippo.io/age/armor"
 	"github.com/spf13/pflag"
 
+	"github.com/postroad/postroad/node/cluster/recovery"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory/document"
 	"github.com/postroad/postroad/store/textfile"
@@ -89,12 +90,13 @@ func Encrypt(w io.Writer, recipients []age.Recipient, write func(io.Writer) erro
 }
 
 // Key opens an encrypted backup. The zero value reads plain files only.
-type Key struct{ IdentityFile, PassphraseFile string }
+type Key struct{ IdentityFile, PassphraseFile, RecoveryKeyFile string }
 
 // Flags adds the flags that fill k.
 func (k *Key) Flags(f *pflag.FlagSet) {
 	f.StringVar(&k.IdentityFile, "identity", "", "decrypt the backup with the age private key in this file")
 	f.StringVar(&k.PassphraseFile, "passphrase-file", "", "decrypt the backup with the passphrase in this file")
+	f.StringVar(&k.RecoveryKeyFile, "recovery-key-file", "", "open an automatic backup with the recovery key in this file, and check its signature")
 }
 
 // Decode is [document.DecodeFiles], or reads one encrypted backup if k has a key. It returns
@@ -105,6 +107,9 @@ func (k Key) Decode(paths []string, stdin io.Reader) ([]*directoryv1.Object, *di
 	}
 	if len(paths) != 1 {
 		return nil, nil, errors.New("an encrypted backup cannot be read together with other files; name it alone")
+	}
+	if k.RecoveryKeyFile != "" && k != (Key{RecoveryKeyFile: k.RecoveryKeyFile}) {
+		return nil, nil, errors.New("--recovery-key-file is for automatic backups; leave out --identity and --passphrase-file")
 	}
 	identities, err := k.identities()
 	if err != nil {
@@ -119,11 +124,32 @@ func (k Key) Decode(paths []string, stdin io.Reader) ([]*directoryv1.Object, *di
 		defer f.Close()
 		name, in = paths[0], f
 	}
+	if k.RecoveryKeyFile != "" {
+		return k.decodeAutomatic(in, name)
+	}
 	plain, err := decrypt(bufio.NewReader(in), identities)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", name, err)
 	}
+	if bytes.HasPrefix(plain, []byte(zipMagic)) {
+		return nil, nil, fmt.Errorf("%s: is an automatic backup; name its key with --recovery-key-file", name)
+	}
 	return document.DecodeBackup(bytes.NewReader(plain), name)
+}
+
+const zipMagic = "PK\x03\x04"
+
+// decodeAutomatic has a flag of its own, so that a file without a signature is never taken for an automatic backup.
+func (k Key) decodeAutomatic(in io.Reader, name string) ([]*directoryv1.Object, *directoryv1.BackupOrigin, error) {
+	key, err := recovery.ReadKey(k.RecoveryKeyFile)
+	if err != nil {
+		return nil, nil, fmt.Errorf("--recovery-key-file: %w", err)
+	}
+	b, err := recovery.Open(in, key)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return b.Objects, b.Origin, nil
 }
 
 func decrypt(file *bufio.Reader, identities []age.Identity) (plain []byte, err error) {

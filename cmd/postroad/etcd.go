@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/reach"
+	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/store/directory"
@@ -27,6 +28,7 @@ func etcdCommand() *cobra.Command {
 	var c member.Config
 	var f trust.Files
 	var perimeter []string
+	var offsite recovery.Offsite
 	cmd := &cobra.Command{
 		Use:   "etcd",
 		Short: "Run a member of etcd, the database that stores the configuration",
@@ -60,6 +62,10 @@ Members serve nodes, administrators and each other. They read "security: strict"
 Organization and "perimeter" of each Server from the configuration. These two fields replace the
 flags --nodes-read-only and --perimeter, which still work.
 
+Once the organisation has a recovery key, the member writes encrypted backups into the folder backups
+below --data: at its start, after changes, and daily. --backup-folder and --backup-command take them
+off the host.
+
 When the database approaches --quota, the member discards etcd's history of changes and releases
 the free space. If the configuration itself is larger than the quota, etcd refuses changes until
 you give every member a larger --quota.`,
@@ -72,7 +78,8 @@ you give every member a larger --quota.`,
 				return err
 			}
 			askOwnNode(&c, id, f.Cert)
-			err = runEtcd(cmd.Context(), c, id)
+			offsite.Env = os.Environ() // before runEtcd switches proxies off
+			err = runEtcd(cmd.Context(), c, id, offsite)
 			if member.IsRemoved(err) {
 				return configError{err} // it would only be refused again
 			}
@@ -90,6 +97,8 @@ you give every member a larger --quota.`,
 	fl.BoolVar(&c.NodesReadOnly, "nodes-read-only", false, "accept a change from a node only if an administrator has signed it; set it on all members")
 	fl.StringSliceVar(&perimeter, "perimeter", nil, "names of exposed servers, which receive no password hashes and "+
 		"may only make changes that an administrator has signed; use the same list on all members")
+	fl.StringVar(&offsite.Folder, "backup-folder", "", "also put each backup into this folder, such as a share of another host at /var/backups/postroad")
+	fl.StringVar(&offsite.Command, "backup-command", "", "run this program after each backup, with the backup's path as its only argument")
 	fl.StringVar(&f.CA, "ca", "", "file with the certificate of the cluster's CA")
 	fl.StringVar(&f.Cert, "cert", "", "file with this member's certificate")
 	fl.StringVar(&f.Key, "key", "", "file with this member's private key")
@@ -112,7 +121,7 @@ func (*sizeFlag) String() string { return "" }
 func (*sizeFlag) Type() string   { return "size" }
 
 // runEtcd runs one member until ctx ends, and tells systemd how it is.
-func runEtcd(ctx context.Context, c member.Config, id *trust.Identity) error {
+func runEtcd(ctx context.Context, c member.Config, id *trust.Identity, offsite recovery.Offsite) error {
 	outliveLog()
 	// etcd's transport between members always obeys HTTPS_PROXY, and this process calls only our own hosts.
 	if err := errors.Join(os.Setenv("NO_PROXY", "*"), os.Setenv("no_proxy", "*")); err != nil {
@@ -131,6 +140,7 @@ func runEtcd(ctx context.Context, c member.Config, id *trust.Identity) error {
 	go manager.Live(ctx)
 	defer reachMembers(ctx, &c)()
 	defer renewMember(ctx, &c, id)()
+	makeBackups(ctx, &c, offsite)
 	// Certificates and the CA file are followed without a signal.
 	ctx = onHangup(ctx, func() { log.Info("reload") })
 	c.Waiting = func() {

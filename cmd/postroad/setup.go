@@ -27,6 +27,10 @@ key and the first administrator's context for postroadctl. It starts etcd and th
 DNS records to publish, and runs "postroadctl doctor". The findings of doctor do not change the
 exit code.
 
+The command also makes the recovery key, which opens the automatic backups, and shows it once. With
+--foreground, or if the output is no terminal, it writes the key to /etc/postroad/recovery.key
+instead, so that no log gets it. Move that file off the host.
+
 A relay without --smart-host gets no DKIM key, and doctor is not run. Its mail waits until you apply
 the connector to your provider, as /usr/share/doc/postroad/printers.md describes.
 

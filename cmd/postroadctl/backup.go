@@ -93,7 +93,8 @@ func directoryRestore(c *cli) *cobra.Command {
 		Long: `Replace the whole configuration, which may be empty, with a backup. FILE may be - for standard
 input. Missing objects are created, changed objects are reverted, and objects that are not in
 the backup are deleted. Objects keep their GUIDs. The command first shows the changes and asks
-for confirmation. An encrypted backup needs --identity or --passphrase-file.
+for confirmation. An automatic backup needs --recovery-key-file, and another encrypted backup needs
+--identity or --passphrase-file.
 
 Up to 1000 changes are made in one transaction. More changes take several; if one of them fails,
 run the restore again.`,

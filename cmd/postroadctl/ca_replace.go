@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trust"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
 	"github.com/postroad/postroad/store/safefile"
@@ -53,6 +54,7 @@ same FOLDER.`,
 			if err := c.moveContext(root, folder); err != nil {
 				return err
 			}
+			c.keepEscrow(whole)
 			var renewals verify.Renewals
 			if hostAuthority != nil {
 				if renewals, err = client.AwaitRenewals(whole, c.conn, hostAuthority, c.timeoutOr(time.Minute)); err != nil {
@@ -130,6 +132,11 @@ func inherit(folder string, root *trust.Authority, oldFolder string) error {
 			return err
 		}
 	}
+	if e, _ := recovery.SavedEscrow(oldFolder); e != nil { // without it, the copy in etcd serves
+		if err := e.Save(folder); err != nil {
+			return err
+		}
+	}
 	oldRoots, err := os.ReadFile(filepath.Join(oldFolder, trust.AuthorityCert))
 	if err != nil {
 		return err
@@ -197,6 +204,7 @@ authority, or while a host does not answer. With --force, these holders lose the
 			done, err := c.withdraw(whole, w, targets, known)
 			if done && ofRoot {
 				err = errors.Join(err, c.forgetRoots(targets))
+				c.keepEscrow(whole)
 			}
 			return err
 		}),

@@ -131,7 +131,7 @@ func addCommands(root *cobra.Command, c *cli) {
 		group("connector", "Drain a connector, or fetch its mail from a provider", connectorDrain(c), connectorUndrain(c), connectorDequeue(c)),
 		group("drill", "Rehearse a failure in a demo started with 'postroad up'", drillLoseDisk(c)))
 	section("Access, certificates and keys:",
-		contextCommand(c), userCommand(c), caCommand(c), dkimCommand(c),
+		contextCommand(c), userCommand(c), caCommand(c), recoveryCommand(c), dkimCommand(c),
 		group("tls", "Publish DANE and MTA-STS for your own domains", tlsPublish(c)),
 		group("srs", "Manage the secret for rewriting the senders of forwarded mail (see the kind SRS)", srsRotate(c)))
 	section("Import from other systems:", convertCommand(c), importCommand(c), sourceCommand(c), replayCommand(c))

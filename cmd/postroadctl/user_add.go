@@ -164,6 +164,7 @@ func (h *handover) run(ctx context.Context, name string, choose func([]*trustv1.
 	if err != nil {
 		return err
 	}
+	c.keepEscrow(ctx)
 	for _, node := range sortedKeys(listed.GetMissing()) {
 		if phrase.TooOld.In(listed.GetMissing()[node]) && holder.Role != trust.RoleAdmin {
 			c.warn([]string{fmt.Sprintf(

@@ -93,6 +93,7 @@ type Config struct {
 	Probes    Probes
 	Examiner  Examiner
 	Trust     Trust
+	Recovery  Recovery
 	Logger    *zap.Logger
 }
 
@@ -145,6 +146,7 @@ func (s *Server) add(l net.Listener, g *grpc.Server) {
 	directoryv1.RegisterDirectoryServiceServer(g, &directoryService{s: s})
 	directoryv1.RegisterSourceServiceServer(g, &sourceService{s: s})
 	directoryv1.RegisterKeyServiceServer(g, &keyService{s: s})
+	directoryv1.RegisterRecoveryServiceServer(g, &recoveryService{s: s})
 	doctorv1.RegisterDoctorServiceServer(g, &doctorService{s: s})
 	issuerv1.RegisterIssuerServiceServer(g, &issuerService{s: s})
 	linkstatev1.RegisterLinkStateServiceServer(g, &linkStateService{s: s, node: s.cfg.Node})

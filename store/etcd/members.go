@@ -106,6 +106,7 @@ type answer struct {
 	certificateEnds int64  // Unix milliseconds; 0 without TLS
 	holder          string // the common name in that certificate
 	renewal         *directoryv1.Renewal
+	backups         *directoryv1.Backups
 	err             error
 }
 
@@ -137,6 +138,7 @@ func (d *Directory) status(ctx context.Context, address string) (a answer) {
 	var from peer.Peer
 	a.StatusResponse, a.err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header), grpc.Peer(&from))
 	a.warnings, a.renewal = header.Get(protocol.WarningsKey), renewalIn(header)
+	a.backups = backupsIn(header)
 	if t, ok := from.AuthInfo.(credentials.TLSInfo); ok && len(t.State.PeerCertificates) > 0 {
 		a.chain = t.State.PeerCertificates
 		a.certificateEnds = t.State.PeerCertificates[0].NotAfter.UnixMilli()
@@ -162,6 +164,7 @@ func describe(to *directoryv1.Member, m *pb.Member, answers map[string]answer, c
 		}
 		to.Version, to.Size, to.SizeInUse, to.Quota = a.Version, a.DbSize, a.DbSizeInUse, a.DbSizeQuota
 		to.Warnings, to.CertificateExpiresUnixMs, to.Renewal = a.warnings, a.certificateEnds, a.renewal
+		to.Backups = a.backups
 		if a.Leader == 0 {
 			to.Error = "has no leader: it does not reach enough other members"
 		}

@@ -127,6 +127,9 @@ func (h *Host) found(ctx context.Context, s services, p progress) error {
 	if err := h.advise(ctx, a); err != nil {
 		return err
 	}
+	if err := h.startBackups(ctx, a, ca, admin); err != nil {
+		return err
+	}
 	p.Done = true
 	if err := h.writeProgress(p); err != nil {
 		return err

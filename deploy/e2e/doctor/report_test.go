@@ -32,7 +32,7 @@ func (f finding) String() string {
 
 // byHand are the warnings that every installation by hand has until it is adopted. Other packages
 // test them.
-var byHand = []string{"no-issuer", "not-strict", "failed-mail-not-kept"}
+var byHand = []string{"no-issuer", "no-recovery-key", "not-strict", "failed-mail-not-kept"}
 
 // faults returns the other failures and warnings in doctor's output, in their order. It checks what holds
 // for every run: the exit code is 1 exactly if a check fails, and every fault has a cure.

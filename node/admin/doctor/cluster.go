@@ -41,12 +41,13 @@ type ClusterFacts struct {
 // Judge returns the findings about the cluster as a whole.
 func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	var names []string
-	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.validated())
+	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.backups(now), c.validated())
 	for _, s := range c.Nodes {
 		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
 	codes := []string{ClockWrong, CertExpired, CertExpiring, EtcdDown, EtcdForeignMember, EtcdMemberDown, EtcdNoSpareVote,
 		NodeSilent, NodeUnchecked, NoIssuer, NotStrict, StrictIgnored, ValidateOther}
+	codes = append(codes, NoRecoveryKey, BackupOverdue, BackupsOnOneDisk, BackupCopyFails)
 	for _, v := range validations {
 		codes = append(codes, v.code)
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/issuer"
+	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/cluster/trustsync"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -43,6 +44,7 @@ type Host struct {
 func (h Host) Exams(conf *directory.Configuration) []Exam {
 	return []Exam{
 		{[]string{doctor.DataFolder}, h.folders},
+		{[]string{doctor.RecoveryKeyOnHost}, h.recoveryKey},
 		{[]string{doctor.CertUnreadable, doctor.CertExpired, doctor.CertWithdrawn, doctor.CertWrongName, doctor.CertExpiring},
 			func(context.Context) []doctor.Finding {
 				return doctor.Certificates(slices.Concat(h.identity(conf), h.etcdCertificates(), h.publicCertificates(conf), h.signInCertificates(conf)),
@@ -55,6 +57,15 @@ func (h Host) Exams(conf *directory.Configuration) []Exam {
 			return append(doctor.Passwords(h.passwords(conf), UserName()), h.oauthFiles(conf)...)
 		}},
 	}
+}
+
+// recoveryKey looks where init leaves the key, which is beside the CA file.
+func (h Host) recoveryKey(context.Context) []doctor.Finding {
+	path := filepath.Join(filepath.Dir(h.TLS.CA), recovery.KeyFile)
+	if _, err := os.Lstat(path); err != nil {
+		return nil
+	}
+	return []doctor.Finding{doctor.LeftRecoveryKey(path)}
 }
 
 // UserName returns the name of the user of this process, or its number.

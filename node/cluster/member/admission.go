@@ -19,8 +19,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/etcd/protocol"
 )
 
@@ -39,6 +41,7 @@ type admission struct {
 	keys          protocol.Keys
 	nodesReadOnly bool
 	perimeter     Perimeter
+	backups       *recovery.Maker
 	makesChanges  bool        // it serves ChangeService
 	listed        []string    // the hosts in --cluster
 	log           *zap.Logger // of what is written, by whom: not all of it comes through a node
@@ -129,6 +132,11 @@ func (a *admission) unary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	if err != nil {
 		return nil, err
 	}
+	if is, refusal := a.forRecovery(ctx, c, req); refusal != nil {
+		return nil, protocol.Denied(refusal)
+	} else if is {
+		return next(ctx, req)
+	}
 	if view, err := a.viewOf(ctx); err != nil {
 		return nil, err
 	} else if view != nil {
@@ -190,6 +198,9 @@ func (a *admission) stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	}
 	if info.FullMethod == changev1.ChangeService_Change_FullMethodName {
 		return a.holdingStore(srv, stream, next) // the service asks the judge
+	}
+	if info.FullMethod == directoryv1.RecoveryService_NewestBackup_FullMethodName && !a.inPerimeter(c) {
+		return next(srv, stream)
 	}
 	if err := a.refuseWrite(ctx, c, nil); err != nil {
 		return err

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc"
 
+	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	"github.com/postroad/postroad/store/etcd/protocol"
@@ -53,6 +54,8 @@ type Config struct {
 	Identity *trust.Identity
 	// Renewal, if not nil, renews the certificate of that Identity.
 	Renewal Renewal
+	// Backups, if not nil, is asked for the state of the backups and for the newest one.
+	Backups *recovery.Maker
 	// TLS is for a member without an Identity, whose certificates come from another authority than
 	// the organisation's. Every certificate of that authority may do everything. With neither,
 	// the member listens only on loopback addresses.
@@ -132,7 +135,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(c.quietLogger(&started.stopping))
 	admitted := &admission{
 		identity: c.Identity, nodesReadOnly: c.NodesReadOnly, perimeter: c.Perimeter, listed: c.memberHosts(), log: cmp.Or(c.Logger, zap.NewNop()),
-		makesChanges: c.Changes != nil,
+		makesChanges: c.Changes != nil, backups: c.Backups,
 	}
 	if c.Identity != nil {
 		admitted.keys = protocol.KeysOf(c.Identity.Name.Organization)

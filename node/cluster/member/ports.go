@@ -31,6 +31,7 @@ import (
 
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
 const (
@@ -132,6 +133,7 @@ func (p *ports) serveClients(s *etcdserver.EtcdServer, options []grpc.ServerOpti
 	if changes != nil {
 		changev1.RegisterChangeServiceServer(p.grpc, changes(p.admitted.local()))
 	}
+	directoryv1.RegisterRecoveryServiceServer(p.grpc, backupService{maker: p.admitted.backups})
 	pages := http.NewServeMux()
 	etcdhttp.HandleDebug(pages)
 	etcdhttp.HandleVersion(pages, s)

@@ -27,6 +27,7 @@ func (c Config) addWarnings(a *admission) grpc.UnaryServerInterceptor {
 			header.Append(protocol.WarningsKey, c.dial.warnings()...)
 		}
 		c.addRenewal(header)
+		c.addBackups(header)
 		if err := grpc.SetHeader(ctx, header); err != nil {
 			return nil, err
 		}

@@ -41,6 +41,9 @@ type Escrow struct {
 	SealedRoot []byte `json:"sealedRoot"`
 	// Issued has the certificates of the users, and of hosts that were set up by hand, in DER form.
 	Issued [][]byte `json:"issued"`
+	// Members names the certificates with the role server that belong to members of etcd, as those do
+	// that were issued by hand. Nothing else tells them from a node's, which may sign no backup.
+	Members []string `json:"members,omitempty"`
 
 	signed signed
 }
@@ -52,28 +55,29 @@ type signed struct {
 }
 
 // NewEscrow seals the CA in the folder dir to a new recovery key.
-func NewEscrow(key Key, ca *trust.Authority, dir string, now time.Time) (*Escrow, error) {
+func NewEscrow(key Key, ca *trust.Authority, dir string, now time.Time, members ...string) (*Escrow, error) {
 	roots, err := os.ReadFile(filepath.Join(dir, trust.AuthorityCert))
 	if err != nil {
 		return nil, err
 	}
 	first := Escrow{Key: key.Public(), KeyMade: now.UTC(), Anchors: string(roots), Voucher: key.vouch(string(roots))}
-	return first.Update(ca, dir, now)
+	return first.Update(ca, dir, now, members...)
 }
 
-// Update returns an escrow with the present content of the CA's folder, or e itself if nothing is
-// new. It needs no recovery key, and seals the root's key only when the root has changed.
-func (e *Escrow) Update(ca *trust.Authority, dir string, now time.Time) (*Escrow, error) {
+// Update returns an escrow with the present content of the CA's folder and with further Members, or
+// e itself if nothing is new. It needs no recovery key, and seals the root's key only when the root has changed.
+func (e *Escrow) Update(ca *trust.Authority, dir string, now time.Time, members ...string) (*Escrow, error) {
 	roots, err := os.ReadFile(filepath.Join(dir, trust.AuthorityCert))
 	if err != nil {
 		return nil, err
 	}
 	next := *e
 	next.Serial, next.Roots = e.Serial+1, string(roots)
+	next.Members = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.Members, members))))
 	if next.Issued, err = issued(dir, e.Issued, now); err != nil {
 		return nil, err
 	}
-	if next.Roots == e.Roots && slices.EqualFunc(next.Issued, e.Issued, bytes.Equal) {
+	if next.Roots == e.Roots && slices.Equal(next.Members, e.Members) && slices.EqualFunc(next.Issued, e.Issued, bytes.Equal) {
 		return e, nil
 	}
 	if e.Root() != trust.KeyOf(ca.Certificate()) {

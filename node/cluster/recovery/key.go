@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"os"
 	"strings"
 
 	"filippo.io/age"
@@ -30,6 +31,23 @@ func ParseKey(text []byte) (Key, error) {
 		}
 	}
 	return Key{}, errors.New("this is no recovery key, or it has a typing error; the key is one word of 74 characters that begins with AGE-SECRET-KEY-1")
+}
+
+// ReadKey reads the key from a file. Its error does not quote a key that was given in place of the path.
+func ReadKey(path string) (Key, error) {
+	if LooksLikeKey(path) {
+		return Key{}, errors.New("must name a file, and not be the key itself")
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return Key{}, err
+	}
+	return ParseKey(text)
+}
+
+// LooksLikeKey reports whether a text may hold a key, and must therefore not be quoted.
+func LooksLikeKey(text string) bool {
+	return strings.Contains(strings.ToUpper(text), "AGE-SECRET-KEY-")
 }
 
 // Secret returns the key as people keep it.

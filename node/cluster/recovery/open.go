@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"filippo.io/age"
@@ -122,9 +123,9 @@ func (m *manifest) author(s signature, text []byte) (*Backup, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case name.Role != trust.RoleMember:
-		return nil, fmt.Errorf("the certificate of %s has the role %s, and only the role member may sign a backup; "+
-			"'postroad ca issue --member' issues such a certificate", name.Name, name.Role)
+	case name.Role != trust.RoleMember && (name.Role != trust.RoleServer || !slices.Contains(e.Members, name.Name)):
+		return nil, fmt.Errorf("%s/%s is not known as a member of etcd, and only those may sign a backup; "+
+			"for a member that was set up by hand, run 'postroadctl recovery update --member %[2]s'", name.Role, name.Name)
 	case !trust.SignedText(chain[0], backupPurpose, text, s.Signature):
 		return nil, fmt.Errorf("the signature is not that of the member %s", name.Name)
 	}
@@ -158,6 +159,17 @@ func (b *Backup) Withdrawn(known trust.Record) error {
 	record, _ := b.Record.Merge(known)
 	_, err := trust.VerifyFrom(trust.ParseCertificates([]byte(b.Escrow.Anchors)), record, b.chain, b.Created)
 	return err
+}
+
+// Users returns the users who are not withdrawn as ROLE/NAME, sorted.
+func (b *Backup) Users() (users []string) {
+	for _, c := range parseAll(b.Escrow.Issued) {
+		if n, _ := trust.NameOf(c); n.Role.IsPerson() && !b.Record.WithdrawsHolder(n.Role, n.Name, trust.IssuedAt(c)) {
+			users = append(users, string(n.Role)+"/"+n.Name)
+		}
+	}
+	slices.Sort(users)
+	return slices.Compact(users)
 }
 
 // WriteAuthority writes the CA's folder with its key and its users. It never replaces another key.

@@ -101,6 +101,11 @@ var rights = map[string]Rights{
 	directoryv1.KeyService_ChangeKeys_FullMethodName: {NeedsAdmin: true, WritesDirectory: true},
 	directoryv1.KeyService_RotateSRS_FullMethodName:  {NeedsAdmin: true, WritesDirectory: true},
 
+	// The root's signature on the escrow is what lets the node write it.
+	directoryv1.RecoveryService_GetEscrow_FullMethodName:    {},
+	directoryv1.RecoveryService_SetEscrow_FullMethodName:    {NeedsAdmin: true},
+	directoryv1.RecoveryService_NewestBackup_FullMethodName: {},
+
 	directoryv1.SourceService_ListSources_FullMethodName: {Role: RoleViewer},
 	directoryv1.SourceService_SyncSource_FullMethodName:  {NeedsAdmin: true, Forwardable: true, WritesDirectory: true},
 

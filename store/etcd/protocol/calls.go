@@ -26,6 +26,8 @@ const (
 	// in the answer to Status.
 	WarningsKey = "postroad-warnings-bin"
 	RenewalKey  = "postroad-renewal-bin"
+	// BackupsKey carries the state of the member's backups in the same answer.
+	BackupsKey = "postroad-backups-bin"
 )
 
 const (

@@ -694,7 +694,10 @@ type Member struct {
 	// an etcd that is not `postroad etcd`.
 	Renewal *Renewal `protobuf:"bytes,160,opt,name=renewal,proto3" json:"renewal,omitempty"`
 	// True if a member of another etcd answers at its address. Nodes do not use that member.
-	Foreign       bool `protobuf:"varint,180,opt,name=foreign,proto3" json:"foreign,omitempty"`
+	Foreign bool `protobuf:"varint,180,opt,name=foreign,proto3" json:"foreign,omitempty"`
+	// The state of its automatic backups. It is left out by older versions, by an etcd that is not
+	// `postroad etcd`, and until the member has had a majority.
+	Backups       *Backups `protobuf:"bytes,170,opt,name=backups,proto3" json:"backups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -832,6 +835,13 @@ func (x *Member) GetForeign() bool {
 		return x.Foreign
 	}
 	return false
+}
+
+func (x *Member) GetBackups() *Backups {
+	if x != nil {
+		return x.Backups
+	}
+	return nil
 }
 
 // Renewal is the state of the automatic renewal of the certificate of a node or an etcd member.
@@ -2923,7 +2933,7 @@ var File_postroad_directory_v1_service_proto protoreflect.FileDescriptor
 
 const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\n" +
-	"#postroad/directory/v1/service.proto\x12\x15postroad.directory.v1\x1a%postroad/directory/v1/directory.proto\"{\n" +
+	"#postroad/directory/v1/service.proto\x12\x15postroad.directory.v1\x1a%postroad/directory/v1/directory.proto\x1a$postroad/directory/v1/recovery.proto\"{\n" +
 	"\x14ApplyLabelledRequest\x127\n" +
 	"\x04part\x18\x01 \x01(\v2#.postroad.directory.v1.ApplyRequestR\x04part\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x14\n" +
@@ -2969,7 +2979,7 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\n" +
 	"ImportHold\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token\"\xd1\x03\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\"\x8c\x04\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -2986,7 +2996,8 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\x13certificate_refused\x18\x97\x01 \x01(\bR\x12certificateRefused\x12\x1b\n" +
 	"\bwarnings\x18\x98\x01 \x03(\tR\bwarnings\x129\n" +
 	"\arenewal\x18\xa0\x01 \x01(\v2\x1e.postroad.directory.v1.RenewalR\arenewal\x12\x19\n" +
-	"\aforeign\x18\xb4\x01 \x01(\bR\aforeign\"\xd2\x01\n" +
+	"\aforeign\x18\xb4\x01 \x01(\bR\aforeign\x129\n" +
+	"\abackups\x18\xaa\x01 \x01(\v2\x1e.postroad.directory.v1.BackupsR\abackups\"\xd2\x01\n" +
 	"\aRenewal\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x123\n" +
 	"\x16issuer_expires_unix_ms\x18\x02 \x01(\x03R\x13issuerExpiresUnixMs\x12\x1b\n" +
@@ -3206,7 +3217,8 @@ var file_postroad_directory_v1_service_proto_goTypes = []any{
 	(*HomeServerRule)(nil),             // 44: postroad.directory.v1.HomeServerRule
 	(*Recipient)(nil),                  // 45: postroad.directory.v1.Recipient
 	(*Contact)(nil),                    // 46: postroad.directory.v1.Contact
-	(*Object)(nil),                     // 47: postroad.directory.v1.Object
+	(*Backups)(nil),                    // 47: postroad.directory.v1.Backups
+	(*Object)(nil),                     // 48: postroad.directory.v1.Object
 }
 var file_postroad_directory_v1_service_proto_depIdxs = []int32{
 	36, // 0: postroad.directory.v1.ApplyLabelledRequest.part:type_name -> postroad.directory.v1.ApplyRequest
@@ -3219,70 +3231,71 @@ var file_postroad_directory_v1_service_proto_depIdxs = []int32{
 	6,  // 7: postroad.directory.v1.ImportResponse.notes:type_name -> postroad.directory.v1.ImportNote
 	7,  // 8: postroad.directory.v1.ImportResponse.hold:type_name -> postroad.directory.v1.ImportHold
 	9,  // 9: postroad.directory.v1.Member.renewal:type_name -> postroad.directory.v1.Renewal
-	8,  // 10: postroad.directory.v1.RemoveMemberResponse.removed:type_name -> postroad.directory.v1.Member
-	36, // 11: postroad.directory.v1.ApplyProvisionallyRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	37, // 12: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	16, // 13: postroad.directory.v1.ConfirmResponse.confirmed:type_name -> postroad.directory.v1.Unconfirmed
-	23, // 14: postroad.directory.v1.LoggedResponse.entry:type_name -> postroad.directory.v1.LogEntry
-	38, // 15: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
-	37, // 16: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	23, // 17: postroad.directory.v1.LogResponse.entries:type_name -> postroad.directory.v1.LogEntry
-	16, // 18: postroad.directory.v1.LogResponse.unconfirmed:type_name -> postroad.directory.v1.Unconfirmed
-	39, // 19: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
-	25, // 20: postroad.directory.v1.ListRequest.page:type_name -> postroad.directory.v1.Page
-	40, // 21: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
-	43, // 22: postroad.directory.v1.ListResponse.totals:type_name -> postroad.directory.v1.ListResponse.TotalsEntry
-	36, // 23: postroad.directory.v1.ApplyAllRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	37, // 24: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	30, // 25: postroad.directory.v1.BackupResponse.origin:type_name -> postroad.directory.v1.BackupOrigin
-	47, // 26: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
-	30, // 27: postroad.directory.v1.RestoreRequest.origin:type_name -> postroad.directory.v1.BackupOrigin
-	47, // 28: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
-	37, // 29: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	47, // 30: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
-	38, // 31: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
-	0,  // 32: postroad.directory.v1.Change.action:type_name -> postroad.directory.v1.Action
-	47, // 33: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
-	47, // 34: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
-	47, // 35: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
-	38, // 36: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
-	36, // 37: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
-	39, // 38: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
-	41, // 39: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
-	34, // 40: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
-	24, // 41: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
-	27, // 42: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
-	29, // 43: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
-	32, // 44: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
-	10, // 45: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
-	21, // 46: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
-	17, // 47: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
-	19, // 48: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
-	12, // 49: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
-	14, // 50: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
-	1,  // 51: postroad.directory.v1.DirectoryService.ApplyLabelled:input_type -> postroad.directory.v1.ApplyLabelledRequest
-	3,  // 52: postroad.directory.v1.DirectoryService.Import:input_type -> postroad.directory.v1.ImportRequest
-	37, // 53: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
-	40, // 54: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
-	42, // 55: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
-	35, // 56: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
-	26, // 57: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
-	28, // 58: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
-	31, // 59: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
-	33, // 60: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
-	11, // 61: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
-	22, // 62: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
-	18, // 63: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
-	20, // 64: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
-	13, // 65: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
-	15, // 66: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
-	2,  // 67: postroad.directory.v1.DirectoryService.ApplyLabelled:output_type -> postroad.directory.v1.ApplyLabelledResponse
-	5,  // 68: postroad.directory.v1.DirectoryService.Import:output_type -> postroad.directory.v1.ImportResponse
-	53, // [53:69] is the sub-list for method output_type
-	37, // [37:53] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	47, // 10: postroad.directory.v1.Member.backups:type_name -> postroad.directory.v1.Backups
+	8,  // 11: postroad.directory.v1.RemoveMemberResponse.removed:type_name -> postroad.directory.v1.Member
+	36, // 12: postroad.directory.v1.ApplyProvisionallyRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	37, // 13: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	16, // 14: postroad.directory.v1.ConfirmResponse.confirmed:type_name -> postroad.directory.v1.Unconfirmed
+	23, // 15: postroad.directory.v1.LoggedResponse.entry:type_name -> postroad.directory.v1.LogEntry
+	38, // 16: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
+	37, // 17: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	23, // 18: postroad.directory.v1.LogResponse.entries:type_name -> postroad.directory.v1.LogEntry
+	16, // 19: postroad.directory.v1.LogResponse.unconfirmed:type_name -> postroad.directory.v1.Unconfirmed
+	39, // 20: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
+	25, // 21: postroad.directory.v1.ListRequest.page:type_name -> postroad.directory.v1.Page
+	40, // 22: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
+	43, // 23: postroad.directory.v1.ListResponse.totals:type_name -> postroad.directory.v1.ListResponse.TotalsEntry
+	36, // 24: postroad.directory.v1.ApplyAllRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	37, // 25: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	30, // 26: postroad.directory.v1.BackupResponse.origin:type_name -> postroad.directory.v1.BackupOrigin
+	48, // 27: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
+	30, // 28: postroad.directory.v1.RestoreRequest.origin:type_name -> postroad.directory.v1.BackupOrigin
+	48, // 29: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
+	37, // 30: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	48, // 31: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
+	38, // 32: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
+	0,  // 33: postroad.directory.v1.Change.action:type_name -> postroad.directory.v1.Action
+	48, // 34: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
+	48, // 35: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
+	48, // 36: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
+	38, // 37: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
+	36, // 38: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
+	39, // 39: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
+	41, // 40: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
+	34, // 41: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
+	24, // 42: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
+	27, // 43: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
+	29, // 44: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
+	32, // 45: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
+	10, // 46: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
+	21, // 47: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
+	17, // 48: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
+	19, // 49: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
+	12, // 50: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
+	14, // 51: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
+	1,  // 52: postroad.directory.v1.DirectoryService.ApplyLabelled:input_type -> postroad.directory.v1.ApplyLabelledRequest
+	3,  // 53: postroad.directory.v1.DirectoryService.Import:input_type -> postroad.directory.v1.ImportRequest
+	37, // 54: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
+	40, // 55: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
+	42, // 56: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
+	35, // 57: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
+	26, // 58: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
+	28, // 59: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
+	31, // 60: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
+	33, // 61: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
+	11, // 62: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
+	22, // 63: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
+	18, // 64: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
+	20, // 65: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
+	13, // 66: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
+	15, // 67: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
+	2,  // 68: postroad.directory.v1.DirectoryService.ApplyLabelled:output_type -> postroad.directory.v1.ApplyLabelledResponse
+	5,  // 69: postroad.directory.v1.DirectoryService.Import:output_type -> postroad.directory.v1.ImportResponse
+	54, // [54:70] is the sub-list for method output_type
+	38, // [38:54] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_service_proto_init() }
@@ -3291,6 +3304,7 @@ func file_postroad_directory_v1_service_proto_init() {
 		return
 	}
 	file_postroad_directory_v1_directory_proto_init()
+	file_postroad_directory_v1_recovery_proto_init()
 	file_postroad_directory_v1_service_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

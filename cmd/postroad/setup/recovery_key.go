@@ -1,0 +1,68 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/postroad/postroad/cmd/contexts"
+	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/node/cluster/recovery"
+	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/store/etcd"
+	"github.com/postroad/postroad/store/safefile"
+)
+
+// firstBackupWithin is how long init waits for the first backup, so that doctor finds it.
+const firstBackupWithin = 20 * time.Second
+
+// startBackups makes the recovery key and hands it over. It replaces the key of an interrupted
+// run, which nobody may have seen.
+func (h *Host) startBackups(ctx context.Context, a Answers, ca *trust.Authority, admin contexts.Context) error {
+	key, err := recovery.NewKey()
+	if err != nil {
+		return err
+	}
+	e, err := recovery.NewEscrow(key, ca, h.etc("ca"), time.Now())
+	if err != nil {
+		return err
+	}
+	id, err := admin.Identity()
+	if err != nil {
+		return err
+	}
+	d, err := etcd.Open(ctx, etcd.Config{Endpoints: []string{"https://" + a.At(portEtcd)}, TLS: id.EtcdTLS(), Organization: a.Organization})
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	if err := await(ctx, func(ctx context.Context) error { return d.PutEscrow(ctx, e.Encode()) }); err != nil {
+		return fmt.Errorf("the recovery key could not be recorded in etcd: %w", err)
+	}
+	if err := e.Save(h.etc("ca")); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, firstBackupWithin)
+	defer cancel()
+	_ = pace.Retry(ctx, 100*time.Millisecond, nil, func(ctx context.Context) error { // doctor reports a backup that fails
+		if members := d.Members(ctx); len(members) == 0 || members[0].GetBackups().GetKey() != key.Public() {
+			return errors.New("no backup yet")
+		}
+		return nil
+	})
+	return h.handOverKey(key)
+}
+
+// handOverKey prints the key only for a person at a terminal. The output of a container, even with
+// a terminal, and that of a script end up in logs.
+func (h *Host) handOverKey(key recovery.Key) error {
+	h.say("\nBackups are made by themselves in %s. Only the recovery key opens them.", recovery.Folder(h.etcdData()))
+	if !h.Foreground && recovery.IsTerminal(h.Out) {
+		h.say("\n%s", key.Notice())
+		return nil
+	}
+	path := h.etc(recovery.KeyFile)
+	h.say("The recovery key is in %s. Put it into your password manager, and delete that file.", path)
+	return safefile.Write(path, []byte(key.Secret()+"\n"), 0o600)
+}

@@ -1,0 +1,107 @@
+package doctor
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/postroad/postroad/internal/syntax"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// Codes of the checks of automatic backups.
+const (
+	NoRecoveryKey     = "no-recovery-key"
+	RecoveryKeyOnHost = "recovery-key-on-host"
+	BackupOverdue     = "backup-overdue"
+	BackupsOnOneDisk  = "backups-on-one-disk"
+	BackupCopyFails   = "backup-copy-fails"
+)
+
+var backupChecks = []Check{
+	{Code: RecoveryKeyOnHost, Area: Host, Limit: localLimit, Passed: "No recovery key was left on the host.",
+		Explanation: "Without a terminal, `postroad init` writes the [recovery key](../backup.md#the-recovery-key) to a file. " +
+			"A key that stays there is lost together with the host, and opens all backups for an intruder."},
+	{Code: NoRecoveryKey, Area: Cluster, Limit: LongestLimit, Passed: "The organisation has a recovery key.",
+		Explanation: "The members of etcd make no backups until the organisation has a [recovery key](../backup.md#the-recovery-key). " +
+			"The check is skipped in a demo."},
+	{Code: BackupOverdue, Area: Cluster, Limit: LongestLimit, Causes: []string{EtcdDown, EtcdMemberDown}, Passed: "The backups are up to date.",
+		Explanation: "A member of etcd has failed to make its last backup, has made none for 26 hours, or backs up the key of a replaced root."},
+	{Code: BackupsOnOneDisk, Area: Cluster, Limit: LongestLimit, Passed: "The backups are in more than one place.",
+		Explanation: "Only one member of etcd makes backups, and nothing [takes them off its host](../backup.md#how-do-i-take-the-backups-off-the-hosts)."},
+	{Code: BackupCopyFails, Area: Cluster, Limit: LongestLimit, Passed: "No copy of a backup has failed.",
+		Explanation: "The folder or the command that takes a member's backups off its host has failed. The member tries again every minute."},
+}
+
+// backupWithin leaves the daily backup some time.
+const backupWithin = 26 * time.Hour
+
+// LeftRecoveryKey is the finding for a file in which init has left the key.
+func LeftRecoveryKey(path string) Finding {
+	return Finding{Code: RecoveryKeyOnHost, Result: Warn,
+		Text: "The recovery key is still in " + path + ". It would be lost together with this host, and no backup could be opened.",
+		Cure: "Put the key into your password manager, test that copy, and delete the file:", Paste: "postroadctl recovery test\nrm " + shellWord(path)}
+}
+
+// backups judges what the members say about their automatic backups.
+func (c ClusterFacts) backups(now time.Time) (found []Finding) {
+	var making []*directoryv1.Member
+	var known, silent, copying int
+	for _, m := range c.Members {
+		b := m.GetBackups()
+		if m.GetRole() == "" {
+			silent++
+		} else if b != nil {
+			known++
+		}
+		if b.GetKey() != "" || b.GetFault() != "" {
+			making, found = append(making, m), append(found, backupsOf(m, now)...)
+		}
+		if b.GetCopiedUnixMs() != 0 || b.GetCopyFault() != "" {
+			copying++
+		}
+	}
+	skip := func(why string, codes ...string) {
+		for _, code := range append(codes, BackupOverdue, BackupsOnOneDisk, BackupCopyFails) {
+			found = append(found, Skipped(code, why))
+		}
+	}
+	switch {
+	case known == 0:
+		skip("No member of etcd reports on backups. Only an upgraded `postroad etcd` makes them.", NoRecoveryKey)
+	case len(making) == 0 && c.Organization == nil:
+		skip("The node has no configuration.", NoRecoveryKey)
+	case len(making) == 0 && c.demo():
+		skip("All nodes listen on loopback addresses, as in a demo.", NoRecoveryKey)
+	case len(making) == 0:
+		skip("The organisation has no recovery key.")
+		found = append(found, Finding{Code: NoRecoveryKey, Result: Warn, Text: "The organisation has no recovery key, so no backups are made.",
+			Cure: whereKeyIs, Paste: "postroadctl recovery create"})
+	case len(making)+silent == 1 && copying == 0:
+		found = append(found, Finding{Code: BackupsOnOneDisk, Result: Warn, Object: memberObject(making[0]),
+			Text: "All backups are on the disk of this member, and would be lost together with the configuration.",
+			Cure: "Add --backup-folder or --backup-command to /etc/postroad/etcd.env on its host, as docs/backup.md describes, or run more members of etcd."})
+	}
+	return found
+}
+
+func backupsOf(m *directoryv1.Member, now time.Time) (found []Finding) {
+	b := m.GetBackups()
+	warn := func(code, text, cure, paste string) {
+		found = append(found, Finding{Code: code, Result: Warn, Object: memberObject(m), DependsOn: []string{Etcd}, Text: text, Cure: cure, Paste: paste})
+	}
+	const readLog = "journalctl -u postroad-etcd --grep backup_"
+	switch age := now.Sub(time.UnixMilli(b.GetNewestUnixMs())); {
+	case b.GetFault() != "":
+		warn(BackupOverdue, "The last backup failed: "+sentence(b.GetFault()), "Remove the cause. The member tries again by itself.", "")
+	case age > backupWithin:
+		warn(BackupOverdue, fmt.Sprintf("The newest backup is %s old.", syntax.RoundAge(age.Milliseconds())),
+			"A member makes backups only while etcd has a majority. Check the clock and the log on its host:", readLog)
+	case b.GetRootOutdated():
+		warn(BackupOverdue, "The backups hold the key of an earlier root, and not that of the newest.", whereKeyIs, "postroadctl recovery update")
+	}
+	if why := b.GetCopyFault(); why != "" {
+		warn(BackupCopyFails, "The newest backup was not taken off the host: "+sentence(why),
+			"Check --backup-folder and --backup-command in /etc/postroad/etcd.env on its host. The log has the output of the command:", readLog)
+	}
+	return found
+}
