@@ -105,6 +105,7 @@ you give every member a larger --quota.`,
 	for _, name := range []string{"data", "ca", "cert", "key"} {
 		_ = cmd.MarkFlagRequired(name)
 	}
+	cmd.AddCommand(etcdPrepareCommand())
 	return cmd
 }
 

@@ -76,7 +76,7 @@ func (a *Answers) questions() []question {
 		{flag: "acme-url", value: &a.ACMEURL, optional: true, check: a.checkACMEURL},
 		{flag: "organization", value: &a.Organization, usual: func() string { return firstLabel(a.Domain) }, check: label},
 		{flag: "name", value: &a.Server, usual: func() string { return firstLabel(a.Hostname) }, check: label},
-		{flag: "group", value: &a.Group, usual: func() string { return "office" }, check: label},
+		{flag: "group", value: &a.Group, text: "The name of this host's site, such as paris", usual: func() string { return "office" }, check: label},
 	}
 }
 

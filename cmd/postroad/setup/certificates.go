@@ -2,6 +2,7 @@ package setup
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 
 	"github.com/postroad/postroad/node/cluster/issuer"
@@ -24,7 +25,10 @@ func (h *Host) handOverCertificates(member bool) error {
 		err = errors.Join(err, h.handOver(h.data(), "issuer"))
 	}
 	if member {
-		err = errors.Join(err, h.share(at.Member.Cert, at.Member.Key), h.handOver(h.etcdData(), "trust"))
+		err = errors.Join(err, h.share(at.Member.Cert), h.handOver(h.etcdData(), "trust"))
+		if os.Geteuid() == 0 {
+			err = errors.Join(err, h.giveMemberKey(h.userOf(h.etcdData()).gid))
+		}
 	}
 	return err
 }

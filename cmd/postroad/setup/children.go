@@ -41,6 +41,9 @@ func (c *children) start(_ context.Context, name string) error {
 		if err != nil {
 			return err
 		}
+		if err := c.host.prepareMember(); err != nil {
+			fmt.Fprintln(c.host.Log, "not all files of the member of etcd could be given to its user:", err)
+		}
 		f := c.host.identity("etcd")
 		args = append([]string{"etcd", "--data", c.host.etcdData(), "--ca", f.CA, "--cert", f.Cert, "--key", f.Key}, flags...)
 	}
@@ -77,11 +80,14 @@ func (c *children) command(name string, args []string) *exec.Cmd {
 	cmd := exec.Command(h.executable, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", h.Log, h.Log
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "NOTIFY_SOCKET=") })
-	if h.uid != os.Geteuid() {
-		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(h.uid), Gid: uint32(h.gid)}}
-		if name == nodeService {
-			cmd.SysProcAttr.AmbientCaps = []uintptr{unix.CAP_NET_BIND_SERVICE}
-		}
+	switch {
+	case name == nodeService && h.uid != os.Geteuid():
+		as := &syscall.Credential{Uid: uint32(h.uid), Gid: uint32(h.gid)}
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as, AmbientCaps: []uintptr{unix.CAP_NET_BIND_SERVICE}}
+	case name == etcdService && h.member.uid != os.Geteuid():
+		// The node's group opens /etc/postroad.
+		as := &syscall.Credential{Uid: uint32(h.member.uid), Gid: uint32(h.member.gid), Groups: []uint32{uint32(h.gid)}}
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as}
 	}
 	return cmd
 }

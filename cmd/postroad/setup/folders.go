@@ -25,7 +25,7 @@ func (h *Host) makeFolders(member bool) error {
 }
 
 // makeFolder makes a folder. Under root, a vacant one, such as a new volume, gets the owner and the mode too.
-func (h *Host) makeFolder(path string, mode fs.FileMode, owner int) error {
+func (h *Host) makeFolder(path string, mode fs.FileMode, to owner) error {
 	_, err := os.ReadDir(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err = safefile.MakeFolder(path, 0o755); err == nil {
@@ -38,12 +38,12 @@ func (h *Host) makeFolder(path string, mode fs.FileMode, owner int) error {
 	if os.Geteuid() != 0 || !vacant(path) {
 		return nil
 	}
-	return errors.Join(os.Chmod(path, mode), os.Chown(path, owner, h.gid))
+	return errors.Join(os.Chmod(path, mode), os.Chown(path, to.uid, to.gid))
 }
 
 // makeDataFolder makes a folder in which the services write, and refuses one in which they could not.
 func (h *Host) makeDataFolder(path string, mode fs.FileMode) error {
-	if err := h.makeFolder(path, mode, h.uid); err != nil {
+	if err := h.makeFolder(path, mode, h.userOf(path)); err != nil {
 		return err
 	}
 	if err := unix.Access(path, unix.W_OK); errors.Is(err, syscall.EROFS) {
@@ -51,7 +51,7 @@ func (h *Host) makeDataFolder(path string, mode fs.FileMode) error {
 	} else if err != nil {
 		return h.notOurs(fmt.Errorf("%s: %w", path, err))
 	}
-	if h.uid == os.Geteuid() {
+	if h.userOf(path).uid == os.Geteuid() {
 		return nil
 	}
 	return h.takeVolumes(path)
@@ -72,9 +72,10 @@ func (h *Host) takeVolumes(path string) error {
 			names = append(names, e.Name())
 		}
 	}
+	to := h.userOf(path)
 	for _, name := range names {
-		if info, failed := root.Lstat(name); failed == nil && info.IsDir() && info.Sys().(*syscall.Stat_t).Uid == 0 {
-			err = errors.Join(err, root.Lchown(name, h.uid, h.gid))
+		if info, failed := root.Lstat(name); failed == nil && info.IsDir() && ownerOf(info).uid == 0 {
+			err = errors.Join(err, root.Lchown(name, to.uid, to.gid))
 		}
 	}
 	return err

@@ -6,9 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 
@@ -16,7 +14,7 @@ import (
 	"github.com/postroad/postroad/store/safefile"
 )
 
-// serviceUser runs the node and etcd on a host with the package.
+// serviceUser runs the node on a host with the package.
 const serviceUser = "postroad"
 
 // Host is the machine or the container that is set up.
@@ -31,8 +29,10 @@ type Host struct {
 	root       string // empty but in tests
 	executable string
 	env        []string // for postroadctl
-	// uid and gid own the data and run the services.
+	// uid and gid own the node's data and run the node.
 	uid, gid int
+	// member runs the member of etcd. It is the node's user on a host that has no other.
+	member owner
 }
 
 // The paths are those of the package's units.
@@ -60,17 +60,22 @@ func (h *Host) open() (release func(), err error) {
 		return nil, fmt.Errorf("%s is missing; install postroadctl in the same folder as postroad", h.ctl())
 	}
 	h.uid, h.gid = os.Geteuid(), os.Getegid()
-	u, noUser := user.Lookup(serviceUser)
+	node, noUser := lookupOwner(serviceUser)
 	if h.uid == 0 && noUser == nil {
-		h.uid, _ = strconv.Atoi(u.Uid)
-		h.gid, _ = strconv.Atoi(u.Gid)
+		h.uid, h.gid = node.uid, node.gid
+	}
+	h.member = owner{h.uid, h.gid}
+	if member, err := lookupOwner(MemberUser); err == nil && os.Geteuid() == 0 {
+		h.member = member
+	} else if noUser == nil && !exists(h.etc(progressFile)) {
+		noUser = err // a host that is already set up may have a unit without this user
 	}
 	if !h.Foreground {
 		if err := checkSystemd(noUser); err != nil {
 			return nil, err
 		}
 	}
-	if err := h.makeFolder(h.etc(), 0o750, os.Geteuid()); err != nil {
+	if err := h.makeFolder(h.etc(), 0o750, owner{os.Geteuid(), h.gid}); err != nil {
 		return nil, err
 	}
 	folder, err := os.Open(h.etc())
@@ -107,23 +112,24 @@ func (h *Host) share(paths ...string) error {
 	return nil
 }
 
-// handOver gives a folder below the data, and all that is in it, to the user of the services. That
-// user may have put links there, so nothing outside the data is followed.
+// handOver gives a folder below a data folder, and all that is in it, to the user of that service.
 func (h *Host) handOver(data, folder string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	root, err := os.OpenRoot(data)
-	if err != nil {
-		return err
+	return chownTree(data, folder, h.userOf(data))
+}
+
+// userOf returns who works in a data folder. A member that has run since before an upgrade still has
+// the node's user, so the owner of its folder decides.
+func (h *Host) userOf(data string) owner {
+	if data != h.etcdData() {
+		return owner{h.uid, h.gid}
 	}
-	defer root.Close()
-	return fs.WalkDir(root.FS(), folder, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		return root.Lchown(path, h.uid, h.gid)
-	})
+	if info, err := os.Stat(data); err == nil && ownerOf(info).uid == h.uid {
+		return ownerOf(info)
+	}
+	return h.member
 }
 
 func exists(path string) bool {

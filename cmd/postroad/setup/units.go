@@ -12,7 +12,7 @@ import (
 // units are the services under systemd.
 type units struct{}
 
-// checkSystemd refuses a host on which the units cannot be started. noUser is why their user was not found.
+// checkSystemd refuses a host on which the units cannot be started. noUser is why one of their users was not found.
 func checkSystemd(noUser error) error {
 	switch {
 	case os.Geteuid() != 0:
@@ -20,7 +20,7 @@ func checkSystemd(noUser error) error {
 	case !exists("/run/systemd/system"):
 		return errors.New("this host does not run systemd; add --foreground, which runs the services until you stop the command")
 	case noUser != nil:
-		return fmt.Errorf("the services run as the user %s: %w; install the package, or add --foreground", serviceUser, noUser)
+		return fmt.Errorf("the services run as the users %s and %s: %w; install the package, or add --foreground", serviceUser, MemberUser, noUser)
 	}
 	if err := systemctl(context.Background(), "cat", nodeService, etcdService); err != nil {
 		return fmt.Errorf("%w; install the package, or add --foreground", err)

@@ -13,7 +13,9 @@ echo "$unit" >>/run/enabled
 mkdir "/run/$unit.started" 2>/dev/null || exit 0
 eval "$(sed -n 's/^POSTROAD_ETCD=\(.*\)/POSTROAD_ETCD="\1"/p' /etc/postroad/etcd.env)"
 command=$(sed -n '/^ExecStart=/,/[^\\]$/{s/^ExecStart=//;p}' "/usr/lib/systemd/system/$unit.service")
-eval "exec setpriv --reuid=postroad --regid=postroad --clear-groups --inh-caps +net_bind_service --ambient-caps +net_bind_service $command" >"/run/$unit.log" 2>&1 &
+USER=$(sed -n 's/^User=//p' "/usr/lib/systemd/system/$unit.service")
+eval "$(sed -n 's/^ExecStartPre=-+//p' "/usr/lib/systemd/system/$unit.service")"
+eval "exec setpriv --reuid=$USER --regid=$USER --groups=postroad --inh-caps +net_bind_service --ambient-caps +net_bind_service $command" >"/run/$unit.log" 2>&1 &
 `
 
 // On a host with the package, init enables both units and returns. A second run and an upgrade change nothing.
@@ -38,12 +40,16 @@ umask 077
 postroad init --domain example.test --admin ada >&2
 say enabled "$(tr '\n' ' ' </run/enabled)"
 say listeners "$(postroadctl virtualserver list | grep -c ' running ')"
+say member "$(stat -c '%U:%G %a' /etc/postroad/etcd.key /var/lib/postroad-etcd | tr '\n' ' ')"
 before=$(cat /etc/postroad/*.*)
 say again "$(postroad init | head -n 1)"
 dpkg -i /packages/postroad_*.deb >/dev/null
 [ "$before" = "$(cat /etc/postroad/*.*)" ] || say changed yes
 `).OK(t)
 	got := said(r)
+	if want := "root:postroad-etcd 640 postroad-etcd:postroad-etcd 700"; got["member"] != want {
+		t.Errorf("the member's key and data are %s, want %s", got["member"], want)
+	}
 	if got["enabled"] != "postroad-etcd postroad" || got["listeners"] != "2" || !strings.Contains(got["again"], "already set up") || got["changed"] != "" {
 		t.Errorf("%s\n%s", r.Stdout, r.Stderr)
 	}

@@ -138,6 +138,7 @@ rm -rf /etc/postroad /var/lib/postroad
 rpm --force-debian --nodeps -i /packages/postroad-1.0.0-*.rpm
 say user "$(id -un postroad) $(getent passwd postroad | cut -d: -f6,7)"
 say folders "$(stat -c '%n %U:%G %a' /etc/postroad /etc/postroad/node.yaml /var/lib/postroad /var/lib/postroad/pickup | tr '\n' ' ')"
+say member "$(id -Gn postroad-etcd)"
 say foreign "$(rpm -ql postroad | grep -v postroad)"
 say runs "$(postroadctl explain server >/dev/null && ls /usr/lib/systemd/system/postroad.service /usr/share/doc/postroad/deploy.md | wc -l)"
 echo '# mine' >>/etc/postroad/node.yaml
@@ -152,6 +153,7 @@ say removed "$(ls -d /usr/bin/postroad /usr/share/doc/postroad /etc/postroad/* /
 	for key, want := range map[string]string{
 		"user":     "postroad /var/lib/postroad:/usr/sbin/nologin",
 		"folders":  "/etc/postroad root:postroad 750 /etc/postroad/node.yaml root:postroad 640 /var/lib/postroad postroad:postroad 711 /var/lib/postroad/pickup postroad:postroad 3733",
+		"member":   "postroad-etcd",
 		"foreign":  "", // it owns no folder of the system
 		"runs":     "2",
 		"upgraded": "1.0.1 # mine",

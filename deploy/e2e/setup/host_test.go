@@ -1,5 +1,5 @@
 // Package setup follows docs/install.md and docs/internet-mail.md: `postroad init` and `postroad join`
-// on hosts that have the two programs, the package's user and its node.yaml, and nothing else.
+// on hosts that have the two programs, the package's users and its node.yaml, and nothing else.
 package setup
 
 import (
@@ -23,6 +23,7 @@ import (
 // The users of a host beside root.
 const (
 	postroad = 6910
+	etcdUser = 6911
 	ada      = 1000
 )
 
@@ -53,7 +54,8 @@ func newHosts(t *testing.T, names ...string) map[string]*host {
 		harness.Must(t, os.Chmod(h.root, 0o755))
 		h.write("/etc/hosts", known)
 		h.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
-		h.write("/etc/passwd", fmt.Sprintf("root:x:0:0::/root:\npostroad:x:%d:%[1]d::/var/lib/postroad:\nada:x:%d:%[2]d::/home/ada:\n", postroad, ada))
+		h.write("/etc/passwd", fmt.Sprintf("root:x:0:0::/root:\npostroad:x:%d:%[1]d::/var/lib/postroad:\nada:x:%d:%[2]d::/home/ada:\n"+
+			"postroad-etcd:x:%d:%[3]d::/:\n", postroad, ada, etcdUser))
 		h.write("/etc/postroad/node.yaml", template)
 		harness.Must(t, errors.Join(os.Chown(h.path("/etc/postroad"), 0, postroad), os.Chmod(h.path("/etc/postroad"), 0o750)))
 		harness.Must(t, errors.Join(os.MkdirAll(h.path("/home/ada"), 0o755), os.Chown(h.path("/home/ada"), ada, ada), os.Mkdir(h.path("/proc"), 0o755)))

@@ -53,7 +53,9 @@ func TestInternetHost(t *testing.T) {
 		"/etc/postroad/first-password":             "0:0 600",
 		"/etc/postroad/node.key":                   "0:6910 640",
 		"/var/lib/postroad/spool":                  "6910:6910",
-		"/var/lib/postroad-etcd/member":            "6910:6910",
+		"/etc/postroad/etcd.key":                   "0:6911 640",
+		"/var/lib/postroad-etcd":                   "6911:6911 700",
+		"/var/lib/postroad-etcd/member":            "6911:6911",
 		"/root/.config/postroad/contexts.yaml":     "0:0 600",
 		"/home/ada/.config":                        "1000:1000",
 		"/home/ada/.config/postroad/contexts.yaml": "1000:1000 600",
@@ -68,6 +70,7 @@ func TestInternetHost(t *testing.T) {
 		t.Errorf("the organisation is not strict:\n%s", r.Stdout)
 	}
 	h.run("sudo postroadctl diff -f /etc/postroad/organization.yaml").OK(t)
+	h.callsByGrpcurl()
 
 	harness.Must(t, outside.send(h, "pat@partner.test", "postmaster@example.test", "from-outside@partner.test"))
 	h.receives("ada@example.test", "from-outside")

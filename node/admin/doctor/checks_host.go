@@ -16,6 +16,7 @@ const (
 	CertNotForClients = "cert-not-for-clients"
 	ACMEFailing       = "acme-failing"
 	PasswordFile      = "password-file"
+	EtcdKeyShared     = "etcd-key-shared"
 	PortTaken         = "port-taken"
 	PortClosed        = "port-closed"
 )
@@ -72,6 +73,10 @@ var hostChecks = []Check{
 		Explanation: "The password file for a smart host or an LDAP directory is missing, unreadable or empty on a server that needs it. " +
 			"The check warns of a file with several lines, or with spaces or invisible characters around the password. " +
 			"It also reads the secrets and keys for OAuth."},
+	{Code: EtcdKeyShared, Area: Host, Limit: localLimit, Passed: "The node cannot read the key of a member of etcd.",
+		Explanation: "The node's user can read `etcd.key`, so a compromised node could act as the member of etcd on its host. The member " +
+			"has not been restarted since it got a user of its own, or the key was installed for the group `postroad`. The check is skipped " +
+			"on a host without the user `postroad-etcd`, such as a container."},
 	{Code: PortTaken, Area: Host, Limit: localLimit, Cheap: true, Passed: "The node can listen on all its ports.",
 		Explanation: "The node cannot listen on a port, because another program such as Postfix or Exim has it, the host does not have " +
 			"that address, or the node may not use ports below 1024. A running node tries again every 10 seconds."},
