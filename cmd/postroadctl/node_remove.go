@@ -213,13 +213,22 @@ func (r *removal) drainHard(ctx context.Context, reason string, dryRun bool) (*t
 	})
 }
 
-// preview shows the routes without the server, which are those of a hard drain.
+// preview shows the routes without the server, which are those of a hard drain. The dry run of the
+// drain shows missing rights, but not what the server carried before it died or was drained.
 func (r *removal) preview(ctx context.Context, after layout.Layout) (*topologyv1.WhatIfResponse, error) {
-	m, err := r.drainHard(ctx, "", true)
-	if err != nil || m.GetEffects() == nil {
+	if _, err := r.drainHard(ctx, "", true); err != nil {
 		return nil, err
 	}
-	return m.GetEffects(), cmp.Or(r.printEffects(r.w, m.GetEffects()), r.keepsRoutes(m.GetEffects(), after))
+	ctx, cancel := context.WithTimeout(ctx, 2*questionWithin)
+	defer cancel()
+	m, err := topologyv1.NewTopologyServiceClient(r.conn).WhatIf(ctx, &topologyv1.WhatIfRequest{Drains: []*topologyv1.NewDrain{{Name: r.name}}})
+	if err != nil && r.force {
+		r.warn([]string{fmt.Sprintf("the effect on routes is not known: %v", failed(err))})
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("nothing was changed, because the effect on routes is not known; --force makes the change anyway: %w", failed(err))
+	}
+	return m, cmp.Or(r.printEffects(r.w, m), r.keepsRoutes(m, after))
 }
 
 func (r *removal) removeMember(ctx context.Context) error {

@@ -129,8 +129,17 @@ func (p *printer) printEffects(w io.Writer, m *topologyv1.WhatIfResponse) error 
 		e.More += "; --limit shows them\n"
 	}
 	err := cmp.Or(printText(w, e.Bridgeheads), table(e.Sending, "\n"), printText(w, e.Verdict), table(e.Ways, ""), printText(w, e.More))
-	if err != nil || e.Total == "" || p.format == "name" {
+	if err != nil || p.format == "name" {
 		return err
 	}
-	return cmp.Or(printText(w, "\n"+e.Total), table(e.Loads, ""))
+	if e.Total != "" {
+		err = cmp.Or(printText(w, "\n"+e.Total), table(e.Loads, ""))
+	}
+	if later := e.AsConfigured; later != nil {
+		if later.More != "" {
+			later.More += "\n"
+		}
+		err = cmp.Or(err, printText(w, "\n"+later.Verdict), table(later.Ways, later.More))
+	}
+	return err
 }

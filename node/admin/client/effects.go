@@ -23,8 +23,11 @@ func Effects(ctx context.Context, conn grpc.ClientConnInterface, changes []*dire
 			o.GetMetadata().Revision = 0
 			req.Objects = append(req.Objects, o)
 		}
+		if ch.GetAfter() == nil && ch.GetBefore().GetServer() != nil { // the routes without a server are those of a hard drain
+			req.Drains = append(req.Drains, &topologyv1.NewDrain{Name: ch.GetBefore().GetMetadata().GetName()})
+		}
 	}
-	if len(req.Objects) == 0 {
+	if len(req.Objects)+len(req.Drains) == 0 {
 		return nil, nil
 	}
 	return topologyv1.NewTopologyServiceClient(conn).WhatIf(ctx, req)

@@ -66,13 +66,46 @@ func (tp *topology) WhatIf(req *topologyv1.WhatIfRequest, of []*topologyv1.Traff
 	} else if e, err := directory.ParseSender(text); err == nil {
 		class.Sender = covered(class.Sender, e, next)
 	}
-	moved := routing.WhatIfSenders(before, after, route.Plain(class), reserved.sets)
-	out := effects(moved, namesOf(&before, &after), offeredBy(of), limit)
-	for i, s := range out.Spaces {
-		s.Sender = reserved.names[moved.Spaces[i].Sender]
+	compare := func(before, after routing.Topology) *topologyv1.WhatIfResponse {
+		moved := routing.WhatIfSenders(before, after, route.Plain(class), reserved.sets)
+		out := effects(moved, namesOf(&before, &after), offeredBy(of), limit)
+		for i, s := range out.Spaces {
+			s.Sender = reserved.names[moved.Spaces[i].Sender]
+		}
+		return out
+	}
+	out := compare(before, after)
+	if len(req.GetDown()) == 0 && impaired(&before) { // a supposed outage is no change of the configuration
+		if after, err = suppose.Apply(asConfigured(next, tp.self)); err != nil {
+			return nil, err
+		}
+		if m := compare(asConfigured(conf, tp.self), after); m.GetMovedWays()+m.GetMovedSpaces() > 0 {
+			out.AsConfigured = m
+		}
 	}
 	out.Node, out.TableVersion, out.Sending = tp.node, tp.table.Version(), sending[:min(len(sending), limit)]
 	return out, nil
+}
+
+// impaired reports whether a server or a connector is down or drained.
+func impaired(top *routing.Topology) bool {
+	return slices.ContainsFunc(top.Servers, func(s routing.Server) bool {
+		return !s.Up || s.Unheard || s.Refusal != "" || s.Drain != routing.DrainNone
+	}) || slices.ContainsFunc(top.Connectors, func(c routing.Connector) bool {
+		return c.Drain != routing.DrainNone || slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return !b.Up })
+	})
+}
+
+// asConfigured builds the map as it is once all outages and drains have ended.
+func asConfigured(conf *directory.Configuration, self mail.GUID) routing.Topology {
+	top := topo.Build(conf, nil, self, 0)
+	for i := range top.Servers {
+		top.Servers[i].Drain = routing.DrainNone
+	}
+	for i := range top.Connectors {
+		top.Connectors[i].Drain = routing.DrainNone
+	}
+	return top
 }
 
 // obey gives servers the drain state that their objects would tell them: what they

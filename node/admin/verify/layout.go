@@ -10,9 +10,16 @@ import (
 	"github.com/postroad/postroad/routing"
 )
 
-// LostRoutes lists the routes that exist now and would not after a change. A routing group that
-// will have no server sends and receives nothing, so its routes do not count.
-func LostRoutes(m *topologyv1.WhatIfResponse, hasServers func(group string) bool) (lost []string) {
+// LostRoutes lists the routes that a change takes away: from the map as it is now, or from the map
+// as it is configured. A routing group that will have no server sends and receives nothing, so its
+// routes do not count.
+func LostRoutes(m *topologyv1.WhatIfResponse, hasServers func(group string) bool) []string {
+	now := lostRoutes(m, hasServers)
+	hidden := slices.DeleteFunc(lostRoutes(m.GetAsConfigured(), hasServers), func(route string) bool { return slices.Contains(now, route) })
+	return append(now, hidden...)
+}
+
+func lostRoutes(m *topologyv1.WhatIfResponse, hasServers func(group string) bool) (lost []string) {
 	for _, w := range m.GetWays() {
 		if w.GetBefore().GetCost() >= 0 && w.GetAfter().GetCost() < 0 && hasServers(w.GetFrom()) && hasServers(w.GetTo()) {
 			lost = append(lost, fmt.Sprintf("from %s to %s", w.GetFrom(), w.GetTo()))

@@ -322,5 +322,5 @@ func Reroutes(m *topologyv1.WhatIfResponse) bool {
 // AffectsMail reports whether a supposed change would alter the way, the bridgeheads or the
 // delivery settings of any mail.
 func AffectsMail(m *topologyv1.WhatIfResponse) bool {
-	return Reroutes(m) || len(m.GetTakeovers())+len(m.GetSending()) > 0
+	return Reroutes(m) || Reroutes(m.GetAsConfigured()) || len(m.GetTakeovers())+len(m.GetSending()) > 0
 }

@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
@@ -19,10 +20,28 @@ type Effects struct {
 	More        string // how many ways the answer left out
 	Total       string // how much mail took the ways that change
 	Loads       Table
+	// AsConfigured has the changes that an outage or a drain hides for now. It is nil without any.
+	AsConfigured *Effects
 }
 
 // WhatIf puts the effects of a supposed change into words.
 func WhatIf(m *topologyv1.WhatIfResponse) Effects {
+	now, later := effectsOf(m), effectsOf(m.GetAsConfigured())
+	later.Ways.Rows = slices.DeleteFunc(later.Ways.Rows, func(row []string) bool {
+		return slices.ContainsFunc(now.Ways.Rows, func(shown []string) bool { return slices.Equal(row, shown) })
+	})
+	if len(later.Ways.Rows) == 0 {
+		return now
+	}
+	if !verify.Reroutes(m) {
+		now.Verdict = "No mail would take another way at present.\n"
+	}
+	later.Verdict = "Some servers or connectors are down or drained. With all of them in service, these routes would change:\n" + later.Verdict
+	now.AsConfigured = &later
+	return now
+}
+
+func effectsOf(m *topologyv1.WhatIfResponse) Effects {
 	e := Effects{
 		Sending: NewTable("SENDER", "OVER CONNECTOR", "SETTING", "NOW", "THEN"),
 		Ways:    NewTable("FROM", "TO", "NOW", "THEN", "LAST 24 H"),

@@ -1935,7 +1935,11 @@ type WhatIfResponse struct {
 	// The connectors whose mail would go through other bridgeheads.
 	Takeovers []*Takeover `protobuf:"bytes,20,rep,name=takeovers,proto3" json:"takeovers,omitempty"`
 	// The settings that would change for mail that keeps its route.
-	Sending       []*SendingChange `protobuf:"bytes,21,rep,name=sending,proto3" json:"sending,omitempty"`
+	Sending []*SendingChange `protobuf:"bytes,21,rep,name=sending,proto3" json:"sending,omitempty"`
+	// The routes that would change if all servers and connectors were up and none were drained. An
+	// outage can hide that a change takes a route away for good. It is set only while something is
+	// down or drained, and only if a route would change.
+	AsConfigured  *WhatIfResponse `protobuf:"bytes,22,opt,name=as_configured,json=asConfigured,proto3" json:"as_configured,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2057,6 +2061,13 @@ func (x *WhatIfResponse) GetTakeovers() []*Takeover {
 func (x *WhatIfResponse) GetSending() []*SendingChange {
 	if x != nil {
 		return x.Sending
+	}
+	return nil
+}
+
+func (x *WhatIfResponse) GetAsConfigured() *WhatIfResponse {
+	if x != nil {
+		return x.AsConfigured
 	}
 	return nil
 }
@@ -4125,7 +4136,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x04cost\x18\x02 \x01(\x05R\x04cost\"2\n" +
 	"\bNewDrain\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04mode\x18\x02 \x01(\tR\x04mode\"\xa2\x05\n" +
+	"\x04mode\x18\x02 \x01(\tR\x04mode\"\xed\x05\n" +
 	"\x0eWhatIfResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12#\n" +
 	"\rtable_version\x18\x02 \x01(\x04R\ftableVersion\x123\n" +
@@ -4141,7 +4152,8 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	" \x03(\v21.postroad.topology.v1.WhatIfResponse.MissingEntryR\amissing\x126\n" +
 	"\x05loads\x18\v \x03(\v2 .postroad.topology.v1.LoadChangeR\x05loads\x12<\n" +
 	"\ttakeovers\x18\x14 \x03(\v2\x1e.postroad.topology.v1.TakeoverR\ttakeovers\x12=\n" +
-	"\asending\x18\x15 \x03(\v2#.postroad.topology.v1.SendingChangeR\asending\x1a:\n" +
+	"\asending\x18\x15 \x03(\v2#.postroad.topology.v1.SendingChangeR\asending\x12I\n" +
+	"\ras_configured\x18\x16 \x01(\v2$.postroad.topology.v1.WhatIfResponseR\fasConfigured\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x88\x01\n" +
@@ -4393,41 +4405,42 @@ var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	23, // 21: postroad.topology.v1.WhatIfResponse.loads:type_name -> postroad.topology.v1.LoadChange
 	22, // 22: postroad.topology.v1.WhatIfResponse.takeovers:type_name -> postroad.topology.v1.Takeover
 	20, // 23: postroad.topology.v1.WhatIfResponse.sending:type_name -> postroad.topology.v1.SendingChange
-	21, // 24: postroad.topology.v1.SendingChange.settings:type_name -> postroad.topology.v1.SettingChange
-	24, // 25: postroad.topology.v1.WayChange.before:type_name -> postroad.topology.v1.Way
-	24, // 26: postroad.topology.v1.WayChange.after:type_name -> postroad.topology.v1.Way
-	26, // 27: postroad.topology.v1.SpaceChange.before:type_name -> postroad.topology.v1.Exit
-	26, // 28: postroad.topology.v1.SpaceChange.after:type_name -> postroad.topology.v1.Exit
-	31, // 29: postroad.topology.v1.TrafficResponse.flows:type_name -> postroad.topology.v1.Flow
-	45, // 30: postroad.topology.v1.TrafficResponse.queued:type_name -> postroad.topology.v1.TrafficResponse.QueuedEntry
-	19, // 31: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
-	35, // 32: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
-	36, // 33: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
-	15, // 34: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
-	46, // 35: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
-	47, // 36: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
-	40, // 37: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
-	42, // 38: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
-	41, // 39: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
-	0,  // 40: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
-	6,  // 41: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
-	38, // 42: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
-	13, // 43: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
-	16, // 44: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
-	29, // 45: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
-	32, // 46: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
-	1,  // 47: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
-	7,  // 48: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
-	39, // 49: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
-	14, // 50: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
-	19, // 51: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
-	30, // 52: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
-	33, // 53: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
-	47, // [47:54] is the sub-list for method output_type
-	40, // [40:47] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	19, // 24: postroad.topology.v1.WhatIfResponse.as_configured:type_name -> postroad.topology.v1.WhatIfResponse
+	21, // 25: postroad.topology.v1.SendingChange.settings:type_name -> postroad.topology.v1.SettingChange
+	24, // 26: postroad.topology.v1.WayChange.before:type_name -> postroad.topology.v1.Way
+	24, // 27: postroad.topology.v1.WayChange.after:type_name -> postroad.topology.v1.Way
+	26, // 28: postroad.topology.v1.SpaceChange.before:type_name -> postroad.topology.v1.Exit
+	26, // 29: postroad.topology.v1.SpaceChange.after:type_name -> postroad.topology.v1.Exit
+	31, // 30: postroad.topology.v1.TrafficResponse.flows:type_name -> postroad.topology.v1.Flow
+	45, // 31: postroad.topology.v1.TrafficResponse.queued:type_name -> postroad.topology.v1.TrafficResponse.QueuedEntry
+	19, // 32: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
+	35, // 33: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
+	36, // 34: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
+	15, // 35: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
+	46, // 36: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
+	47, // 37: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
+	40, // 38: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
+	42, // 39: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
+	41, // 40: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
+	0,  // 41: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
+	6,  // 42: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
+	38, // 43: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
+	13, // 44: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
+	16, // 45: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
+	29, // 46: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
+	32, // 47: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
+	1,  // 48: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
+	7,  // 49: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
+	39, // 50: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
+	14, // 51: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
+	19, // 52: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
+	30, // 53: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
+	33, // 54: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
+	48, // [48:55] is the sub-list for method output_type
+	41, // [41:48] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_postroad_topology_v1_topology_proto_init() }
