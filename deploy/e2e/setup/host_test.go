@@ -30,9 +30,10 @@ const (
 // host has a network and a root folder of its own.
 type host struct {
 	*wan.Host
-	t    *testing.T
-	root string
-	env  []string // of every command
+	t       *testing.T
+	root    string
+	network *wan.Network
+	env     []string // of every command
 }
 
 // newHosts makes hosts in the domain example.test. As on Debian, each maps its own name to 127.0.1.1.
@@ -41,7 +42,7 @@ func newHosts(t *testing.T, names ...string) map[string]*host {
 	network, hosts := wan.New(t), map[string]*host{}
 	for _, name := range names {
 		site, _, _ := strings.Cut(name, "-")
-		hosts[name] = &host{Host: network.Host(name, site), t: t, root: t.TempDir()}
+		hosts[name] = &host{Host: network.Host(name, site), t: t, root: t.TempDir(), network: network}
 	}
 	template := harness.ReadFile(t, filepath.Join(harness.Root(t), "deploy/debian/node.yaml"))
 	for _, h := range hosts {

@@ -80,6 +80,9 @@ var clusterChecks = []Check{
 	{Code: OldAuthority, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No replaced authority is still trusted.",
 		Explanation: "A root or a host authority was [replaced](../certificates.md#how-do-i-replace-the-root), but not retired. Its key can " +
 			"still sign certificates that the nodes accept."},
+	{Code: NodeCloned, Area: Cluster, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "No server runs on two hosts.",
+		Explanation: "Two hosts run as the same server, usually because a virtual machine was [cloned](../troubleshooting.md#two-hosts-run-as-one-node). " +
+			"The neighbours of the server notice it within a minute. A restart or a new address does not cause this finding."},
 	{Code: NodeSilent, Area: Cluster, Limit: LongestLimit, NodeWide: true, Causes: []string{CertExpired, ClockWrong}, Passed: "Every node answers.",
 		Explanation: "A node does not answer on its admin port, so its own checks did not run. If the node does not start, run " +
 			"`postroad doctor` on its host."},

@@ -29,6 +29,7 @@ func (n *Node) ownExams() []Exam {
 		{[]string{doctor.PortClosed}, n.ports},
 		known(n.etcd, doctor.EtcdUnreachable),
 		n.withdrawals(),
+		known(n.clones, doctor.NodeCloned),
 		known(func() []doctor.Finding { return doctor.Status(n.Status(), n.VirtualServers(name)) }, doctor.StatusCodes()...),
 		known(func() []doctor.Finding { return doctor.Objects(n.Operator.Objects(directory.KindVirtualServer, "")) }, doctor.ObjectDegraded),
 		known(func() []doctor.Finding { return doctor.Drains(name, n.Operator.Topology()) }, doctor.Drained),

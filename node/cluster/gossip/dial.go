@@ -59,8 +59,10 @@ func (r *Runner) turn(ctx context.Context, n *neighbour) bool {
 		_, most := r.patience()
 		r.mu.Lock()
 		connected, wait := n.session != nil, n.since.Add(2*most).Sub(r.conf.Now())
+		callBack := n.callBack
+		n.callBack = false
 		r.mu.Unlock()
-		if !connected && (!standsBy || wait <= 0) {
+		if callBack || !connected && (!standsBy || wait <= 0) {
 			return true
 		}
 		if connected {

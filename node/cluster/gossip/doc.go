@@ -16,6 +16,9 @@
 // Hello with the certificate. Streams from servers that are no neighbours by
 // this node's directory are refused; the caller tries again later.
 //
+// The Hello also says when its process started. A process that speaks again after
+// another process of the same server has spoken is reported as a [Clone].
+//
 // # Slow readers
 //
 // Frames for a peer wait in an outbox that holds at most one record for each

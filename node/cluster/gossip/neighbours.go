@@ -35,6 +35,7 @@ type neighbour struct {
 	lastErr string
 
 	diverged time.Time // since; zero: not
+	callBack bool      // dial once although there is a stream, to look for a clone
 
 	hangUp context.CancelFunc // ends the dialer; nil: none runs
 	wake   chan struct{}      // the dialer need not wait any longer
@@ -105,6 +106,7 @@ func (r *Runner) attach(s *session) error {
 		return errOtherCarrier // since it was dialled
 	}
 	if n.session != nil {
+		s.displaced = !n.session.process.Started.Equal(s.process.Started)
 		n.drop(errReplaced, r.conf.Now())
 		r.stepLocked(func(m *linkstate.Machine, now time.Time) []linkstate.Effect { return m.PeerLost(s.peer, now) })
 	}

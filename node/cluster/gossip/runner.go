@@ -24,6 +24,7 @@ type Runner struct {
 	conf     Config
 	log      *zap.Logger
 	protocol uint32 // highest that this node speaks
+	started  int64  // in nanoseconds since 1970
 
 	table atomic.Pointer[linkstate.Table]
 
@@ -47,6 +48,7 @@ type Runner struct {
 	subscribers subscribers
 	sent        sent
 	spools      spools
+	clones      clones
 }
 
 // New builds a runner and restores the persisted table, so that Table answers
@@ -60,6 +62,7 @@ func New(c Config) (*Runner, error) {
 		conf:       c,
 		log:        c.Logger,
 		protocol:   linkstate.Protocol,
+		started:    c.Now().UnixNano(),
 		machine:    c.machine(),
 		neighbours: make(map[linkstate.GUID]*neighbour),
 		failures:   make(map[mail.GUID]string),

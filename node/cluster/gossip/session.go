@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -31,15 +32,21 @@ type session struct {
 	peer     linkstate.GUID
 	protocol uint32 // highest that the peer speaks
 	carrier  Carrier
-	dialled  bool // by this node
-	stream   frames
-	out      *outbox
-	ctx      context.Context
-	end      context.CancelCauseFunc // the first cause stays
+	dialled  bool    // by this node
+	process  Process // zero for an earlier version
+	// displaced says that the stream took the place of one with another process of the peer.
+	displaced bool
+	stream    frames
+	out       *outbox
+	ctx       context.Context
+	end       context.CancelCauseFunc // the first cause stays
 }
 
 func newSession(ctx context.Context, with greeting, stream frames) *session {
 	s := &session{peer: with.server, protocol: with.protocol, carrier: CarrierGRPC, stream: stream, out: newOutbox()}
+	if with.started != 0 {
+		s.process = Process{time.Unix(0, with.started), remoteAddress(stream)}
+	}
 	s.ctx, s.end = context.WithCancelCause(ctx)
 	return s
 }
@@ -54,7 +61,7 @@ func (s *session) wait() error {
 // the stream then.
 func (s *session) read(r *Runner) {
 	defer r.sessions.Done()
-	for {
+	for first := true; ; first = false {
 		wire, err := s.stream.Recv()
 		if errors.Is(err, io.EOF) {
 			err = errPeerClosed
@@ -63,8 +70,12 @@ func (s *session) read(r *Runner) {
 			s.end(err)
 			return
 		}
+		if first {
+			r.noteProcess(s)
+		}
 		if k := wire.GetKeepalive(); k != nil {
 			r.hearSpools(s.peer, k)
+			r.hearClone(k.GetClone())
 			r.conf.HearUsage(mail.GUID(s.peer), k)
 		}
 		f, err := decodeFrame(wire)
@@ -97,6 +108,7 @@ func (s *session) write(r *Runner) {
 			wire := encodeFrame(f)
 			if k := wire.GetKeepalive(); k != nil {
 				r.spools.tell(s.peer, k)
+				r.tellClone(s.peer, k)
 				addUsage(k)
 			}
 			if err := s.stream.Send(wire); err != nil {
@@ -110,9 +122,10 @@ func (s *session) write(r *Runner) {
 
 func (r *Runner) hello() *linkstatev1.Frame {
 	return &linkstatev1.Frame{Kind: &linkstatev1.Frame_Hello{Hello: &linkstatev1.Hello{
-		Organization: r.conf.Organization[:],
-		Server:       r.conf.Self[:],
-		Protocol:     r.protocol,
+		Organization:  r.conf.Organization[:],
+		Server:        r.conf.Self[:],
+		Protocol:      r.protocol,
+		StartedUnixNs: r.started,
 	}}}
 }
 
@@ -120,6 +133,7 @@ func (r *Runner) hello() *linkstatev1.Frame {
 type greeting struct {
 	server   linkstate.GUID
 	protocol uint32
+	started  int64
 }
 
 // greeted checks a peer's Hello and returns who it says it is.
@@ -139,5 +153,5 @@ func (r *Runner) greeted(f *linkstatev1.Frame) (greeting, error) {
 		return greeting{}, fmt.Errorf("greeting with protocol %d, the oldest that works is %d", h.Protocol, linkstate.OldestProtocol)
 	}
 	server, err := decodeGUID("server", h.Server)
-	return greeting{server, h.Protocol}, err
+	return greeting{server, h.Protocol, h.StartedUnixNs}, err
 }

@@ -71,7 +71,7 @@ func TestStandsBy(t *testing.T) {
 		ended := make(chan struct{})
 		go func() { r.dialLoop(ctx, n); close(ended) }()
 		<-time.After(1400 * time.Millisecond)
-		s := newSession(ctx, greeting{linkstate.GUID(serverD), linkstate.Protocol}, &stuck{})
+		s := newSession(ctx, greeting{server: linkstate.GUID(serverD), protocol: linkstate.Protocol}, &stuck{})
 		r.mu.Lock()
 		n.session, n.since = s, time.Now()
 		r.mu.Unlock()

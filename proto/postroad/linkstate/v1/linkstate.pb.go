@@ -555,7 +555,9 @@ type Hello struct {
 	Server       []byte                 `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
 	// Highest protocol that the sender speaks; the lower of two is spoken.
 	// 2 adds Patch.
-	Protocol      uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	Protocol uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// When the sender's process started, in nanoseconds since 1970. It tells a host from its copy.
+	StartedUnixNs int64 `protobuf:"varint,4,opt,name=started_unix_ns,json=startedUnixNs,proto3" json:"started_unix_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -607,6 +609,13 @@ func (x *Hello) GetServer() []byte {
 func (x *Hello) GetProtocol() uint32 {
 	if x != nil {
 		return x.Protocol
+	}
+	return 0
+}
+
+func (x *Hello) GetStartedUnixNs() int64 {
+	if x != nil {
+		return x.StartedUnixNs
 	}
 	return 0
 }
@@ -1149,6 +1158,8 @@ type Keepalive struct {
 	// True if the sender takes over mail that a smart host has refused from another bridgehead. Older
 	// versions might bounce such mail.
 	TakesHeldMail bool `protobuf:"varint,212,opt,name=takes_held_mail,json=takesHeldMail,proto3" json:"takes_held_mail,omitempty"`
+	// Set if the sender has seen two processes run as the receiver's server.
+	Clone         *Clone `protobuf:"bytes,213,opt,name=clone,proto3" json:"clone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1253,6 +1264,132 @@ func (x *Keepalive) GetTakesHeldMail() bool {
 	return false
 }
 
+func (x *Keepalive) GetClone() *Clone {
+	if x != nil {
+		return x.Clone
+	}
+	return nil
+}
+
+// Clone names two processes that run as one server.
+type Clone struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The process that started first.
+	Older *Process `protobuf:"bytes,1,opt,name=older,proto3" json:"older,omitempty"`
+	// The process that started later.
+	Newer *Process `protobuf:"bytes,2,opt,name=newer,proto3" json:"newer,omitempty"`
+	// The time since the two last took turns, in milliseconds.
+	AgeMs         int64 `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Clone) Reset() {
+	*x = Clone{}
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Clone) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Clone) ProtoMessage() {}
+
+func (x *Clone) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Clone.ProtoReflect.Descriptor instead.
+func (*Clone) Descriptor() ([]byte, []int) {
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Clone) GetOlder() *Process {
+	if x != nil {
+		return x.Older
+	}
+	return nil
+}
+
+func (x *Clone) GetNewer() *Process {
+	if x != nil {
+		return x.Newer
+	}
+	return nil
+}
+
+func (x *Clone) GetAgeMs() int64 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+// Process is one run of a node.
+type Process struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The start of the process, as in its Hello.
+	StartedUnixNs int64 `protobuf:"varint,1,opt,name=started_unix_ns,json=startedUnixNs,proto3" json:"started_unix_ns,omitempty"`
+	// The IP address from which it was seen, of 4 or 16 octets.
+	Address       []byte `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Process) Reset() {
+	*x = Process{}
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Process) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Process) ProtoMessage() {}
+
+func (x *Process) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Process.ProtoReflect.Descriptor instead.
+func (*Process) Descriptor() ([]byte, []int) {
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Process) GetStartedUnixNs() int64 {
+	if x != nil {
+		return x.StartedUnixNs
+	}
+	return 0
+}
+
+func (x *Process) GetAddress() []byte {
+	if x != nil {
+		return x.Address
+	}
+	return nil
+}
+
 // AccountCount is the mail that a provider has accepted from one server since one start. Every
 // server keeps it and passes it on, so that a daily limit outlives its bridgeheads.
 type AccountCount struct {
@@ -1275,7 +1412,7 @@ type AccountCount struct {
 
 func (x *AccountCount) Reset() {
 	*x = AccountCount{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[12]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1424,7 @@ func (x *AccountCount) String() string {
 func (*AccountCount) ProtoMessage() {}
 
 func (x *AccountCount) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[12]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1437,7 @@ func (x *AccountCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountCount.ProtoReflect.Descriptor instead.
 func (*AccountCount) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{12}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AccountCount) GetAccount() string {
@@ -1360,7 +1497,7 @@ type AccountUsage struct {
 
 func (x *AccountUsage) Reset() {
 	*x = AccountUsage{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[13]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1509,7 @@ func (x *AccountUsage) String() string {
 func (*AccountUsage) ProtoMessage() {}
 
 func (x *AccountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[13]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1522,7 @@ func (x *AccountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUsage.ProtoReflect.Descriptor instead.
 func (*AccountUsage) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{13}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AccountUsage) GetAccount() string {
@@ -1424,7 +1561,7 @@ type AccountUse struct {
 
 func (x *AccountUse) Reset() {
 	*x = AccountUse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[14]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1573,7 @@ func (x *AccountUse) String() string {
 func (*AccountUse) ProtoMessage() {}
 
 func (x *AccountUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[14]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1586,7 @@ func (x *AccountUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUse.ProtoReflect.Descriptor instead.
 func (*AccountUse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{14}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AccountUse) GetAgeMs() uint32 {
@@ -1482,7 +1619,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[15]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1494,7 +1631,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[15]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1507,7 +1644,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{15}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExchangeRequest) GetFrame() *Frame {
@@ -1526,7 +1663,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1675,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1688,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{16}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExchangeResponse) GetFrame() *Frame {
@@ -1574,7 +1711,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1723,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1736,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{17}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WatchRequest) GetServer() string {
@@ -1634,7 +1771,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1783,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1796,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{18}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WatchResponse) GetNode() string {
@@ -1716,7 +1853,7 @@ type LinkChange struct {
 
 func (x *LinkChange) Reset() {
 	*x = LinkChange{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +1865,7 @@ func (x *LinkChange) String() string {
 func (*LinkChange) ProtoMessage() {}
 
 func (x *LinkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +1878,7 @@ func (x *LinkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkChange.ProtoReflect.Descriptor instead.
 func (*LinkChange) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{19}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LinkChange) GetTimeUnixMs() int64 {
@@ -1811,7 +1948,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +1960,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +1973,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{20}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetRequest) GetServer() string {
@@ -1861,7 +1998,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1873,7 +2010,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1886,7 +2023,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{21}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetResponse) GetNode() string {
@@ -1923,7 +2060,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2072,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2085,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{22}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DiffRequest) GetNodeA() string {
@@ -1984,7 +2121,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1996,7 +2133,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2009,7 +2146,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{23}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DiffResponse) GetNodeA() string {
@@ -2066,7 +2203,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2078,7 +2215,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2091,7 +2228,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{24}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Difference) GetServer() string {
@@ -2138,7 +2275,7 @@ type ValidateRequest struct {
 
 func (x *ValidateRequest) Reset() {
 	*x = ValidateRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2150,7 +2287,7 @@ func (x *ValidateRequest) String() string {
 func (*ValidateRequest) ProtoMessage() {}
 
 func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2163,7 +2300,7 @@ func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateRequest.ProtoReflect.Descriptor instead.
 func (*ValidateRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{25}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{27}
 }
 
 // ValidateResponse is the answer of the call Validate.
@@ -2179,7 +2316,7 @@ type ValidateResponse struct {
 
 func (x *ValidateResponse) Reset() {
 	*x = ValidateResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2328,7 @@ func (x *ValidateResponse) String() string {
 func (*ValidateResponse) ProtoMessage() {}
 
 func (x *ValidateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2341,7 @@ func (x *ValidateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateResponse.ProtoReflect.Descriptor instead.
 func (*ValidateResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{26}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ValidateResponse) GetNode() string {
@@ -2239,7 +2376,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2388,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2401,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{27}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Check) GetName() string {
@@ -2306,7 +2443,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2455,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2468,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{28}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListRequest) GetAllNodes() bool {
@@ -2362,7 +2499,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2374,7 +2511,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2387,7 +2524,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{29}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListResponse) GetNode() string {
@@ -2451,7 +2588,7 @@ type TableEntry struct {
 
 func (x *TableEntry) Reset() {
 	*x = TableEntry{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2463,7 +2600,7 @@ func (x *TableEntry) String() string {
 func (*TableEntry) ProtoMessage() {}
 
 func (x *TableEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2476,7 +2613,7 @@ func (x *TableEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableEntry.ProtoReflect.Descriptor instead.
 func (*TableEntry) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{30}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TableEntry) GetServer() string {
@@ -2537,7 +2674,7 @@ type ConnectorEntry struct {
 
 func (x *ConnectorEntry) Reset() {
 	*x = ConnectorEntry{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2686,7 @@ func (x *ConnectorEntry) String() string {
 func (*ConnectorEntry) ProtoMessage() {}
 
 func (x *ConnectorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2699,7 @@ func (x *ConnectorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorEntry.ProtoReflect.Descriptor instead.
 func (*ConnectorEntry) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{31}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ConnectorEntry) GetConnector() string {
@@ -2637,7 +2774,7 @@ type NodeDigest struct {
 
 func (x *NodeDigest) Reset() {
 	*x = NodeDigest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2649,7 +2786,7 @@ func (x *NodeDigest) String() string {
 func (*NodeDigest) ProtoMessage() {}
 
 func (x *NodeDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2662,7 +2799,7 @@ func (x *NodeDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDigest.ProtoReflect.Descriptor instead.
 func (*NodeDigest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{32}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *NodeDigest) GetNode() string {
@@ -2752,7 +2889,7 @@ type Neighbour struct {
 
 func (x *Neighbour) Reset() {
 	*x = Neighbour{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +2901,7 @@ func (x *Neighbour) String() string {
 func (*Neighbour) ProtoMessage() {}
 
 func (x *Neighbour) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +2914,7 @@ func (x *Neighbour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Neighbour.ProtoReflect.Descriptor instead.
 func (*Neighbour) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{33}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Neighbour) GetServer() string {
@@ -2862,11 +2999,12 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\arecords\x18\x03 \x01(\v2\x1e.postroad.linkstate.v1.RecordsH\x00R\arecords\x12@\n" +
 	"\tkeepalive\x18\x04 \x01(\v2 .postroad.linkstate.v1.KeepaliveH\x00R\tkeepalive\x121\n" +
 	"\x04want\x18\x05 \x01(\v2\x1b.postroad.linkstate.v1.WantH\x00R\x04wantB\x06\n" +
-	"\x04kind\"_\n" +
+	"\x04kind\"\x87\x01\n" +
 	"\x05Hello\x12\"\n" +
 	"\forganization\x18\x01 \x01(\fR\forganization\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\fR\x06server\x12\x1a\n" +
-	"\bprotocol\x18\x03 \x01(\rR\bprotocol\"Z\n" +
+	"\bprotocol\x18\x03 \x01(\rR\bprotocol\x12&\n" +
+	"\x0fstarted_unix_ns\x18\x04 \x01(\x03R\rstartedUnixNs\"Z\n" +
 	"\x06Digest\x12<\n" +
 	"\aentries\x18\x01 \x03(\v2\".postroad.linkstate.v1.DigestEntryR\aentries\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\"\xae\x01\n" +
@@ -2907,7 +3045,7 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x127\n" +
 	"\x18suppressed_until_unix_ms\x18\x05 \x01(\x03R\x15suppressedUntilUnixMs\x12(\n" +
-	"\x10max_message_size\x18\x06 \x01(\x03R\x0emaxMessageSize\"\xb4\x03\n" +
+	"\x10max_message_size\x18\x06 \x01(\x03R\x0emaxMessageSize\"\xe9\x03\n" +
 	"\tKeepalive\x12-\n" +
 	"\x12directory_revision\x18\x01 \x01(\x03R\x11directoryRevision\x12\x1d\n" +
 	"\n" +
@@ -2921,7 +3059,15 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\baccounts\x18\xc8\x01 \x03(\v2#.postroad.linkstate.v1.AccountUsageR\baccounts\x12<\n" +
 	"\x06counts\x18\xd2\x01 \x03(\v2#.postroad.linkstate.v1.AccountCountR\x06counts\x12\"\n" +
 	"\fkeeps_counts\x18\xd3\x01 \x01(\bR\vkeepsCounts\x12'\n" +
-	"\x0ftakes_held_mail\x18\xd4\x01 \x01(\bR\rtakesHeldMail\"\xb7\x01\n" +
+	"\x0ftakes_held_mail\x18\xd4\x01 \x01(\bR\rtakesHeldMail\x123\n" +
+	"\x05clone\x18\xd5\x01 \x01(\v2\x1c.postroad.linkstate.v1.CloneR\x05clone\"\x8a\x01\n" +
+	"\x05Clone\x124\n" +
+	"\x05older\x18\x01 \x01(\v2\x1e.postroad.linkstate.v1.ProcessR\x05older\x124\n" +
+	"\x05newer\x18\x02 \x01(\v2\x1e.postroad.linkstate.v1.ProcessR\x05newer\x12\x15\n" +
+	"\x06age_ms\x18\x03 \x01(\x03R\x05ageMs\"K\n" +
+	"\aProcess\x12&\n" +
+	"\x0fstarted_unix_ns\x18\x01 \x01(\x03R\rstartedUnixNs\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\fR\aaddress\"\xb7\x01\n" +
 	"\fAccountCount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\fR\x06server\x12\x14\n" +
@@ -3080,7 +3226,7 @@ func file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_linkstate_v1_linkstate_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_postroad_linkstate_v1_linkstate_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_postroad_linkstate_v1_linkstate_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_postroad_linkstate_v1_linkstate_proto_goTypes = []any{
 	(Status)(0),              // 0: postroad.linkstate.v1.Status
 	(Drain)(0),               // 1: postroad.linkstate.v1.Drain
@@ -3097,28 +3243,30 @@ var file_postroad_linkstate_v1_linkstate_proto_goTypes = []any{
 	(*Patch)(nil),            // 12: postroad.linkstate.v1.Patch
 	(*PatchedConnector)(nil), // 13: postroad.linkstate.v1.PatchedConnector
 	(*Keepalive)(nil),        // 14: postroad.linkstate.v1.Keepalive
-	(*AccountCount)(nil),     // 15: postroad.linkstate.v1.AccountCount
-	(*AccountUsage)(nil),     // 16: postroad.linkstate.v1.AccountUsage
-	(*AccountUse)(nil),       // 17: postroad.linkstate.v1.AccountUse
-	(*ExchangeRequest)(nil),  // 18: postroad.linkstate.v1.ExchangeRequest
-	(*ExchangeResponse)(nil), // 19: postroad.linkstate.v1.ExchangeResponse
-	(*WatchRequest)(nil),     // 20: postroad.linkstate.v1.WatchRequest
-	(*WatchResponse)(nil),    // 21: postroad.linkstate.v1.WatchResponse
-	(*LinkChange)(nil),       // 22: postroad.linkstate.v1.LinkChange
-	(*GetRequest)(nil),       // 23: postroad.linkstate.v1.GetRequest
-	(*GetResponse)(nil),      // 24: postroad.linkstate.v1.GetResponse
-	(*DiffRequest)(nil),      // 25: postroad.linkstate.v1.DiffRequest
-	(*DiffResponse)(nil),     // 26: postroad.linkstate.v1.DiffResponse
-	(*Difference)(nil),       // 27: postroad.linkstate.v1.Difference
-	(*ValidateRequest)(nil),  // 28: postroad.linkstate.v1.ValidateRequest
-	(*ValidateResponse)(nil), // 29: postroad.linkstate.v1.ValidateResponse
-	(*Check)(nil),            // 30: postroad.linkstate.v1.Check
-	(*ListRequest)(nil),      // 31: postroad.linkstate.v1.ListRequest
-	(*ListResponse)(nil),     // 32: postroad.linkstate.v1.ListResponse
-	(*TableEntry)(nil),       // 33: postroad.linkstate.v1.TableEntry
-	(*ConnectorEntry)(nil),   // 34: postroad.linkstate.v1.ConnectorEntry
-	(*NodeDigest)(nil),       // 35: postroad.linkstate.v1.NodeDigest
-	(*Neighbour)(nil),        // 36: postroad.linkstate.v1.Neighbour
+	(*Clone)(nil),            // 15: postroad.linkstate.v1.Clone
+	(*Process)(nil),          // 16: postroad.linkstate.v1.Process
+	(*AccountCount)(nil),     // 17: postroad.linkstate.v1.AccountCount
+	(*AccountUsage)(nil),     // 18: postroad.linkstate.v1.AccountUsage
+	(*AccountUse)(nil),       // 19: postroad.linkstate.v1.AccountUse
+	(*ExchangeRequest)(nil),  // 20: postroad.linkstate.v1.ExchangeRequest
+	(*ExchangeResponse)(nil), // 21: postroad.linkstate.v1.ExchangeResponse
+	(*WatchRequest)(nil),     // 22: postroad.linkstate.v1.WatchRequest
+	(*WatchResponse)(nil),    // 23: postroad.linkstate.v1.WatchResponse
+	(*LinkChange)(nil),       // 24: postroad.linkstate.v1.LinkChange
+	(*GetRequest)(nil),       // 25: postroad.linkstate.v1.GetRequest
+	(*GetResponse)(nil),      // 26: postroad.linkstate.v1.GetResponse
+	(*DiffRequest)(nil),      // 27: postroad.linkstate.v1.DiffRequest
+	(*DiffResponse)(nil),     // 28: postroad.linkstate.v1.DiffResponse
+	(*Difference)(nil),       // 29: postroad.linkstate.v1.Difference
+	(*ValidateRequest)(nil),  // 30: postroad.linkstate.v1.ValidateRequest
+	(*ValidateResponse)(nil), // 31: postroad.linkstate.v1.ValidateResponse
+	(*Check)(nil),            // 32: postroad.linkstate.v1.Check
+	(*ListRequest)(nil),      // 33: postroad.linkstate.v1.ListRequest
+	(*ListResponse)(nil),     // 34: postroad.linkstate.v1.ListResponse
+	(*TableEntry)(nil),       // 35: postroad.linkstate.v1.TableEntry
+	(*ConnectorEntry)(nil),   // 36: postroad.linkstate.v1.ConnectorEntry
+	(*NodeDigest)(nil),       // 37: postroad.linkstate.v1.NodeDigest
+	(*Neighbour)(nil),        // 38: postroad.linkstate.v1.Neighbour
 }
 var file_postroad_linkstate_v1_linkstate_proto_depIdxs = []int32{
 	0,  // 0: postroad.linkstate.v1.Record.status:type_name -> postroad.linkstate.v1.Status
@@ -3138,40 +3286,43 @@ var file_postroad_linkstate_v1_linkstate_proto_depIdxs = []int32{
 	1,  // 14: postroad.linkstate.v1.Patch.drain:type_name -> postroad.linkstate.v1.Drain
 	13, // 15: postroad.linkstate.v1.Patch.connectors:type_name -> postroad.linkstate.v1.PatchedConnector
 	11, // 16: postroad.linkstate.v1.Keepalive.remembered:type_name -> postroad.linkstate.v1.WaitingMail
-	16, // 17: postroad.linkstate.v1.Keepalive.accounts:type_name -> postroad.linkstate.v1.AccountUsage
-	15, // 18: postroad.linkstate.v1.Keepalive.counts:type_name -> postroad.linkstate.v1.AccountCount
-	17, // 19: postroad.linkstate.v1.AccountCount.day:type_name -> postroad.linkstate.v1.AccountUse
-	17, // 20: postroad.linkstate.v1.AccountUsage.minute:type_name -> postroad.linkstate.v1.AccountUse
-	17, // 21: postroad.linkstate.v1.AccountUsage.day:type_name -> postroad.linkstate.v1.AccountUse
-	5,  // 22: postroad.linkstate.v1.ExchangeRequest.frame:type_name -> postroad.linkstate.v1.Frame
-	5,  // 23: postroad.linkstate.v1.ExchangeResponse.frame:type_name -> postroad.linkstate.v1.Frame
-	22, // 24: postroad.linkstate.v1.WatchResponse.changes:type_name -> postroad.linkstate.v1.LinkChange
-	33, // 25: postroad.linkstate.v1.GetResponse.entry:type_name -> postroad.linkstate.v1.TableEntry
-	27, // 26: postroad.linkstate.v1.DiffResponse.differences:type_name -> postroad.linkstate.v1.Difference
-	30, // 27: postroad.linkstate.v1.ValidateResponse.checks:type_name -> postroad.linkstate.v1.Check
-	2,  // 28: postroad.linkstate.v1.Check.result:type_name -> postroad.linkstate.v1.CheckResult
-	33, // 29: postroad.linkstate.v1.ListResponse.entries:type_name -> postroad.linkstate.v1.TableEntry
-	35, // 30: postroad.linkstate.v1.ListResponse.nodes:type_name -> postroad.linkstate.v1.NodeDigest
-	36, // 31: postroad.linkstate.v1.ListResponse.neighbours:type_name -> postroad.linkstate.v1.Neighbour
-	3,  // 32: postroad.linkstate.v1.TableEntry.record:type_name -> postroad.linkstate.v1.Record
-	34, // 33: postroad.linkstate.v1.TableEntry.connectors:type_name -> postroad.linkstate.v1.ConnectorEntry
-	18, // 34: postroad.linkstate.v1.GossipService.Exchange:input_type -> postroad.linkstate.v1.ExchangeRequest
-	31, // 35: postroad.linkstate.v1.LinkStateService.List:input_type -> postroad.linkstate.v1.ListRequest
-	23, // 36: postroad.linkstate.v1.LinkStateService.Get:input_type -> postroad.linkstate.v1.GetRequest
-	25, // 37: postroad.linkstate.v1.LinkStateService.Diff:input_type -> postroad.linkstate.v1.DiffRequest
-	28, // 38: postroad.linkstate.v1.LinkStateService.Validate:input_type -> postroad.linkstate.v1.ValidateRequest
-	20, // 39: postroad.linkstate.v1.LinkStateService.Watch:input_type -> postroad.linkstate.v1.WatchRequest
-	19, // 40: postroad.linkstate.v1.GossipService.Exchange:output_type -> postroad.linkstate.v1.ExchangeResponse
-	32, // 41: postroad.linkstate.v1.LinkStateService.List:output_type -> postroad.linkstate.v1.ListResponse
-	24, // 42: postroad.linkstate.v1.LinkStateService.Get:output_type -> postroad.linkstate.v1.GetResponse
-	26, // 43: postroad.linkstate.v1.LinkStateService.Diff:output_type -> postroad.linkstate.v1.DiffResponse
-	29, // 44: postroad.linkstate.v1.LinkStateService.Validate:output_type -> postroad.linkstate.v1.ValidateResponse
-	21, // 45: postroad.linkstate.v1.LinkStateService.Watch:output_type -> postroad.linkstate.v1.WatchResponse
-	40, // [40:46] is the sub-list for method output_type
-	34, // [34:40] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	18, // 17: postroad.linkstate.v1.Keepalive.accounts:type_name -> postroad.linkstate.v1.AccountUsage
+	17, // 18: postroad.linkstate.v1.Keepalive.counts:type_name -> postroad.linkstate.v1.AccountCount
+	15, // 19: postroad.linkstate.v1.Keepalive.clone:type_name -> postroad.linkstate.v1.Clone
+	16, // 20: postroad.linkstate.v1.Clone.older:type_name -> postroad.linkstate.v1.Process
+	16, // 21: postroad.linkstate.v1.Clone.newer:type_name -> postroad.linkstate.v1.Process
+	19, // 22: postroad.linkstate.v1.AccountCount.day:type_name -> postroad.linkstate.v1.AccountUse
+	19, // 23: postroad.linkstate.v1.AccountUsage.minute:type_name -> postroad.linkstate.v1.AccountUse
+	19, // 24: postroad.linkstate.v1.AccountUsage.day:type_name -> postroad.linkstate.v1.AccountUse
+	5,  // 25: postroad.linkstate.v1.ExchangeRequest.frame:type_name -> postroad.linkstate.v1.Frame
+	5,  // 26: postroad.linkstate.v1.ExchangeResponse.frame:type_name -> postroad.linkstate.v1.Frame
+	24, // 27: postroad.linkstate.v1.WatchResponse.changes:type_name -> postroad.linkstate.v1.LinkChange
+	35, // 28: postroad.linkstate.v1.GetResponse.entry:type_name -> postroad.linkstate.v1.TableEntry
+	29, // 29: postroad.linkstate.v1.DiffResponse.differences:type_name -> postroad.linkstate.v1.Difference
+	32, // 30: postroad.linkstate.v1.ValidateResponse.checks:type_name -> postroad.linkstate.v1.Check
+	2,  // 31: postroad.linkstate.v1.Check.result:type_name -> postroad.linkstate.v1.CheckResult
+	35, // 32: postroad.linkstate.v1.ListResponse.entries:type_name -> postroad.linkstate.v1.TableEntry
+	37, // 33: postroad.linkstate.v1.ListResponse.nodes:type_name -> postroad.linkstate.v1.NodeDigest
+	38, // 34: postroad.linkstate.v1.ListResponse.neighbours:type_name -> postroad.linkstate.v1.Neighbour
+	3,  // 35: postroad.linkstate.v1.TableEntry.record:type_name -> postroad.linkstate.v1.Record
+	36, // 36: postroad.linkstate.v1.TableEntry.connectors:type_name -> postroad.linkstate.v1.ConnectorEntry
+	20, // 37: postroad.linkstate.v1.GossipService.Exchange:input_type -> postroad.linkstate.v1.ExchangeRequest
+	33, // 38: postroad.linkstate.v1.LinkStateService.List:input_type -> postroad.linkstate.v1.ListRequest
+	25, // 39: postroad.linkstate.v1.LinkStateService.Get:input_type -> postroad.linkstate.v1.GetRequest
+	27, // 40: postroad.linkstate.v1.LinkStateService.Diff:input_type -> postroad.linkstate.v1.DiffRequest
+	30, // 41: postroad.linkstate.v1.LinkStateService.Validate:input_type -> postroad.linkstate.v1.ValidateRequest
+	22, // 42: postroad.linkstate.v1.LinkStateService.Watch:input_type -> postroad.linkstate.v1.WatchRequest
+	21, // 43: postroad.linkstate.v1.GossipService.Exchange:output_type -> postroad.linkstate.v1.ExchangeResponse
+	34, // 44: postroad.linkstate.v1.LinkStateService.List:output_type -> postroad.linkstate.v1.ListResponse
+	26, // 45: postroad.linkstate.v1.LinkStateService.Get:output_type -> postroad.linkstate.v1.GetResponse
+	28, // 46: postroad.linkstate.v1.LinkStateService.Diff:output_type -> postroad.linkstate.v1.DiffResponse
+	31, // 47: postroad.linkstate.v1.LinkStateService.Validate:output_type -> postroad.linkstate.v1.ValidateResponse
+	23, // 48: postroad.linkstate.v1.LinkStateService.Watch:output_type -> postroad.linkstate.v1.WatchResponse
+	43, // [43:49] is the sub-list for method output_type
+	37, // [37:43] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_postroad_linkstate_v1_linkstate_proto_init() }
@@ -3186,14 +3337,14 @@ func file_postroad_linkstate_v1_linkstate_proto_init() {
 		(*Frame_Keepalive)(nil),
 		(*Frame_Want)(nil),
 	}
-	file_postroad_linkstate_v1_linkstate_proto_msgTypes[31].OneofWrappers = []any{}
+	file_postroad_linkstate_v1_linkstate_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_linkstate_v1_linkstate_proto_rawDesc), len(file_postroad_linkstate_v1_linkstate_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
