@@ -38,7 +38,7 @@ func TestHubIsKeptWhileItIsAway(t *testing.T) {
 	harness.Eventually(t, time.Minute, func() error { return c.Ctl("linkstate", "validate").Err() })
 	harness.Must(t, c.Ctl("node", "remove", "oslo-1").Says(4, refusal))
 
-	c.Ctl("node", "drain", "oslo-1", "--yes").OK(t)
+	c.Ctl("node", "drain", "oslo-1").OK(t)
 	settle(t, c)
 	harness.Must(t, c.Ctl("node", "remove", "oslo-1").Says(4, refusal))
 	c.Ctl("node", "undrain", "oslo-1").OK(t)
