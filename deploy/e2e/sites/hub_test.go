@@ -54,7 +54,7 @@ func TestHubIsKeptWhileItIsAway(t *testing.T) {
 	const off = "{kind: RoutingGroupConnector, name: oslo-berlin, spec: {sourceGroup: oslo, targetGroup: berlin, cost: 10, disabled: true}}"
 	harness.Must(t, os.WriteFile(file, []byte(off), 0o600))
 	harness.Must(t, c.Ctl("apply", "-f", file, "--dry-run").Says(0, route))
-	harness.Must(t, harness.Contains(c.Ctl("diff", "-f", file).Stdout, route))
+	harness.Must(t, harness.Contains(harness.OneLine(c.Ctl("diff", "-f", file).Stdout), route))
 
 	c.Ctl("group", "connect", "paris", "berlin", "--cost", "30").OK(t)
 	settle(t, c)
