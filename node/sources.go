@@ -68,10 +68,14 @@ func (d sourceDirectory) ImportSource(ctx context.Context, req *directoryv1.Impo
 		return directory.Imported{}, fmt.Errorf("%w: %s", directory.ErrUnavailable, why)
 	}
 	res, err := d.Client.ImportSource(ctx, req)
-	if errors.As(err, new(protocol.UnsignedError)) {
-		err = fmt.Errorf(string(phrase.ChangesWait)+", because %s may not write to etcd by itself (security: strict, --nodes-read-only or the perimeter); "+
-			"run `postroadctl source sync %s` regularly with an administrator's context (`--context`); "+
-			"if only the perimeter is the cause, name an inside server in servers", d.node, req.GetSource())
+	switch {
+	case !errors.As(err, new(protocol.UnsignedError)):
+	case d.Unserved(ctx):
+		err = fmt.Errorf("%s, because %s may not write to etcd by itself, and the members of etcd are too old to import for it; "+
+			"until you upgrade and restart them, run `postroadctl source sync %s` regularly with an administrator's context (`--context`)",
+			phrase.ChangesWait, d.node, req.GetSource())
+	default:
+		err = fmt.Errorf("%s for `postroadctl source sync %s`, because %w", phrase.ChangesWait, req.GetSource(), err)
 	}
 	return res, err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/tls"
 	"net/url"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
+	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd"
 	"github.com/postroad/postroad/store/etcd/protocol"
 )
@@ -26,6 +28,7 @@ func openMember(c *member.Config, f trust.Files) (*trust.Identity, error) {
 	}
 	c.Identity, c.Perimeter.Organization = id, id.Name.Organization
 	c.Changes = changeService
+	c.Jobs = append(c.Jobs, undoUnconfirmed)
 	return id, nil
 }
 
@@ -41,4 +44,9 @@ func localDirectory(l member.Local) *etcd.Directory {
 
 func changeService(l member.Local) changev1.ChangeServiceServer {
 	return &changes.Service{Directory: localDirectory(l), Keys: protocol.KeysOf(l.Identity.Name.Organization), Asker: l.Asker, Log: l.Log}
+}
+
+func undoUnconfirmed(ctx context.Context, l member.Local) {
+	ctx = context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: "etcd " + l.Identity.Name.Name})
+	localDirectory(l).UndoUnconfirmed(ctx, l.Leads)
 }

@@ -46,8 +46,8 @@ apply the file again.
 With --label NAME --prune, objects that were applied with that label and are no longer in the
 files are deleted. Objects without the label and imported recipients are never deleted this way.
 
---confirm protects you from locking yourself out. With --confirm 5m, the nodes undo the change
-after five minutes unless you run 'postroadctl directory confirm' first. They do so even if the
+--confirm protects you from locking yourself out. With --confirm 5m, Postroad undoes the change
+after five minutes unless you run 'postroadctl directory confirm' first. It does so even if the
 change has cut off your own access.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: c.run(func(_ context.Context, more []string) error {

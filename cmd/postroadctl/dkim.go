@@ -109,8 +109,7 @@ func dkimRotate(c *cli) *cobra.Command {
 		Use:   "rotate [DOMAIN|KEY...]",
 		Short: "Start replacing keys, and print the new DNS records",
 		Long: `Create a successor for each key that signs, and print its record. Put that record into DNS. The
-nodes switch to the new key after DNS caches have had time to expire. In a strict organisation,
-or if etcd runs with --nodes-read-only, run 'dkim publish' to make the switch.`,
+nodes switch to the new key after DNS caches have had time to expire.`,
 	})
 }
 

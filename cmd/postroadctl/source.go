@@ -66,8 +66,8 @@ func sourceSync(c *cli) *cobra.Command {
 		Short: "Import from an LDAP source now, and show what changed",
 		Long: `Import from an LDAP source now, even if the source is paused, and wait for the result.
 
-In a strict organisation, or with etcd's --nodes-read-only, only this command lets a source change
-recipients. In that case use an administrator's context.
+A node repeats the import by itself. In a strict organisation, an import that adopts existing
+recipients needs this command, with an administrator's context.
 
 The exit code is 0 on success, 1 if the source cannot be read, and 4 if the import is held
 because it would remove too many recipients or addresses (see 'source confirm').`,

@@ -10,8 +10,7 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// strictWarnings says what will not be protected, and what will stop, when changes make the
-// organisation strict.
+// strictWarnings says what will not be protected when changes make the organisation strict.
 func (d *directoryService) strictWarnings(ctx context.Context, changes []directory.Change) (warnings []directory.Problem) {
 	ch, ok := directory.BecomesStrict(changes)
 	if !ok {
@@ -36,12 +35,5 @@ func (d *directoryService) strictWarnings(ctx context.Context, changes []directo
 	warn("is ignored by these members of etcd, so any node can still change the configuration: %s; "+
 		"upgrade them and restart postroad-etcd; an etcd of your own cannot enforce it", oldMembers)
 	warn("may be ignored by these hosts, which do not answer: %s; run `postroadctl doctor` when they are back", silent)
-	var sources []string
-	objs, _, _, _ := d.s.cfg.Catalog.Objects(directory.KindDirectorySource, "") // a warning is no reason to fail
-	for _, o := range objs {
-		sources = append(sources, o.GetMetadata().GetName())
-	}
-	warn("keeps nodes from importing these LDAP directories by themselves: %s; run `postroadctl source sync` regularly with an administrator's context",
-		sources)
 	return warnings
 }

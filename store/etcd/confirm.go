@@ -43,12 +43,15 @@ func (d *Directory) mayWait(ctx context.Context, e *directoryv1.LogEntry, change
 		return fmt.Errorf("%w: revision %d, until %s; run `postroadctl directory confirm` or `postroadctl directory undo %d` first",
 			directory.ErrUnconfirmed, u.GetRevision(), u.GetUntil(), u.GetRevision())
 	}
-	// Never true, and refused all the same where this node may not write: then nobody could
-	// undo the change. An administrator's word is for this moment only.
+	if d.local {
+		return nil
+	}
+	// No member makes this change, so none will undo it, and a node must be able to. The write never
+	// happens, but is refused where this node may not write without an administrator's signature.
 	never := clientv3.Compare(clientv3.ModRevision(d.keys.Unconfirmed()), "<", 0)
 	_, err = d.txn(metadata.NewOutgoingContext(ctx, metadata.MD{}), []clientv3.Cmp{never}, []clientv3.Op{clientv3.OpPut(d.keys.Unconfirmed(), "")})
 	if err != nil && !errors.Is(err, directory.ErrUnavailable) {
-		return fmt.Errorf("the change %w by nodes, which may only read this etcd (security: strict, --nodes-read-only or the perimeter); "+
+		return fmt.Errorf("the change %w by nodes, which may only read this etcd, and its members are too old to do it; upgrade them, or "+
 			"apply it without --confirm, and take it back with `postroadctl directory undo` if it is wrong", directory.ErrFinal)
 	}
 	return err

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +14,7 @@ const newcomer = "kind: Recipient\nname: newcomer\nspec:\n  addresses: [newcomer
 
 // A change is undone by hand, and without one when the node that made it is dead.
 func TestUndo(t *testing.T) {
-	c := harness.UpNotStrict(t, "nodes of a strict organisation cannot undo a change that was not confirmed", harness.Demo(t), "--no-restart")
+	c := harness.Up(t, harness.Demo(t), "--no-restart")
 	there := func() bool { return c.Ctl("get", "recipient", "newcomer").Code == 0 }
 
 	c.Apply(newcomer, "--reason", "the first day").OK(t)
@@ -41,7 +42,7 @@ func TestUndo(t *testing.T) {
 		}
 		return nil
 	})
-	if log := c.Ctl("directory", "log").OK(t).Stdout; !strings.Contains(log, "it was not confirmed") {
+	if log := c.Ctl("directory", "log").OK(t).Stdout; !regexp.MustCompile(`etcd .*it was not confirmed`).MatchString(log) {
 		t.Errorf("the log is\n%s", log)
 	}
 

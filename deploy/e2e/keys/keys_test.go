@@ -26,14 +26,10 @@ type world struct {
 	outside *harness.Outside
 }
 
-func start(t *testing.T, notStrict string) *world {
+func start(t *testing.T) *world {
 	w := &world{T: t, dns: harness.StartDNS(t, ""), outside: harness.StartOutside(t)}
 	org := strings.NewReplacer("OUTSIDE", w.outside.Host, "NAMES", w.dns.Address).Replace(organization)
-	if notStrict == "" {
-		w.Cluster = harness.Up(t, org)
-	} else {
-		w.Cluster = harness.UpNotStrict(t, notStrict, org)
-	}
+	w.Cluster = harness.Up(t, org)
 	return w
 }
 
@@ -85,7 +81,7 @@ func (w *world) undo(code int, pattern string) {
 }
 
 func TestLifeOfAKey(t *testing.T) {
-	w := start(t, "nodes of a strict organisation cannot take the steps of a rotation by themselves")
+	w := start(t)
 	w.says("dkim list", 0, "example.test: has no key.*\nsecond.test: has no key")
 	w.says("dkim create other.test", 3, "RecipientPolicy")
 	w.says("dkim create", 0, `(?s)example.test +rsa +created.*second.test +rsa +created.*Name +r\d{8}-\w+\._domainkey\n`)
@@ -117,7 +113,7 @@ func TestLifeOfAKey(t *testing.T) {
 }
 
 func TestKeysOfOtherProgramsAreTakenOver(t *testing.T) {
-	w, dir := start(t, ""), t.TempDir()
+	w, dir := start(t), t.TempDir()
 	for _, tc := range []struct{ selector, file, script string }{
 		{"mail", "mail.private", "/usr/sbin/opendkim-genkey -s mail -d example.test && cat mail.txt"},
 		{"rs", "example.test.rs.key", "rspamadm dkim_keygen -s rs -k example.test.rs.key"},
@@ -131,7 +127,7 @@ func TestKeysOfOtherProgramsAreTakenOver(t *testing.T) {
 }
 
 func TestSecretsAreKeptAndNotShown(t *testing.T) {
-	w := start(t, "")
+	w := start(t)
 	const secret = "the-secret-of-our-forwarding"
 	selector := w.enter("dkim create example.test")
 	w.says("dkim publish", 0, "signing")
@@ -170,7 +166,7 @@ func TestSecretsAreKeptAndNotShown(t *testing.T) {
 }
 
 func TestKeysNeedAnAdministrator(t *testing.T) {
-	w := start(t, "")
+	w := start(t)
 	admin := w.Endpoints().Admin
 	ca := filepath.Dir(admin.CA)
 	harness.Postroad(t, "ca", "issue", "--organization", "example", "--dir", ca, "--server", "inner").OK(t)

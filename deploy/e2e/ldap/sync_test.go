@@ -30,12 +30,12 @@ func TestSyncByHand(t *testing.T) {
 	w.reaches("all", "p0", "p1")
 	t.Log(w.says("source show corp", 0, `(?s)601, 0 skipped.*paused.*asia.invalid.*is a referral`))
 
-	t.Log("nodes may only read")
+	t.Log("the reader is in the perimeter")
 	w.source(w.SecureURL, harness.SlapdReader, staff, "interval: 1s")
-	w.RestartEtcd("--nodes-read-only")
+	w.RestartEtcd("--perimeter", "first")
 	w.set("uid=p0,"+staff, "mailLocalAddress", "pat@example.test")
-	w.says("source list", 0, "failed: .*--nodes-read-only.*source sync corp")
-	for node, refusal := range map[string]string{"first": "--nodes-read-only", "second": "no administrator has signed"} {
+	w.says("source list", 0, "failed: .*source sync corp.*first is not an inside server")
+	for node, refusal := range map[string]string{"first": "not an inside server", "second": "no administrator has signed"} {
 		harness.Eventually(t, within, func() error {
 			return harness.Ctl(t, "", "source", "sync", "corp", "--endpoint", w.Node(node).AdminSocket).Matches(1, refusal)
 		})

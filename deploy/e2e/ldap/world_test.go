@@ -49,7 +49,7 @@ type world struct {
 }
 
 func newWorld(t testing.TB, d *harness.LDAP, suspectAfter string) *world {
-	c := harness.UpNotStrict(t, "nodes of a strict organisation cannot import from LDAP by themselves", fmt.Sprintf(organization, suspectAfter), "--no-restart")
+	c := harness.Up(t, fmt.Sprintf(organization, suspectAfter), "--no-restart")
 	w := &world{t, c, d, filepath.Join(t.TempDir(), "password"), fmt.Sprintf("caFile: %q", d.CAFile)}
 	w.password(harness.LDAPPassword)
 	return w

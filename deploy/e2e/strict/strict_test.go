@@ -223,7 +223,7 @@ func TestOnlyAnAdministratorWeakensAProtection(t *testing.T) {
 	} {
 		w.refused(what, err, unsigned)
 	}
-	w.refused("a provisional change", w.asRoot(lax, "apply", "-f", "-", "--confirm", "1m"), "apply it without --confirm")
+	w.refused("a provisional change", w.asRoot(lax, "apply", "-f", "-", "--confirm", "1m"), unsigned)
 	w.refused("a node on the peer port", node.get(w.peer, "/members"), "bad certificate")
 	harness.Must(w.T, node.reads())
 	w.refused("a name without a Server", w.issue(w.root, trust.RoleServer, "spare").reads(), "apply its Server")

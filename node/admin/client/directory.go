@@ -26,7 +26,7 @@ func ApplyLabelled(ctx context.Context, timeout time.Duration, conn grpc.ClientC
 		}, (*directoryv1.ApplyLabelledResponse).GetPart)
 }
 
-// ApplyProvisionally is like Apply, but the nodes undo the change unless it is confirmed in time.
+// ApplyProvisionally is like Apply, but the change is undone unless it is confirmed in time.
 func ApplyProvisionally(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInterface,
 	req *directoryv1.ApplyRequest, within time.Duration) (*directoryv1.ApplyResponse, error) {
 	return applyInParts(ctx, timeout, directoryv1.NewDirectoryServiceClient(conn).ApplyProvisionally, req,

@@ -186,7 +186,7 @@ var storeChecks = []Check{
 		Explanation: "The node that reads an LDAP source connects to each of its servers, signs in at the first that answers, " +
 			"and looks for the search bases. " +
 			"A refused password is not tried again for five minutes, unless the password file or the source changes. Paused sources are left out. " +
-			"The check also warns if the last import is held, or if its changes wait for `postroadctl source sync`, as they do in a strict organisation."},
+			"The check also warns if the last import is held, or if etcd takes its changes only from an administrator."},
 	{Code: LDAPAuth, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PasswordFile, Resolver, LDAP},
 		Passed: "The LDAP directories that check passwords answer, and have users.",
 		Explanation: "Each node with `authentication.ldap` on a virtual server connects to the servers of that source, " +

@@ -46,8 +46,8 @@ var senderChecks = []Check{
 		Explanation: "In a strict organisation, only servers that can send mail to outside hosts get the private DKIM keys. The check fails if such a " +
 			"server lacks them. It warns if another server has them, or if a server in the perimeter has them only because no connector takes its mail."},
 	{Code: DKIMRotation, Area: World, Limit: time.Second, Cheap: true, Passed: "No DKIM key rotation waits for an administrator.",
-		Explanation: "In a strict organisation, nodes cannot change the configuration, so an administrator takes the steps of a key rotation. " +
-			"The check warns while a successor key waits for its next step."},
+		Explanation: "In a strict organisation, the check warns while a successor key waits for its record in DNS, " +
+			"and if no node has made the key sign half an hour after that was due."},
 }
 
 // mostAccounts is how many accounts one finding names.
@@ -134,13 +134,27 @@ func JudgeDKIMKeys(conf *directory.Configuration, self directory.Server, now tim
 		holder(false, "The server is in the perimeter, and has the private DKIM keys because it may send mail to outside hosts without a connector.",
 			`Add an SMTPConnector for the address space "*" whose localBridgeheads are the servers that should send and sign.`)
 	}
+	return append(found, judgeRotations(conf, now)...)
+}
+
+// rotationOverdue is the time in which a node looks at a key three times.
+const rotationOverdue = 30 * time.Minute
+
+func judgeRotations(conf *directory.Configuration, now time.Time) (found []Finding) {
 	for _, k := range conf.DKIMKeys() {
-		due, _ := time.Parse(time.RFC3339, k.Spec.GetDue()) // without one the step is due
-		if state := k.Spec.GetState(); state == directory.KeyNext || state == directory.KeySeen && now.After(due) {
-			found = append(found, Finding{Code: DKIMRotation, Result: Warn, Object: directory.KindDKIMKey + "/" + k.Name,
-				Text: "The new key does not sign yet, and only an administrator can take its next step.",
-				Cure: "When its record is in DNS, run this command.", Paste: "postroadctl dkim publish " + k.Spec.GetDomain()})
+		f := Finding{Code: DKIMRotation, Result: Warn, Object: directory.KindDKIMKey + "/" + k.Name}
+		switch state := k.Spec.GetState(); {
+		case state == directory.KeyNext:
+			f.Text = "The new key does not sign yet, because its record in DNS has not been confirmed."
+			f.Cure, f.Paste = "This command shows the record and the next step.", "postroadctl dkim list "+k.Spec.GetDomain()
+		case state == directory.KeySeen && directory.KeyIsDue(k.Spec, now.Add(-rotationOverdue)):
+			f.Text = "The new key should sign by now, but no node has taken that step."
+			f.Cure = "The log event dkim_rotation_waits says why. Take the step with an administrator's context."
+			f.Paste = "postroadctl dkim publish " + k.Spec.GetDomain()
+		default:
+			continue
 		}
+		found = append(found, f)
 	}
 	return found
 }

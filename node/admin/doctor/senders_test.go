@@ -47,8 +47,9 @@ func TestJudgeDKIMKeys(t *testing.T) {
 		{"lacks private DKIM keys", []string{server, own, lacks}},
 		{"etcd gives it", []string{server, other, has}},
 		{"in the perimeter", []string{server, has}},
-		{"only an administrator", []string{server, other, key("state: next")}},
-		{"only an administrator", []string{server, other, key(`state: seen, due: "2020-01-01T00:00:00Z"`)}},
+		{"has not been confirmed", []string{server, other, key("state: next")}},
+		{"no node has taken that step", []string{server, other, key(`state: seen, due: "2020-01-01T00:00:00Z"`)}},
+		{"", []string{server, other, key(`state: seen, due: "` + time.Now().Format(time.RFC3339) + `"`)}},
 		{"", []string{server, other, key(`state: seen, due: "2999-01-01T00:00:00Z"`)}},
 	} {
 		conf := strictWith(t, c.objects...)

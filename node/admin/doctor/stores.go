@@ -159,8 +159,8 @@ func (s SourceAnswer) judgeImport() []Finding {
 		f.Text = "The import is held, so new people get no mail: " + s.Import.GetHold().GetReason() + "."
 		f.Cure = "Repair the LDAP directory. If the removals are intended, run `postroadctl source confirm " + shellWord(s.Name) + "`."
 	case phrase.ChangesWait.Begins(s.Import.GetError()):
-		f.Text = "Changes in the LDAP directory wait, because this node may not store recipients by itself. New people get no mail until then."
-		f.Cure = "Run this command with an administrator's context, and let cron or a timer repeat it."
+		f.Text = "New people get no mail, because etcd does not take this node's import: " + s.Import.GetError() + "."
+		f.Cure = "Run this command with an administrator's context."
 		f.Paste = "postroadctl source sync " + shellWord(s.Name)
 	default:
 		return nil

@@ -35,6 +35,7 @@ type ring struct {
 	now     time.Time
 	keys    []*key
 	domains []string // those of ours that the request means
+	byHand  bool     // only an administrator can take the steps
 }
 
 // newRing marks what names mean: domains or keys, and all if there are none.
@@ -88,6 +89,11 @@ func (r *ring) due(k *key) bool { return directory.KeyIsDue(k.DKIMKey, r.now) }
 
 // spent says whether the record of a key should go.
 func (r *ring) spent(k *key) bool { return !k.lives() && r.due(k) }
+
+// rotates reports whether the next step of a key is one that a node takes by itself.
+func (r *ring) rotates(k *key) bool {
+	return k.State == directory.KeyNext || k.State == directory.KeySeen || r.spent(k)
+}
 
 // advance takes the next step of each key that was looked up. With hurry, caches get no time.
 func (r *ring) advance(hurry bool) {

@@ -52,9 +52,13 @@ func RecordValue(k *directoryv1.DKIMKey) string {
 
 func (r *ring) nextStep(k *key) string {
 	publish := "`postroadctl dkim publish " + k.domain + "`"
+	removes, goesOn, takesOver := "a node removes the key, or "+publish+" does", "a node goes on, or "+publish+" does", "it takes over"
+	if r.byHand {
+		removes, goesOn, takesOver = "run "+publish, "run "+publish, "run "+publish
+	}
 	switch ours, _ := r.conf.Domain(k.domain); {
 	case r.spent(k) && k.dns.gone():
-		return "a node removes the key, or " + publish + " does"
+		return removes
 	case k.State == directory.KeyRevoked:
 		return "delete the record or empty its p= now: until then the key is good for forgers"
 	case r.spent(k):
@@ -76,11 +80,11 @@ func (r *ring) nextStep(k *key) string {
 	case k.State == directory.KeyCreated:
 		return "put the record into DNS, then run " + publish
 	case k.State == directory.KeySeen && !k.dns.bad() && !r.due(k):
-		return "it takes over after " + k.Due
+		return takesOver + " after " + k.Due
 	case k.dns.state == dnsOK:
-		return "a node goes on, or " + publish + " does"
+		return goesOn
 	}
-	return "put the record into DNS; then a node goes on, or " + publish + " does"
+	return "put the record into DNS; then " + goesOn
 }
 
 // withoutKey are the domains for which no key signs or waits.

@@ -98,6 +98,9 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 		return nil, err
 	}
 	author := directory.Author{Who: p.GetWho(), Reason: p.GetReason(), Command: p.GetCommand(), FilesID: applyOf(asks.Request).GetFilesId()}
+	if asks.Permit == nil && asks.Guarded != "" {
+		author.Who = asks.Node // a duty must not pass for an administrator's change
+	}
 	ctx = context.WithValue(ctx, directory.AuthorKey{}, author)
 	switch op := asks.Operation; {
 	case op == judge.ImportSource:
