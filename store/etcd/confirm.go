@@ -43,13 +43,14 @@ func (d *Directory) mayWait(ctx context.Context, e *directoryv1.LogEntry, change
 		return fmt.Errorf("%w: revision %d, until %s; run `postroadctl directory confirm` or `postroadctl directory undo %d` first",
 			directory.ErrUnconfirmed, u.GetRevision(), u.GetUntil(), u.GetRevision())
 	}
-	if d.local {
-		return nil
-	}
-	// No member makes this change, so none will undo it, and a node must be able to. The write never
-	// happens, but is refused where this node may not write without an administrator's signature.
+	return nil
+}
+
+// NodeMayUndo says why this node could not undo a change without an administrator's signature. Only
+// a node that finds no member to make its change needs to ask. The write never happens.
+func (d *Directory) NodeMayUndo(ctx context.Context) error {
 	never := clientv3.Compare(clientv3.ModRevision(d.keys.Unconfirmed()), "<", 0)
-	_, err = d.txn(metadata.NewOutgoingContext(ctx, metadata.MD{}), []clientv3.Cmp{never}, []clientv3.Op{clientv3.OpPut(d.keys.Unconfirmed(), "")})
+	_, err := d.txn(metadata.NewOutgoingContext(ctx, metadata.MD{}), []clientv3.Cmp{never}, []clientv3.Op{clientv3.OpPut(d.keys.Unconfirmed(), "")})
 	if err != nil && !errors.Is(err, directory.ErrUnavailable) {
 		return fmt.Errorf("the change %w by nodes, which may only read this etcd, and its members are too old to do it; upgrade them, or "+
 			"apply it without --confirm, and take it back with `postroadctl directory undo` if it is wrong", directory.ErrFinal)

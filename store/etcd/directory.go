@@ -75,7 +75,6 @@ type Directory struct {
 	streams        atomic.Int64 // watch streams opened so far
 	salt           lastSalt
 	own            ownCluster
-	local          bool // inside a member's process, see Over
 	commission     Commission
 }
 

@@ -114,6 +114,11 @@ func (c Client) ApplyProvisionally(ctx context.Context, objs []*directory.Object
 	if o, err := c.propose(ctx, judge.Requested, &changev1.Proposal{}); !errors.Is(err, errDirect) {
 		return result(o, err)
 	}
+	if signedCall(ctx) != nil {
+		if err := c.NodeMayUndo(ctx); err != nil {
+			return nil, 0, nil, err
+		}
+	}
 	return c.Directory.ApplyProvisionally(ctx, objs, within)
 }
 

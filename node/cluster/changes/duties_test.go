@@ -259,3 +259,17 @@ func TestNoDutiesWhereNodesOnlyRead(t *testing.T) {
 		})
 	}
 }
+
+func TestNoProvisionalChangeThatNobodyCouldUndo(t *testing.T) {
+	r := newDutyRig(t, dutyObjects, func(c *member.Config) { c.Changes = nil })
+	objs, err := document.DecodeYAML(strings.NewReader("{kind: RoutingGroup, name: new}"), "test")
+	r.must(err)
+	const method = directoryv1.DirectoryService_ApplyProvisionally_FullMethodName
+	signed := context.WithValue(r.authority.Signed("reader", method), trust.CallKey{}, &trust.Call{Method: method})
+	for because, ctx := range map[string]context.Context{"its members are too old": signed, "no administrator has signed": t.Context()} {
+		r.refuses(because, func() error {
+			_, _, _, err := r.node("reader").ApplyProvisionally(ctx, objs, time.Hour)
+			return err
+		})
+	}
+}

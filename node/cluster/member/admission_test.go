@@ -135,7 +135,7 @@ func TestNodesMayOnlyRead(t *testing.T) {
 	}
 	signed := o.Signed("paris-1", applies)
 	// Nodes could not undo it without an administrator.
-	if _, _, _, err := d.ApplyProvisionally(signed, one, time.Hour); !errors.Is(err, directory.ErrFinal) {
+	if err := d.NodeMayUndo(signed); !errors.Is(err, directory.ErrFinal) {
 		t.Error(err)
 	}
 	if changes, _, _, err := d.Apply(signed, one, false); err != nil || changes[0].Action != directoryv1.Action_ACTION_CREATED {
