@@ -90,7 +90,7 @@ func (d *dialer) dialContext(ctx context.Context, warn func([]string)) (*grpc.Cl
 	if _, err := d.identity(&endpoints.File{}); err != nil {
 		return nil, err
 	}
-	var silent []string
+	var reasons []string
 	for i, endpoint := range d.context.Endpoints {
 		conn, err := d.greet(ctx, endpoint)
 		if err == nil {
@@ -99,14 +99,12 @@ func (d *dialer) dialContext(ctx context.Context, warn func([]string)) (*grpc.Cl
 			}
 			return conn, nil
 		}
-		silent = append(silent, fmt.Sprintf("\n  %s: %s", endpoint, strings.TrimPrefix(failed(err).Error(), unreachable)))
+		reasons = append(reasons, strings.TrimPrefix(failed(err).Error(), unreachable))
 	}
-	if len(silent) == 0 {
+	if len(reasons) == 0 {
 		return nil, fmt.Errorf("context %s has no endpoints; name a node with --endpoint HOST:PORT", d.context.Name)
 	}
-	// A refusal in TLS 1.3 often shows only as a broken connection, so both causes are named.
-	return nil, fmt.Errorf("no node of context %s answers and accepts your certificate; name another node with --endpoint HOST:PORT, "+
-		"or ask an administrator whether the certificate was withdrawn%s", d.context.Name, strings.Join(silent, ""))
+	return nil, d.unreached(ctx, reasons)
 }
 
 // greet connects to an endpoint if a node answers there and accepts the certificate.

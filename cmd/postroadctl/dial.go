@@ -45,6 +45,9 @@ type dialer struct {
 // dial connects to the first place of the documented order that is there.
 func (d *dialer) dial(ctx context.Context, warn func([]string)) (*grpc.ClientConn, error) {
 	if d.endpoint != "" {
+		if err := d.lookUp(ctx, d.endpoint); err != nil {
+			return nil, err
+		}
 		return d.dialTo(ctx, d.endpoint)
 	}
 	if d.context != nil {

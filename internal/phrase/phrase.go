@@ -108,6 +108,11 @@ const (
 	FaultRejected            // the peer does not accept the own certificate
 	FaultOwnWithdrawn        // the own certificate is withdrawn
 	FaultPeerWithdrawn       // the peer's certificate is withdrawn
+
+	// Only a trial connection finds these faults. No text has words for them.
+	FaultStalls   // small packets reach the peer and return, and large ones do not
+	FaultHangs    // the peer's host accepts the connection, and its process does not react
+	FaultFiltered // the port is silent, and another port of the same host is not
 )
 
 // signs are the words of node/cluster/trust, crypto/tls and net for each fault. The first match wins:
@@ -151,6 +156,9 @@ func FaultOf(reason string) Fault {
 	}
 	return FaultOther
 }
+
+// OfNetwork reports whether the fault lies on the way, so that nothing is known of the peer's state.
+func (f Fault) OfNetwork() bool { return f == FaultSilent || f == FaultStalls }
 
 // Expired reports whether a certificate on either side has expired.
 func (f Fault) Expired() bool {

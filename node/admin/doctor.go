@@ -83,6 +83,7 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 	}
 	var beside sync.WaitGroup
 	beside.Go(func() { c.Members = d.s.members(ctx)() })
+	beside.Go(func() { c.Paths = d.s.peers.pathsToHosts(ctx, d.s.cfg.Node.Topology()) })
 	beside.Go(func() { c.Majority = d.s.cfg.Directory.HasMajority(ctx) })
 	beside.Go(func() { _, c.Validated, _ = (&linkStateService{s: d.s, node: d.s.cfg.Node}).validate(ctx) }) // it reports faults as checks
 	c.Nodes, c.Silent = d.s.statuses(ctx)
@@ -100,8 +101,10 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 	c.Beside = make(map[string][]*directoryv1.Member)
 	lookups, cancel := context.WithTimeout(ctx, 500*time.Millisecond) // little of the command's time may be left
 	defer cancel()
-	for name := range c.Silent {
-		c.Beside[name] = membersBeside(lookups, name, c.Map, c.Members)
+	for name, fault := range c.Paths {
+		if _, silent := c.Silent[name]; silent || fault.OfNetwork() {
+			c.Beside[name] = membersBeside(lookups, name, c.Map, c.Members)
+		}
 	}
 	for name, a := range answers {
 		c.Clocks[name] = a.clock

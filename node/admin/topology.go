@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/node/admin/verify"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -31,6 +32,7 @@ func (t *topologyService) Show(ctx context.Context, req *topologyv1.ShowRequest)
 	var of []*topologyv1.TrafficResponse
 	if req.GetAllNodes() {
 		of, m.Missing = t.s.traffic(ctx)
+		verify.MarkPartition(m, t.s.peers.outOfReach(ctx, m.GetMissing()), of)
 	} else {
 		of = append(of, t.node.Traffic())
 	}

@@ -8,13 +8,23 @@ import (
 
 // Traffic is the asked node's own.
 func (t *topologyService) Traffic(context.Context, *topologyv1.TrafficRequest) (*topologyv1.TrafficResponse, error) {
-	return t.node.Traffic(), nil
+	return t.s.ownTraffic(), nil
+}
+
+func (s *Server) ownTraffic() *topologyv1.TrafficResponse {
+	own := s.cfg.Node.Traffic()
+	for _, n := range s.cfg.Node.LinkState().GetNeighbours() {
+		if n.GetConnected() {
+			own.Hears = append(own.Hears, n.GetServer())
+		}
+	}
+	return own
 }
 
 // traffic asks every node, this one included, sorted by name.
 func (s *Server) traffic(ctx context.Context) ([]*topologyv1.TrafficResponse, map[string]string) {
 	answers, missing := all(ctx, s.peers, asking(topologyv1.NewTopologyServiceClient, topologyv1.TopologyServiceClient.Traffic, &topologyv1.TrafficRequest{}))
-	own := s.cfg.Node.Traffic()
+	own := s.ownTraffic()
 	answers[own.GetNode()] = own
 	return sortedByName(answers), missing
 }

@@ -51,7 +51,7 @@ func drainWord(d routing.Drain) string {
 func (v *view) connectors(c *routing.Connector) []*topologyv1.Connector {
 	one := &topologyv1.Connector{
 		Name: c.Name, Kind: c.Kind.String(), SourceGroup: v.groupName(c.Group), Disabled: c.Disabled,
-		Drain: drainWord(c.Drain), Spread: "per-server", Weight: int32(max(c.Weight, 1)),
+		Drain: drainWord(c.Drain), Spread: "per-server", Weight: int32(max(c.Weight, 1)), GroupScope: c.Scope == routing.ScopeGroup,
 	}
 	if c.Spread == routing.PerMessage {
 		one.Spread = "per-message"

@@ -15,6 +15,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/draw"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
@@ -97,6 +98,7 @@ func mapPicture(r *request) (*picture, error) {
 			k.Queued, k.Messages, k.Bytes = sum.GetQueued(), sum.GetMessages(), sum.GetBytes()
 		}
 	}
+	verify.CopyPartition(m, sums)
 	m.Missing = sums.GetMissing()
 	p, err := newPicture(r, m)
 	if err != nil {
@@ -159,7 +161,7 @@ func (p *picture) addLines() {
 		for _, way := range l.Lanes {
 			k := connectors[[2]string{way.Connector, way.To}]
 			width := thin + (thick-thin)*math.Sqrt(float64(k.GetMessages())/busiest)
-			if !k.GetUp() {
+			if !k.GetUp() || k.GetBeyondPartition() {
 				width = 2 // thick dashes would look like load
 			}
 			drawn.Lanes = append(drawn.Lanes, &lane{Lane: way, State: connectorState(k), Width: math.Round(width*4) / 4, facts: k})
@@ -264,6 +266,8 @@ func connectorState(k *topologyv1.Connector) state {
 	switch {
 	case k.GetDisabled():
 		return state{idle, "disabled"}
+	case k.GetBeyondPartition():
+		return state{warning, "unknown"}
 	case !k.GetUp():
 		return state{bad, "down"}
 	case k.GetDrain() != "":
@@ -274,6 +278,8 @@ func connectorState(k *topologyv1.Connector) state {
 
 func mapServerState(s *topologyv1.Server) state {
 	switch {
+	case s.GetBeyondPartition():
+		return state{warning, "unknown"}
 	case s.GetState() == "down":
 		return state{bad, "down"}
 	case s.GetState() == "suspect":

@@ -62,6 +62,9 @@ func (k connectorFacts) Queues() string {
 
 // Why says why the connector is down, or which of its bridgeheads are.
 func (k connectorFacts) Why() string {
+	if k.GetBeyondPartition() {
+		return "No news arrives from beyond the network partition."
+	}
 	var reasons []string
 	for _, b := range k.GetBridgeheads() {
 		if !b.GetUp() {

@@ -90,6 +90,18 @@ func TestMapShowsStatesAndKeepsItsPlaces(t *testing.T) {
 	}
 }
 
+func TestMapShowsAPartitionAsUnknown(t *testing.T) {
+	f := mapFake(threeSiteMap())
+	respond(f, topologyv1.TopologyService_Show_FullMethodName, func(req *topologyv1.ShowRequest) (*topologyv1.ShowResponse, error) {
+		m := threeSiteMap()
+		m.Groups[2].Servers[0].State, m.Groups[2].Servers[0].BeyondPartition = "down", req.GetAllNodes()
+		return m.ShowResponse, nil
+	})
+	r := newRig(t, f)
+	r.await(trust.RoleViewer, "/map", "1 server unknown, 2 connectors unknown")
+	r.get(trust.RoleViewer, "/map").has(laneOf("warning ", "oslo-berlin"), laneOf("good ", "paris-berlin")).lacks("server down")
+}
+
 // A smart host that refuses the account still answers, so its connector is up while no mail leaves.
 func TestMapSummaryNamesDeferredMail(t *testing.T) {
 	f := mapFake(threeSiteMap()).set(queuev1.QueueService_List_FullMethodName, &queuev1.ListResponse{Queues: []*queuev1.Queue{

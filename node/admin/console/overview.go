@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/trust"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -51,6 +52,7 @@ func loadOverview(r *request) (*content, error) {
 		return nil, err
 	}
 	queues, hour, day := readQueues(), readHour(), readDay()
+	verify.CopyPartition(links, p.Map.shown)
 	health := linkHealthOf(links)
 	p.Doctor, p.Waiting, p.WaitingUnknown = readDoctor(), queues.Value, queues.absence()
 	p.Verdict = judge(health, queues, p.Doctor)

@@ -79,7 +79,8 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 	if d.Age = "just now"; now.Sub(last.At) >= 2*time.Minute {
 		d.Age = roughSpan(now.Sub(last.At)) + " ago"
 	}
-	ofLinks := []string{doctor.NodeSilent, doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
+	ofLinks := []string{doctor.NetworkPartition, doctor.NodeSilent,
+		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
 	listed := false // whether the last cause is on the page
 	for _, f := range m.GetFindings() {
 		if f.GetCausedBy() != "" {

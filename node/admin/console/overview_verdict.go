@@ -24,6 +24,7 @@ type linkHealth struct {
 	nodes, connectors                         int
 	down, suspect, unknown, refusing, drained []string
 	broken, resting                           []string // connectors that are down, and those that are drained
+	beyond                                    []string // connectors whose state a partition hides
 }
 
 func linkHealthOf(m *topologyv1.ShowResponse) (h linkHealth) {
@@ -43,6 +44,8 @@ func linkHealthOf(m *topologyv1.ShowResponse) (h linkHealth) {
 		}
 		h.connectors++
 		switch {
+		case c.GetBeyondPartition():
+			h.beyond = append(h.beyond, c.GetName())
 		case c.GetDrain() != "", !c.GetUp() && hasDrainedEnd(c, h.drained):
 			h.resting = append(h.resting, c.GetName())
 		case !c.GetUp():
@@ -67,6 +70,8 @@ func hasDrainedEnd(c *topologyv1.Connector, drained []string) bool {
 // serverState says what link state knows of a server.
 func serverState(s *topologyv1.Server) state {
 	switch {
+	case s.GetBeyondPartition():
+		return state{warning, "unknown"}
 	case s.GetState() == "down":
 		return state{bad, "down"}
 	case s.GetState() != "up":
@@ -107,13 +112,15 @@ func (h linkHealth) nodeFigure(missing map[string]string) keyFigure {
 }
 
 func (h linkHealth) connectorFigure() keyFigure {
-	f := keyFigure{Name: "Connectors", Value: fmt.Sprintf("%d of %d", h.connectors-len(h.broken)-len(h.resting), h.connectors),
+	f := keyFigure{Name: "Connectors", Value: fmt.Sprintf("%d of %d", h.connectors-len(h.broken)-len(h.resting)-len(h.beyond), h.connectors),
 		Level: good, Detail: "all up", Link: "/map"}
 	switch {
 	case h.connectors == 0:
 		f.Value, f.Level, f.Detail = "0", "", "none configured"
 	case len(h.broken) > 0:
 		f.Level, f.Detail = bad, fmt.Sprint(len(h.broken), " down")
+	case len(h.beyond) > 0:
+		f.Level, f.Detail = warning, fmt.Sprint(len(h.beyond), " unknown")
 	case len(h.resting) > 0:
 		f.Level, f.Detail = idle, fmt.Sprint(len(h.resting), " drained")
 	}

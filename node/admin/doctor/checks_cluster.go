@@ -2,6 +2,8 @@ package doctor
 
 // Codes of the area Cluster.
 const (
+	NetworkPartition  = "network-partition"
+	PathMTU           = "path-mtu"
 	EtcdDown          = "etcd-down"
 	EtcdForeignMember = "etcd-foreign-member"
 	EtcdMemberDown    = "etcd-member-down"
@@ -42,13 +44,22 @@ const (
 
 // clusterChecks are the rows of the area Cluster.
 var clusterChecks = []Check{
+	{Code: NetworkPartition, Area: Cluster, Limit: LongestLimit, NodeWide: true, Passed: "No host is cut off.",
+		Explanation: "Neither the admin port nor the SMTP port of some hosts answers the node that you are connected to, not even with a refusal. " +
+			"The finding lists the two sides of the [partition](../troubleshooting.md#the-network-is-split). The nodes on the other side may " +
+			"well be running. A host that is switched off looks the same."},
+	{Code: PathMTU, Area: Cluster, Limit: LongestLimit, NodeWide: true, Passed: "Large packets reach every node.",
+		Explanation: "A node reacts to small packets, but a TLS handshake with it stalls. The path from the node that you are connected to " +
+			"[drops large packets](../troubleshooting.md#data-stalls-on-the-way-to-a-host), as a VPN does if a firewall blocks ICMP."},
 	{Code: EtcdForeignMember, Area: Cluster, Limit: LongestLimit, Passed: "All members belong to the same etcd.",
 		Explanation: "A member of another etcd answers at the address of a member, as after a start with an empty disk. " +
 			"Nodes do not use it while one of their own members answers."},
-	{Code: EtcdDown, Area: Cluster, Limit: LongestLimit, Causes: []string{CertExpired, CertWithdrawn, EtcdForeignMember}, Passed: "etcd accepts changes.",
+	{Code: EtcdDown, Area: Cluster, Limit: LongestLimit, Causes: []string{CertExpired, CertWithdrawn, EtcdForeignMember, NetworkPartition, PathMTU},
+		Passed: "etcd accepts changes.",
 		Explanation: "The node that you are connected to does not reach a majority of etcd's members. Mail still flows, because each " +
 			"node has its own copy of the configuration, but the configuration cannot be changed."},
-	{Code: EtcdMemberDown, Area: Cluster, Limit: LongestLimit, Causes: []string{CertExpired, NodeSilent}, Passed: "Every member of etcd answers.",
+	{Code: EtcdMemberDown, Area: Cluster, Limit: LongestLimit, Causes: []string{CertExpired, NetworkPartition, PathMTU, NodeSilent},
+		Passed:      "Every member of etcd answers.",
 		Explanation: "A member of etcd does not answer, or cannot take changes. The other members still have a majority."},
 	{Code: EtcdNoSpareVote, Area: Cluster, Limit: LongestLimit, Causes: []string{EtcdMemberDown, EtcdForeignMember}, Passed: "etcd can lose a member.",
 		Explanation: "If one more member of etcd stops, the configuration cannot be changed. Three members can lose one, and five can " +
@@ -83,9 +94,10 @@ var clusterChecks = []Check{
 	{Code: NodeCloned, Area: Cluster, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "No server runs on two hosts.",
 		Explanation: "Two hosts run as the same server, usually because a virtual machine was [cloned](../troubleshooting.md#two-hosts-run-as-one-node). " +
 			"The neighbours of the server notice it within a minute. A restart or a new address does not cause this finding."},
-	{Code: NodeSilent, Area: Cluster, Limit: LongestLimit, NodeWide: true, Causes: []string{CertExpired, ClockWrong}, Passed: "Every node answers.",
-		Explanation: "A node does not answer on its admin port, so its own checks did not run. If the node does not start, run " +
-			"`postroad doctor` on its host."},
+	{Code: NodeSilent, Area: Cluster, Limit: LongestLimit, NodeWide: true, Causes: []string{CertExpired, ClockWrong, NetworkPartition, PathMTU},
+		Passed: "Every node answers.",
+		Explanation: "A node does not answer on its admin port, so its own checks did not run. The cure is to start the node only if its host " +
+			"refuses the connection. If the node does not start, run `postroad doctor` on its host."},
 	{Code: NodeUnchecked, Area: Cluster, Limit: LongestLimit, Passed: "Every node that answers has run its checks.",
 		Explanation: "A node answers, but did not run its checks. Its version is too old, it took too long, or you are connected to a " +
 			"server with `hashedRecipients`, which may not ask other nodes for details."},

@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -24,9 +23,11 @@ type ClusterFacts struct {
 	// Silent has the reason for each node that gave no status, and Unchecked for each other node
 	// that did not run its checks.
 	Silent, Unchecked map[string]string
-	Clocks            map[string]Offset
-	Members           []*directoryv1.Member
-	// Beside has, for each silent node, the members that run on its host.
+	// Paths has, for each other node, what a new connection to its admin port met.
+	Paths   map[string]phrase.Fault
+	Clocks  map[string]Offset
+	Members []*directoryv1.Member
+	// Beside has, for each node that is silent or cut off, the members that run on its host.
 	Beside map[string][]*directoryv1.Member
 	// Majority says that etcd has just confirmed a read with a majority of its members.
 	Majority bool
@@ -41,12 +42,13 @@ type ClusterFacts struct {
 // Judge returns the findings about the cluster as a whole.
 func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	var names []string
-	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.backups(now), c.validated())
+	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.network(), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.backups(now), c.validated(),
+		c.singlePoints())
 	for _, s := range c.Nodes {
 		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
 	codes := []string{ClockWrong, CertExpired, CertExpiring, EtcdDown, EtcdForeignMember, EtcdMemberDown, EtcdNoSpareVote,
-		NodeSilent, NodeUnchecked, NoIssuer, NotStrict, StrictIgnored, ValidateOther}
+		NetworkPartition, PathMTU, NodeSilent, NodeUnchecked, NoIssuer, NotStrict, StrictIgnored, ValidateOther, SingleExit, SingleHub}
 	codes = append(codes, NoRecoveryKey, BackupOverdue, BackupsOnOneDisk, BackupCopyFails)
 	for _, v := range validations {
 		codes = append(codes, v.code)
@@ -58,32 +60,6 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 		}
 	}
 	return all
-}
-
-func (c ClusterFacts) silent() (found []Finding) {
-	for _, name := range slices.Sorted(maps.Keys(c.Silent)) {
-		why := c.Silent[name]
-		f := Finding{Code: NodeSilent, Result: Fail, Nodes: []string{name}, Object: server(name), Text: "The node does not answer at " + sentence(why),
-			Cure:  "If the node runs, open its admin port in the firewall or correct adminAddress of its Server. Otherwise run these commands on its host:",
-			Paste: "postroad doctor\nsystemctl start postroad"}
-		switch fault := phrase.FaultOf(why); {
-		case fault == phrase.FaultPeerExpired:
-			found = append(found, Finding{Code: CertExpired, Result: Fail, Nodes: f.Nodes, Object: f.Object,
-				Text: "The node's certificate is refused at " + sentence(why), Cure: instruction(verify.CertificateAdvice(fault))})
-			fallthrough
-		case fault.OfCertificate():
-			f.Cure, f.Paste, f.DependsOn = instruction(verify.CertificateAdvice(fault)), "", []string{server(c.Asked), ClusterCA}
-		case fault == phrase.FaultDNS || fault == phrase.FaultOtherNode:
-			f.Cure, f.Paste = "Correct adminAddress or fqdn of its Server, or the address that DNS has for it.", ""
-		}
-		found = append(found, f)
-	}
-	for _, name := range slices.Sorted(maps.Keys(c.Unchecked)) {
-		found = append(found, Finding{Code: NodeUnchecked, Result: Warn, Nodes: []string{name}, Object: server(name),
-			Text: "The node did not run its checks at " + sentence(c.Unchecked[name]),
-			Cure: "Upgrade the node if it is too old. Otherwise run this command on its host:", Paste: "postroadctl doctor --one"})
-	}
-	return found
 }
 
 // validation says what becomes of a failed check of `linkstate validate`.

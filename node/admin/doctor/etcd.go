@@ -14,12 +14,17 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-const startMember = "systemctl start postroad-etcd"
+const (
+	startMember = "systemctl start postroad-etcd"
+	ifGone      = "If the host is gone for good, use `postroadctl directory remove-member`."
+)
 
 func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 	var down []Finding
 	var reasons []string
 	causes := []string{server(c.Asked), ClusterCA}
+	var hosts []string // the Servers whose hosts may have silenced a member
+	stopped := false
 	for _, m := range c.Members {
 		object, fault := memberObject(m), phrase.FaultOf(m.GetError())
 		if ends := m.GetCertificateExpiresUnixMs(); ends != 0 {
@@ -37,24 +42,32 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		}
 		f := Finding{Code: EtcdMemberDown, Result: Fail, Object: object, DependsOn: causes[:2:2],
 			Text: fmt.Sprintf("The member at %s does not work: %s", m.GetAddress(), sentence(m.GetError())),
-			Cure: "Start it on its host, or open its ports. If the host is gone for good, use `postroadctl directory remove-member`.", Paste: startMember}
+			Cure: "The member may be running. Check its host, and the network and the firewalls on the way to it. " + ifGone}
 		// A host that is dead or cut off silences both. One that refuses the connection has a fault of etcd's own.
 		for node, members := range c.Beside {
-			if fault != phrase.FaultRefused && !fault.OfCertificate() && slices.Contains(members, m) {
-				f.DependsOn = append(f.DependsOn, server(node))
+			// A member that answers has lost its leader, which may be on any host that is cut off.
+			if fault != phrase.FaultRefused && !fault.OfCertificate() && slices.Contains(members, m) || m.GetRole() != "" && c.Paths[node].OfNetwork() {
+				f.DependsOn, hosts = append(f.DependsOn, server(node)), append(hosts, server(node))
 			}
 		}
-		if fault.OfCertificate() {
+		switch {
+		case fault.OfCertificate():
 			f.Cure, f.Paste = instruction(verify.CertificateAdvice(fault)), ""
+		case fault == phrase.FaultRefused || m.GetName() == "" && m.GetId() != "": // etcd has no name for a member that never ran
+			f.Cure, f.Paste, stopped = "Start it on its host, or open its ports. "+ifGone, startMember, true
 		}
 		down, reasons, causes = append(down, f), append(reasons, m.GetAddress()+": "+m.GetError()), append(causes, object)
 	}
 	if !c.Majority {
 		const why = "etcd has no majority."
-		return append(found, Skipped(EtcdMemberDown, why), Skipped(EtcdNoSpareVote, why), Finding{Code: EtcdDown, Result: Fail, Object: Etcd, DependsOn: causes,
+		f := Finding{Code: EtcdDown, Result: Fail, Object: Etcd, DependsOn: union(causes, hosts),
 			Text: sentence(fmt.Sprintf("The node %s reaches no majority of etcd, so mail flows but nothing can be changed. %s",
 				c.Asked, strings.Join(reasons, "; "))),
-			Cure: "Start the members on their hosts, or open their ports.", Paste: startMember})
+			Cure: "Start the members on their hosts, or open their ports.", Paste: startMember}
+		if !stopped {
+			f.Cure, f.Paste = "The members may be running. Check their hosts, their certificates, and the network and the firewalls on the way to them.", ""
+		}
+		return append(found, Skipped(EtcdMemberDown, why), Skipped(EtcdNoSpareVote, why), f)
 	}
 	return slices.Concat(found, down, c.spareVote(causes[2:]))
 }

@@ -92,7 +92,8 @@ func TestFoldKeepsEveryFault(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		object := rapid.SampledFrom([]string{"", "Server/a", "Server/b", "C/c"})
 		given := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) *doctorv1.Finding {
-			c := rapid.SampledFrom(Checks()).Draw(t, "check")
+			// A smart host that has recovered replaces other findings on purpose.
+			c := rapid.SampledFrom(Checks()).Filter(func(c Check) bool { return c.Code != SmartHostRecovered }).Draw(t, "check")
 			return &doctorv1.Finding{Code: c.Code, Area: c.Area, Result: rapid.SampledFrom([]Result{Pass, Skip, Warn, Fail, Fail}).Draw(t, "result"),
 				Object: object.Draw(t, "object"), DependsOn: []string{object.Draw(t, "depends")}, Nodes: []string{rapid.SampledFrom([]string{"a", "b"}).Draw(t, "node")}}
 		}), 0, 60).Draw(t, "findings")

@@ -12,7 +12,7 @@ import (
 type chart struct {
 	nodes []node
 	edges []edge
-	dead  dead
+	fates fates
 }
 
 // node is a group, or a place outside that one connector leads to.
@@ -29,7 +29,7 @@ type edge struct {
 
 // newChart leaves out edges between groups that the map does not have.
 func newChart(m *topologyv1.ShowResponse) *chart {
-	c := &chart{dead: deadServers(m)}
+	c := &chart{fates: fatesOf(m)}
 	at := make(map[string]int)
 	for _, g := range m.GetGroups() {
 		at[g.GetName()] = len(c.nodes)
@@ -58,11 +58,21 @@ func outgoing(k *topologyv1.Connector) bool {
 	return k.GetTargetGroup() == "" || len(k.GetAddressSpaces()) > 0
 }
 
-// state is "up", "down", "disabled", or "drained" for one that is up.
+// ServerState is the state of a server as far as it is known. Beyond a partition, link state is only a guess.
+func ServerState(s *topologyv1.Server) string {
+	if s.GetBeyondPartition() {
+		return "unknown"
+	}
+	return s.GetState()
+}
+
+// state is "up", "down", "unknown", "disabled", or "drained" for one that is up.
 func (e *edge) state() string {
 	switch {
 	case e.connector.GetDisabled():
 		return "disabled"
+	case e.connector.GetBeyondPartition():
+		return "unknown"
 	case !e.connector.GetUp():
 		return "down"
 	case e.connector.GetDrain() != "":
@@ -140,7 +150,10 @@ func (n *node) text() string {
 
 // serverMark tells states apart without colour.
 func serverMark(s *topologyv1.Server) string {
-	if s.GetState() == "up" {
+	switch {
+	case s.GetBeyondPartition():
+		return "?"
+	case s.GetState() == "up":
 		return "●"
 	}
 	return "○"
@@ -149,8 +162,8 @@ func serverMark(s *topologyv1.Server) string {
 // serverText is a server with its state where that is not plainly up.
 func serverText(s *topologyv1.Server) string {
 	text := s.GetName()
-	if s.GetState() != "up" {
-		text += " " + s.GetState()
+	if state := ServerState(s); state != "up" {
+		text += " " + state
 	}
 	if s.GetDrain() != "" {
 		text += ", drained " + s.GetDrain()
@@ -171,7 +184,7 @@ func load(k *topologyv1.Connector) string {
 
 // story is all that is known of a connector, for whoever points at it.
 func (c *chart) story(k *topologyv1.Connector) string {
-	lines := []string{k.GetKind() + " " + k.GetName(), c.dead.carriers(k)}
+	lines := []string{k.GetKind() + " " + k.GetName(), c.fates.carriers(k)}
 	if l := load(k); l != "" {
 		lines = append(lines, "last 24 hours: "+l)
 	}

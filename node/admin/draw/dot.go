@@ -34,7 +34,7 @@ func dotStyle(state string) string {
 	switch state {
 	case "down":
 		return ", color=red, fontcolor=red, style=dashed"
-	case "disabled":
+	case "disabled", "unknown":
 		return ", color=gray, fontcolor=gray, style=dotted"
 	case "drained":
 		return ", color=orange, fontcolor=darkorange, style=dashed"

@@ -107,6 +107,27 @@ func thirtyGroups() *topologyv1.ShowResponse {
 	return m
 }
 
+// Link state has the near end of a partition as down, and what lies behind it as up.
+func TestBeyondAPartitionIsNeitherUpNorDown(t *testing.T) {
+	m := &topologyv1.ShowResponse{Node: "paris-1", Connectors: both("berlin", "oslo", 10),
+		Groups: []*topologyv1.Group{group("berlin", "berlin-1 down"), group("oslo", "oslo-1")}}
+	m.Connectors[0].Up, m.Connectors[0].Reason, m.Connectors[0].Bridgeheads[0].Up = false, "server is down", false
+	for i := range 2 {
+		m.Groups[i].Servers[0].BeyondPartition, m.Connectors[i].BeyondPartition = true, true
+	}
+	for ext, render := range renderers {
+		var b strings.Builder
+		if err := render(&b, m); err != nil {
+			t.Fatal(err)
+		}
+		got := strings.Join(strings.Fields(b.String()), " ")
+		if !strings.Contains(got, "berlin-1 unknown") || !strings.Contains(got, "oslo-1 unknown") || !strings.Contains(got, "UNKNOWN") ||
+			strings.Contains(got, "DOWN") || strings.Contains(got, "UP") || strings.Contains(got, "is down") {
+			t.Errorf("%s:\n%s", ext, &b)
+		}
+	}
+}
+
 func TestGolden(t *testing.T) {
 	for ext, render := range renderers {
 		t.Run(ext, func(t *testing.T) { golden(t, "three-sites."+ext, render, threeSites()) })

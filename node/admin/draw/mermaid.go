@@ -29,7 +29,7 @@ func Mermaid(w io.Writer, m *topologyv1.ShowResponse) error {
 		case "down":
 			arrow = "-.->"
 			fmt.Fprintf(&styles, "  linkStyle %d stroke:red,color:red\n", i)
-		case "disabled":
+		case "disabled", "unknown":
 			arrow = "-.->"
 			fmt.Fprintf(&styles, "  linkStyle %d stroke:gray,color:gray\n", i)
 		case "drained":

@@ -93,20 +93,23 @@ type serverLine struct{ text, state string }
 func (n *node) serverLines() []serverLine {
 	var out []serverLine
 	servers := n.group.GetServers()
-	down := 0
+	down, worst := 0, "unknown"
 	for i, s := range servers {
 		if len(servers) > serversListed && i >= serversListed-1 {
-			if s.GetState() != "up" {
+			if ServerState(s) != "up" {
 				down++
+			}
+			if state := ServerState(s); state != "up" && state != "unknown" {
+				worst = "down"
 			}
 			continue
 		}
-		out = append(out, serverLine{serverText(s), s.GetState()})
+		out = append(out, serverLine{serverText(s), ServerState(s)})
 	}
 	if more := len(servers) - len(out); more > 0 {
 		l := serverLine{text: syntax.Count(more, "more server"), state: "up"}
 		if down > 0 {
-			l.text, l.state = l.text+", "+strconv.Itoa(down)+" not up", "down"
+			l.text, l.state = l.text+", "+strconv.Itoa(down)+" not up", worst
 		}
 		out = append(out, l)
 	}

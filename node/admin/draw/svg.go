@@ -58,7 +58,7 @@ func colourOf(state string) string {
 	switch state {
 	case "down":
 		return colourDown
-	case "disabled":
+	case "disabled", "unknown":
 		return colourDisabled
 	case "drained":
 		return colourSuspect
@@ -87,6 +87,9 @@ func (p *picture) arrow(b *strings.Builder, i int) {
 		k = k.cut(0.5, 1) // the other half is the other direction's
 	}
 	s := e.state()
+	if s == "unknown" {
+		s = "disabled" // the two share the grey arrowhead, and the label tells them apart
+	}
 	fmt.Fprintf(b, `<path d="M%s Q%s %s" fill="none" stroke="%s" stroke-width="1.6"%s marker-end="url(#%s)">`, k.a, k.b, k.c, colourOf(s), dashes(s), s)
 	fmt.Fprintf(b, "<title>%s</title></path>\n", escaped(p.story(e.connector)))
 }
@@ -151,7 +154,7 @@ type entry struct {
 }
 
 var legendWords = [...]entry{{"up", "up, with its cost", false}, {"up", "both ways", true},
-	{"down", "down", false}, {"disabled", "disabled", false}, {"drained", "drained", false}}
+	{"down", "down", false}, {"disabled", "disabled or unknown", false}, {"drained", "drained", false}}
 
 const legendLast = "outside the organisation"
 

@@ -17,7 +17,7 @@ import (
 func Text(w io.Writer, m *topologyv1.ShowResponse) error {
 	boxes(w, m.GetGroups())
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	dead := deadServers(m)
+	fates := fatesOf(m)
 	for _, k := range m.GetConnectors() {
 		to := cmp.Or(k.GetTargetGroup(), spacesText(k.GetAddressSpaces()))
 		if senders := k.GetSenders(); len(senders) == 1 {
@@ -30,7 +30,7 @@ func Text(w io.Writer, m *topologyv1.ShowResponse) error {
 		if n := k.GetQueued(); n > 0 {
 			state += fmt.Sprintf(" %d queued", n)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", k.GetSourceGroup(), arrow(k), to, state, carried(k), k.GetName(), dead.carriers(k))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", k.GetSourceGroup(), arrow(k), to, state, carried(k), k.GetName(), fates.carriers(k))
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -64,7 +64,7 @@ func carried(k *topologyv1.Connector) string {
 // arrow carries the cost, unless each address space has its own.
 func arrow(k *topologyv1.Connector) string {
 	dash := "─"
-	if !k.GetUp() {
+	if !k.GetUp() || k.GetBeyondPartition() {
 		dash = "╌"
 	}
 	if k.GetTargetGroup() == "" {
@@ -73,15 +73,22 @@ func arrow(k *topologyv1.Connector) string {
 	return fmt.Sprintf("%s%4d %s▶", dash+dash, k.GetCost(), dash+dash)
 }
 
-// dead are the servers that are down.
-type dead map[string]bool
+// fates has a word for each server that is down or beyond a partition.
+type fates map[string]string
 
-func deadServers(m *topologyv1.ShowResponse) dead {
-	d := make(dead)
+const (
+	fateDown    = " DOWN"
+	fateUnknown = " UNKNOWN"
+)
+
+func fatesOf(m *topologyv1.ShowResponse) fates {
+	d := make(fates)
 	for _, g := range m.GetGroups() {
 		for _, s := range g.GetServers() {
-			if s.GetState() == "down" {
-				d[s.GetName()] = true
+			if s.GetBeyondPartition() {
+				d[s.GetName()] = fateUnknown
+			} else if s.GetState() == "down" {
+				d[s.GetName()] = fateDown
 			}
 		}
 	}
@@ -89,15 +96,17 @@ func deadServers(m *topologyv1.ShowResponse) dead {
 }
 
 // carriers tells which servers send and who receives.
-func (d dead) carriers(k *topologyv1.Connector) string {
+func (d fates) carriers(k *topologyv1.Connector) string {
 	var from []string
 	for _, b := range k.GetBridgeheads() {
 		s := b.GetServer()
 		if by := b.GetVirtualServer(); by != "" {
 			s += "/" + by // as it is written in localBridgeheads
 		}
-		if !b.GetUp() {
-			if !d[b.GetServer()] {
+		if d[b.GetServer()] == fateUnknown {
+			s += fateUnknown
+		} else if !b.GetUp() {
+			if d[b.GetServer()] != fateDown {
 				s += " LINK" // the server itself lives
 			}
 			s += " DOWN (" + b.GetReason() + ")"
@@ -106,10 +115,7 @@ func (d dead) carriers(k *topologyv1.Connector) string {
 	}
 	var to []string
 	for _, s := range k.GetRemoteBridgeheads() {
-		if d[s] {
-			s += " DOWN"
-		}
-		to = append(to, s)
+		to = append(to, s+d[s])
 	}
 	if len(to) == 0 {
 		to = k.GetSmartHosts()
@@ -118,7 +124,7 @@ func (d dead) carriers(k *topologyv1.Connector) string {
 		to = []string{beyond(k)}
 	}
 	s := strings.Join(from, ", ") + " → " + strings.Join(to, ", ")
-	if k.GetReason() != "" && !slices.ContainsFunc(k.GetBridgeheads(), func(b *topologyv1.Bridgehead) bool { return !b.GetUp() }) {
+	if k.GetReason() != "" && !k.GetBeyondPartition() && !slices.ContainsFunc(k.GetBridgeheads(), func(b *topologyv1.Bridgehead) bool { return !b.GetUp() }) {
 		s += ": " + k.GetReason()
 	}
 	return s
@@ -154,7 +160,7 @@ func box(g *topologyv1.Group) []string {
 	inner := utf8.RuneCountInString(g.GetName()) + 3
 	var lines []string
 	for _, s := range g.GetServers() {
-		l := fmt.Sprintf("%s %s  %s", serverMark(s), s.GetName(), s.GetState())
+		l := fmt.Sprintf("%s %s  %s", serverMark(s), s.GetName(), ServerState(s))
 		if s.GetDrain() != "" {
 			l += ", drained " + s.GetDrain()
 		}

@@ -2,6 +2,8 @@ package draw
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
@@ -49,6 +51,9 @@ func troubles(m *topologyv1.ShowResponse) []string {
 			line += fmt.Sprintf("; and %d more", more)
 		}
 		lines = append(lines, line)
+	}
+	if slices.Contains(slices.Collect(maps.Values(fatesOf(m))), fateUnknown) {
+		lines = append(lines, "The network keeps "+m.GetNode()+" from the servers marked ?, which may be running; 'postroadctl doctor' says more.")
 	}
 	add("server", servers, all)
 	add("connector", connectors, len(seen))

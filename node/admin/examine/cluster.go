@@ -27,6 +27,7 @@ func (n *Node) ownExams() []Exam {
 		known(n.acme, doctor.ACMEFailing),
 		known(n.clientUsage, doctor.CertNotForClients),
 		{[]string{doctor.PortClosed}, n.ports},
+		{[]string{doctor.CAKeyOnHost}, n.caKey},
 		known(n.etcd, doctor.EtcdUnreachable),
 		n.withdrawals(),
 		known(n.clones, doctor.NodeCloned),

@@ -1,0 +1,108 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/internal/phrase"
+	"github.com/postroad/postroad/node/admin/verify"
+)
+
+// network names the nodes that the network keeps from the asked one.
+func (c ClusterFacts) network() (found []Finding) {
+	var lost, stalled []string
+	for _, name := range slices.Sorted(maps.Keys(c.Paths)) {
+		switch _, silent := c.Silent[name]; {
+		case c.Paths[name] == phrase.FaultStalls: // short answers may still arrive over an old connection
+			stalled = append(stalled, name)
+		case c.Paths[name] == phrase.FaultSilent && silent:
+			lost = append(lost, name)
+		}
+	}
+	if len(lost) > 0 {
+		found = append(found, Finding{Code: NetworkPartition, Result: Fail, Nodes: lost,
+			Text: fmt.Sprintf("The network is split, or hosts are switched off: %s gets no packet back from the other side. %s "+
+				"The nodes there may be running and accepting mail.", c.Asked, c.sides(lost)),
+			Cure: "Check the line, the VPN, the routes and the firewalls between the two sides, and that those hosts have power and have joined. " +
+				"Mail waits or takes another route meanwhile. To see the other side, run `postroadctl doctor` on a host there."})
+	}
+	if len(stalled) > 0 {
+		s, _ := serverOf(c.Map, stalled[0])
+		address := s.GetSmtpAddress()
+		host := strings.Trim(address[:max(strings.LastIndexByte(address, ':'), 0)], "[]")
+		found = append(found, Finding{Code: PathMTU, Result: Fail, Nodes: stalled,
+			Text: fmt.Sprintf("The network drops large packets: connections from %s to the other side open, and then stall. %s "+
+				"The nodes there are running.", c.Asked, c.sides(stalled)),
+			Cure: "Let ICMP \"fragmentation needed\" through the firewalls on that path, or clamp the MSS on its router. To find the MTU, " +
+				"lower the size in this command on " + c.Asked + " until the host answers, and add 28:",
+			Paste: "ping -c 3 -M do -s 1472 " + shellWord(host)})
+	}
+	return found
+}
+
+// sides lists, by routing group, the nodes that the asked one reaches and those that are far.
+func (c ClusterFacts) sides(far []string) string {
+	list := func(has func(name string) bool) string {
+		var groups []string
+		for _, g := range c.Map.GetGroups() {
+			if names := slices.DeleteFunc(verify.ServerNames(g), func(name string) bool { return !has(name) }); len(names) > 0 {
+				groups = append(groups, fmt.Sprintf("%s (%s)", g.GetName(), strings.Join(names, ", ")))
+			}
+		}
+		return strings.Join(groups, ", ")
+	}
+	return fmt.Sprintf("This side: %s. Other side: %s.",
+		list(func(name string) bool { return !c.Paths[name].OfNetwork() }), list(func(name string) bool { return slices.Contains(far, name) }))
+}
+
+// silent has a finding for each node that gave no status or did not run its checks.
+func (c ClusterFacts) silent() (found []Finding) {
+	silent := make(map[string]string)
+	maps.Copy(silent, c.Silent)
+	for _, name := range slices.Sorted(maps.Keys(c.Unchecked)) {
+		if c.Paths[name] == phrase.FaultStalls { // its status was small enough, and its findings were not
+			silent[name] = c.Unchecked[name]
+			continue
+		}
+		found = append(found, Finding{Code: NodeUnchecked, Result: Warn, Nodes: []string{name}, Object: server(name),
+			Text: "The node did not run its checks at " + sentence(c.Unchecked[name]),
+			Cure: "Upgrade the node if it is too old. Otherwise run this command on its host:", Paste: "postroadctl doctor --one"})
+	}
+	for _, name := range slices.Sorted(maps.Keys(silent)) {
+		why := silent[name]
+		f := Finding{Code: NodeSilent, Result: Fail, Nodes: []string{name}, Object: server(name), Text: "The node does not answer at " + sentence(why)}
+		switch fault := phrase.FaultOf(why); {
+		case fault == phrase.FaultPeerExpired:
+			found = append(found, Finding{Code: CertExpired, Result: Fail, Nodes: f.Nodes, Object: f.Object,
+				Text: "The node's certificate is refused at " + sentence(why), Cure: instruction(verify.CertificateAdvice(fault))})
+			fallthrough
+		case fault.OfCertificate():
+			f.Cure, f.DependsOn = instruction(verify.CertificateAdvice(fault)), []string{server(c.Asked), ClusterCA}
+		case c.Paths[name] == phrase.FaultOther:
+			f.Cure, f.Paste = silenceCure(fault)
+		default:
+			f.Cure, f.Paste = silenceCure(c.Paths[name])
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// silenceCure advises to start a node only after a refused connection, which alone shows that no node listens.
+func silenceCure(fault phrase.Fault) (cure, paste string) {
+	switch fault {
+	case phrase.FaultRefused:
+		return "The host refuses the connection, so the node is probably stopped. If it runs, correct adminAddress of its Server or open " +
+			"that port in the firewall. Otherwise run these commands on its host:", "postroad doctor\nsystemctl start postroad"
+	case phrase.FaultDNS, phrase.FaultOtherNode:
+		return "Correct adminAddress or fqdn of its Server, or the address that DNS has for it.", ""
+	case phrase.FaultFiltered:
+		return "The host answers on its SMTP port. Open its admin port in the firewalls between the hosts, or correct adminAddress of its Server.", ""
+	case phrase.FaultSilent, phrase.FaultStalls:
+		return "The node may be running. Check the network on the way to its host, and the address that its Server and DNS have for it.", ""
+	}
+	return "Nothing shows that the node is stopped, so it probably hangs or is overloaded. These commands on its host show its state and its log:",
+		"systemctl status postroad\njournalctl -u postroad -n 50"
+}

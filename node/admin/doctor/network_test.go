@@ -1,0 +1,44 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/internal/phrase"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+func TestOnlyARefusalAdvisesToStartANode(t *testing.T) {
+	const silent = "FAIL node-silent Server/c c"
+	for path, want := range map[phrase.Fault]string{
+		phrase.FaultRefused: silent, phrase.FaultHangs: silent, phrase.FaultFiltered: silent, phrase.FaultOther: silent,
+		phrase.FaultSilent: "FAIL network-partition c\n> " + silent,
+		phrase.FaultStalls: "FAIL path-mtu c\n> " + silent,
+	} {
+		facts := ClusterFacts{Asked: "a", Nodes: twoNodes(), Members: etcdOf("uuu"), Majority: true,
+			Silent: map[string]string{"c": "c:6910: no answer within 2s"}, Paths: map[string]phrase.Fault{"c": path}}
+		found := Fold(facts.Judge(time.Now()))
+		if got := strings.Join(strings.Fields(faultLines(found)), " "); got != strings.Join(strings.Fields(want), " ") {
+			t.Errorf("fault %d:\n%s\nwant:\n%s", path, got, want)
+		}
+		starts := false
+		for _, f := range found {
+			starts = starts || strings.Contains(f.GetPaste(), "systemctl start")
+		}
+		if starts != (path == phrase.FaultRefused) {
+			t.Errorf("fault %d: advice to start the node is %t", path, starts)
+		}
+	}
+}
+
+func TestALostMajorityIsAnEffectOfThePartition(t *testing.T) {
+	members := etcdOf("udd")
+	members[1].Error, members[2].Error = "no answer within 2s", "no answer within 2s"
+	facts := ClusterFacts{Asked: "a", Nodes: twoNodes(), Members: members, Beside: map[string][]*directoryv1.Member{"c": members[1:]},
+		Silent: map[string]string{"c": "c:6910: no answer within 2s"}, Paths: map[string]phrase.Fault{"c": phrase.FaultSilent}}
+	found := Fold(facts.Judge(time.Now()))
+	if found[0].GetCode() != NetworkPartition || Count(found, Fail) != 1 || found[1].GetCode() != EtcdDown || found[1].GetPaste() != "" {
+		t.Errorf("want the partition as the only cause, and no member to start:\n%s", faultLines(found))
+	}
+}

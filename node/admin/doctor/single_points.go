@@ -1,0 +1,155 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/node/admin/verify"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+// Codes of the checks that say what the loss of one host would take.
+const (
+	CAKeyOnHost = "ca-key-on-host"
+	SingleExit  = "single-exit"
+	SingleHub   = "single-hub"
+)
+
+// singlePointChecks are not Cheap, because a layout that was chosen on purpose must not raise an alert.
+var singlePointChecks = []Check{
+	{Code: CAKeyOnHost, Area: Host, Limit: localLimit, Passed: "No mail host has the CA's key.",
+		Explanation: "The CA's key, `ca.key`, is on a mail host of an organisation with several hosts. An intruder on that host could make " +
+			"administrators, and a fire would take the key with the host. The node looks beside its CA file, and in the folder `ca` there. " +
+			"It may not read the folder that `postroad init` makes, so it warns as long as that folder exists. The check is skipped in a demo."},
+	{Code: SingleExit, Area: Cluster, Limit: LongestLimit, Passed: "No server depends on one other host for its Internet mail.",
+		Explanation: "One host is the only bridgehead of all connectors for the address space `*` that other servers can use. While it is down, their " +
+			"mail to the Internet waits. The check reads the configuration, whatever is up or drained now. It does not count your MX records, " +
+			"and is skipped for a single host and in a demo."},
+	{Code: SingleHub, Area: Cluster, Limit: LongestLimit, Passed: "No single host joins the routing groups.",
+		Explanation: "Every route between two routing groups leads through one host, so other servers cannot exchange mail while it is down. " +
+			"The check reads the configuration, whatever is up or drained now. It counts every connector that is not disabled, whatever its " +
+			"restrictions, and is skipped for a single host and in a demo."},
+}
+
+// singleHost returns why the loss of one host is not worth a warning, or "" if it is.
+func singleHost(m *topologyv1.ShowResponse) string {
+	switch {
+	case len(layoutOf(m).group) < 2:
+		return "The whole installation is on one host."
+	case ClusterFacts{Map: m}.demo():
+		return "All nodes listen on loopback addresses, as in a demo."
+	}
+	return ""
+}
+
+// CAKeyPlace is where a node has found the CA's key.
+type CAKeyPlace struct {
+	// Host is the name of the node's host. Path is the key's own folder, or the key itself if its
+	// folder also holds files of the node. Path is empty if nothing was found.
+	Host, Path string
+	// Closed says that the node may not look into the folder.
+	Closed bool
+}
+
+// CAKey warns of the CA's key on a mail host.
+func CAKey(at CAKeyPlace, m *topologyv1.ShowResponse) []Finding {
+	if why := singleHost(m); why != "" {
+		return []Finding{Skipped(CAKeyOnHost, why)}
+	}
+	if at.Path == "" {
+		return nil
+	}
+	text := "The CA's key is on this mail host."
+	if at.Closed {
+		text = "The folder of the CA's key is on this mail host. The node may not look into it."
+	}
+	copied := "postroad-" + at.Path[strings.LastIndex(at.Path, "/")+1:]
+	return []Finding{{Code: CAKeyOnHost, Result: Warn, Object: at.Path,
+		Text: text + " An intruder here could make administrators, and the loss of the host would take the key too.",
+		Cure: "Move it to your workstation by running this line there. Then see \"How do I administer from my workstation?\" in docs/users.md.",
+		Paste: fmt.Sprintf("test ! -e %[1]s && scp -rp %[2]s %[1]s && ssh %[3]s rm -r %[4]s",
+			copied, shellWord("root@"+at.Host+":"+at.Path), shellWord("root@"+at.Host), shellWord(shellWord(at.Path)))}}
+}
+
+// singlePoints warns of each host whose loss would stop the mail of other hosts.
+func (c ClusterFacts) singlePoints() (found []Finding) {
+	if why := singleHost(c.Map); why != "" {
+		return []Finding{Skipped(SingleExit, why), Skipped(SingleHub, why)}
+	}
+	l := layoutOf(c.Map)
+	whole := l.routes("")
+	for _, host := range l.soleBridgeheads() {
+		f := Finding{Result: Warn, Nodes: []string{host}, Object: server(host)}
+		if groups, exit := l.onlyExit(host, whole); len(groups) > 0 {
+			f.Code = SingleExit
+			f.Text = fmt.Sprintf("This host alone sends the Internet mail of %s. While it is down, that mail waits.", strings.Join(groups, ", "))
+			f.Cure, f.Paste = l.secondBridgehead(host, []string{exit})
+			f.Cure = "The second host needs a PTR record and a place in your SPF record, or access to the smart host. " + f.Cure
+			found = append(found, f)
+		}
+		if cuts := l.cuts(host, whole); len(cuts) > 0 {
+			f.Code = SingleHub
+			f.Text = fmt.Sprintf("This host alone joins routing groups. While it is down, mail waits %s.", describeCuts(cuts))
+			f.Cure, f.Paste = l.wayRound(host, whole)
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+func describeCuts(cuts []way) string {
+	const most = 4
+	var words []string
+	for _, w := range cuts {
+		if !slices.Contains(cuts, w.back()) {
+			words = append(words, "from "+w.from+" to "+w.to)
+		} else if w.from < w.to {
+			words = append(words, "between "+w.from+" and "+w.to)
+		}
+	}
+	if len(words) > most {
+		words = append(words[:most:most], fmt.Sprintf("and on %d more routes", len(words)-most))
+	}
+	return strings.Join(words, ", ")
+}
+
+// secondBridgehead is the cure that lets another server of the host's group carry these connectors too.
+func (l layout) secondBridgehead(host string, connectors []string) (cure, paste string) {
+	group := l.group[host]
+	var lines []string
+	second, ok := l.beside(host)
+	cure = fmt.Sprintf("Make %s a bridgehead too, and change localBridgeheads or remoteBridgeheads in any file that you apply:", second)
+	if !ok {
+		cure = fmt.Sprintf("Add a second host to %s, here called %s, and run the printed `postroad join` on it:", group, second)
+		lines = append(lines, fmt.Sprintf("postroadctl node add %s --group %s", shellWord(second), shellWord(group)))
+	}
+	for _, name := range connectors {
+		lines = append(lines, fmt.Sprintf("postroadctl group bridgeheads %s %s %s --connector %s",
+			shellWord(group), shellWord(host), shellWord(second), shellWord(name)))
+	}
+	return cure, strings.Join(lines, "\n")
+}
+
+// spareCost is the highest cost, so that a new connector takes as little of today's mail as possible.
+const spareCost = 100
+
+// wayRound is the cure for a hub. It prefers a cure that needs no new host.
+func (l layout) wayRound(host string, whole map[way]bool) (cure, paste string) {
+	if _, ok := l.beside(host); !ok {
+		if links := l.bypass(host, whole); len(links) > 0 {
+			var lines []string
+			for _, w := range links {
+				lines = append(lines, fmt.Sprintf("postroadctl group connect %s %s --cost %d", shellWord(w.from), shellWord(w.to), spareCost))
+			}
+			return "Add spare connectors that lead round this host. The servers at their ends must reach each other's ports:", strings.Join(lines, "\n")
+		}
+	}
+	var connectors []string
+	for _, k := range l.connectors {
+		if !k.GetDisabled() && k.GetTargetGroup() != "" && (only(host, verify.BridgeheadNames(k)) || only(host, k.GetRemoteBridgeheads())) {
+			connectors = append(connectors, connector(k))
+		}
+	}
+	return l.secondBridgehead(host, union(connectors, nil))
+}

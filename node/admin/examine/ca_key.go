@@ -1,0 +1,38 @@
+package examine
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+)
+
+func (n *Node) caKey(context.Context) []doctor.Finding {
+	self, _ := n.Stages.Catalog.Config().Server(n.Host.Name)
+	at := findCAKey(n.Host.TLS.CA, func(path string) error { _, err := os.Stat(path); return err })
+	at.Host = self.Spec.GetFqdn()
+	return doctor.CAKey(at, n.Operator.Topology())
+}
+
+// findCAKey looks where `postroad init` and `postroad ca` put the key. The folder of init is closed
+// to the node's user, so its presence has to stand for the key.
+func findCAKey(caFile string, stat func(path string) error) doctor.CAKeyPlace {
+	beside, err := filepath.Abs(filepath.Dir(caFile))
+	if err != nil {
+		return doctor.CAKeyPlace{}
+	}
+	folder := filepath.Join(beside, "ca")
+	switch err := stat(filepath.Join(folder, "ca.key")); {
+	case err == nil:
+		return doctor.CAKeyPlace{Path: folder}
+	case errors.Is(err, fs.ErrPermission) && stat(folder) == nil:
+		return doctor.CAKeyPlace{Path: folder, Closed: true}
+	}
+	if key := filepath.Join(beside, "ca.key"); stat(key) == nil {
+		return doctor.CAKeyPlace{Path: key}
+	}
+	return doctor.CAKeyPlace{}
+}

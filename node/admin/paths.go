@@ -1,0 +1,80 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/postroad/postroad/internal/phrase"
+	"github.com/postroad/postroad/node/cluster/transport"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+// paths tries a new connection to the admin port of each of these nodes, and returns the faults by
+// node. A failed call cannot tell them: it says "no answer" for a cut line, a small MTU and a hung process alike.
+func (p *peers) paths(ctx context.Context, to []Peer, within time.Duration) map[string]phrase.Fault {
+	return faultsOf(to, func(n Peer) phrase.Fault {
+		return transport.Try(ctx, p.dialer(), n.Address, p.tls(n.Name), spared(ctx, within))
+	})
+}
+
+// pathsToHosts is paths for all nodes. If an admin port is silent, the host's SMTP port shows whether
+// the whole host is out of reach.
+func (p *peers) pathsToHosts(ctx context.Context, m *topologyv1.ShowResponse) map[string]phrase.Fault {
+	faults := p.paths(ctx, p.list(), 2*p.timeout)
+	var mailPorts []Peer
+	for _, g := range m.GetGroups() {
+		for _, s := range g.GetServers() {
+			if faults[s.GetName()] == phrase.FaultSilent {
+				mailPorts = append(mailPorts, Peer{Name: s.GetName(), Address: s.GetSmtpAddress()})
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, spared(ctx, p.timeout))
+	defer cancel()
+	maps.Copy(faults, faultsOf(mailPorts, func(n Peer) phrase.Fault {
+		conn, err := p.dialer()(ctx, n.Address)
+		if err == nil {
+			conn.Close()
+		} else if transport.DialFault(err) != phrase.FaultRefused {
+			return phrase.FaultSilent
+		}
+		return phrase.FaultFiltered
+	}))
+	return faults
+}
+
+// outOfReach returns those of the missing nodes that the network keeps from this one.
+func (p *peers) outOfReach(ctx context.Context, missing map[string]string) (names []string) {
+	silent := slices.DeleteFunc(slices.Clone(p.list()), func(n Peer) bool { return missing[n.Name] == "" })
+	for name, fault := range p.paths(ctx, silent, p.timeout) {
+		if fault.OfNetwork() {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (p *peers) dialer() transport.DialFunc {
+	if p.dial == nil {
+		return transport.Dial
+	}
+	return p.dial
+}
+
+// faultsOf tries all nodes at the same time.
+func faultsOf(nodes []Peer, try func(Peer) phrase.Fault) map[string]phrase.Fault {
+	found := make([]phrase.Fault, len(nodes))
+	var trying sync.WaitGroup
+	for i, n := range nodes {
+		trying.Go(func() { found[i] = try(n) })
+	}
+	trying.Wait()
+	faults := make(map[string]phrase.Fault)
+	for i, n := range nodes {
+		faults[n.Name] = found[i]
+	}
+	return faults
+}
