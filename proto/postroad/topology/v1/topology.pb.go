@@ -249,9 +249,12 @@ type Server struct {
 	// How the server is drained: "soft" or "hard". It is empty if the server is not drained.
 	Drain string `protobuf:"bytes,4,opt,name=drain,proto3" json:"drain,omitempty"`
 	// Why the server refuses the mail of other nodes for now. It is empty if the server takes mail.
-	Refusal       string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Refusal string `protobuf:"bytes,5,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// True if the network keeps all news of the server from the node that answered. The other fields
+	// then say only what that node assumes for routing. It is set only if all_nodes was.
+	BeyondPartition bool `protobuf:"varint,6,opt,name=beyond_partition,json=beyondPartition,proto3" json:"beyond_partition,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Server) Reset() {
@@ -319,6 +322,13 @@ func (x *Server) GetRefusal() string {
 	return ""
 }
 
+func (x *Server) GetBeyondPartition() bool {
+	if x != nil {
+		return x.BeyondPartition
+	}
+	return false
+}
+
 // Connector is a connector with its present state.
 type Connector struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -359,7 +369,11 @@ type Connector struct {
 	// The connector's share of the mail among connectors of equal cost.
 	Weight int32 `protobuf:"varint,22,opt,name=weight,proto3" json:"weight,omitempty"`
 	// The senders for which the connector is reserved. It is empty if the connector serves all.
-	Senders       []string `protobuf:"bytes,23,rep,name=senders,proto3" json:"senders,omitempty"`
+	Senders []string `protobuf:"bytes,23,rep,name=senders,proto3" json:"senders,omitempty"`
+	// True if the connector's state depends on servers beyond a partition, and is therefore not known.
+	BeyondPartition bool `protobuf:"varint,24,opt,name=beyond_partition,json=beyondPartition,proto3" json:"beyond_partition,omitempty"`
+	// True if only the servers of the source group may use the connector's address spaces.
+	GroupScope    bool `protobuf:"varint,25,opt,name=group_scope,json=groupScope,proto3" json:"group_scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -525,6 +539,20 @@ func (x *Connector) GetSenders() []string {
 		return x.Senders
 	}
 	return nil
+}
+
+func (x *Connector) GetBeyondPartition() bool {
+	if x != nil {
+		return x.BeyondPartition
+	}
+	return false
+}
+
+func (x *Connector) GetGroupScope() bool {
+	if x != nil {
+		return x.GroupScope
+	}
+	return false
 }
 
 // Bridgehead is a server that sends over a connector.
@@ -2828,7 +2856,9 @@ type TrafficResponse struct {
 	// The traffic by connector and destination.
 	Flows []*Flow `protobuf:"bytes,4,rep,name=flows,proto3" json:"flows,omitempty"`
 	// The number of messages that wait for each connector.
-	Queued        map[string]int64 `protobuf:"bytes,5,rep,name=queued,proto3" json:"queued,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Queued map[string]int64 `protobuf:"bytes,5,rep,name=queued,proto3" json:"queued,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The servers with which the node has a connection for link state now.
+	Hears         []string `protobuf:"bytes,6,rep,name=hears,proto3" json:"hears,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2894,6 +2924,13 @@ func (x *TrafficResponse) GetFlows() []*Flow {
 func (x *TrafficResponse) GetQueued() map[string]int64 {
 	if x != nil {
 		return x.Queued
+	}
+	return nil
+}
+
+func (x *TrafficResponse) GetHears() []string {
+	if x != nil {
+		return x.Hears
 	}
 	return nil
 }
@@ -3987,13 +4024,14 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"S\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x126\n" +
-	"\aservers\x18\x02 \x03(\v2\x1c.postroad.topology.v1.ServerR\aservers\"\x85\x01\n" +
+	"\aservers\x18\x02 \x03(\v2\x1c.postroad.topology.v1.ServerR\aservers\"\xb0\x01\n" +
 	"\x06Server\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12!\n" +
 	"\fsmtp_address\x18\x03 \x01(\tR\vsmtpAddress\x12\x14\n" +
 	"\x05drain\x18\x04 \x01(\tR\x05drain\x12\x18\n" +
-	"\arefusal\x18\x05 \x01(\tR\arefusal\"\xb6\x04\n" +
+	"\arefusal\x18\x05 \x01(\tR\arefusal\x12)\n" +
+	"\x10beyond_partition\x18\x06 \x01(\bR\x0fbeyondPartition\"\x82\x05\n" +
 	"\tConnector\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12!\n" +
@@ -4015,7 +4053,10 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x05bytes\x18\x10 \x01(\x03R\x05bytes\x12\x16\n" +
 	"\x06spread\x18\x15 \x01(\tR\x06spread\x12\x16\n" +
 	"\x06weight\x18\x16 \x01(\x05R\x06weight\x12\x18\n" +
-	"\asenders\x18\x17 \x03(\tR\asenders\"\x97\x01\n" +
+	"\asenders\x18\x17 \x03(\tR\asenders\x12)\n" +
+	"\x10beyond_partition\x18\x18 \x01(\bR\x0fbeyondPartition\x12\x1f\n" +
+	"\vgroup_scope\x18\x19 \x01(\bR\n" +
+	"groupScope\"\x97\x01\n" +
 	"\n" +
 	"Bridgehead\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x0e\n" +
@@ -4213,13 +4254,14 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\ainbound\x18\x02 \x01(\bR\ainbound\x12\x1a\n" +
 	"\boutbound\x18\x03 \x01(\bR\boutbound\"\x10\n" +
-	"\x0eTrafficRequest\"\x97\x02\n" +
+	"\x0eTrafficRequest\"\xad\x02\n" +
 	"\x0fTrafficResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\"\n" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x120\n" +
 	"\x05flows\x18\x04 \x03(\v2\x1a.postroad.topology.v1.FlowR\x05flows\x12I\n" +
-	"\x06queued\x18\x05 \x03(\v21.postroad.topology.v1.TrafficResponse.QueuedEntryR\x06queued\x1a9\n" +
+	"\x06queued\x18\x05 \x03(\v21.postroad.topology.v1.TrafficResponse.QueuedEntryR\x06queued\x12\x14\n" +
+	"\x05hears\x18\x06 \x03(\tR\x05hears\x1a9\n" +
 	"\vQueuedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xee\x01\n" +
