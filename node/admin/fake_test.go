@@ -329,6 +329,8 @@ func (f *fakeDirectory) Members(context.Context) []*directoryv1.Member {
 
 func (f *fakeDirectory) HasMajority(context.Context) bool { return false }
 
+func (f *fakeDirectory) UseMembers([]string) error { return f.err }
+
 func (f *fakeDirectory) RemoveMember(_ context.Context, name string) (*directoryv1.Member, int, error) {
 	return &directoryv1.Member{Name: name}, 1, f.err
 }

@@ -5,6 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/admin/verify"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -48,4 +51,11 @@ func (d *directoryService) RemoveMember(ctx context.Context, req *directoryv1.Re
 		return nil, grpcError(err)
 	}
 	return &directoryv1.RemoveMemberResponse{Removed: m, Members: int32(left)}, nil
+}
+
+func (d *directoryService) UseMembers(_ context.Context, req *directoryv1.UseMembersRequest) (*directoryv1.UseMembersResponse, error) {
+	if err := d.s.cfg.Directory.UseMembers(req.GetUrls()); err != nil {
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	return &directoryv1.UseMembersResponse{}, nil
 }

@@ -147,6 +147,8 @@ type Directory interface {
 	Members(ctx context.Context) []*directoryv1.Member
 	// HasMajority reports whether etcd would take a change from this node now.
 	HasMajority(ctx context.Context) bool
+	// UseMembers adds the client URLs of members to those that the node tries.
+	UseMembers(urls []string) error
 	// RemoveMember takes one out of etcd for good, and says how many are left.
 	RemoveMember(ctx context.Context, name string) (*directoryv1.Member, int, error)
 }

@@ -46,7 +46,7 @@ func (h *Host) saveContext(ca *trust.Authority, a Answers) (contexts.Context, st
 			path = contextsOf(root)
 		}
 	}
-	if c, err = addContext(path, c); err != nil {
+	if c, err = h.addContext(path, c); err != nil {
 		return c, "", err
 	}
 	h.say("Saved the administrator's context %s in %s.", c.Name, path)
@@ -54,7 +54,7 @@ func (h *Host) saveContext(ca *trust.Authority, a Answers) (contexts.Context, st
 		theirs := c
 		theirs.Endpoints = []string{a.At(portAdmin)} // the socket is closed to that user
 		err := asUser(caller, func() error {
-			_, err := addContext(callers, theirs)
+			_, err := h.addContext(callers, theirs)
 			return err
 		})
 		if err != nil { // as with a home folder that does not exist
@@ -68,12 +68,12 @@ func (h *Host) saveContext(ca *trust.Authority, a Answers) (contexts.Context, st
 
 // addContext makes c the current context. It keeps the context of an earlier run instead, and gives
 // c another name if its name is taken.
-func addContext(path string, c contexts.Context) (contexts.Context, error) {
+func (h *Host) addContext(path string, c contexts.Context) (contexts.Context, error) {
 	err := contexts.Update(path, func(f *contexts.File) error {
 		for n, first := 2, c.Name; f.Find(c.Name) != nil && f.Find(c.Name).CA != c.CA; n++ {
 			c.Name = fmt.Sprintf("%s-%d", first, n)
 		}
-		if earlier := f.Find(c.Name); earlier != nil {
+		if earlier := f.Find(c.Name); earlier != nil && !h.renewsContext {
 			c = *earlier
 		}
 		f.Put(c)

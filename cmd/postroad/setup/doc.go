@@ -1,7 +1,10 @@
 // Package setup is `postroad init` and `postroad join`. Both turn a host that has only the programs
 // into a running node: [Init] makes a new organisation, and [Join] enters an existing one.
 //
-// Both check the host before they write, and then record what they were asked for in setup.json.
+// [Recover] is `postroad recover`. It gathers findings from a backup and from the hosts that have
+// survived, plans its steps with a pure function, and takes them with the same means.
+//
+// Init and Join check the host before they write, and then record what they were asked for in setup.json.
 // Each later step leaves alone what it finds, so a second run continues where the first one failed.
 // A host that has a node's files but no setup.json was set up by hand, and is refused.
 //

@@ -29,6 +29,10 @@ type Host struct {
 	root       string // empty but in tests
 	executable string
 	env        []string // for postroadctl
+	// beside says that another command runs the services, or that none will be started.
+	beside bool
+	// renewsContext replaces a context of the same name and CA, which may have expired or been withdrawn.
+	renewsContext bool
 	// uid and gid own the node's data and run the node.
 	uid, gid int
 	// member runs the member of etcd. It is the node's user on a host that has no other.
@@ -70,6 +74,9 @@ func (h *Host) open() (release func(), err error) {
 	} else if noUser == nil && !exists(h.etc(progressFile)) {
 		noUser = err // a host that is already set up may have a unit without this user
 	}
+	if h.beside {
+		return func() {}, nil
+	}
 	if !h.Foreground {
 		if err := checkSystemd(noUser); err != nil {
 			return nil, err
@@ -84,7 +91,7 @@ func (h *Host) open() (release func(), err error) {
 	}
 	if err := unix.Flock(int(folder.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		folder.Close()
-		return nil, fmt.Errorf("%s is locked: another 'postroad init' or 'postroad join' runs on this host; stop it first", h.etc())
+		return nil, fmt.Errorf("%s is locked: another 'postroad init', 'postroad join' or 'postroad recover' runs on this host; stop it first", h.etc())
 	}
 	return func() { folder.Close() }, nil
 }

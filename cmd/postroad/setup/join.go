@@ -34,6 +34,8 @@ func Join(ctx context.Context, h *Host, token string) error {
 		return err
 	case p.Init != nil && !p.Done:
 		return fmt.Errorf("'postroad init' has not finished on this host; run it again. %s", h.anew())
+	case p.Recovering:
+		return fmt.Errorf("'postroad recover' has not finished on this host; run it again. %s", h.anew())
 	case token == "" && p.Server == "":
 		return errors.New("a token is required; 'postroadctl node add NAME --group GROUP' prints one")
 	}

@@ -25,6 +25,9 @@ type progress struct {
 	Init *Answers `json:"init,omitempty"`
 	// Token is a hash, by which a later run recognises the token that was used.
 	Token string `json:"token,omitempty"`
+	// Recovering is set while `postroad recover` builds a new etcd here, and Address is its --address.
+	Recovering bool   `json:"recovering,omitempty"`
+	Address    string `json:"address,omitempty"`
 	// Done keeps later runs from making anything again, such as a CA whose key was moved off the host,
 	// or a first configuration in an etcd that has lost its data.
 	Done bool `json:"done"`

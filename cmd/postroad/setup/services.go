@@ -31,6 +31,13 @@ type services interface {
 	wait() error
 }
 
+// supervised are the services that another command runs in the foreground.
+type supervised struct{}
+
+func (supervised) start(context.Context, string) error { return nil }
+func (supervised) log(string) string                   { return "with the command that runs the services" }
+func (supervised) wait() error                         { return nil }
+
 // run has work start the services. In the foreground it stays until ctx or the node ends.
 func (h *Host) run(ctx context.Context, work func(context.Context, services) error) error {
 	ctx, stop := context.WithCancelCause(ctx)
@@ -38,6 +45,8 @@ func (h *Host) run(ctx context.Context, work func(context.Context, services) err
 	var s services = units{}
 	if h.Foreground {
 		s = &children{host: h, ctx: ctx, stop: stop}
+	} else if h.beside {
+		s = supervised{}
 	}
 	if err := work(ctx, s); err != nil {
 		err = fmt.Errorf("%w\nRun the same command again to continue", err)

@@ -16,8 +16,18 @@ import (
 // their keys and certificates. It writes the CA files only where they are missing. The caller puts
 // the returned record into etcd. Found may be repeated, and then keeps all keys.
 func Found(root *trust.Authority, server string, nodeHosts, memberHosts []string, at Place, now time.Time) (trust.Record, error) {
+	return found(root, trust.Record{}, keyFile, server, nodeHosts, memberHosts, at, now)
+}
+
+// Refound is [Found] for an organisation that has lost its issuer, and whose record is known. The
+// host's node may be running: it takes the key over when the returned record reaches it.
+func Refound(root *trust.Authority, known trust.Record, server string, hosts []string, at Place, now time.Time) (trust.Record, error) {
+	return found(root, known, nextKeyFile, server, hosts, hosts, at, now)
+}
+
+func found(root *trust.Authority, known trust.Record, keyName, server string, nodeHosts, memberHosts []string, at Place, now time.Time) (trust.Record, error) {
 	folder := filepath.Join(at.NodeData, folderName)
-	key, err := keyIn(filepath.Join(folder, keyFile))
+	key, err := keyIn(filepath.Join(folder, keyName))
 	if err != nil {
 		return trust.Record{}, err
 	}
@@ -35,7 +45,7 @@ func Found(root *trust.Authority, server string, nodeHosts, memberHosts []string
 	if err != nil {
 		return trust.Record{}, err
 	}
-	record := trust.Record{Authorities: [][]byte{cert.Raw}}
+	record, _ := known.Merge(trust.Record{Authorities: [][]byte{cert.Raw}}) // the last authority is the issuer
 	issued, err := readBook(folder)
 	if err != nil {
 		return trust.Record{}, err

@@ -172,6 +172,11 @@ func (b *Backup) Users() (users []string) {
 	return slices.Compact(users)
 }
 
+// Authority returns the CA without writing its key to a disk.
+func (b *Backup) Authority() (*trust.Authority, error) {
+	return trust.ParseAuthority(b.Organization, []byte(b.Escrow.Roots), b.rootKey)
+}
+
 // WriteAuthority writes the CA's folder with its key and its users. It never replaces another key.
 func (b *Backup) WriteAuthority(dir string) error {
 	path := filepath.Join(dir, trust.AuthorityKey)

@@ -69,6 +69,16 @@ func OpenAuthority(dir, organization string, now time.Time) (*Authority, error) 
 	return &Authority{organization, cert, key, dir}, nil
 }
 
+// ParseAuthority is [OpenAuthority] for the content of its two files. The result keeps no copy of what it signs.
+func ParseAuthority(organization string, certPEM, keyPEM []byte) (*Authority, error) {
+	cert, errCert := parseCert(certPEM)
+	key, errKey := ParseKey(keyPEM)
+	if err := errors.Join(errCert, errKey); err != nil {
+		return nil, fmt.Errorf("certificate authority: %w", err)
+	}
+	return &Authority{organization: organization, cert: cert, key: key}, nil
+}
+
 func createAuthority(dir, organization string, now time.Time) (*Authority, error) {
 	key, err := NewKey()
 	if err != nil {

@@ -93,6 +93,7 @@ var rights = map[string]Rights{
 	directoryv1.DirectoryService_Confirm_FullMethodName:            {NeedsAdmin: true, WritesDirectory: true},
 	directoryv1.DirectoryService_Delete_FullMethodName:             {NeedsAdmin: true, WritesDirectory: true},
 	directoryv1.DirectoryService_Import_FullMethodName:             {NeedsAdmin: true, WritesDirectory: true},
+	directoryv1.DirectoryService_UseMembers_FullMethodName:         {NeedsAdmin: true},
 	directoryv1.DirectoryService_RemoveMember_FullMethodName:       {NeedsAdmin: true, WritesDirectory: true},
 	directoryv1.DirectoryService_Restore_FullMethodName:            {NeedsAdmin: true, WritesDirectory: true},
 	directoryv1.DirectoryService_Undo_FullMethodName:               {NeedsAdmin: true, WritesDirectory: true},

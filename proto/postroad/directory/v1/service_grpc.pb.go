@@ -28,6 +28,7 @@ const (
 	DirectoryService_Backup_FullMethodName             = "/postroad.directory.v1.DirectoryService/Backup"
 	DirectoryService_Restore_FullMethodName            = "/postroad.directory.v1.DirectoryService/Restore"
 	DirectoryService_RemoveMember_FullMethodName       = "/postroad.directory.v1.DirectoryService/RemoveMember"
+	DirectoryService_UseMembers_FullMethodName         = "/postroad.directory.v1.DirectoryService/UseMembers"
 	DirectoryService_Log_FullMethodName                = "/postroad.directory.v1.DirectoryService/Log"
 	DirectoryService_Logged_FullMethodName             = "/postroad.directory.v1.DirectoryService/Logged"
 	DirectoryService_Undo_FullMethodName               = "/postroad.directory.v1.DirectoryService/Undo"
@@ -64,6 +65,9 @@ type DirectoryServiceClient interface {
 	Restore(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[RestoreRequest, RestoreResponse], error)
 	// RemoveMember takes a member out of etcd for good.
 	RemoveMember(ctx context.Context, in *RemoveMemberRequest, opts ...grpc.CallOption) (*RemoveMemberResponse, error)
+	// UseMembers tells the asked node of members of etcd that it does not know, after all those that
+	// it knew were lost. The node still checks that their configuration continues its own.
+	UseMembers(ctx context.Context, in *UseMembersRequest, opts ...grpc.CallOption) (*UseMembersResponse, error)
 	// Log returns the last changes of the configuration, newest first.
 	Log(ctx context.Context, in *LogRequest, opts ...grpc.CallOption) (*LogResponse, error)
 	// Logged returns the objects of one change, as they were before and after it.
@@ -205,6 +209,16 @@ func (c *directoryServiceClient) RemoveMember(ctx context.Context, in *RemoveMem
 	return out, nil
 }
 
+func (c *directoryServiceClient) UseMembers(ctx context.Context, in *UseMembersRequest, opts ...grpc.CallOption) (*UseMembersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UseMembersResponse)
+	err := c.cc.Invoke(ctx, DirectoryService_UseMembers_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *directoryServiceClient) Log(ctx context.Context, in *LogRequest, opts ...grpc.CallOption) (*LogResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(LogResponse)
@@ -329,6 +343,9 @@ type DirectoryServiceServer interface {
 	Restore(grpc.BidiStreamingServer[RestoreRequest, RestoreResponse]) error
 	// RemoveMember takes a member out of etcd for good.
 	RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error)
+	// UseMembers tells the asked node of members of etcd that it does not know, after all those that
+	// it knew were lost. The node still checks that their configuration continues its own.
+	UseMembers(context.Context, *UseMembersRequest) (*UseMembersResponse, error)
 	// Log returns the last changes of the configuration, newest first.
 	Log(context.Context, *LogRequest) (*LogResponse, error)
 	// Logged returns the objects of one change, as they were before and after it.
@@ -382,6 +399,9 @@ func (UnimplementedDirectoryServiceServer) Restore(grpc.BidiStreamingServer[Rest
 }
 func (UnimplementedDirectoryServiceServer) RemoveMember(context.Context, *RemoveMemberRequest) (*RemoveMemberResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemoveMember not implemented")
+}
+func (UnimplementedDirectoryServiceServer) UseMembers(context.Context, *UseMembersRequest) (*UseMembersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UseMembers not implemented")
 }
 func (UnimplementedDirectoryServiceServer) Log(context.Context, *LogRequest) (*LogResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Log not implemented")
@@ -551,6 +571,24 @@ func _DirectoryService_RemoveMember_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DirectoryService_UseMembers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UseMembersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DirectoryServiceServer).UseMembers(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DirectoryService_UseMembers_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DirectoryServiceServer).UseMembers(ctx, req.(*UseMembersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DirectoryService_Log_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(LogRequest)
 	if err := dec(in); err != nil {
@@ -656,6 +694,10 @@ var DirectoryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemoveMember",
 			Handler:    _DirectoryService_RemoveMember_Handler,
+		},
+		{
+			MethodName: "UseMembers",
+			Handler:    _DirectoryService_UseMembers_Handler,
 		},
 		{
 			MethodName: "Log",

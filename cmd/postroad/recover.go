@@ -1,0 +1,52 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/postroad/postroad/cmd/postroad/setup"
+)
+
+func recoverCommand() *cobra.Command {
+	var r setup.Recovery
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Bring the organisation back after the loss of hosts, with the recovery key",
+		Long: `Bring the organisation back after the loss of hosts. Run the command as root on a host that has
+survived, or on a new host if none has. It asks for the recovery key.
+
+The command opens the newest backup, finds out what is lost, shows what it will do, and asks before
+it changes anything. It brings back the certificate authority and an administrator's context,
+replaces a lost issuer, lets the last member of etcd go on alone, or restores the configuration into
+a new etcd. It ends with the commands that bring the lost hosts back. After a failure, run it again.
+
+A new host needs --backup, and takes the place of a Server in that backup.
+
+In a container, run the command beside the one that runs the services. If the host has to start a
+new member of etcd, stop that command, and run this one with --foreground in its place.`,
+		Example: `  postroad recover --dry-run
+  postroad recover
+  postroad recover --backup /mnt/backups --as paris-1 --key-file /dev/shm/recovery.key --yes`,
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 { // cobra's own error would print what may be the key
+				return setup.ErrKeyAsArgument
+			}
+			return nil
+		},
+	}
+	host := hostFlags(cmd)
+	cmd.RunE = func(*cobra.Command, []string) error {
+		ctx, h := host()
+		return setup.Recover(ctx, h, r)
+	}
+	f := cmd.Flags()
+	f.StringVar(&r.KeyFile, "key-file", "", "read the recovery key from this file, or from standard input if it is - (default: ask at the terminal)")
+	f.StringVar(&r.Backup, "backup", "", "a backup, or a folder from which the newest is taken (default: the newest on this host or on a member of etcd)")
+	f.StringVar(&r.As, "as", "", "the Server whose place a new host takes (default: the one whose name or address leads to this host)")
+	f.StringVar(&r.Address, "address", "", "IP address at which other nodes reach a new host; needed only if the Server's name or address does not lead to it")
+	f.StringVar(&r.Admin, "admin", "", "user name of the administrator who gets a context (default: the user who runs sudo, or admin)")
+	f.BoolVar(&r.BackupOnly, "backup-only", false, "restore the backup as it is, even if a surviving node has a newer configuration")
+	f.BoolVar(&r.DryRun, "dry-run", false, "show what is lost and what would be done, and change nothing")
+	f.BoolVar(&r.Yes, "yes", false, "do not ask for confirmation")
+	f.BoolVar(&r.Force, "force", false, "replace etcd or its majority although there are signs that the lost members still exist")
+	return cmd
+}

@@ -1,0 +1,172 @@
+package setup
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/postroad/postroad/cmd/contexts"
+	"github.com/postroad/postroad/node/cluster/recovery"
+	"github.com/postroad/postroad/node/cluster/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// Recovery has the flags of `postroad recover`.
+type Recovery struct {
+	KeyFile, Backup, As, Address, Admin string
+	BackupOnly, DryRun, Yes, Force      bool
+}
+
+// rescue is one run of [Recover].
+type rescue struct {
+	*Host
+	Recovery
+	findings
+	progress progress
+
+	backup *recovery.Backup
+	// visitor is an administrator who exists only in memory, so that a dry run writes nothing. Its
+	// trust record gathers what the backup and the survivors know.
+	visitor *trust.Identity
+	// origin and objects are the newest configuration that was found, and config is made of them.
+	origin  *directoryv1.BackupOrigin
+	objects []*directoryv1.Object
+	config  *directory.Configuration
+	// endpoints are the URLs at which etcd may answer.
+	endpoints []string
+}
+
+// Recover finds out what the organisation has lost, says what it will do, and does it. A second run
+// looks again, and so does only what is left.
+func Recover(ctx context.Context, h *Host, options Recovery) error {
+	release, err := h.openForRecovery(options)
+	if err != nil {
+		return err
+	}
+	defer release()
+	r := &rescue{Host: h, Recovery: options}
+	if err := r.prepare(ctx); err != nil {
+		return err
+	}
+	if err := r.examine(ctx); err != nil {
+		return err
+	}
+	h.say("%s", r.report())
+	steps, err := r.findings.plan(r.Force)
+	if err != nil {
+		return fmt.Errorf("%w\nNothing was changed", err)
+	}
+	if len(steps) == 0 {
+		h.say("There is nothing to recover on this host.")
+	} else {
+		h.say("The command will:")
+		for _, s := range steps {
+			h.say("- %s", r.describe(s))
+		}
+		if agreed, err := h.confirm(ctx, options); !agreed {
+			return err
+		}
+	}
+	if r.DryRun || len(steps) == 0 && !h.Foreground || r.fresh && !slices.Contains(steps, foundEtcd) {
+		if !r.DryRun && slices.Contains(steps, restoreACME) {
+			err = r.writeACME()
+		}
+		r.adviseNext(steps)
+		return err
+	}
+	return h.run(ctx, func(ctx context.Context, s services) error { return r.carryOut(ctx, s, steps) })
+}
+
+// openForRecovery is open for a command that may also run beside the one that runs a container's services.
+func (h *Host) openForRecovery(r Recovery) (release func(), err error) {
+	h.beside = !h.Foreground && (r.DryRun || !exists("/run/systemd/system") && exists(h.etc(progressFile)))
+	return h.open()
+}
+
+// confirm reports whether the command may make the changes that it has shown.
+func (h *Host) confirm(ctx context.Context, r Recovery) (bool, error) {
+	switch {
+	case r.DryRun:
+		h.say("Nothing was changed (dry run).")
+		return false, nil
+	case r.Yes:
+		return true, nil
+	case h.Terminal == nil:
+		return false, errors.New("nothing was changed, because there is no terminal at which to ask; add --yes")
+	}
+	var answer string
+	q := question{flag: "yes", value: &answer, text: "Go on?", usual: func() string { return "no" }, check: yesOrEmpty}
+	if err := h.ask(ctx, bufio.NewScanner(h.Terminal), q); err != nil || answer == "" {
+		return false, cmp.Or(err, errors.New("nothing was changed"))
+	}
+	return true, nil
+}
+
+// prepare checks the flags and the host, and opens the backup.
+func (r *rescue) prepare(ctx context.Context) (err error) {
+	if slices.ContainsFunc([]string{r.KeyFile, r.Backup, r.As, r.Address, r.Admin}, recovery.LooksLikeKey) {
+		return ErrKeyAsArgument
+	}
+	if r.progress, err = r.readProgress(); err != nil {
+		return fmt.Errorf("%w. 'postroad recover' works on a new host, and on one that 'postroad init' or 'postroad join' has set up", err)
+	}
+	r.fresh, r.interrupted, r.server = r.progress.Server == "", r.progress.Recovering, r.progress.Server
+	if r.Admin, err = plainName(cmp.Or(r.Admin, os.Getenv("SUDO_USER"), "admin")); err != nil {
+		return fmt.Errorf("--admin: %w", err)
+	}
+	if r.Address != "" {
+		if r.Address, err = checkAddress(r.Address); err != nil {
+			return fmt.Errorf("--address: %w", err)
+		}
+	}
+	if !r.fresh && (r.As != "" && r.As != r.server || r.Address != "" && !r.interrupted && r.Address != r.progress.Address) {
+		return fmt.Errorf("this host is already the server %s; --as and --address are for a new host", r.server)
+	}
+	r.Address = cmp.Or(r.Address, r.progress.Address)
+	var own *trust.Identity
+	if !r.fresh {
+		// An interrupted run may not have written the certificate yet.
+		if own, err = r.nodeIdentity(); err != nil && !r.interrupted {
+			return err
+		}
+		if err := cmp.Or(r.checkWithdrawn(), r.findEndpoints()); err != nil {
+			return err
+		}
+	}
+	if err := r.openBackup(ctx, own); err != nil {
+		return err
+	}
+	return cmp.Or(r.makeVisitor(own), checkContexts())
+}
+
+// makeVisitor signs a short-lived administrator with the authority in the backup.
+func (r *rescue) makeVisitor(own *trust.Identity) error {
+	ca, err := r.backup.Authority()
+	if err != nil {
+		return err
+	}
+	if own != nil && !slices.ContainsFunc(own.Roots(), sameKey(ca.Certificate())) {
+		return errors.New("the backup holds a certificate authority that this host does not trust: " +
+			"it is of another organisation, or older than the last 'postroadctl ca replace'; name a newer backup with --backup")
+	}
+	name := trust.Name{Organization: r.backup.Organization, Role: trust.RoleAdmin, Name: r.Admin}
+	c, err := contexts.IssueFor(ca, []byte(r.backup.Escrow.Roots+r.backup.Escrow.Anchors), name, time.Now(), 24*time.Hour)
+	if err != nil {
+		return err
+	}
+	if r.visitor, err = c.Identity(); err != nil {
+		return err
+	}
+	record := r.backup.Record
+	if own != nil {
+		record, _ = record.Merge(own.Record())
+	}
+	_, err = r.visitor.Learn(record)
+	return err
+}

@@ -1,0 +1,82 @@
+package setup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/store/directory"
+)
+
+// adviseNext prints what the administrator has to do after the steps.
+func (r *rescue) adviseNext(steps []step) {
+	advice := r.waysOut(r.config)
+	if r.fresh && !slices.Contains(steps, foundEtcd) {
+		advice = []string{fmt.Sprintf("etcd works, so this host only has to join: run 'postroadctl node add %s', and here the line that it prints.\n"+
+			"  If no administrator has a context, first run 'postroad recover' on a host that has survived.", r.server)}
+	} else {
+		advice = append(advice, r.lostHosts(steps)...)
+	}
+	if r.fresh && slices.Contains(steps, foundEtcd) {
+		advice = append(advice, fmt.Sprintf("Restore the mailboxes of %s from your own backup. "+
+			"'postroadctl node replace %[1]s' reports the waiting mail that was lost with the old disk.", r.server))
+		for _, file := range r.backup.Files {
+			if !exists(r.root + file.Path) {
+				advice = append(advice, fmt.Sprintf("The backup does not hold %s. Put it back on the hosts that need it.", file))
+			}
+		}
+	}
+	if slices.Contains(steps, restoreAuthority) {
+		advice = append(advice, fmt.Sprintf("Move %s to a safe place off this host. Anybody who has it can make administrators.", r.etc("ca")))
+	}
+	if len(advice) > 0 {
+		r.say("\nWhat to do next:\n- %s", strings.Join(advice, "\n- "))
+	}
+}
+
+// lostHosts has the commands that replace the lost hosts.
+func (f findings) lostHosts(steps []step) (advice []string) {
+	if len(f.lost) > 0 {
+		lines := "Replace each lost host. Run its command, and on the new host the line that it prints:"
+		for _, name := range f.lost {
+			if lines += "\n    postroadctl node add " + name; f.isVoter(name) {
+				lines += " --etcd"
+			}
+		}
+		advice = append(advice, lines, "Give up a host that will not be replaced with 'postroadctl node remove NAME --lost'.")
+	}
+	if slices.Contains(steps, foundEtcd) || slices.Contains(steps, shrinkEtcd) {
+		advice = append(advice, "etcd has one member now. With two more ('postroadctl node add NAME --etcd') it survives the loss of a host.")
+	}
+	return advice
+}
+
+// waysOut names the SMTP connectors whose bridgeheads are all lost, with the cure for each.
+func (f findings) waysOut(c *directory.Configuration) (advice []string) {
+	for _, connector := range c.SMTPConnectors() {
+		group := connector.Spec.GetRoutingGroup()
+		var all, alive []string
+		for _, s := range c.Servers() {
+			if s.Spec.GetRoutingGroup() == group {
+				if all = append(all, s.Name); !slices.Contains(f.lost, s.Name) {
+					alive = append(alive, s.Name)
+				}
+			}
+		}
+		bridgeheads := connector.Spec.GetLocalBridgeheads()
+		if len(bridgeheads) == 0 {
+			bridgeheads = all
+		}
+		if connector.Spec.GetDisabled() || slices.ContainsFunc(bridgeheads, func(name string) bool { return slices.Contains(alive, name) }) {
+			continue
+		}
+		line := fmt.Sprintf("Outbound mail waits, because the connector %s has lost %s. ", connector.Name, strings.Join(bridgeheads, ", "))
+		if len(alive) == 0 {
+			advice = append(advice, line+"It leaves when a host of the routing group "+group+" is back.")
+		} else {
+			advice = append(advice, fmt.Sprintf("%sIf your SPF record and your smart host allow %s, run:\n    postroadctl group bridgeheads %s %[2]s --connector %[4]s",
+				line, alive[0], group, connector.Name))
+		}
+	}
+	return advice
+}

@@ -1,0 +1,271 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/cmd/contexts"
+	"github.com/postroad/postroad/node"
+	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/cluster/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/etcd"
+)
+
+// examine gathers the findings. It changes nothing.
+func (r *rescue) examine(ctx context.Context) error {
+	if err := r.use(r.backup.Origin, r.backup.Objects); err != nil {
+		return err
+	}
+	survivors, err := r.findSurvivors(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.takePlace(ctx); err != nil {
+		return err
+	}
+	r.noteNodes(survivors)
+	if err := r.backup.Withdrawn(r.visitor.Record()); err != nil {
+		r.distrust = err.Error()
+	}
+	for _, w := range r.visitor.Record().Withdrawn {
+		if _, news := r.backup.Record.Merge(trust.Record{Withdrawn: []trust.Withdrawal{w}}); news {
+			r.withdrawals = append(r.withdrawals, cmp.Or(w.Name, string(w.Key)))
+		}
+	}
+	slices.Sort(r.withdrawals)
+	r.withdrawals = slices.Compact(r.withdrawals)
+	r.hasData, r.canStart = member.HasData(r.etcdData()), !r.beside || r.DryRun
+	r.hasACME, r.hasAuthority = len(r.backup.ACME[r.server]) > 0, r.findAuthority()
+	return cmp.Or(r.noteEtcd(ctx, survivors), ctx.Err())
+}
+
+// use makes a configuration the one that is restored, and by which the hosts are found.
+func (r *rescue) use(origin *directoryv1.BackupOrigin, objects []*directoryv1.Object) (err error) {
+	r.origin, r.objects = origin, objects
+	r.config, err = directory.NewConfiguration(origin.GetRevision(),
+		slices.DeleteFunc(slices.Clone(objects), func(o *directoryv1.Object) bool { return o.GetRecipient() != nil }))
+	return err
+}
+
+// findEndpoints notes the members that this host's node knows.
+func (r *rescue) findEndpoints() error {
+	if r.lacksNodeConfig() {
+		return nil
+	}
+	c, err := node.LoadConfig(r.etc("node.yaml"))
+	if err == nil {
+		r.endpoints = etcd.KnownEndpoints(r.data(), c.Etcd.Endpoints)
+	}
+	return err
+}
+
+// takePlace chooses the Server of a new host, and checks that this host can be that Server.
+func (r *rescue) takePlace(ctx context.Context) error {
+	var names, here []string
+	for _, s := range r.config.Servers() {
+		names = append(names, s.Name)
+		if r.fresh && r.As == "" && isHere(ctx, hostOf(s)) {
+			here = append(here, s.Name)
+		}
+	}
+	if r.server = cmp.Or(r.server, r.As); r.server == "" && len(here) == 1 {
+		r.server = here[0]
+	}
+	s, ok := r.config.Server(r.server)
+	switch {
+	case !ok && r.fresh:
+		return fmt.Errorf("say with --as which server this host replaces; the backup has %s", strings.Join(names, ", "))
+	case !ok:
+		return fmt.Errorf("the backup has no Server/%s, which is this host; name a newer backup with --backup", r.server)
+	case exposed(s):
+		return fmt.Errorf("%s is in the perimeter, where the certificate authority and etcd must not be; use a server inside", s.Name)
+	}
+	if r.server = s.Name; !r.fresh && !r.interrupted {
+		return nil
+	}
+	if r.Address != "" {
+		if err := (Answers{Address: r.Address, Hostname: s.Spec.GetFqdn()}).checkNames(ctx); err != nil {
+			return err
+		}
+		return r.readdress()
+	}
+	if found, _ := lookup(ctx, hostOf(s)); r.fresh && (len(found) == 0 || !leadsHere(ctx, found) || net.ParseIP(hostOf(s)) != nil && !isHere(ctx, hostOf(s))) {
+		return fmt.Errorf("other nodes reach %s at %s, which does not lead to this host; correct DNS, or give this host's IP address with --address",
+			s.Name, hostOf(s))
+	}
+	return nil
+}
+
+// readdress gives this host's Server the address of the new host, and keeps its ports.
+func (r *rescue) readdress() error {
+	at := func(address string) string {
+		_, port, _ := net.SplitHostPort(address) // the configuration is valid
+		return net.JoinHostPort(r.Address, port)
+	}
+	for _, o := range r.objects {
+		if s := o.GetServer(); s != nil && o.GetMetadata().GetName() == r.server {
+			s.SmtpAddress, s.GossipAddress, s.AdminAddress = at(directory.SMTPAddress(s)), at(directory.GossipAddress(s)), at(directory.AdminAddress(s))
+		}
+	}
+	return r.use(r.origin, r.objects)
+}
+
+// noteNodes sorts the Servers by what the survivors have said.
+func (r *rescue) noteNodes(survivors map[string]*survivor) {
+	_, r.issuer = r.visitor.Issuer()
+	r.issuerWorks = r.issuer == r.server && !r.fresh // its node may only be stopped
+	heard := map[string]bool{}
+	for name, s := range survivors {
+		for _, n := range s.nodes.GetNodes() {
+			heard[n.GetName()] = true
+			if n.GetName() == r.issuer {
+				r.issuerWorks = n.GetRenewal().GetIssuerFault() == ""
+			}
+			if n.GetName() == name && !slices.ContainsFunc(s.nodes.GetEtcd(), func(m *directoryv1.Member) bool { return m.GetRole() != "" }) {
+				r.astray = append(r.astray, name)
+			}
+		}
+		if isMajority(s.nodes.GetEtcd()) {
+			r.seeMajority = append(r.seeMajority, name)
+		}
+	}
+	for _, s := range r.config.Servers() {
+		switch {
+		case s.Name == r.server && !(r.fresh && heard[s.Name]):
+		case heard[s.Name]:
+			r.running = append(r.running, s.Name)
+		default:
+			r.lost = append(r.lost, s.Name)
+			if survivors[s.Name] != nil {
+				r.unsure = append(r.unsure, s.Name)
+			}
+		}
+	}
+	slices.Sort(r.astray)
+	slices.Sort(r.seeMajority)
+}
+
+// isMajority counts the members that answer, because a leader keeps its title for a while after it has lost the others.
+func isMajority(members []*directoryv1.Member) bool {
+	lead := 0
+	for _, m := range members {
+		switch m.GetRole() {
+		case "leader", "follower":
+			lead++
+		case "":
+			lead--
+		}
+	}
+	return lead > 0
+}
+
+// noteEtcd asks the members that this host knows. A new host asks those that the survivors know, or else tries every Server.
+func (r *rescue) noteEtcd(ctx context.Context, survivors map[string]*survivor) error {
+	for name, s := range survivors {
+		for _, m := range s.nodes.GetEtcd() {
+			if r.fresh && !exposed(r.serverCalled(name)) {
+				r.endpoints = append(r.endpoints, "https://"+m.GetAddress())
+			}
+		}
+	}
+	if r.hasData {
+		r.endpoints = append(r.endpoints, r.ownEndpoint())
+	}
+	guessed := len(r.endpoints) == 0
+	for _, s := range r.config.Servers() {
+		if guessed && !exposed(s) {
+			r.endpoints = append(r.endpoints, "https://"+net.JoinHostPort(hostOf(s), portEtcd))
+		}
+	}
+	slices.Sort(r.endpoints)
+	r.endpoints = slices.Compact(r.endpoints)
+	d, err := r.openEtcd(ctx, r.endpoints)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	for _, m := range d.Members(ctx) {
+		if m.GetRole() != "learner" && (!guessed || m.GetId() != "") {
+			r.voters = append(r.voters, voter{r.serverOf(m), m.GetRole() != ""})
+		}
+		if url := "https://" + m.GetAddress(); m.GetRole() != "" && !slices.Contains(r.endpoints, url) {
+			r.endpoints = append(r.endpoints, url)
+		}
+	}
+	if r.majority = d.HasMajority(ctx); !r.majority {
+		return nil
+	}
+	has, err := d.Origin(ctx)
+	r.empty = err == nil && has.GetIdentity() == ""
+	return err
+}
+
+func (r *rescue) openEtcd(ctx context.Context, endpoints []string) (*etcd.Directory, error) {
+	return etcd.Open(ctx, etcd.Config{Endpoints: endpoints, TLS: r.visitor.EtcdTLS(), Organization: r.backup.Organization})
+}
+
+// serverOf names the host of a member. While no member answers, only their addresses are known.
+func (r *rescue) serverOf(m *directoryv1.Member) string {
+	host, _, _ := net.SplitHostPort(m.GetAddress())
+	for _, s := range r.config.Servers() {
+		if s.Name == m.GetName() || m.GetName() == "" && (host == hostOf(s) || host == s.Spec.GetFqdn()) {
+			return s.Name
+		}
+	}
+	return cmp.Or(m.GetName(), m.GetAddress())
+}
+
+// ownEndpoint is the URL of this host's member, or of the member that it would get.
+func (r *rescue) ownEndpoint() string {
+	flags, _ := r.etcdFlags() // a host without a member has no such file
+	if i := slices.Index(flags, "--client"); i >= 0 && i+1 < len(flags) {
+		return "https://" + flags[i+1]
+	}
+	return "https://" + r.answers().At(portEtcd)
+}
+
+// answers describe this host as `postroad init` would have been told.
+func (r *rescue) answers() Answers {
+	s, _ := r.config.Server(r.server) // takePlace has found it
+	return Answers{Organization: r.backup.Organization, Server: s.Name, Admin: r.Admin, Hostname: hostOf(s)}
+}
+
+// findAuthority reports whether root has the CA's key here, and a valid context for it.
+func (r *rescue) findAuthority() bool {
+	path, err := contexts.Path()
+	f, unread := contexts.Read(path)
+	if errors.Join(err, unread) != nil || !exists(filepath.Join(r.etc("ca"), trust.AuthorityKey)) {
+		return false
+	}
+	return slices.ContainsFunc(f.Contexts, func(c contexts.Context) bool {
+		holder, err := r.visitor.Verify(trust.ParseCertificates([]byte(c.Cert)))
+		return err == nil && holder.Role == trust.RoleAdmin && c.CADir == r.etc("ca")
+	})
+}
+
+// hostOf is the name or the IP address at which other nodes reach a Server.
+func hostOf(s directory.Server) string {
+	host, _, _ := net.SplitHostPort(directory.AdminAddress(s.Spec))
+	return host
+}
+
+func exposed(s directory.Server) bool { return s.Spec.GetPerimeter() || s.Spec.GetHashedRecipients() }
+
+func isHere(ctx context.Context, host string) bool {
+	found, _ := lookup(ctx, host) // a name that does not resolve leads nowhere
+	return slices.ContainsFunc(found, func(at netip.Addr) bool { return at.IsLoopback() || slices.Contains(ownAddresses(), at) })
+}
+
+func sameKey(c *x509.Certificate) func(*x509.Certificate) bool {
+	return func(other *x509.Certificate) bool { return trust.KeyOf(other) == trust.KeyOf(c) }
+}

@@ -1,0 +1,262 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/cluster/issuer"
+	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/cluster/trustsync"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// carryOut takes the steps. The files come first, so that a new member knows every withdrawal when it starts.
+func (r *rescue) carryOut(ctx context.Context, s services, steps []step) error {
+	if err := r.writeFiles(steps); err != nil {
+		return err
+	}
+	if err := r.startAll(ctx, s); err != nil {
+		return err
+	}
+	if slices.Contains(steps, shrinkEtcd) {
+		shrinking, cancel := context.WithTimeout(ctx, startWithin)
+		defer cancel()
+		kept, err := member.ForceNewCluster(shrinking, r.etcdData())
+		if err != nil {
+			return fmt.Errorf("this host's member did not go on alone: %w; its log is %s", err, s.log(etcdService))
+		}
+		r.say("This host's member is the only member of etcd. Its earlier data is kept in %s.", kept)
+	}
+	if len(steps) > 0 {
+		if err := r.writeEtcd(ctx, s, steps); err != nil {
+			return err
+		}
+		if err := r.awaitNodes(ctx, s, steps); err != nil {
+			return err
+		}
+	}
+	if r.progress.Recovering {
+		r.progress.Recovering, r.progress.Done = false, true
+		if err := r.writeProgress(r.progress); err != nil {
+			return err
+		}
+	}
+	r.adviseNext(steps)
+	r.say("\nThe recovery on this host is complete.")
+	return nil
+}
+
+func (r *rescue) writeFiles(steps []step) error {
+	a, found := r.answers(), slices.Contains(steps, foundEtcd)
+	if found {
+		if err := r.beginRebuild(); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(steps, restoreAuthority) {
+		if err := r.writeAuthority(); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(steps, restoreACME) {
+		if err := r.writeACME(); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(steps, moveIssuer) {
+		if err := r.becomeIssuer(found); err != nil {
+			return err
+		}
+	}
+	if !found {
+		return nil
+	}
+	if !r.hasData {
+		if err := member.AllowFounding(r.etcdData()); err != nil {
+			return err
+		}
+	}
+	if err := r.writeEtcdFlags("--name", a.Server, "--client", a.At(portEtcd), "--peer", a.At(portEtcdPeers)); err != nil {
+		return err
+	}
+	r.endpoints = []string{r.ownEndpoint()}
+	return r.writeNodeConfig(a.Organization, a.Server, r.endpoints)
+}
+
+// beginRebuild notes that this host builds a new etcd, so that the next run goes on with it.
+func (r *rescue) beginRebuild() error {
+	var ports []string
+	if r.fresh {
+		ports = nodePorts()
+	}
+	if !exists(r.etc("etcd.env")) {
+		ports = append(ports, memberPorts()...)
+	}
+	p := &r.progress
+	p.Organization, p.Server, p.Address, p.Recovering = r.backup.Organization, r.server, r.Address, true
+	if err := checkPorts(ports); err != nil {
+		return err
+	}
+	if err := errors.Join(r.makeFolders(true), r.writeProgress(*p)); err != nil {
+		return err
+	}
+	text, _ := os.ReadFile(r.etc("ca.crt")) // a new host has none
+	roots := trust.ParseCertificates(text)
+	for _, root := range r.visitor.Roots() {
+		if !slices.ContainsFunc(roots, sameKey(root)) {
+			roots = append(roots, root)
+		}
+	}
+	return r.write("ca.crt", trust.EncodeCertificates(roots...))
+}
+
+func (r *rescue) writeAuthority() error {
+	if err := r.backup.WriteAuthority(r.etc("ca")); err != nil {
+		return err
+	}
+	ca, err := trust.OpenAuthority(r.etc("ca"), r.backup.Organization, time.Now())
+	if err != nil {
+		return err
+	}
+	r.say("Wrote the certificate authority and its list of users to %s.", r.etc("ca"))
+	r.renewsContext = true
+	_, _, err = r.saveContext(ca, r.answers())
+	return err
+}
+
+func (r *rescue) writeACME() error {
+	if err := r.makeFolders(false); err != nil {
+		return err
+	}
+	if err := r.backup.WriteACME(r.server, filepath.Join(r.data(), "acme")); err != nil {
+		return err
+	}
+	r.say("Put back the keys of the public certificates of %s.", r.server)
+	return r.handOver(r.data(), "acme")
+}
+
+// becomeIssuer gives this host a host authority, which counts once etcd has the visitor's record.
+// A host that builds a new etcd gets the certificates that it lacks from that authority.
+func (r *rescue) becomeIssuer(rebuild bool) error {
+	ca, err := r.backup.Authority()
+	if err != nil {
+		return err
+	}
+	at := r.place(rebuild && !r.hasData)
+	if _, err := r.nodeIdentity(); err == nil {
+		at.Node = trust.Files{} // the node may be running, and renews its certificate by itself
+	}
+	s := r.serverCalled(r.server)
+	hosts := slices.Compact([]string{s.Spec.GetFqdn(), hostOf(s)})
+	record, err := issuer.Refound(ca, r.visitor.Record(), r.server, hosts, at, time.Now())
+	if err != nil {
+		return err
+	}
+	_, err = r.visitor.Learn(record)
+	return errors.Join(err, r.handOverCertificates(rebuild))
+}
+
+// writeEtcd gives etcd the trust record, and then the configuration if it has none.
+func (r *rescue) writeEtcd(ctx context.Context, s services, steps []step) error {
+	ctx = context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: r.Admin, Command: "postroad recover"})
+	if slices.Contains(steps, shrinkEtcd) {
+		r.endpoints = []string{r.ownEndpoint()}
+	}
+	d, err := r.openEtcd(ctx, r.endpoints)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	record, restore := r.visitor.Record(), slices.Contains(steps, restoreConfiguration)
+	if !restore && !slices.Contains(steps, shrinkEtcd) {
+		record.Withdrawn = nil // etcd has lost none, and the plan has shown none
+	}
+	var has *directoryv1.BackupOrigin
+	if err := await(ctx, func(ctx context.Context) (err error) {
+		if has, err = d.Origin(ctx); err != nil {
+			return err
+		}
+		return trustsync.Add(ctx, d, record)
+	}); err != nil {
+		return fmt.Errorf("etcd takes no change at %s: %w; the log of this host's member is %s", strings.Join(r.endpoints, ", "), err, s.log(etcdService))
+	}
+	if !restore {
+		return nil
+	}
+	// An etcd with an identity has all of the configuration, and may have been changed since.
+	if has.GetIdentity() == "" {
+		if _, _, err := d.Restore(ctx, r.origin, r.objects, 0, false); err != nil {
+			return err
+		}
+		r.say("Restored the configuration, which has %d objects.", len(r.objects))
+	}
+	return r.backup.PutBack(ctx, d)
+}
+
+// awaitNodes tells the nodes where etcd is, and waits until this host's node works with it.
+func (r *rescue) awaitNodes(ctx context.Context, s services, steps []step) error {
+	if err := r.awaitNode(ctx, s); err != nil {
+		return err
+	}
+	redirect := func(ctx context.Context, conn *grpc.ClientConn) error {
+		_, err := directoryv1.NewDirectoryServiceClient(conn).UseMembers(ctx, &directoryv1.UseMembersRequest{Urls: r.endpoints})
+		return err
+	}
+	for _, name := range r.astray {
+		if slices.Contains(steps, redirectNodes) {
+			if err := r.call(ctx, r.serverCalled(name), answerWithin, redirect); err != nil {
+				r.say("%s was not told where etcd is (%v). Run this command again when that node is upgraded and answers.", name, err)
+			}
+		}
+	}
+	authority, name := r.visitor.Issuer()
+	return r.call(ctx, r.serverCalled(r.server), 2*startWithin, func(ctx context.Context, conn *grpc.ClientConn) error {
+		if err := await(ctx, func(ctx context.Context) error {
+			if slices.Contains(steps, foundEtcd) {
+				_ = redirect(ctx, conn) // the status shows whether it has worked
+			}
+			n, err := nodev1.NewNodeServiceClient(conn).Status(ctx, &nodev1.StatusRequest{})
+			return cmp.Or(err, atWork(n, name))
+		}); err != nil {
+			return fmt.Errorf("%w; the log is %s", err, s.log(nodeService))
+		}
+		if slices.Contains(steps, moveIssuer) {
+			r.awaitRenewals(ctx, conn, authority)
+		}
+		return nil
+	})
+}
+
+// atWork says why a node does not yet work with etcd and with the issuer of that name.
+func atWork(n *nodev1.StatusResponse, issuer string) error {
+	switch {
+	case !n.GetDirectoryConnected() || n.GetRenewal().GetIssuer() != issuer:
+		return errors.New("this host's node does not reach etcd")
+	case n.GetDirectoryRefused() != "" || n.GetRenewal().GetIssuerFault() != "":
+		return errors.New(cmp.Or(n.GetDirectoryRefused(), n.GetRenewal().GetIssuerFault()))
+	}
+	return nil
+}
+
+// awaitRenewals does not fail the recovery, because hosts keep trying, and their certificates stay valid meanwhile.
+func (r *rescue) awaitRenewals(ctx context.Context, conn *grpc.ClientConn, authority *x509.Certificate) {
+	renewals, err := client.AwaitRenewals(ctx, conn, authority, time.Minute)
+	r.say("%s is the issuer.", r.server)
+	if err != nil || len(renewals.Pending) > 0 {
+		r.say("Not all hosts have renewed their certificates yet. 'postroadctl doctor' names them.")
+	}
+}

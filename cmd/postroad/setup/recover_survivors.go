@@ -1,0 +1,203 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/cluster/trustsync"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
+	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
+)
+
+// A host that takes no connection within connectWithin counts as lost. A survivor has answerWithin
+// for each question, because it asks the lost hosts too.
+const (
+	connectWithin = 5 * time.Second
+	answerWithin  = 30 * time.Second
+)
+
+// survivor is a host that takes connections on its admin port. nodes is nil if it has not answered.
+type survivor struct {
+	nodes       *nodev1.NodesResponse
+	revision    int64
+	withdrawals []*trustv1.Withdrawal
+}
+
+// findSurvivors asks all Servers of the backup, and then those that only a survivor knows.
+func (r *rescue) findSurvivors(ctx context.Context) (map[string]*survivor, error) {
+	found := map[string]*survivor{}
+	first := r.config
+	servers := first.Servers()
+	if _, known := first.Server(r.server); !known && !r.fresh {
+		servers = append(slices.Clone(servers), r.serverCalled(r.server))
+	}
+	r.askAll(ctx, servers, found)
+	newest := func(a, b string) int { return cmp.Compare(found[b].revision, found[a].revision) }
+	for _, name := range slices.SortedFunc(maps.Keys(found), newest) {
+		if found[name].nodes != nil && !exposed(r.serverCalled(name)) {
+			err := r.readKept(ctx, name)
+			if err == nil {
+				break
+			}
+			r.say("The configuration that %s has kept cannot be used: %v.", name, err)
+		}
+	}
+	r.askAll(ctx, slices.DeleteFunc(slices.Clone(r.config.Servers()), func(s directory.Server) bool {
+		_, asked := first.Server(s.Name)
+		return asked
+	}), found)
+	for _, s := range found {
+		if _, err := r.visitor.Learn(trust.Record{Withdrawn: believable(s.withdrawals, r.backup.Escrow.Root(), time.Now())}); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+// serverCalled also knows this host when the backup is older than its Server.
+func (r *rescue) serverCalled(name string) directory.Server {
+	s, ok := r.config.Server(name)
+	if !ok {
+		s.Name, s.Spec = name, &directoryv1.Server{Fqdn: "localhost"}
+	}
+	return s
+}
+
+// askAll asks Servers at the same time, and adds those that take a connection to found.
+func (r *rescue) askAll(ctx context.Context, servers []directory.Server, found map[string]*survivor) {
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, server := range servers {
+		asking.Go(func() {
+			conn, err := (&net.Dialer{Timeout: connectWithin}).DialContext(ctx, "tcp", directory.AdminAddress(server.Spec))
+			if err != nil {
+				return
+			}
+			_ = conn.Close()
+			s := new(survivor)
+			_ = r.call(ctx, server, answerWithin, func(ctx context.Context, conn *grpc.ClientConn) error { // without an answer the host is unsure
+				own, errStatus := nodev1.NewNodeServiceClient(conn).Status(ctx, &nodev1.StatusRequest{})
+				nodes, errNodes := nodev1.NewNodeServiceClient(conn).Nodes(ctx, &nodev1.NodesRequest{})
+				list, errList := trustv1.NewTrustServiceClient(conn).List(ctx, &trustv1.ListRequest{})
+				if err := errors.Join(errStatus, errNodes, errList); err != nil {
+					return err
+				}
+				*s = survivor{nodes, own.GetDirectoryRevision(), list.GetWithdrawals()}
+				return nil
+			})
+			mu.Lock()
+			defer mu.Unlock()
+			found[server.Name] = s
+		})
+	}
+	asking.Wait()
+}
+
+// call runs f with an administrator's connection to a node.
+func (r *rescue) call(ctx context.Context, s directory.Server, within time.Duration, f func(context.Context, *grpc.ClientConn) error) error {
+	conn, err := grpc.NewClient("passthrough:///"+directory.AdminAddress(s.Spec), grpc.WithNoProxy(),
+		grpc.WithTransportCredentials(credentials.NewTLS(r.visitor.ClientTLS(s.Name))), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	return f(ctx, conn)
+}
+
+// believable converts the withdrawals of a node. One compromised node must not lock everybody out, so
+// the root that has just opened that node stays valid, and no withdrawal reaches into the future.
+func believable(all []*trustv1.Withdrawal, root trust.KeyID, now time.Time) (kept []trust.Withdrawal) {
+	for _, w := range all {
+		at, key := time.UnixMilli(w.GetAtUnixMs()).UTC(), trust.KeyID(w.GetKey())
+		if key == root {
+			continue
+		}
+		if at.After(now) {
+			at = now.Add(-time.Minute)
+		}
+		kept = append(kept, trust.Withdrawal{Key: key, Role: trust.Role(w.GetRole()), Name: w.GetName(), At: at, By: w.GetBy(), Reason: w.GetReason()})
+	}
+	return kept
+}
+
+// readKept takes over a survivor's own copy of the configuration, if that is newer than the backup.
+func (r *rescue) readKept(ctx context.Context, name string) error {
+	var text bytes.Buffer
+	if err := r.call(ctx, r.serverCalled(name), time.Hour, func(ctx context.Context, conn *grpc.ClientConn) error {
+		_, _, err := client.Backup(ctx, answerWithin, conn, &directoryv1.BackupRequest{Kept: true, DkimOptional: true}, &text)
+		return err
+	}); err != nil {
+		return err
+	}
+	kept, origin, err := document.DecodeBackup(&text, name)
+	if err != nil {
+		return err
+	}
+	record, err := trustsync.Decode([]byte(origin.GetTrustRecord()))
+	if err == nil {
+		_, err = r.visitor.Learn(trust.Record{Authorities: record.Authorities})
+	}
+	id, old := origin.GetIdentity(), r.backup.Origin
+	if err != nil || id == "" || slices.Contains(old.GetSucceeds(), id) || id == old.GetIdentity() && origin.GetRevision() <= old.GetRevision() {
+		return err
+	}
+	r.origin = proto.CloneOf(old)
+	if id != old.GetIdentity() { // nodes follow only an etcd that succeeds the one they know
+		r.origin.Succeeds = append(r.origin.Succeeds, id)
+	}
+	merged, changed := newerObjects(r.backup.Objects, kept)
+	if r.BackupOnly || len(changed) == 0 {
+		return nil
+	}
+	r.newer = fmt.Sprintf("the copy on %s, in which %s changed since the backup: %s",
+		name, syntax.Count(len(changed), "object"), strings.Join(changed[:min(len(changed), 20)], ", "))
+	return r.use(r.origin, merged)
+}
+
+// newerObjects returns a node's objects, and the names of those that differ from the backup. A node
+// that does not sign has no private DKIM keys, so the backup's keys take their place.
+func newerObjects(backup, kept []*directoryv1.Object) (merged []*directoryv1.Object, changed []string) {
+	isKey := func(o *directoryv1.Object) bool { return o.GetDkimKey() != nil }
+	merged = kept
+	if slices.ContainsFunc(kept, func(o *directoryv1.Object) bool { return directory.Withheld(o.GetDkimKey()) }) {
+		merged = slices.Concat(slices.DeleteFunc(slices.Clone(kept), isKey),
+			slices.DeleteFunc(slices.Clone(backup), func(o *directoryv1.Object) bool { return !isKey(o) }))
+	}
+	was := make(map[directory.Key]*directoryv1.Object, len(backup))
+	for _, o := range backup {
+		was[directory.KeyOf(o)] = o
+	}
+	for _, o := range merged {
+		if key := directory.KeyOf(o); !proto.Equal(o, was[key]) {
+			changed = append(changed, key.String())
+		}
+		delete(was, directory.KeyOf(o))
+	}
+	for key := range was {
+		changed = append(changed, key.String())
+	}
+	slices.Sort(changed)
+	return merged, changed
+}

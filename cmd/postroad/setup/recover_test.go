@@ -1,0 +1,82 @@
+package setup
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/node/cluster/trust"
+	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
+)
+
+func TestRecoveryPlan(t *testing.T) {
+	three := func(a, b, c bool) []voter { return []voter{{"a", a}, {"b", b}, {"c", c}} }
+	rebuild := []step{restoreAuthority, moveIssuer, foundEtcd, restoreConfiguration}
+	for name, c := range map[string]struct {
+		findings
+		want    []step
+		refusal string
+		forced  []step // with --force; nil if the refusal stands
+	}{
+		"all is well": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, majority: true, voters: three(true, true, true)}},
+		"the first host is lost": {findings: findings{hasData: true, majority: true, voters: three(false, true, true)},
+			want: []step{restoreAuthority, moveIssuer}},
+		"the own member is only stopped": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, false, true)}},
+		"two members are lost": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, true, false)},
+			want: []step{shrinkEtcd}},
+		"a silent member's host runs": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, true, false),
+			running: []string{"c"}}, refusal: "member on c is silent", forced: []step{shrinkEtcd}},
+		"the network is split": {findings: findings{canStart: true, voters: []voter{{"a", false}}, seeMajority: []string{"d"}},
+			refusal: "still works for d", forced: rebuild},
+		"a host refuses this authority": {findings: findings{fresh: true, canStart: true, unsure: []string{"d"}}, refusal: "d accepts", forced: rebuild},
+		"the last member is elsewhere":  {findings: findings{canStart: true, voters: three(false, false, true)}, refusal: "on c has survived"},
+		"the only member is lost": {findings: findings{canStart: true, voters: []voter{{"a", false}}, astray: []string{"d"}},
+			want: append(slices.Clone(rebuild), redirectNodes)},
+		"a container has no member": {findings: findings{voters: []voter{{"a", false}}}, refusal: "--foreground"},
+		"etcd is empty": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, majority: true, empty: true},
+			want: []step{restoreConfiguration}},
+		"all hosts are lost": {findings: findings{fresh: true, canStart: true, hasACME: true},
+			want: []step{restoreAuthority, restoreACME, moveIssuer, foundEtcd, restoreConfiguration}},
+		"the backup's author is withdrawn": {findings: findings{fresh: true, canStart: true, distrust: "stolen"}, refusal: "stolen", forced: rebuild},
+		"the replaced server runs":         {findings: findings{fresh: true, canStart: true, running: []string{"b"}}, refusal: "still runs"},
+		"a new host finds a sound etcd":    {findings: findings{fresh: true, canStart: true, majority: true, hasACME: true}, want: []step{restoreACME}},
+		"a rebuild was interrupted": {findings: findings{interrupted: true, hasData: true, hasAuthority: true, issuerWorks: true, majority: true},
+			want: rebuild[1:]},
+	} {
+		c.server = "b"
+		steps, err := c.plan(false)
+		if !slices.Equal(steps, c.want) || (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
+			t.Errorf("%s: %v, %v; want %v, %q", name, steps, err, c.want, c.refusal)
+		}
+		if steps, _ = c.plan(true); c.refusal != "" && !slices.Equal(steps, c.forced) {
+			t.Errorf("%s, with --force: %v; want %v", name, steps, c.forced)
+		}
+	}
+}
+
+// One node must not be able to shut everybody out of the recovered organisation.
+func TestBelievableWithdrawals(t *testing.T) {
+	now := time.Now()
+	ca, err := trust.OpenAuthority(t.TempDir(), "example", now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := believable([]*trustv1.Withdrawal{
+		{Key: string(trust.KeyOf(ca.Certificate()))},
+		{Role: "admin", Name: "ada", AtUnixMs: now.Add(time.Hour).UnixMilli()},
+	}, trust.KeyOf(ca.Certificate()), now)
+	if len(got) != 1 || got[0].Name != "ada" || !got[0].At.Before(now) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestRecoveryAsks(t *testing.T) {
+	for typed, want := range map[string]bool{"yes\n": true, "\n": false, "no\n": false, "": false} {
+		h := &Host{Terminal: strings.NewReader(typed), Out: new(bytes.Buffer)}
+		if agreed, err := h.confirm(t.Context(), Recovery{}); agreed != want || (err == nil) != want {
+			t.Errorf("%q: %v, %v", typed, agreed, err)
+		}
+	}
+}
