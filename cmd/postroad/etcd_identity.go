@@ -43,7 +43,10 @@ func localDirectory(l member.Local) *etcd.Directory {
 }
 
 func changeService(l member.Local) changev1.ChangeServiceServer {
-	return &changes.Service{Directory: localDirectory(l), Keys: protocol.KeysOf(l.Identity.Name.Organization), Asker: l.Asker, Log: l.Log}
+	return &changes.Service{
+		Directory: localDirectory(l), Keys: protocol.KeysOf(l.Identity.Name.Organization),
+		ClusterID: l.ClusterID, MemberID: l.MemberID, Asker: l.Asker, Log: l.Log,
+	}
 }
 
 func undoUnconfirmed(ctx context.Context, l member.Local) {

@@ -109,7 +109,7 @@ func (s *Server) signed(ctx context.Context, method string, rights trust.Rights,
 			"run postroadctl on the host of %[3]s, or with an administrator's context (--context)", caller(ctx), b, s.cfg.Node.Status().GetName())
 	case signed == "":
 		organization, err := s.organization()
-		if err != nil || !organization.GetSignedOrders() && organization.GetSecurity() != directoryv1.Security_SECURITY_STRICT {
+		if err != nil || !directory.SignsActions(organization) {
 			return err
 		}
 		return fmt.Errorf("%s asks for %s, and %s that; run postroadctl of this version "+

@@ -17,7 +17,7 @@ var protections = []struct {
 	on      func(*Object) bool
 }{
 	{"security: strict", IsStrict},
-	{"signedOrders: true", func(o *Object) bool { return o.GetOrganization().GetSignedOrders() || IsStrict(o) }},
+	{"signedOrders: true", func(o *Object) bool { return SignsActions(o.GetOrganization()) }},
 	{"perimeter: true", func(o *Object) bool { return o.GetServer().GetPerimeter() }},
 	{"hashedRecipients: true", func(o *Object) bool { return o.GetServer().GetHashedRecipients() }},
 }

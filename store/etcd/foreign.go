@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/pace"
+	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 )
 
 // ownCluster keeps a client away from foreign members: those of another cluster that answer at a
@@ -99,6 +100,9 @@ type ownStream struct {
 func (s ownStream) RecvMsg(m any) error {
 	if err := s.ClientStream.RecvMsg(m); err != nil {
 		return err
+	}
+	if r, ok := m.(*changev1.ChangeResponse); ok {
+		m = &pb.StatusResponse{Header: &pb.ResponseHeader{ClusterId: r.GetClusterId(), MemberId: r.GetMemberId()}}
 	}
 	return s.d.refuseForeign(s.Context(), m)
 }

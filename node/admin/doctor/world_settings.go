@@ -37,7 +37,7 @@ func JudgeSettings(conf *directory.Configuration, self directory.Server, listene
 	}
 	org := directory.KindOrganization + "/" + conf.Organization().Name
 	exposed := slices.ContainsFunc(listeners, func(l Listener) bool { return l.Strangers && l.exposed() })
-	if len(conf.Servers()) > 1 && !conf.Organization().Spec.GetSignedOrders() && !conf.Strict() && (exposed || self.Spec.GetHashedRecipients()) {
+	if len(conf.Servers()) > 1 && !directory.SignsActions(conf.Organization().Spec) && (exposed || self.Spec.GetHashedRecipients()) {
 		found = append(found, Finding{Code: UnsignedOrders, Result: Warn, Object: org,
 			Text: "An intruder on a node that faces the Internet could stop, redirect or delete the mail on all other nodes.",
 			Cure: addToSpec(org) + " Such actions on other nodes then need an administrator's certificate.", Paste: "signedOrders: true"})

@@ -61,6 +61,14 @@ func (c Client) propose(ctx context.Context, op judge.Operation, p *changev1.Pro
 	return o, errorOf(o)
 }
 
+// Served reports whether a member of etcd makes changes for this node.
+func (c Client) Served(ctx context.Context) bool {
+	served, _ := c.Call(ctx, func(ctx context.Context, conn grpc.ClientConnInterface, answered func()) error {
+		return exchange(ctx, conn, &changev1.Proposal{}, &changev1.Outcome{}, answered)
+	})
+	return served
+}
+
 func exchange(ctx context.Context, conn grpc.ClientConnInterface, p *changev1.Proposal, o *changev1.Outcome, answered func()) error {
 	stream, err := changev1.NewChangeServiceClient(conn).Change(ctx)
 	if err != nil {

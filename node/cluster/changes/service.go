@@ -29,6 +29,8 @@ type Service struct {
 	// Directory is the member's own, see [etcd.Over].
 	Directory *etcd.Directory
 	Keys      protocol.Keys
+	// ClusterID and MemberID are etcd's.
+	ClusterID, MemberID uint64
 	// Asker says who has made the call of a context, and with which permit.
 	Asker func(context.Context) (judge.Case, error)
 	Log   *zap.Logger
@@ -52,7 +54,7 @@ func (s *Service) Change(stream grpc.BidiStreamingServer[changev1.ChangeRequest,
 	working, done := context.WithCancel(ctx)
 	var beating sync.WaitGroup
 	beating.Go(func() {
-		for stream.Send(&changev1.ChangeResponse{}) == nil && pace.Sleep(working, time.Second) {
+		for stream.Send(&changev1.ChangeResponse{ClusterId: s.ClusterID, MemberId: s.MemberID}) == nil && pace.Sleep(working, time.Second) {
 		}
 	})
 	p := new(changev1.Proposal)

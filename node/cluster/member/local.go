@@ -17,6 +17,8 @@ type Local struct {
 	// Client may read and write everything. It is valid until the context of the job or call ends.
 	Client   *clientv3.Client
 	Identity *trust.Identity
+	// ClusterID and MemberID are etcd's.
+	ClusterID, MemberID uint64
 	// Leads reports whether this member is etcd's leader now.
 	Leads func() bool
 	// Asker says who has made the call of a context, and with which permit.
@@ -29,6 +31,7 @@ func (a *admission) local() Local {
 	s := a.etcd.Load()
 	return Local{
 		Client: v3client.New(s), Identity: a.identity, Log: a.log, Asker: a.asker,
+		ClusterID: uint64(s.Cluster().ID()), MemberID: uint64(s.MemberID()),
 		Leads: func() bool { return s.Leader() == s.MemberID() },
 	}
 }

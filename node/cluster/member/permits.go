@@ -25,7 +25,8 @@ func (a *admission) asker(ctx context.Context) (judge.Case, error) {
 	if err != nil {
 		return judge.Case{}, protocol.Denied(err)
 	}
-	asks := judge.Case{Node: c.Name, Perimeter: a.inPerimeter(c), Guarded: a.guarded(ctx, c), Now: time.Now()}
+	restraint := a.restraint(ctx, c)
+	asks := judge.Case{Node: c.Name, Perimeter: restraint.Perimeter, Guarded: restraint.Changes, Now: time.Now()}
 	if delegations := a.delegations(ctx); len(delegations) > 0 {
 		permit, err := a.identity.Permit([]byte(delegations[0]), c.cert, asks.Now)
 		if err != nil {

@@ -128,14 +128,33 @@ func (a *admission) mayBeMember(ctx context.Context, c caller) bool {
 	return false
 }
 
-func (a *admission) inPerimeter(c caller) bool {
-	return c.Role == trust.RoleServer && (c.server.GetPerimeter() || a.perimeter.Has(c.Name))
+// restraint says what a host may not do without a signature.
+func (a *admission) restraint(ctx context.Context, c caller) directory.Restraint {
+	return a.restraintIn(a.organization(ctx), c)
 }
 
-// strict reports whether the organisation has `security: strict`. In doubt it has.
-func (a *admission) strict(ctx context.Context) bool {
+func (a *admission) restraintIn(organization *directoryv1.Organization, c caller) directory.Restraint {
+	flags := directory.MemberFlags{NodesReadOnly: a.nodesReadOnly}
+	if c.Role != trust.RoleServer { // the member on a host of the perimeter is not in it
+		return directory.RestraintOf(organization, c.Name, nil, flags)
+	}
+	flags.Perimeter = a.perimeter.Has(c.Name)
+	return directory.RestraintOf(organization, c.Name, c.server, flags)
+}
+
+func (a *admission) inPerimeter(c caller) bool { return a.restraintIn(nil, c).Perimeter }
+
+// organization returns nil if there is none. In doubt it returns a strict one.
+func (a *admission) organization(ctx context.Context) *directoryv1.Organization {
 	organizations, err := a.objects(ctx, a.keys.Kind(directory.KindOrganization))
-	return err != nil || slices.ContainsFunc(organizations, directory.IsStrict)
+	if err != nil || slices.ContainsFunc(organizations, directory.IsStrict) {
+		return &directoryv1.Organization{Security: directoryv1.Security_SECURITY_STRICT}
+	}
+	return cmp.Or(organizations...).GetOrganization()
+}
+
+func (a *admission) strict(ctx context.Context) bool {
+	return a.organization(ctx).GetSecurity() == directoryv1.Security_SECURITY_STRICT
 }
 
 // emptied reports whether etcd has no Server at all, as after the loss of its data. A missing Server

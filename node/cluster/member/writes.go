@@ -30,24 +30,10 @@ func (a *admission) refuseWrite(ctx context.Context, c caller, req any) error {
 	return protocol.Unsigned(judge.UnsignedError(why).Error())
 }
 
-// guarded says why a host may change nothing by itself, apart from its duties. It is empty if the
-// host may. All settings that take this right away meet here.
-func (a *admission) guarded(ctx context.Context, c caller) (why string) {
-	switch {
-	case a.strict(ctx):
-		return "the organisation has `security: strict`, so nodes may only read the directory"
-	case a.nodesReadOnly:
-		return "nodes may only read the directory here (--nodes-read-only)"
-	case a.inPerimeter(c):
-		return fmt.Sprintf("Server/%s is in the perimeter, where nodes may only read the directory", c.Name)
-	}
-	return ""
-}
-
 // needsSignature says why a host may make a request only for an administrator. It is empty if the
 // host may make it by itself.
 func (a *admission) needsSignature(ctx context.Context, c caller, req any) (why string, err error) {
-	if why := a.guarded(ctx, c); why != "" {
+	if why := a.restraint(ctx, c).Changes; why != "" {
 		return why, nil
 	}
 	switch r := req.(type) {

@@ -10,6 +10,8 @@
 //	                            identity, by an administrator's word
 //	deleted/server/NAME         this Server was deleted: its certificate opens nothing here
 //	hashed/server/NAME          its node has read hashed recipients, and gets no others
+//	proposes/server/NAME        its node lets a member make signed changes, so no permit lets it write
+//	ticket/END/NONCE/OPERATION  this permit has made its change
 //	trust/record                further authorities and withdrawn certificates, as JSON
 //	recovery/escrow             the public recovery key, the sealed root and the users
 //	recovery/acme/SERVER        the ACME keys of that server, sealed to the recovery key

@@ -74,7 +74,11 @@ func (x *ChangeRequest) GetChunk() []byte {
 type ChangeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The next bytes of the encoded Outcome.
-	Chunk         []byte `protobuf:"bytes,1,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	Chunk []byte `protobuf:"bytes,1,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	// The ID of the member's cluster, by which a node recognises a foreign member.
+	ClusterId uint64 `protobuf:"varint,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The ID of the member.
+	MemberId      uint64 `protobuf:"varint,3,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -114,6 +118,20 @@ func (x *ChangeResponse) GetChunk() []byte {
 		return x.Chunk
 	}
 	return nil
+}
+
+func (x *ChangeResponse) GetClusterId() uint64 {
+	if x != nil {
+		return x.ClusterId
+	}
+	return 0
+}
+
+func (x *ChangeResponse) GetMemberId() uint64 {
+	if x != nil {
+		return x.MemberId
+	}
+	return 0
 }
 
 // Proposal is a change that a node wants. The permit, if there is one, travels in the metadata.
@@ -440,9 +458,12 @@ const file_postroad_change_v1_change_proto_rawDesc = "" +
 	"\n" +
 	"\x1fpostroad/change/v1/change.proto\x12\x12postroad.change.v1\x1a%postroad/directory/v1/directory.proto\x1a#postroad/directory/v1/service.proto\"%\n" +
 	"\rChangeRequest\x12\x14\n" +
-	"\x05chunk\x18\x01 \x01(\fR\x05chunk\"&\n" +
+	"\x05chunk\x18\x01 \x01(\fR\x05chunk\"b\n" +
 	"\x0eChangeResponse\x12\x14\n" +
-	"\x05chunk\x18\x01 \x01(\fR\x05chunk\"\xed\x03\n" +
+	"\x05chunk\x18\x01 \x01(\fR\x05chunk\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x02 \x01(\x04R\tclusterId\x12\x1b\n" +
+	"\tmember_id\x18\x03 \x01(\x04R\bmemberId\"\xed\x03\n" +
 	"\bProposal\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x18\n" +
 	"\arequest\x18\x02 \x01(\fR\arequest\x12\x10\n" +

@@ -30,7 +30,7 @@ const (
 //
 // ChangeService is served on the client port of `postroad etcd`.
 type ChangeServiceClient interface {
-	// Change plans, judges and makes one change. The member sends an empty response when it has a
+	// Change plans, judges and makes one change. The member sends a response without a chunk when it has a
 	// majority, and then each second until it is done. The node sends nothing before the first one,
 	// so it may still turn to another member.
 	Change(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ChangeRequest, ChangeResponse], error)
@@ -63,7 +63,7 @@ type ChangeService_ChangeClient = grpc.BidiStreamingClient[ChangeRequest, Change
 //
 // ChangeService is served on the client port of `postroad etcd`.
 type ChangeServiceServer interface {
-	// Change plans, judges and makes one change. The member sends an empty response when it has a
+	// Change plans, judges and makes one change. The member sends a response without a chunk when it has a
 	// majority, and then each second until it is done. The node sends nothing before the first one,
 	// so it may still turn to another member.
 	Change(grpc.BidiStreamingServer[ChangeRequest, ChangeResponse]) error
