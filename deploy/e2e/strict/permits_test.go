@@ -186,13 +186,13 @@ func TestWhoMayChangeWhat(t *testing.T) {
 }
 
 func (n node) commandsWork() {
-	n.Log("every command of postroadctl works through the node, and uses up a permit with a digest")
+	n.T.Log("every command of postroadctl works through the node, and uses up a permit with a digest")
 	tickets := func() int64 {
 		r, err := pb.NewKVClient(n.conn).Range(n.Context(), &pb.RangeRequest{Key: []byte(keys + "ticket/"), RangeEnd: []byte(keys + "ticket0")})
 		harness.Must(n.T, err)
 		return r.GetCount()
 	}
-	a, backup := n.Endpoints().Admin, filepath.Join(n.TempDir(), "backup.yaml")
+	a, backup := n.world.Endpoints().Admin, filepath.Join(n.TempDir(), "backup.yaml")
 	run := func(stdin, command string) {
 		n.Helper()
 		before := tickets()
@@ -202,7 +202,7 @@ func (n node) commandsWork() {
 		}
 	}
 	run("", "dkim create example.test")
-	run("", "dkim revoke example.test --yes")
+	run("", "dkim revoke example.test")
 	run("", "dkim create example.test --selector two")
 	run("", "srs rotate")
 	n.asAdmin("", "directory", "backup", backup)
@@ -219,7 +219,7 @@ func (n node) commandsWork() {
 }
 
 func (n node) digestAllowsOneRequest() {
-	n.Log("a permit with a digest allows its request, once")
+	n.T.Log("a permit with a digest allows its request, once")
 	asked := n.request(contact("fay"))
 	ctx := n.signed(applies, asked)
 	n.refused("another change", n.applyAs(ctx, n.request(notStrict)), another)
@@ -242,7 +242,7 @@ func (n node) digestAllowsOneRequest() {
 	n.asAdmin("", "delete", "Recipient", "fay")
 	n.refused("a replay", n.applyAs(ctx, asked), spent)
 
-	n.Log("a dry run allows no change, and its answer has no secret")
+	n.T.Log("a dry run allows no change, and its answer has no secret")
 	wet := n.request(contact("eve") + "\n---\n{kind: Account, name: ann, spec: {}}")
 	dry := &directoryv1.ApplyRequest{Objects: wet.GetObjects(), DryRun: true}
 	ctx = n.signed(applies, dry)
@@ -254,7 +254,7 @@ func (n node) digestAllowsOneRequest() {
 	ctx = n.signed(drains, &topologyv1.DrainRequest{Name: "old", Mode: "hard", DryRun: true})
 	n.refused("the drain of a dry run", n.applyOwn(ctx, server("old", "drain: hard")), dryRun)
 
-	n.Log("a permit for a stream covers all its parts")
+	n.T.Log("a permit for a stream covers all its parts")
 	all, _, err := n.List(n.signed(directoryv1.DirectoryService_Backup_FullMethodName), "")
 	if err != nil || !hasSecrets(all...) {
 		n.Fatalf("a backup's permit shows no secrets: %v", err)
@@ -277,7 +277,7 @@ func withdrawal(names ...string) (r trust.Record) {
 }
 
 func (n node) requestLimitsWhatTheNodeMakes() {
-	n.Log("where the node works the change out, the request limits it")
+	n.T.Log("where the node works the change out, the request limits it")
 	ctx := n.signed(drains, &topologyv1.DrainRequest{Name: "old", Mode: "soft"})
 	for what, text := range map[string]string{
 		"another mode": server("old", "drain: hard"), "another field": server("old", "drain: soft, keepDkimKeys: true"),
@@ -321,7 +321,7 @@ func (n node) requestLimitsWhatTheNodeMakes() {
 }
 
 func (n node) methodLimitsAPermitWithoutDigest() {
-	n.Log("the permit of an older postroadctl allows what its method can change")
+	n.T.Log("the permit of an older postroadctl allows what its method can change")
 	ctx := n.showing(n.with(trust.Permit{Node: n.name.String(), Method: drains}, time.Now()), drains, &topologyv1.DrainRequest{Name: "old", Mode: "hard"})
 	n.refused("a drain that switches strict off", n.applyOwn(ctx, notStrict), beyond)
 	n.refused("a transaction", n.put(ctx, server("old", "drain: hard")), noRaw)
@@ -334,7 +334,7 @@ func (n node) methodLimitsAPermitWithoutDigest() {
 }
 
 func (n node) sessionKeepsProtections() {
-	n.Log("a session of the console lowers no protection and reads no secret, whichever postroadctl has signed it")
+	n.T.Log("a session of the console lowers no protection and reads no secret, whichever postroadctl has signed it")
 	for i, ctx := range []context.Context{
 		n.with(trust.Permit{Node: n.name.String(), Method: applies, Session: true}, time.Now()),
 		n.with(trust.Permit{Node: n.name.String(), Method: applies}, time.Now().Add(8*time.Hour)),
@@ -353,7 +353,7 @@ func (n node) sessionKeepsProtections() {
 
 // olderNodeWritesWithinTheMethod must not use n.Client, by which the member would learn that the node is new.
 func (n node) olderNodeWritesWithinTheMethod() {
-	n.Log("an older node sends its own transactions, which the member holds against the method")
+	n.T.Log("an older node sends its own transactions, which the member holds against the method")
 	ctx := n.signed(drains, &topologyv1.DrainRequest{Name: "old", Mode: "hard"})
 	n.refused("a drain that switches strict off", n.put(ctx, notStrict), beyond)
 	n.refused("a drain that withdraws", n.putKey(ctx, keys+"trust/record", "{}"), beyond)
