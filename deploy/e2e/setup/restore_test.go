@@ -9,7 +9,7 @@ import (
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
 
-// The steps of docs/backup.md bring an organisation back after the loss of etcd, and of all its hosts.
+// Without a recovery key, `directory restore` brings an organisation back after the loss of etcd, and of all its hosts.
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	hosts := newHosts(t, "mail", "second")
