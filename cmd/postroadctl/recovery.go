@@ -60,7 +60,8 @@ The key is printed only to a terminal. A script must name a file with --key-file
 				name, b, err = c.openNewestBackup(ctx, key)
 				return err
 			}); err != nil {
-				return fmt.Errorf("the key is in force, so keep it, but no backup for it has arrived: %w; 'postroadctl doctor' looks for the cause", err)
+				return fmt.Errorf("the key is in force, so keep it, but no backup for it has arrived: %s; 'postroadctl doctor' looks for the cause",
+					status.Convert(err).Message())
 			}
 			return c.printBackup(name, b)
 		}),

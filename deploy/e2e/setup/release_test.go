@@ -86,8 +86,18 @@ func TestHostsOfReleases(t *testing.T) {
 			harness.Must(t, h.send(h, "ada@example.test", "ada@example.test", "new"))
 			h.receives("ada@example.test", "new")
 			h.prints("postroadctl node ledger", "")
+
+			harness.Must(t, h.run("postroadctl recovery create --replace --key-file /home/ada/recovery.key --ca-dir "+h.moveCA()).Says(0, "admin/ada"))
 		})
 	}
+}
+
+// moveCA moves the CA's folder to the user ada, as onto a workstation, and returns its path.
+func (h *host) moveCA() string {
+	h.t.Helper()
+	harness.Command(h.t, "", "mv", h.path("/etc/postroad/ca"), h.path("/home/ada/ca")).OK(h.t)
+	harness.Command(h.t, "", "chown", "-R", "--reference", h.path("/home/ada"), h.path("/home/ada/ca")).OK(h.t)
+	return "/home/ada/ca"
 }
 
 // prints waits until a line succeeds and prints the text.
