@@ -29,7 +29,7 @@ exit code.
 
 The command also makes the recovery key, which opens the automatic backups, and shows it once. With
 --foreground, or if the output is no terminal, it writes the key to /etc/postroad/recovery.key
-instead, so that no log gets it. Move that file off the host.
+instead, so that no log gets it. "postroadctl recovery show" then shows the key and deletes the file.
 
 A relay without --smart-host gets no DKIM key, and doctor is not run. Its mail waits until you apply
 the connector to your provider, as /usr/share/doc/postroad/printers.md describes.

@@ -24,7 +24,7 @@ import (
 
 func recoveryCommand(c *cli) *cobra.Command {
 	return group("recovery", "Make, test and replace the recovery key, which opens the automatic backups",
-		recoveryCreate(c), recoveryCheck(c), recoveryUpdate(c))
+		recoveryCreate(c), recoveryShow(c), recoveryCheck(c), recoveryUpdate(c))
 }
 
 func recoveryCreate(c *cli) *cobra.Command {
@@ -128,6 +128,37 @@ func writeRecoveryKey(file string, key recovery.Key) error {
 		return err
 	}
 	return safefile.Replace(file, f, func(w io.Writer) error { return printText(w, key.Secret()+"\n") })
+}
+
+func recoveryShow(c *cli) *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use:   "show",
+		Short: "Show the recovery key that init has left in a file, and delete that file",
+		Long: `In a container or a script, 'postroad init' leaves the recovery key in a file. Run this command as root
+on that host, at a terminal. It shows the key, and deletes the file when you confirm that you have stored it.`,
+		Example: "  docker exec -it mail postroadctl recovery show",
+		Args:    needs(),
+		RunE: c.offline(func([]string) error {
+			key, err := recovery.ReadKey(file)
+			if errors.Is(err, fs.ErrNotExist) {
+				return &failure{fmt.Errorf("%s does not exist, and a key is shown only once; 'postroadctl recovery create --replace' makes another",
+					file), exitNotFound}
+			} else if err != nil {
+				return err
+			}
+			if !recovery.IsTerminal(c.cmd.OutOrStdout()) {
+				return &failure{errors.New("the output is no terminal, and the key must not reach a log; with 'docker exec', add -it"), exitUsage}
+			}
+			fmt.Fprintf(c.out, "%s\n\n", key.Notice())
+			if err := c.confirm("Have you stored the key, so that " + file + " can be deleted"); err != nil {
+				return fmt.Errorf("%s was not deleted", file)
+			}
+			return os.Remove(file)
+		}),
+	}
+	cmd.Flags().StringVar(&file, "key-file", "/etc/postroad/"+recovery.KeyFile, "file in which init has left the key")
+	return cmd
 }
 
 func recoveryUpdate(c *cli) *cobra.Command {

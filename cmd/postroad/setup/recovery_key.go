@@ -63,6 +63,6 @@ func (h *Host) handOverKey(key recovery.Key) error {
 		return nil
 	}
 	path := h.etc(recovery.KeyFile)
-	h.say("The recovery key is in %s. Put it into your password manager, and delete that file.", path)
+	h.say("The recovery key is in %s. 'postroadctl recovery show' shows it once, and deletes that file.", path)
 	return safefile.Write(path, []byte(key.Secret()+"\n"), 0o600)
 }

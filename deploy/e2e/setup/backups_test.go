@@ -25,6 +25,7 @@ func TestBackupsHappenByThemselves(t *testing.T) {
 	p := h.start(line).says(setUp)
 	harness.Has(t, p.out.String(), "/etc/postroad/recovery.key", "recovery-key-on-host", "backups-on-one-disk")
 	harness.Must(t, h.run(test+"/etc/postroad/recovery.key").Says(0, "admin/ada"))
+	harness.Must(t, h.run("sudo postroadctl recovery show").Says(2, "no terminal"))
 	harness.Must(t, os.Rename(h.path("/etc/postroad/recovery.key"), h.path("/first.key")))
 
 	h.write("/partner.yaml", "{kind: SMTPConnector, name: partner, spec: {routingGroup: office, localBridgeheads: [mail], "+

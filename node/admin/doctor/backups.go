@@ -39,7 +39,8 @@ const backupWithin = 26 * time.Hour
 func LeftRecoveryKey(path string) Finding {
 	return Finding{Code: RecoveryKeyOnHost, Result: Warn,
 		Text: "The recovery key is still in " + path + ". It would be lost together with this host, and no backup could be opened.",
-		Cure: "Put the key into your password manager, test that copy, and delete the file:", Paste: "postroadctl recovery test\nrm " + shellWord(path)}
+		Cure: "Put the key into your password manager. As root on that host, this command shows it and deletes the file:",
+		Paste: "postroadctl recovery show"}
 }
 
 // backups judges what the members say about their automatic backups.
