@@ -45,7 +45,7 @@ The key is printed only to a terminal. A script must name a file with --key-file
 		Example: "  postroadctl recovery create\n  postroadctl recovery create --replace --key-file /media/stick/recovery.key",
 		Args:    needs(),
 		RunE: c.runLong(func(ctx context.Context, _ []string) error {
-			if file == "" && (c.structured() || !recovery.IsTerminal(c.cmd.OutOrStdout())) {
+			if file == "" && (c.structured() || !recovery.IsTerminal(os.Stdout)) {
 				return &failure{errors.New("the output is not for a terminal, and the key must not reach a log; name a new file with --key-file"), exitUsage}
 			}
 			key, err := c.makeRecoveryKey(ctx, file, replace, members)
@@ -147,7 +147,7 @@ on that host, at a terminal. It shows the key, and deletes the file when you con
 			} else if err != nil {
 				return err
 			}
-			if !recovery.IsTerminal(c.cmd.OutOrStdout()) {
+			if !recovery.IsTerminal(os.Stdout) {
 				return &failure{errors.New("the output is no terminal, and the key must not reach a log; with 'docker exec', add -it"), exitUsage}
 			}
 			fmt.Fprintf(c.out, "%s\n\n", key.Notice())

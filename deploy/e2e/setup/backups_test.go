@@ -3,11 +3,15 @@ package setup
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
@@ -26,7 +30,9 @@ func TestBackupsHappenByThemselves(t *testing.T) {
 	harness.Has(t, p.out.String(), "/etc/postroad/recovery.key", "recovery-key-on-host", "backups-on-one-disk")
 	harness.Must(t, h.run(test+"/etc/postroad/recovery.key").Says(0, "admin/ada"))
 	harness.Must(t, h.run("sudo postroadctl recovery show").Says(2, "no terminal"))
-	harness.Must(t, os.Rename(h.path("/etc/postroad/recovery.key"), h.path("/first.key")))
+	first := h.read("/etc/postroad/recovery.key")
+	h.write("/first.key", first)
+	harness.Has(t, atTerminal(t, "y\n", "recovery", "show", "--key-file", h.path("/etc/postroad/recovery.key")), strings.TrimSpace(first))
 
 	h.write("/partner.yaml", "{kind: SMTPConnector, name: partner, spec: {routingGroup: office, localBridgeheads: [mail], "+
 		`addressSpaces: ["SMTP:partner.test"], smartHosts: [smtp.partner.test], tls: verified, credentials: {user: us, passwordFile: /etc/postroad/partner}}}`)
@@ -74,4 +80,22 @@ func TestBackupsHappenByThemselves(t *testing.T) {
 	h.run("sudo postroadctl directory restore --dry-run --recovery-key-file /second.key " + copied).OK(t)
 	shows("sudo postroadctl doctor --all --check backup-copy-fails,backup-overdue,recovery-key-on-host",
 		"No copy of a backup has failed", "The backups are up to date", "No recovery key was left")
+}
+
+// atTerminal runs postroadctl with a terminal as its output, and returns what that shows.
+func atTerminal(t *testing.T, typed string, args ...string) string {
+	t.Helper()
+	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	harness.Must(t, err)
+	defer screen.Close()
+	harness.Must(t, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
+	n, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
+	harness.Must(t, err)
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_WRONLY|unix.O_NOCTTY, 0)
+	harness.Must(t, err)
+	cmd := exec.Command(harness.Binary(t, "postroadctl"), args...)
+	cmd.Stdin, cmd.Stdout = strings.NewReader(typed), terminal
+	harness.Must(t, errors.Join(cmd.Run(), terminal.Close()))
+	shown, _ := io.ReadAll(screen) // a closed terminal ends with an error
+	return string(shown)
 }
