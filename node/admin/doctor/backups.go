@@ -38,8 +38,8 @@ const backupWithin = 26 * time.Hour
 // LeftRecoveryKey is the finding for a file in which init has left the key.
 func LeftRecoveryKey(path string) Finding {
 	return Finding{Code: RecoveryKeyOnHost, Result: Warn,
-		Text: "The recovery key is still in " + path + ". It would be lost together with this host, and no backup could be opened.",
-		Cure: "Put the key into your password manager. As root on that host, this command shows it and deletes the file:",
+		Text:  "The recovery key is still in " + path + ". It would be lost together with this host, and no backup could be opened.",
+		Cure:  "Put the key into your password manager. As root on that host, this command shows it and deletes the file:",
 		Paste: "postroadctl recovery show"}
 }
 
