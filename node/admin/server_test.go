@@ -115,6 +115,9 @@ func TestEveryMethodIsClassified(t *testing.T) {
 			if slices.Contains(operates, m.Name) {
 				want.NeedsAdmin, want.Role = false, trust.RoleOperator
 			}
+			if m.Name == "UseMembers" { // it changes only where the asked node looks for etcd
+				want.WritesDirectory = false
+			}
 			got, known := trust.RightsOf(full)
 			if !want.Acts() && got.Role == trust.RoleViewer {
 				want.Role = got.Role // deploy/e2e/roles states which answers a viewer may see
