@@ -53,7 +53,8 @@ address changes, and while DNS is down.
 
 A member answers only while more than half of the members are running, and it waits for them
 without a time limit. To replace a lost member, start a member of the same name with an empty
-data folder. It joins the running members.
+data folder. It joins the running members. On a host that "postroad init" or "postroad join" has
+set up, it asks the host's node where they are, and waits for them.
 
 A member notices a renewed certificate and a changed CA file by itself. When the organisation's
 authorities change, several members restart automatically, in turn and five seconds apart.

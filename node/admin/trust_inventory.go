@@ -111,6 +111,8 @@ func (v *inventory) entryOf(c *x509.Certificate) (e entry, ok bool) {
 func (v *inventory) describe(id *trust.Identity) []*trustv1.Certificate {
 	var signing []trust.KeyID
 	if roots := id.Roots(); len(roots) > 0 {
+		// A root that was added to the CA file comes before the successors of earlier ones.
+		slices.SortStableFunc(roots, func(a, b *x509.Certificate) int { return a.NotBefore.Compare(b.NotBefore) })
 		signing = append(signing, trust.KeyOf(roots[len(roots)-1]))
 	}
 	if issuer, _ := id.Issuer(); issuer != nil {

@@ -33,6 +33,9 @@ type progress struct {
 	Done bool `json:"done"`
 }
 
+// Made reports whether `postroad init` or `postroad join` has written the files in a folder.
+func Made(folder string) bool { return exists(filepath.Join(folder, progressFile)) }
+
 // readProgress gives the zero value for a host that is not set up, and refuses one that was set up by hand.
 func (h *Host) readProgress() (p progress, err error) {
 	text, err := os.ReadFile(h.etc(progressFile))

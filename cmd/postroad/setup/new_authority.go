@@ -1,0 +1,243 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/postroad/postroad/cmd/contexts"
+	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/node"
+	"github.com/postroad/postroad/node/cluster/issuer"
+	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/etcd"
+	"github.com/postroad/postroad/store/safefile"
+)
+
+// NewAuthority gives an organisation that has lost ca.key and its recovery key a new root. No key
+// is left that could vouch for it, so root on each other host does, with [TrustRoot]. The hosts
+// get their new certificates only when all that run trust the root, so mail is not interrupted.
+func NewAuthority(ctx context.Context, h *Host, r Recovery) error {
+	id, err := h.openSurvivor()
+	if err != nil {
+		return err
+	}
+	admin, err := plainName(cmp.Or(r.Admin, os.Getenv("SUDO_USER"), "admin"))
+	if err != nil {
+		return fmt.Errorf("--admin: %w", err)
+	}
+	d, err := h.openEtcdAs(ctx, id)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	alone := !d.HasMajority(ctx) && !d.HasMajority(ctx) // the first attempt may have met an election
+	if alone && (!r.Force || !member.HasData(h.etcdData())) {
+		return errors.New("etcd has no majority, so a new root cannot be recorded; start its members. If most of them are lost for good, " +
+			"run this command with --force on a host whose member has survived, and that member goes on alone")
+	}
+	h.say("This command will:")
+	if alone {
+		h.say("- make this host's member the only member of etcd")
+	}
+	h.say("- make a new root in %s, unless that folder has a key, and a context for the administrator %s", h.etc("ca"), admin)
+	h.say("- wait until root on each other running host has trusted that root\n- make %s the issuer, which gives all hosts new certificates", id.Name.Name)
+	if yes, err := h.confirm(ctx, r); !yes {
+		return err
+	}
+	if alone {
+		kept, err := member.ForceNewCluster(ctx, h.etcdData())
+		if err != nil {
+			return err
+		}
+		h.say("This host's member is the only member of etcd. Its earlier state is kept in %s.", kept)
+	}
+	if err := h.moveToNewRoot(ctx, d, id, admin); err != nil {
+		return fmt.Errorf("%w\nRun the same command again to continue", err)
+	}
+	h.say("\nWhat to do next:\n- Make a new recovery key with 'sudo postroadctl recovery create --replace'." +
+		"\n- Take each lost host out with 'postroadctl node remove NAME --lost', or bring it back with 'postroadctl node add NAME'." +
+		"\n- Give the other people new contexts with 'sudo postroadctl user add'. Then end the trust in the lost root with 'sudo postroadctl ca retire'.")
+	h.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", h.etc("ca"))
+	return nil
+}
+
+// TrustRoot makes the node and the member of this host trust the root that [NewAuthority] has printed.
+func TrustRoot(ctx context.Context, h *Host, r Recovery, word string) error {
+	id, err := h.openSurvivor()
+	if err != nil {
+		return err
+	}
+	der, _ := base64.RawURLEncoding.DecodeString(word) // what is left of a damaged word is no certificate
+	root, err := x509.ParseCertificate(der)
+	switch {
+	case err != nil || root.CheckSignatureFrom(root) != nil:
+		return errors.New("--trust: this is not a root; copy the whole line that 'postroad recover --new-authority' has printed")
+	case !slices.Equal(root.Subject.Organization, []string{id.Name.Organization}):
+		return fmt.Errorf("--trust: the root is for the organisation %s, and this host belongs to %s",
+			strings.Join(root.Subject.Organization, ", "), id.Name.Organization)
+	}
+	h.say("This host will trust the root %.12s beside its present one. Whoever has the key of that root controls this host's node.", trust.KeyOf(root))
+	if yes, err := h.confirm(ctx, r); !yes {
+		return err
+	}
+	if err := h.addRoot(root); err != nil {
+		return err
+	}
+	h.say("This host trusts the new root, and gets its new certificates by itself.")
+	return nil
+}
+
+// openSurvivor prepares for work beside the running services, and returns the node's identity.
+func (h *Host) openSurvivor() (*trust.Identity, error) {
+	h.beside, h.renewsContext = true, true
+	if _, err := h.open(); err != nil {
+		return nil, err
+	}
+	id, err := h.nodeIdentity()
+	if err != nil {
+		return nil, fmt.Errorf("%w; run this command as root, on a host that has its node's files", err)
+	}
+	return id, nil
+}
+
+func (h *Host) openEtcdAs(ctx context.Context, id *trust.Identity) (*etcd.Directory, error) {
+	c, err := node.LoadConfig(h.etc("node.yaml"))
+	if err != nil {
+		return nil, err
+	}
+	d, err := etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(c.Data, c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: c.Organization})
+	if err == nil {
+		d.KeepToCluster(c.Data, c.Etcd.Endpoints)
+	}
+	return d, err
+}
+
+// moveToNewRoot takes the steps that an earlier run has left.
+func (h *Host) moveToNewRoot(ctx context.Context, d *etcd.Directory, id *trust.Identity, admin string) error {
+	addresses := map[string]string{}
+	servers, _, err := d.List(ctx, directory.KindServer)
+	if err != nil {
+		return err
+	}
+	for _, o := range servers {
+		name, s := o.GetMetadata().GetName(), o.GetServer()
+		if addresses[name] = directory.AdminAddress(s); name == id.Name.Name && (s.GetPerimeter() || s.GetHashedRecipients()) {
+			return fmt.Errorf("%s is in the perimeter, and must not hold the organisation's keys; choose a host inside", name)
+		}
+	}
+	ca, err := h.newRoot(id)
+	if err != nil {
+		return err
+	}
+	root := ca.Certificate()
+	if err := h.addRoot(root); err != nil {
+		return err
+	}
+	h.say("The root %.12s is in %s.", trust.KeyOf(root), h.etc("ca"))
+	saved, path, err := h.saveContext(ca, Answers{Organization: id.Name.Organization, Admin: admin, Hostname: hostIn(addresses[id.Name.Name])})
+	if err != nil {
+		return err
+	}
+	h.env = []string{contexts.PathVariable + "=" + path, "POSTROAD_CONTEXT=" + saved.Name}
+	h.say("\nRun this line on each other host, also on one that is switched off now and returns later:\n\n  sudo postroad recover --trust %s\n",
+		base64.RawURLEncoding.EncodeToString(root.Raw))
+	if err := h.awaitTrust(ctx, id, root, addresses); err != nil {
+		return err
+	}
+	return h.becomeIssuer(ctx, root)
+}
+
+func hostIn(address string) string {
+	return strings.Trim(address[:max(strings.LastIndex(address, ":"), 0)], "[]")
+}
+
+// newRoot makes the root, or opens that of an earlier run. Its ca.crt also gets the present roots,
+// so that new contexts accept the hosts that have not renewed yet.
+func (h *Host) newRoot(id *trust.Identity) (*trust.Authority, error) {
+	file := h.etc("ca", trust.AuthorityCert)
+	if exists(file) && !exists(h.etc("ca", "ca.key")) {
+		if err := os.Rename(file, fmt.Sprintf("%s.lost-%d", file, time.Now().Unix())); err != nil {
+			return nil, err
+		}
+	}
+	ca, err := trust.OpenAuthority(h.etc("ca"), id.Name.Organization, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	same := func(c *x509.Certificate) bool { return trust.KeyOf(c) == trust.KeyOf(ca.Certificate()) }
+	if slices.ContainsFunc(id.Authorities(), same) && !slices.ContainsFunc(id.Roots(), same) {
+		return nil, fmt.Errorf("%s holds a root that was retired; move that folder away", h.etc("ca"))
+	}
+	roots := append([]*x509.Certificate{ca.Certificate()}, slices.DeleteFunc(id.Roots(), same)...)
+	return ca, safefile.Write(file, trust.EncodeCertificates(roots...), 0o644)
+}
+
+// addRoot extends the CA file, which the running node and member follow. Everybody may read the
+// new file, so that there is no moment in which they cannot.
+func (h *Host) addRoot(root *x509.Certificate) error {
+	text, err := os.ReadFile(h.etc("ca.crt"))
+	roots := trust.ParseCertificates(text)
+	if err != nil || slices.ContainsFunc(roots, root.Equal) {
+		return err
+	}
+	if err := safefile.Write(h.etc("ca.crt"), trust.EncodeCertificates(append(roots, root)...), 0o644); err != nil {
+		return err
+	}
+	return os.Chmod(h.etc("ca.crt"), 0o644) // whatever the umask is
+}
+
+// awaitTrust returns when every node that answers trusts the root. This host's node must answer.
+func (h *Host) awaitTrust(ctx context.Context, id *trust.Identity, root *x509.Certificate, addresses map[string]string) error {
+	for said := ""; ; {
+		lacking, silent := issuer.Distrusting(ctx, id, root, addresses)
+		switch waiting := strings.Join(lacking, ", "); {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case slices.Contains(silent, id.Name.Name):
+			return fmt.Errorf("the node of this host does not answer at %s; start it", addresses[id.Name.Name])
+		case len(lacking) == 0 && len(silent) > 0:
+			h.say("These hosts do not answer: %s. If one of them returns, its mail waits until root has run the line there.", strings.Join(silent, ", "))
+			return nil
+		case len(lacking) == 0:
+			return nil
+		case waiting != said:
+			said = waiting
+			h.say("Waiting for %s.", waiting)
+		}
+		pace.Sleep(ctx, time.Second)
+	}
+}
+
+// becomeIssuer tries until the node knows a host authority of the root. The first attempts may
+// fail, because the members of etcd restart in turn when their CA file has changed.
+func (h *Host) becomeIssuer(ctx context.Context, root *x509.Certificate) error {
+	var said []byte
+	err := await(ctx, func(ctx context.Context) error {
+		id, err := h.nodeIdentity()
+		if err != nil {
+			return err
+		}
+		if authority, _ := id.Issuer(); authority != nil && authority.CheckSignatureFrom(root) == nil {
+			return nil
+		}
+		cmd := h.postroadctl(ctx, "ca", "issuer", id.Name.Name)
+		cmd.Stdout, cmd.Stderr = nil, nil
+		said, _ = cmd.CombinedOutput() // it also fails for hosts that do not answer, so the record decides
+		pace.Sleep(ctx, time.Second)
+		return fmt.Errorf("'postroadctl ca issuer %s' has not made this host the issuer: %s", id.Name.Name, strings.TrimSpace(string(said)))
+	})
+	if err == nil && len(said) > 0 {
+		h.say("%s", strings.TrimSpace(string(said)))
+	}
+	return err
+}
