@@ -8,6 +8,8 @@ import (
 
 func recoverCommand() *cobra.Command {
 	var r setup.Recovery
+	var newAuthority bool
+	var root string
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Bring the organisation back after the loss of hosts, with the recovery key",
@@ -20,6 +22,9 @@ replaces a lost issuer, lets the last member of etcd go on alone, or restores th
 a new etcd. It ends with the commands that bring the lost hosts back. After a failure, run it again.
 
 A new host needs --backup, and takes the place of a Server in that backup.
+
+If the recovery key is lost too, run the command with --new-authority on one surviving host. It
+prints a line to run on each other host.
 
 In a container, run the command beside the one that runs the services. If the host has to start a
 new member of etcd, stop that command, and run this one with --foreground in its place.`,
@@ -36,6 +41,12 @@ new member of etcd, stop that command, and run this one with --foreground in its
 	host := hostFlags(cmd)
 	cmd.RunE = func(*cobra.Command, []string) error {
 		ctx, h := host()
+		switch {
+		case newAuthority:
+			return setup.NewAuthority(ctx, h, r)
+		case cmd.Flags().Changed("trust"):
+			return setup.TrustRoot(ctx, h, r, root)
+		}
 		return setup.Recover(ctx, h, r)
 	}
 	f := cmd.Flags()
@@ -48,5 +59,8 @@ new member of etcd, stop that command, and run this one with --foreground in its
 	f.BoolVar(&r.DryRun, "dry-run", false, "show what is lost and what would be done, and change nothing")
 	f.BoolVar(&r.Yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&r.Force, "force", false, "replace etcd or its majority although there are signs that the lost members still exist")
+	f.BoolVar(&newAuthority, "new-authority", false, "make a new certificate authority, because ca.key and the recovery key are both lost")
+	f.StringVar(&root, "trust", "", "make this host trust the root that --new-authority has printed on another host")
+	cmd.MarkFlagsMutuallyExclusive("new-authority", "trust", "key-file")
 	return cmd
 }

@@ -27,7 +27,11 @@ func checkContexts() error {
 // saveContext gives the first administrator a context, and returns it with the path of its file. Under
 // sudo, both root and the calling user get it: only root can read the CA and the organisation file.
 func (h *Host) saveContext(ca *trust.Authority, a Answers) (contexts.Context, string, error) {
-	c, err := contexts.Issue(ca, trust.EncodeCertificates(ca.Certificate()),
+	roots, err := os.ReadFile(h.etc("ca", trust.AuthorityCert)) // it also has the earlier roots that hosts may still use
+	if err != nil {
+		return contexts.Context{}, "", err
+	}
+	c, err := contexts.Issue(ca, roots,
 		trust.Name{Organization: a.Organization, Role: trust.RoleAdmin, Name: a.Admin}, time.Now())
 	if err != nil {
 		return c, "", err
