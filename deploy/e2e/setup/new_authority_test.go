@@ -60,7 +60,7 @@ func TestAllKeysAreLost(t *testing.T) {
 		o.running[h].stop().OK(t)
 		o.start(h)
 	}
-	b.prints("postroadctl delete Recipient lee --endpoint paris-3.example.test:6910", "deleted")
-	b.prints("sudo postroadctl get Recipient", "!lee")
+	b.write("/max.yaml", "{kind: Recipient, name: max, spec: {addresses: [max@example.test], mailbox: {homeServer: paris-3}}}")
+	b.prints("postroadctl apply -f /max.yaml --endpoint paris-3.example.test:6910", "max")
 	mailFlows()
 }

@@ -86,7 +86,7 @@ func TestMembersAreLost(t *testing.T) {
 	harness.Must(t, errors.Join(os.RemoveAll(a.path(memberFolder+"/member")), member.AllowFounding(a.path(memberFolder))))
 	o.start(a).logs("etcd_listening")
 	b.prints("sudo postroadctl node list", " leader ")
-	a.prints(o.change(b), "created")
+	a.prints(o.change(b), "Recipient/r")
 	for range 3 {
 		for _, h := range []*host{a, b, c} {
 			a.prints("postroadctl get Server --endpoint "+h.Name+".example.test:6910", "paris-3")
@@ -116,7 +116,7 @@ func TestMembersAreLost(t *testing.T) {
 	o.start(c)
 	o.running[a].logs("etcd_promoted")
 	o.knowEachOther()
-	a.prints(o.change(a), "created")
+	a.prints(o.change(a), "Recipient/r")
 
 	t.Log("the last member goes on alone, with all data")
 	for _, h := range []*host{b, c} {
@@ -127,7 +127,7 @@ func TestMembersAreLost(t *testing.T) {
 	_, err = os.Stat(kept + "/snap/db")
 	harness.Must(t, err)
 	a.prints("postroadctl get Recipient", fmt.Sprintf("r%d@", o.changes))
-	a.prints(o.change(a), "created")
+	a.prints(o.change(a), "Recipient/r")
 
 	t.Log("the lost members return with their data, stop, and rejoin as they are told")
 	o.start(b)
@@ -142,5 +142,5 @@ func TestMembersAreLost(t *testing.T) {
 		o.start(h)
 	}
 	o.knowEachOther()
-	a.prints(o.change(c), "created")
+	a.prints(o.change(c), "Recipient/r")
 }
