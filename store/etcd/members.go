@@ -71,6 +71,19 @@ func (d *Directory) Members(ctx context.Context) []*directoryv1.Member {
 	return members
 }
 
+// Clusters asks these endpoints, and groups the addresses that answer by the ID of their cluster.
+func (d *Directory) Clusters(ctx context.Context, endpoints []string) map[uint64][]string {
+	ctx, cancel := context.WithTimeout(ctx, membersWithin)
+	defer cancel()
+	answers, clusters := d.statuses(ctx, endpoints), map[uint64][]string{}
+	for _, e := range endpoints {
+		if a := answers[e]; a.err == nil {
+			clusters[a.Header.GetClusterId()] = append(clusters[a.Header.GetClusterId()], protocol.HostPort(e))
+		}
+	}
+	return clusters
+}
+
 // HasMajority reports whether etcd confirms a read with a majority of its members, as it does a
 // change. It asks over the connections that changes take, which outlast expired certificates.
 func (d *Directory) HasMajority(ctx context.Context) bool {

@@ -202,6 +202,10 @@ func (r *rescue) noteEtcd(ctx context.Context, survivors map[string]*survivor) e
 			r.endpoints = append(r.endpoints, url)
 		}
 	}
+	for _, addresses := range d.Clusters(ctx, r.endpoints) {
+		r.clusters = append(r.clusters, strings.Join(addresses, ", "))
+	}
+	slices.Sort(r.clusters)
 	if r.majority = d.HasMajority(ctx); !r.majority {
 		return nil
 	}

@@ -33,12 +33,16 @@ type findings struct {
 	voters []voter
 	// majority says that etcd has confirmed a read, and empty that it then had no organisation.
 	majority, empty bool
+	// clusters has one text for each etcd that answers, with the addresses of its members.
+	clusters []string
 
 	issuer      string
 	issuerWorks bool
 
 	// newer says how a survivor's configuration differs from the backup; "" if the backup's is restored.
 	newer string
+	// weakened are the protections that the backup has and that configuration lacks.
+	weakened []string
 	// withdrawals are the holders and keys whose withdrawal the survivors know and the backup lacks.
 	withdrawals []string
 	// distrust says why the backup's author is no longer trusted.
@@ -127,6 +131,14 @@ func (f findings) plan(force bool) (steps []step, err error) {
 func (f findings) doubts(steps []step) (doubts []string) {
 	if f.distrust != "" && slices.Contains(steps, restoreConfiguration) {
 		doubts = append(doubts, "The member that signed the backup was withdrawn since ("+f.distrust+"). Name another member's backup with --backup.")
+	}
+	if len(f.weakened) > 0 && slices.Contains(steps, restoreConfiguration) {
+		doubts = append(doubts, "A survivor's copy of the configuration, which nobody has signed, lacks protections that the backup has: "+
+			strings.Join(f.weakened, ", ")+". --backup-only restores the backup instead.")
+	}
+	if len(f.clusters) > 1 {
+		doubts = append(doubts, "Separate etcd clusters answer, one at "+strings.Join(f.clusters, " and another at ")+
+			". Stop postroad-etcd on the hosts whose cluster is empty or outdated.")
 	}
 	if f.etcdLives() {
 		return doubts

@@ -173,7 +173,30 @@ func (r *rescue) readKept(ctx context.Context, name string) error {
 	}
 	r.newer = fmt.Sprintf("the copy on %s, in which %s changed since the backup: %s",
 		name, syntax.Count(len(changed), "object"), strings.Join(changed[:min(len(changed), 20)], ", "))
+	var deleted []string
+	r.weakened, deleted = lostSince(r.backup.Objects, merged)
+	r.origin.DeletedServers = append(r.origin.DeletedServers, deleted...)
 	return r.use(r.origin, merged)
+}
+
+// lostSince returns the protections and the Servers that the backup has and a node's copy lacks. The
+// copy does not record deleted Servers, whose certificates a new etcd would otherwise accept again.
+func lostSince(backup, kept []*directoryv1.Object) (protections, servers []string) {
+	now := make(map[directory.Key]*directoryv1.Object, len(kept))
+	for _, o := range kept {
+		now[directory.KeyOf(o)] = o
+	}
+	for _, o := range backup {
+		key := directory.KeyOf(o)
+		if o.GetServer() != nil && now[key] == nil {
+			servers = append(servers, key.Name)
+			continue
+		}
+		for _, setting := range directory.LostProtections(o, now[key]) {
+			protections = append(protections, fmt.Sprintf("`%s` of %s", setting, key))
+		}
+	}
+	return protections, servers
 }
 
 // newerObjects returns a node's objects, and the names of those that differ from the backup. A node

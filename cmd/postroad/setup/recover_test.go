@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/cluster/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
 )
 
@@ -42,6 +43,9 @@ func TestRecoveryPlan(t *testing.T) {
 		"the backup's author is withdrawn": {findings: findings{fresh: true, canStart: true, distrust: "stolen"}, refusal: "stolen", forced: rebuild},
 		"the replaced server runs":         {findings: findings{fresh: true, canStart: true, running: []string{"b"}}, refusal: "still runs"},
 		"a new host finds a sound etcd":    {findings: findings{fresh: true, canStart: true, majority: true, hasACME: true}, want: []step{restoreACME}},
+		"a survivor's copy is less safe":   {findings: findings{canStart: true, weakened: []string{"strict"}}, refusal: "--backup-only", forced: rebuild},
+		"an empty etcd runs beside the real one": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, majority: true, empty: true,
+			clusters: []string{"a, c", "b"}}, refusal: "one at a, c and another at b", forced: []step{restoreConfiguration}},
 		"a rebuild was interrupted": {findings: findings{interrupted: true, hasData: true, hasAuthority: true, issuerWorks: true, majority: true},
 			want: rebuild[1:]},
 	} {
@@ -69,6 +73,17 @@ func TestBelievableWithdrawals(t *testing.T) {
 	}, trust.KeyOf(ca.Certificate()), now)
 	if len(got) != 1 || got[0].Name != "ada" || !got[0].At.Before(now) {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestLostSinceTheBackup(t *testing.T) {
+	server := func(name string, perimeter bool) *directoryv1.Object {
+		return &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name}, Spec: &directoryv1.Object_Server{Server: &directoryv1.Server{Perimeter: perimeter}}}
+	}
+	backup := []*directoryv1.Object{server("same", true), server("opened", true), server("gone", true), server("closed", false)}
+	protections, servers := lostSince(backup, []*directoryv1.Object{server("same", true), server("opened", false), server("closed", true), server("new", false)})
+	if !slices.Equal(protections, []string{"`perimeter: true` of Server/opened"}) || !slices.Equal(servers, []string{"gone"}) {
+		t.Errorf("the protections %q and the servers %q are lost", protections, servers)
 	}
 }
 
