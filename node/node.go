@@ -50,6 +50,8 @@ type Deps struct {
 	ListenSMTP func(binding string) (net.Listener, error)
 	// Manager is told how the node fares; nil: nobody is.
 	Manager Manager
+	// Restart ends Run and starts the node again, or says why it would not start; nil: it cannot be restarted.
+	Restart func(dryRun bool) error
 }
 
 // Manager is who started the node and wants to know how far it is.
@@ -339,7 +341,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 		Socket: n.cfg.AdminSocket, Listener: l, TLS: n.identity.ServerTLS(), Admits: n.admits(v.catalog), Verify: n.identity.Verify, FromNode: n.fromNode,
 		Delegated: n.identity.Delegated, Hashed: v.hashed, Certificate: n.identity.Certificate, Console: web.forAPI(),
 		ClientTLS: n.identity.ClientTLS, Dial: n.hosts.Dial, Node: v, Directory: changes.Client{Directory: v.directory},
-		Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"), Top: n.topOf(v.stages.Tracking), ACME: v.stages.ACME,
+		Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"), Top: n.topOf(v.stages.Tracking), ACME: v.stages.ACME, Restart: n.deps.Restart,
 
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
 		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Recovery: v.directory, Connections: n.connections,

@@ -80,7 +80,10 @@ you give every member a larger --quota.`,
 			}
 			askOwnNode(&c, id, f.Cert)
 			offsite.Env = os.Environ() // before runEtcd switches proxies off
-			err = runEtcd(cmd.Context(), c, id, offsite)
+			err = restartable(cmd.Context(), func(ctx context.Context, restart func()) error {
+				c.Restart = restart
+				return runEtcd(ctx, c, id, offsite)
+			})
 			if member.IsRemoved(err) {
 				return configError{err} // it would only be refused again
 			}

@@ -94,12 +94,15 @@ func (e configError) Unwrap() error { return e.error }
 const (
 	exitFailed  = 1  // The command failed. A node or etcd is worth restarting, because problems with certificates, ports or etcd can be temporary.
 	exitStorage = 74 // The disk of the data folder failed or does not respond. Restart the node when the disk works again.
+	exitRestart = 75 // `postroadctl node restart` has stopped the node or the etcd member, and its supervisor must start it again.
 	// The configuration file is missing or invalid, or this etcd member was removed from its cluster. A restart does not help until that is corrected.
 	exitConfig = 78
 )
 
 func exitCode(err error) int {
 	switch {
+	case errors.Is(err, errRestart):
+		return exitRestart
 	case errors.Is(err, spool.ErrFailed):
 		return exitStorage
 	case errors.As(err, new(configError)):

@@ -29,6 +29,7 @@ Exit codes:
    0  The node was asked to stop.
    1  The node failed. A restart may help.
   74  The disk of the data folder failed or does not respond. Restart when the disk works again.
+  75  "postroadctl node restart" has stopped the node. Start it again.
   78  The configuration file is missing or invalid. Correct it before you restart.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -43,15 +44,22 @@ Exit codes:
 				return err
 			}
 			defer manager.Close()
-			return runNode(cmd.Context(), c, path, manager)
+			return restartable(cmd.Context(), func(ctx context.Context, restart func()) error { return runNode(ctx, c, path, manager, restart) })
 		},
 	}
 	cmd.Flags().StringVar(&path, "config", "/etc/postroad/node.yaml", "the node's configuration file")
 	return cmd
 }
 
-func runNode(ctx context.Context, c node.Config, path string, manager *systemd.Manager) (err error) {
+func runNode(ctx context.Context, c node.Config, path string, manager *systemd.Manager, restart func()) (err error) {
 	deps := node.Deps{Version: buildinfo.Version(version)}
+	deps.Restart = func(dryRun bool) error {
+		_, err := node.LoadConfig(path)
+		if err == nil && !dryRun {
+			restart()
+		}
+		return err
+	}
 	if manager != nil {
 		ports := manager.Ports(os.Getenv, os.Getpid())
 		deps.ListenSMTP, deps.Manager = ports.Listen, releasing{manager, ports}

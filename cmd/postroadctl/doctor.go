@@ -22,7 +22,7 @@ const doctorTimeout = 15 * time.Second
 func doctorCommand(c *cli) *cobra.Command {
 	var all, oneNode bool
 	var checks []string
-	var stop string
+	var stop stopQuestion
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Find out what is wrong with the installation, and how to cure it",
@@ -34,12 +34,15 @@ a finding that another one explains is listed below that cause as its effect.
 
 With --may-stop, the command only says whether a node can be stopped now: whether etcd keeps its
 majority, all mail keeps a route, and mail or second copies would be stuck on the node.
+With --restart, it accepts waiting mail, and also a node that has no substitute, such as the only
+bridgehead, as long as all other nodes and members of etcd work. With --wait, it waits for a yes.
 
 The exit code is 1 if a check fails. Warnings do not change it. A node that does not answer is a
 failed check.`,
 		Example: `  postroadctl doctor
   postroadctl doctor --check cert-expiring,cert-expired -o json
-  postroadctl doctor --may-stop paris-1`,
+  postroadctl doctor --may-stop paris-1
+  postroadctl doctor --may-stop paris-1 --restart --wait`,
 		Args: needs(),
 		PreRun: func(cmd *cobra.Command, _ []string) {
 			if !cmd.Flag("timeout").Changed {
@@ -48,7 +51,11 @@ failed check.`,
 		},
 		RunE: c.run(func(ctx context.Context, _ []string) error {
 			if c.cmd.Flag("may-stop").Changed {
-				return mayStop(ctx, c, directory.TrimKind(directory.KindServer, stop), all)
+				stop.node = directory.TrimKind(directory.KindServer, stop.node)
+				return c.mayStop(ctx, stop, all)
+			}
+			if stop.restart || stop.wait {
+				return &failure{errors.New("--restart and --wait need --may-stop NODE"), exitUsage}
 			}
 			if oneNode {
 				if err := c.requireNode(ctx); err != nil {
@@ -65,20 +72,12 @@ failed check.`,
 	cmd.Flags().BoolVar(&all, "all", false, "also show the checks that passed or were skipped, and effects in full")
 	cmd.Flags().BoolVar(&oneNode, "one", false, "check only the node that you are connected to")
 	cmd.Flags().StringSliceVar(&checks, "check", nil, "run only the checks with these codes")
-	cmd.Flags().StringVar(&stop, "may-stop", "", "say whether this node can be stopped now")
+	cmd.Flags().StringVar(&stop.node, "may-stop", "", "say whether this node can be stopped now")
+	cmd.Flags().BoolVar(&stop.restart, "restart", false, "with --may-stop: judge a stop of some seconds, as for a restart or an upgrade")
+	cmd.Flags().BoolVar(&stop.wait, "wait", false, "with --may-stop: wait until the node can be stopped, for 5 minutes or for --timeout")
 	cmd.MarkFlagsMutuallyExclusive("may-stop", "one")
 	cmd.MarkFlagsMutuallyExclusive("may-stop", "check")
 	return cmd
-}
-
-// mayStop does not fail for silent nodes: the answer counts them as down.
-func mayStop(ctx context.Context, c *cli, node string, all bool) error {
-	m, err := doctorv1.NewDoctorServiceClient(c.conn).MayStop(ctx, &doctorv1.MayStopRequest{Node: node})
-	if err != nil {
-		return tooOldForDoctor(err)
-	}
-	_ = c.missing(m.GetMissing())
-	return cmp.Or(c.answerText(m, view.MayStop(m, all)), doctor.Failed(m.GetFindings()))
 }
 
 func tooOldForDoctor(err error) error {

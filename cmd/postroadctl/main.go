@@ -126,8 +126,8 @@ func addCommands(root *cobra.Command, c *cli) {
 		alias("dsn", group("ndr", "Explain the status codes in bounces (non-delivery reports)", ndrExplain(c), ndrList(c))))
 	section("Run the cluster:",
 		groupCommand(c), virtualServerCommand(c),
-		alias("server", group("node", "List, add, drain and remove nodes", nodeList(c), nodeAdd(c), nodeRemove(c), nodeLedger(c), nodeDrain(c),
-			nodeUndrain(c), nodeOutbound(c), nodeTakeover(c), nodeReplace(c), nodeAcceptLoss(c))),
+		alias("server", group("node", "List, add, drain, restart and remove nodes", nodeList(c), nodeAdd(c), nodeRemove(c), nodeLedger(c), nodeDrain(c),
+			nodeUndrain(c), nodeRestart(c), nodeOutbound(c), nodeTakeover(c), nodeReplace(c), nodeAcceptLoss(c))),
 		group("connector", "Drain a connector, or fetch its mail from a provider", connectorDrain(c), connectorUndrain(c), connectorDequeue(c)),
 		group("drill", "Rehearse a failure in a demo started with 'postroad up'", drillLoseDisk(c)))
 	section("Access, certificates and keys:",

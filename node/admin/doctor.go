@@ -136,7 +136,7 @@ func (d *doctorService) MayStop(ctx context.Context, req *doctorv1.MayStopReques
 	facts.Nodes, resp.Missing = d.s.statuses(ctx)
 	facts.Members = members()
 	facts.Beside = membersBeside(ctx, name, facts.Map, facts.Members)
-	resp.Findings = facts.Judge()
+	resp.Findings, resp.Members = facts.Judge(), facts.Beside
 	resp.MayStop = doctor.Failed(resp.GetFindings()) == nil
 	return resp, nil
 }

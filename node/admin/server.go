@@ -75,6 +75,8 @@ type Config struct {
 	// SettleWithin is how long nodes may differ before Validate says so; 0: 3 s.
 	SettleWithin time.Duration
 
+	// Restart has the node stop and start again, or says why it would not start. It may be nil.
+	Restart func(dryRun bool) error
 	// Top returns the counts of this node.
 	Top func(*trackingv1.TopRequest) (*trackingv1.TopResponse, error)
 	// Log is the node's log, and Taps have its SMTP dialogues.
@@ -408,6 +410,9 @@ func (s *Server) log(ctx context.Context, method string, req any, err error) {
 		if d, ok := req.(*topologyv1.DrainRequest); ok {
 			fields = append(fields, zap.String("name", d.GetName()), zap.String("drain", d.GetMode()), zap.String("by", d.GetBy()),
 				zap.String("reason", d.GetReason()), zap.Bool("dry_run", d.GetDryRun()))
+		}
+		if r, ok := req.(*nodev1.RestartRequest); ok {
+			fields = append(fields, zap.String("name", r.GetNode()), zap.Bool("dry_run", r.GetDryRun()))
 		}
 		if t, ok := req.(*nodev1.TakeOverRequest); ok {
 			fields = append(fields, zap.String("name", t.GetNode()), zap.Bool("dry_run", t.GetDryRun()))

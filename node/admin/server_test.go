@@ -101,6 +101,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	reads, impersonal = append(reads, "Fetch", "Present"), append(impersonal, "ACMEService/")
 	reads, forwardable = append(reads, "Holdings"), append(forwardable, "CreateToken", "PrepareKey")
 	impersonal = append(impersonal, "IssuerService/", "TrustService/Holdings")
+	forwardable = append(forwardable, "Restart")
 	operates := []string{"Act", "Outbound", "Retry", "Quarantine", "Dequeue", "Matrix", "Dialogue", "Send"}
 	ada, paris := w.identity(trust.RoleAdmin, "ada"), w.identity(trust.RoleServer, "paris")
 	for service, info := range r.servers[0].GetServiceInfo() {

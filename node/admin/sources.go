@@ -149,6 +149,8 @@ type Directory interface {
 	HasMajority(ctx context.Context) bool
 	// UseMembers adds the client URLs of members to those that the node tries.
 	UseMembers(urls []string) error
+	// RestartMember has one stop and start again.
+	RestartMember(ctx context.Context, req *directoryv1.RestartMemberRequest) error
 	// RemoveMember takes one out of etcd for good, and says how many are left.
 	RemoveMember(ctx context.Context, name string) (*directoryv1.Member, int, error)
 }

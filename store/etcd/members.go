@@ -120,6 +120,7 @@ type answer struct {
 	holder          string // the common name in that certificate
 	renewal         *directoryv1.Renewal
 	backups         *directoryv1.Backups
+	started         int64 // Unix milliseconds
 	err             error
 }
 
@@ -152,6 +153,7 @@ func (d *Directory) status(ctx context.Context, address string) (a answer) {
 	a.StatusResponse, a.err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header), grpc.Peer(&from))
 	a.warnings, a.renewal = header.Get(protocol.WarningsKey), renewalIn(header)
 	a.backups = backupsIn(header)
+	a.started = startedIn(header)
 	if t, ok := from.AuthInfo.(credentials.TLSInfo); ok && len(t.State.PeerCertificates) > 0 {
 		a.chain = t.State.PeerCertificates
 		a.certificateEnds = t.State.PeerCertificates[0].NotAfter.UnixMilli()
@@ -178,6 +180,7 @@ func describe(to *directoryv1.Member, m *pb.Member, answers map[string]answer, c
 		to.Version, to.Size, to.SizeInUse, to.Quota = a.Version, a.DbSize, a.DbSizeInUse, a.DbSizeQuota
 		to.Warnings, to.CertificateExpiresUnixMs, to.Renewal = a.warnings, a.certificateEnds, a.renewal
 		to.Backups = a.backups
+		to.StartedUnixMs = a.started
 		if a.Leader == 0 {
 			to.Error = "has no leader: it does not reach enough other members"
 		}

@@ -14,6 +14,11 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 )
 
+// Variable is set in the environment of a child. It says that the child is started again at once if it ends with wantsRestart.
+const Variable = "POSTROAD_SUPERVISED"
+
+const wantsRestart = 75
+
 // Child is a process that is started again when it dies. A process that ends with exit code 0 was
 // asked to stop, and stays stopped.
 type Child struct {
@@ -50,6 +55,7 @@ func (c *Child) Start() error {
 
 func (c *Child) start() error {
 	c.cmd = c.Command()
+	c.cmd.Env = append(c.cmd.Environ(), Variable+"=1")
 	if c.cmd.SysProcAttr == nil {
 		c.cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
@@ -85,6 +91,11 @@ func (c *Child) Run(ctx context.Context) error {
 			<-exited
 			crash.done <- errors.Join(crash.meanwhile(), c.start())
 		case err := <-exited:
+			if cmd.ProcessState.ExitCode() == wantsRestart && ctx.Err() == nil {
+				if err = c.start(); err == nil {
+					continue
+				}
+			}
 			if err == nil || !c.Restart(err) {
 				return err
 			}

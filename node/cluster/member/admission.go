@@ -47,6 +47,9 @@ type admission struct {
 	log           *zap.Logger // of what is written, by whom: not all of it comes through a node
 	etcd          atomic.Pointer[etcdserver.EtcdServer]
 
+	restart func() // nil: the member cannot be restarted
+	started time.Time
+
 	// These are set before the ports are served.
 	roster     *roster
 	departures *departures

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -68,6 +69,8 @@ type Config struct {
 	Changes func(Local) changev1.ChangeServiceServer
 	// Jobs run from the moment at which the member answers until it stops. They need an Identity.
 	Jobs []func(context.Context, Local)
+	// Restart, if not nil, stops this process and starts it again. It needs an Identity, and must not wait.
+	Restart func()
 	// Quota is the size of the database, in octets, from which on etcd refuses changes; 0: 8 GiB.
 	Quota int64
 	// Logger gets etcd's warnings and errors; nil: none.
@@ -138,6 +141,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 		makesChanges: c.Changes != nil, backups: c.Backups,
 	}
 	if c.Identity != nil {
+		admitted.restart, admitted.started = c.Restart, time.Now()
 		admitted.keys = protocol.KeysOf(c.Identity.Name.Organization)
 		if started.ports, err = listen(admitted, cfg.ListenClientUrls[0], cfg.ListenPeerUrls[0]); err != nil {
 			return nil, fmt.Errorf("embedded etcd in %s: %w", c.Dir, err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/postroad/postroad/node/cluster/judge"
 	"github.com/postroad/postroad/node/cluster/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd/protocol"
 )
@@ -73,6 +74,9 @@ func (a *admission) refuseSigned(ctx context.Context, c caller, req any) error {
 	}
 	if r, ok := req.(*pb.MemberRemoveRequest); ok {
 		return a.refuseRemoval(ctx, c, asks, types.ID(r.GetID()))
+	}
+	if r, ok := req.(*directoryv1.RestartMemberRequest); ok {
+		return refuseRestart(asks.Permit, r)
 	}
 	t, ok := req.(*pb.TxnRequest)
 	switch {

@@ -134,6 +134,9 @@ func (p *ports) serveClients(s *etcdserver.EtcdServer, options []grpc.ServerOpti
 		changev1.RegisterChangeServiceServer(p.grpc, changes(p.admitted.local()))
 	}
 	directoryv1.RegisterRecoveryServiceServer(p.grpc, backupService{maker: p.admitted.backups})
+	if p.admitted.restart != nil {
+		directoryv1.RegisterDirectoryServiceServer(p.grpc, restartService{a: p.admitted})
+	}
 	pages := http.NewServeMux()
 	etcdhttp.HandleDebug(pages)
 	etcdhttp.HandleVersion(pages, s)

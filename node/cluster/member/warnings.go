@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"strconv"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -25,6 +26,9 @@ func (c Config) addWarnings(a *admission) grpc.UnaryServerInterceptor {
 		}
 		if c.dial != nil {
 			header.Append(protocol.WarningsKey, c.dial.warnings()...)
+		}
+		if a.restart != nil {
+			header.Set(protocol.StartedKey, strconv.FormatInt(a.started.UnixMilli(), 10))
 		}
 		c.addRenewal(header)
 		c.addBackups(header)

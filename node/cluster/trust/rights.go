@@ -95,6 +95,7 @@ var rights = map[string]Rights{
 	directoryv1.DirectoryService_Import_FullMethodName:             {NeedsAdmin: true, WritesDirectory: true},
 	directoryv1.DirectoryService_UseMembers_FullMethodName:         {NeedsAdmin: true},
 	directoryv1.DirectoryService_RemoveMember_FullMethodName:       {NeedsAdmin: true, WritesDirectory: true},
+	directoryv1.DirectoryService_RestartMember_FullMethodName:      {NeedsAdmin: true, WritesDirectory: true},
 	directoryv1.DirectoryService_Restore_FullMethodName:            {NeedsAdmin: true, WritesDirectory: true},
 	directoryv1.DirectoryService_Undo_FullMethodName:               {NeedsAdmin: true, WritesDirectory: true},
 
@@ -132,6 +133,7 @@ var rights = map[string]Rights{
 	nodev1.NodeService_Nodes_FullMethodName:      {Role: RoleViewer, Impersonal: true},
 	nodev1.NodeService_Status_FullMethodName:     {Role: RoleViewer, Impersonal: true},
 	nodev1.NodeService_AcceptLoss_FullMethodName: {NeedsAdmin: true, Forwardable: true},
+	nodev1.NodeService_Restart_FullMethodName:    {NeedsAdmin: true, Forwardable: true},
 	nodev1.NodeService_TakeOver_FullMethodName:   {NeedsAdmin: true, Forwardable: true},
 
 	probev1.ProbeService_Sightings_FullMethodName: {Role: RoleViewer, Impersonal: true},

@@ -17,6 +17,8 @@ const (
 	ProposesKey = "postroad-proposes"
 	// RequestKey carries the signed request for the removal of a member.
 	RequestKey = "postroad-request-bin"
+	// StartedKey carries the start time of a member that can be restarted, in the answer to Status.
+	StartedKey = "postroad-started"
 	// SaltKey carries the salt in an answer whose recipients are hashed.
 	SaltKey = "postroad-salt"
 	// MemberKey marks a list of members that comes from `postroad etcd`. The addresses that another

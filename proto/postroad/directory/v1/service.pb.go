@@ -697,7 +697,10 @@ type Member struct {
 	Foreign bool `protobuf:"varint,180,opt,name=foreign,proto3" json:"foreign,omitempty"`
 	// The state of its automatic backups. It is left out by older versions, by an etcd that is not
 	// `postroad etcd`, and until the member has had a majority.
-	Backups       *Backups `protobuf:"bytes,170,opt,name=backups,proto3" json:"backups,omitempty"`
+	Backups *Backups `protobuf:"bytes,170,opt,name=backups,proto3" json:"backups,omitempty"`
+	// The time when the member started, in milliseconds since 1970. It is 0 if the member does not
+	// serve the call RestartMember.
+	StartedUnixMs int64 `protobuf:"varint,195,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -844,6 +847,13 @@ func (x *Member) GetBackups() *Backups {
 	return nil
 }
 
+func (x *Member) GetStartedUnixMs() int64 {
+	if x != nil {
+		return x.StartedUnixMs
+	}
+	return 0
+}
+
 // Renewal is the state of the automatic renewal of the certificate of a node or an etcd member.
 type Renewal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -936,6 +946,98 @@ func (x *Renewal) GetIssuerFault() string {
 	return ""
 }
 
+// RestartMemberRequest is the request of the call RestartMember.
+type RestartMemberRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the member.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The start time that the member shows now. It keeps a signed request from being used twice.
+	StartedUnixMs int64 `protobuf:"varint,2,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestartMemberRequest) Reset() {
+	*x = RestartMemberRequest{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestartMemberRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestartMemberRequest) ProtoMessage() {}
+
+func (x *RestartMemberRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestartMemberRequest.ProtoReflect.Descriptor instead.
+func (*RestartMemberRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *RestartMemberRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *RestartMemberRequest) GetStartedUnixMs() int64 {
+	if x != nil {
+		return x.StartedUnixMs
+	}
+	return 0
+}
+
+// RestartMemberResponse is the answer of the call RestartMember.
+type RestartMemberResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestartMemberResponse) Reset() {
+	*x = RestartMemberResponse{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestartMemberResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestartMemberResponse) ProtoMessage() {}
+
+func (x *RestartMemberResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestartMemberResponse.ProtoReflect.Descriptor instead.
+func (*RestartMemberResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{10}
+}
+
 // RemoveMemberRequest is the request of the call RemoveMember.
 type RemoveMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -947,7 +1049,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[9]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1061,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[9]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1074,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{9}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RemoveMemberRequest) GetMember() string {
@@ -995,7 +1097,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[10]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1109,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[10]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1122,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{10}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() *Member {
@@ -1048,7 +1150,7 @@ type UseMembersRequest struct {
 
 func (x *UseMembersRequest) Reset() {
 	*x = UseMembersRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[11]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1162,7 @@ func (x *UseMembersRequest) String() string {
 func (*UseMembersRequest) ProtoMessage() {}
 
 func (x *UseMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[11]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1175,7 @@ func (x *UseMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseMembersRequest.ProtoReflect.Descriptor instead.
 func (*UseMembersRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{11}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UseMembersRequest) GetUrls() []string {
@@ -1092,7 +1194,7 @@ type UseMembersResponse struct {
 
 func (x *UseMembersResponse) Reset() {
 	*x = UseMembersResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[12]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1104,7 +1206,7 @@ func (x *UseMembersResponse) String() string {
 func (*UseMembersResponse) ProtoMessage() {}
 
 func (x *UseMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[12]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1117,7 +1219,7 @@ func (x *UseMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseMembersResponse.ProtoReflect.Descriptor instead.
 func (*UseMembersResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{12}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{14}
 }
 
 // ApplyProvisionallyRequest is the request of the call ApplyProvisionally.
@@ -1134,7 +1236,7 @@ type ApplyProvisionallyRequest struct {
 
 func (x *ApplyProvisionallyRequest) Reset() {
 	*x = ApplyProvisionallyRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[13]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1248,7 @@ func (x *ApplyProvisionallyRequest) String() string {
 func (*ApplyProvisionallyRequest) ProtoMessage() {}
 
 func (x *ApplyProvisionallyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[13]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1261,7 @@ func (x *ApplyProvisionallyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyProvisionallyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyProvisionallyRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{13}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ApplyProvisionallyRequest) GetPart() *ApplyRequest {
@@ -1187,7 +1289,7 @@ type ApplyProvisionallyResponse struct {
 
 func (x *ApplyProvisionallyResponse) Reset() {
 	*x = ApplyProvisionallyResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[14]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1301,7 @@ func (x *ApplyProvisionallyResponse) String() string {
 func (*ApplyProvisionallyResponse) ProtoMessage() {}
 
 func (x *ApplyProvisionallyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[14]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1314,7 @@ func (x *ApplyProvisionallyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyProvisionallyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyProvisionallyResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{14}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ApplyProvisionallyResponse) GetPart() *ApplyResponse {
@@ -1231,7 +1333,7 @@ type ConfirmRequest struct {
 
 func (x *ConfirmRequest) Reset() {
 	*x = ConfirmRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[15]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1243,7 +1345,7 @@ func (x *ConfirmRequest) String() string {
 func (*ConfirmRequest) ProtoMessage() {}
 
 func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[15]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1256,7 +1358,7 @@ func (x *ConfirmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{15}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{17}
 }
 
 // ConfirmResponse is the answer of the call Confirm.
@@ -1270,7 +1372,7 @@ type ConfirmResponse struct {
 
 func (x *ConfirmResponse) Reset() {
 	*x = ConfirmResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[16]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1282,7 +1384,7 @@ func (x *ConfirmResponse) String() string {
 func (*ConfirmResponse) ProtoMessage() {}
 
 func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[16]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1295,7 +1397,7 @@ func (x *ConfirmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmResponse.ProtoReflect.Descriptor instead.
 func (*ConfirmResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{16}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ConfirmResponse) GetConfirmed() *Unconfirmed {
@@ -1320,7 +1422,7 @@ type Unconfirmed struct {
 
 func (x *Unconfirmed) Reset() {
 	*x = Unconfirmed{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[17]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1434,7 @@ func (x *Unconfirmed) String() string {
 func (*Unconfirmed) ProtoMessage() {}
 
 func (x *Unconfirmed) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[17]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1447,7 @@ func (x *Unconfirmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unconfirmed.ProtoReflect.Descriptor instead.
 func (*Unconfirmed) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{17}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Unconfirmed) GetRevision() int64 {
@@ -1380,7 +1482,7 @@ type LoggedRequest struct {
 
 func (x *LoggedRequest) Reset() {
 	*x = LoggedRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[18]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1494,7 @@ func (x *LoggedRequest) String() string {
 func (*LoggedRequest) ProtoMessage() {}
 
 func (x *LoggedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[18]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1507,7 @@ func (x *LoggedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedRequest.ProtoReflect.Descriptor instead.
 func (*LoggedRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{18}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LoggedRequest) GetRevision() int64 {
@@ -1428,7 +1530,7 @@ type LoggedResponse struct {
 
 func (x *LoggedResponse) Reset() {
 	*x = LoggedResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[19]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1542,7 @@ func (x *LoggedResponse) String() string {
 func (*LoggedResponse) ProtoMessage() {}
 
 func (x *LoggedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[19]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1555,7 @@ func (x *LoggedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoggedResponse.ProtoReflect.Descriptor instead.
 func (*LoggedResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{19}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LoggedResponse) GetEntry() *LogEntry {
@@ -1487,7 +1589,7 @@ type UndoRequest struct {
 
 func (x *UndoRequest) Reset() {
 	*x = UndoRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[20]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1499,7 +1601,7 @@ func (x *UndoRequest) String() string {
 func (*UndoRequest) ProtoMessage() {}
 
 func (x *UndoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[20]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,7 +1614,7 @@ func (x *UndoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoRequest.ProtoReflect.Descriptor instead.
 func (*UndoRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{20}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *UndoRequest) GetRevision() int64 {
@@ -1554,7 +1656,7 @@ type UndoResponse struct {
 
 func (x *UndoResponse) Reset() {
 	*x = UndoResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[21]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1668,7 @@ func (x *UndoResponse) String() string {
 func (*UndoResponse) ProtoMessage() {}
 
 func (x *UndoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[21]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1681,7 @@ func (x *UndoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoResponse.ProtoReflect.Descriptor instead.
 func (*UndoResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{21}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *UndoResponse) GetPart() *ApplyResponse {
@@ -1600,7 +1702,7 @@ type LogRequest struct {
 
 func (x *LogRequest) Reset() {
 	*x = LogRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[22]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1612,7 +1714,7 @@ func (x *LogRequest) String() string {
 func (*LogRequest) ProtoMessage() {}
 
 func (x *LogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[22]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1625,7 +1727,7 @@ func (x *LogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRequest.ProtoReflect.Descriptor instead.
 func (*LogRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{22}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LogRequest) GetLimit() int32 {
@@ -1648,7 +1750,7 @@ type LogResponse struct {
 
 func (x *LogResponse) Reset() {
 	*x = LogResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[23]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1762,7 @@ func (x *LogResponse) String() string {
 func (*LogResponse) ProtoMessage() {}
 
 func (x *LogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[23]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1775,7 @@ func (x *LogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogResponse.ProtoReflect.Descriptor instead.
 func (*LogResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{23}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LogResponse) GetEntries() []*LogEntry {
@@ -1723,7 +1825,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[24]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +1837,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[24]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +1850,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{24}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LogEntry) GetRevision() int64 {
@@ -1849,7 +1951,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[25]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1861,7 +1963,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[25]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1874,7 +1976,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{25}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListRequest) GetGet() *GetRequest {
@@ -1906,7 +2008,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[26]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +2020,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[26]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +2033,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{26}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Page) GetSearch() string {
@@ -1968,7 +2070,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[27]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1980,7 +2082,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[27]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1993,7 +2095,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{27}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListResponse) GetPart() *GetResponse {
@@ -2022,7 +2124,7 @@ type ApplyAllRequest struct {
 
 func (x *ApplyAllRequest) Reset() {
 	*x = ApplyAllRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[28]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2034,7 +2136,7 @@ func (x *ApplyAllRequest) String() string {
 func (*ApplyAllRequest) ProtoMessage() {}
 
 func (x *ApplyAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[28]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2047,7 +2149,7 @@ func (x *ApplyAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyAllRequest.ProtoReflect.Descriptor instead.
 func (*ApplyAllRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{28}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ApplyAllRequest) GetPart() *ApplyRequest {
@@ -2068,7 +2170,7 @@ type ApplyAllResponse struct {
 
 func (x *ApplyAllResponse) Reset() {
 	*x = ApplyAllResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[29]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +2182,7 @@ func (x *ApplyAllResponse) String() string {
 func (*ApplyAllResponse) ProtoMessage() {}
 
 func (x *ApplyAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[29]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2093,7 +2195,7 @@ func (x *ApplyAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyAllResponse.ProtoReflect.Descriptor instead.
 func (*ApplyAllResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{29}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ApplyAllResponse) GetPart() *ApplyResponse {
@@ -2116,7 +2218,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2128,7 +2230,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2141,7 +2243,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{30}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *BackupRequest) GetKept() bool {
@@ -2182,7 +2284,7 @@ type BackupOrigin struct {
 
 func (x *BackupOrigin) Reset() {
 	*x = BackupOrigin{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2194,7 +2296,7 @@ func (x *BackupOrigin) String() string {
 func (*BackupOrigin) ProtoMessage() {}
 
 func (x *BackupOrigin) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2207,7 +2309,7 @@ func (x *BackupOrigin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupOrigin.ProtoReflect.Descriptor instead.
 func (*BackupOrigin) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{31}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *BackupOrigin) GetFormat() int32 {
@@ -2272,7 +2374,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2284,7 +2386,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2297,7 +2399,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{32}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *BackupResponse) GetOrigin() *BackupOrigin {
@@ -2334,7 +2436,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2448,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2461,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{33}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RestoreRequest) GetOrigin() *BackupOrigin {
@@ -2408,7 +2510,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2420,7 +2522,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2433,7 +2535,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{34}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RestoreResponse) GetPart() *ApplyResponse {
@@ -2452,7 +2554,7 @@ type AcceptRequest struct {
 
 func (x *AcceptRequest) Reset() {
 	*x = AcceptRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2464,7 +2566,7 @@ func (x *AcceptRequest) String() string {
 func (*AcceptRequest) ProtoMessage() {}
 
 func (x *AcceptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2477,7 +2579,7 @@ func (x *AcceptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptRequest.ProtoReflect.Descriptor instead.
 func (*AcceptRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{35}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{37}
 }
 
 // AcceptResponse is the answer of the call Accept.
@@ -2493,7 +2595,7 @@ type AcceptResponse struct {
 
 func (x *AcceptResponse) Reset() {
 	*x = AcceptResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2607,7 @@ func (x *AcceptResponse) String() string {
 func (*AcceptResponse) ProtoMessage() {}
 
 func (x *AcceptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2620,7 @@ func (x *AcceptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptResponse.ProtoReflect.Descriptor instead.
 func (*AcceptResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{36}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AcceptResponse) GetReason() string {
@@ -2554,7 +2656,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2566,7 +2668,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2579,7 +2681,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{37}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ApplyRequest) GetObjects() []*Object {
@@ -2625,7 +2727,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2637,7 +2739,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2650,7 +2752,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{38}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ApplyResponse) GetChanges() []*Change {
@@ -2689,7 +2791,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2701,7 +2803,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2714,7 +2816,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{39}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Change) GetAction() Action {
@@ -2751,7 +2853,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2763,7 +2865,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2776,7 +2878,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{40}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetRequest) GetKind() string {
@@ -2810,7 +2912,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2822,7 +2924,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2835,7 +2937,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{41}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetResponse) GetObjects() []*Object {
@@ -2885,7 +2987,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +2999,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +3012,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{42}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DeleteRequest) GetKind() string {
@@ -2963,7 +3065,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2975,7 +3077,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2988,7 +3090,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{43}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DeleteResponse) GetChange() *Change {
@@ -3062,7 +3164,7 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\n" +
 	"ImportHold\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\tR\x05token\"\x8c\x04\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\"\xb5\x04\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -3080,14 +3182,19 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\bwarnings\x18\x98\x01 \x03(\tR\bwarnings\x129\n" +
 	"\arenewal\x18\xa0\x01 \x01(\v2\x1e.postroad.directory.v1.RenewalR\arenewal\x12\x19\n" +
 	"\aforeign\x18\xb4\x01 \x01(\bR\aforeign\x129\n" +
-	"\abackups\x18\xaa\x01 \x01(\v2\x1e.postroad.directory.v1.BackupsR\abackups\"\xd2\x01\n" +
+	"\abackups\x18\xaa\x01 \x01(\v2\x1e.postroad.directory.v1.BackupsR\abackups\x12'\n" +
+	"\x0fstarted_unix_ms\x18\xc3\x01 \x01(\x03R\rstartedUnixMs\"\xd2\x01\n" +
 	"\aRenewal\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x123\n" +
 	"\x16issuer_expires_unix_ms\x18\x02 \x01(\x03R\x13issuerExpiresUnixMs\x12\x1b\n" +
 	"\tsigned_by\x18\x03 \x01(\tR\bsignedBy\x12$\n" +
 	"\x0eissued_unix_ms\x18\x04 \x01(\x03R\fissuedUnixMs\x12\x14\n" +
 	"\x05fault\x18\x05 \x01(\tR\x05fault\x12!\n" +
-	"\fissuer_fault\x18\x06 \x01(\tR\vissuerFault\"-\n" +
+	"\fissuer_fault\x18\x06 \x01(\tR\vissuerFault\"N\n" +
+	"\x14RestartMemberRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12&\n" +
+	"\x0fstarted_unix_ms\x18\x02 \x01(\x03R\rstartedUnixMs\"\x17\n" +
+	"\x15RestartMemberResponse\"-\n" +
 	"\x13RemoveMemberRequest\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\"i\n" +
 	"\x14RemoveMemberResponse\x127\n" +
@@ -3222,7 +3329,7 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\x0eACTION_CREATED\x10\x01\x12\x12\n" +
 	"\x0eACTION_CHANGED\x10\x02\x12\x14\n" +
 	"\x10ACTION_UNCHANGED\x10\x03\x12\x12\n" +
-	"\x0eACTION_DELETED\x10\x042\xb7\f\n" +
+	"\x0eACTION_DELETED\x10\x042\xa3\r\n" +
 	"\x10DirectoryService\x12R\n" +
 	"\x05Apply\x12#.postroad.directory.v1.ApplyRequest\x1a$.postroad.directory.v1.ApplyResponse\x12L\n" +
 	"\x03Get\x12!.postroad.directory.v1.GetRequest\x1a\".postroad.directory.v1.GetResponse\x12U\n" +
@@ -3234,7 +3341,8 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\aRestore\x12%.postroad.directory.v1.RestoreRequest\x1a&.postroad.directory.v1.RestoreResponse(\x010\x01\x12g\n" +
 	"\fRemoveMember\x12*.postroad.directory.v1.RemoveMemberRequest\x1a+.postroad.directory.v1.RemoveMemberResponse\x12a\n" +
 	"\n" +
-	"UseMembers\x12(.postroad.directory.v1.UseMembersRequest\x1a).postroad.directory.v1.UseMembersResponse\x12L\n" +
+	"UseMembers\x12(.postroad.directory.v1.UseMembersRequest\x1a).postroad.directory.v1.UseMembersResponse\x12j\n" +
+	"\rRestartMember\x12+.postroad.directory.v1.RestartMemberRequest\x1a,.postroad.directory.v1.RestartMemberResponse\x12L\n" +
 	"\x03Log\x12!.postroad.directory.v1.LogRequest\x1a\".postroad.directory.v1.LogResponse\x12W\n" +
 	"\x06Logged\x12$.postroad.directory.v1.LoggedRequest\x1a%.postroad.directory.v1.LoggedResponse0\x01\x12Q\n" +
 	"\x04Undo\x12\".postroad.directory.v1.UndoRequest\x1a#.postroad.directory.v1.UndoResponse0\x01\x12}\n" +
@@ -3256,7 +3364,7 @@ func file_postroad_directory_v1_service_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postroad_directory_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_postroad_directory_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_postroad_directory_v1_service_proto_goTypes = []any{
 	(Action)(0),                        // 0: postroad.directory.v1.Action
 	(*ApplyLabelledRequest)(nil),       // 1: postroad.directory.v1.ApplyLabelledRequest
@@ -3268,123 +3376,127 @@ var file_postroad_directory_v1_service_proto_goTypes = []any{
 	(*ImportHold)(nil),                 // 7: postroad.directory.v1.ImportHold
 	(*Member)(nil),                     // 8: postroad.directory.v1.Member
 	(*Renewal)(nil),                    // 9: postroad.directory.v1.Renewal
-	(*RemoveMemberRequest)(nil),        // 10: postroad.directory.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),       // 11: postroad.directory.v1.RemoveMemberResponse
-	(*UseMembersRequest)(nil),          // 12: postroad.directory.v1.UseMembersRequest
-	(*UseMembersResponse)(nil),         // 13: postroad.directory.v1.UseMembersResponse
-	(*ApplyProvisionallyRequest)(nil),  // 14: postroad.directory.v1.ApplyProvisionallyRequest
-	(*ApplyProvisionallyResponse)(nil), // 15: postroad.directory.v1.ApplyProvisionallyResponse
-	(*ConfirmRequest)(nil),             // 16: postroad.directory.v1.ConfirmRequest
-	(*ConfirmResponse)(nil),            // 17: postroad.directory.v1.ConfirmResponse
-	(*Unconfirmed)(nil),                // 18: postroad.directory.v1.Unconfirmed
-	(*LoggedRequest)(nil),              // 19: postroad.directory.v1.LoggedRequest
-	(*LoggedResponse)(nil),             // 20: postroad.directory.v1.LoggedResponse
-	(*UndoRequest)(nil),                // 21: postroad.directory.v1.UndoRequest
-	(*UndoResponse)(nil),               // 22: postroad.directory.v1.UndoResponse
-	(*LogRequest)(nil),                 // 23: postroad.directory.v1.LogRequest
-	(*LogResponse)(nil),                // 24: postroad.directory.v1.LogResponse
-	(*LogEntry)(nil),                   // 25: postroad.directory.v1.LogEntry
-	(*ListRequest)(nil),                // 26: postroad.directory.v1.ListRequest
-	(*Page)(nil),                       // 27: postroad.directory.v1.Page
-	(*ListResponse)(nil),               // 28: postroad.directory.v1.ListResponse
-	(*ApplyAllRequest)(nil),            // 29: postroad.directory.v1.ApplyAllRequest
-	(*ApplyAllResponse)(nil),           // 30: postroad.directory.v1.ApplyAllResponse
-	(*BackupRequest)(nil),              // 31: postroad.directory.v1.BackupRequest
-	(*BackupOrigin)(nil),               // 32: postroad.directory.v1.BackupOrigin
-	(*BackupResponse)(nil),             // 33: postroad.directory.v1.BackupResponse
-	(*RestoreRequest)(nil),             // 34: postroad.directory.v1.RestoreRequest
-	(*RestoreResponse)(nil),            // 35: postroad.directory.v1.RestoreResponse
-	(*AcceptRequest)(nil),              // 36: postroad.directory.v1.AcceptRequest
-	(*AcceptResponse)(nil),             // 37: postroad.directory.v1.AcceptResponse
-	(*ApplyRequest)(nil),               // 38: postroad.directory.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 39: postroad.directory.v1.ApplyResponse
-	(*Change)(nil),                     // 40: postroad.directory.v1.Change
-	(*GetRequest)(nil),                 // 41: postroad.directory.v1.GetRequest
-	(*GetResponse)(nil),                // 42: postroad.directory.v1.GetResponse
-	(*DeleteRequest)(nil),              // 43: postroad.directory.v1.DeleteRequest
-	(*DeleteResponse)(nil),             // 44: postroad.directory.v1.DeleteResponse
-	nil,                                // 45: postroad.directory.v1.ListResponse.TotalsEntry
-	(*HomeServerRule)(nil),             // 46: postroad.directory.v1.HomeServerRule
-	(*Recipient)(nil),                  // 47: postroad.directory.v1.Recipient
-	(*Contact)(nil),                    // 48: postroad.directory.v1.Contact
-	(*Backups)(nil),                    // 49: postroad.directory.v1.Backups
-	(*Object)(nil),                     // 50: postroad.directory.v1.Object
+	(*RestartMemberRequest)(nil),       // 10: postroad.directory.v1.RestartMemberRequest
+	(*RestartMemberResponse)(nil),      // 11: postroad.directory.v1.RestartMemberResponse
+	(*RemoveMemberRequest)(nil),        // 12: postroad.directory.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),       // 13: postroad.directory.v1.RemoveMemberResponse
+	(*UseMembersRequest)(nil),          // 14: postroad.directory.v1.UseMembersRequest
+	(*UseMembersResponse)(nil),         // 15: postroad.directory.v1.UseMembersResponse
+	(*ApplyProvisionallyRequest)(nil),  // 16: postroad.directory.v1.ApplyProvisionallyRequest
+	(*ApplyProvisionallyResponse)(nil), // 17: postroad.directory.v1.ApplyProvisionallyResponse
+	(*ConfirmRequest)(nil),             // 18: postroad.directory.v1.ConfirmRequest
+	(*ConfirmResponse)(nil),            // 19: postroad.directory.v1.ConfirmResponse
+	(*Unconfirmed)(nil),                // 20: postroad.directory.v1.Unconfirmed
+	(*LoggedRequest)(nil),              // 21: postroad.directory.v1.LoggedRequest
+	(*LoggedResponse)(nil),             // 22: postroad.directory.v1.LoggedResponse
+	(*UndoRequest)(nil),                // 23: postroad.directory.v1.UndoRequest
+	(*UndoResponse)(nil),               // 24: postroad.directory.v1.UndoResponse
+	(*LogRequest)(nil),                 // 25: postroad.directory.v1.LogRequest
+	(*LogResponse)(nil),                // 26: postroad.directory.v1.LogResponse
+	(*LogEntry)(nil),                   // 27: postroad.directory.v1.LogEntry
+	(*ListRequest)(nil),                // 28: postroad.directory.v1.ListRequest
+	(*Page)(nil),                       // 29: postroad.directory.v1.Page
+	(*ListResponse)(nil),               // 30: postroad.directory.v1.ListResponse
+	(*ApplyAllRequest)(nil),            // 31: postroad.directory.v1.ApplyAllRequest
+	(*ApplyAllResponse)(nil),           // 32: postroad.directory.v1.ApplyAllResponse
+	(*BackupRequest)(nil),              // 33: postroad.directory.v1.BackupRequest
+	(*BackupOrigin)(nil),               // 34: postroad.directory.v1.BackupOrigin
+	(*BackupResponse)(nil),             // 35: postroad.directory.v1.BackupResponse
+	(*RestoreRequest)(nil),             // 36: postroad.directory.v1.RestoreRequest
+	(*RestoreResponse)(nil),            // 37: postroad.directory.v1.RestoreResponse
+	(*AcceptRequest)(nil),              // 38: postroad.directory.v1.AcceptRequest
+	(*AcceptResponse)(nil),             // 39: postroad.directory.v1.AcceptResponse
+	(*ApplyRequest)(nil),               // 40: postroad.directory.v1.ApplyRequest
+	(*ApplyResponse)(nil),              // 41: postroad.directory.v1.ApplyResponse
+	(*Change)(nil),                     // 42: postroad.directory.v1.Change
+	(*GetRequest)(nil),                 // 43: postroad.directory.v1.GetRequest
+	(*GetResponse)(nil),                // 44: postroad.directory.v1.GetResponse
+	(*DeleteRequest)(nil),              // 45: postroad.directory.v1.DeleteRequest
+	(*DeleteResponse)(nil),             // 46: postroad.directory.v1.DeleteResponse
+	nil,                                // 47: postroad.directory.v1.ListResponse.TotalsEntry
+	(*HomeServerRule)(nil),             // 48: postroad.directory.v1.HomeServerRule
+	(*Recipient)(nil),                  // 49: postroad.directory.v1.Recipient
+	(*Contact)(nil),                    // 50: postroad.directory.v1.Contact
+	(*Backups)(nil),                    // 51: postroad.directory.v1.Backups
+	(*Object)(nil),                     // 52: postroad.directory.v1.Object
 }
 var file_postroad_directory_v1_service_proto_depIdxs = []int32{
-	38, // 0: postroad.directory.v1.ApplyLabelledRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	39, // 1: postroad.directory.v1.ApplyLabelledResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	40, // 0: postroad.directory.v1.ApplyLabelledRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	41, // 1: postroad.directory.v1.ApplyLabelledResponse.part:type_name -> postroad.directory.v1.ApplyResponse
 	4,  // 2: postroad.directory.v1.ImportRequest.entries:type_name -> postroad.directory.v1.ImportEntry
-	46, // 3: postroad.directory.v1.ImportRequest.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	47, // 4: postroad.directory.v1.ImportEntry.recipient:type_name -> postroad.directory.v1.Recipient
-	48, // 5: postroad.directory.v1.ImportEntry.elsewhere:type_name -> postroad.directory.v1.Contact
-	39, // 6: postroad.directory.v1.ImportResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	48, // 3: postroad.directory.v1.ImportRequest.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	49, // 4: postroad.directory.v1.ImportEntry.recipient:type_name -> postroad.directory.v1.Recipient
+	50, // 5: postroad.directory.v1.ImportEntry.elsewhere:type_name -> postroad.directory.v1.Contact
+	41, // 6: postroad.directory.v1.ImportResponse.part:type_name -> postroad.directory.v1.ApplyResponse
 	6,  // 7: postroad.directory.v1.ImportResponse.notes:type_name -> postroad.directory.v1.ImportNote
 	7,  // 8: postroad.directory.v1.ImportResponse.hold:type_name -> postroad.directory.v1.ImportHold
 	9,  // 9: postroad.directory.v1.Member.renewal:type_name -> postroad.directory.v1.Renewal
-	49, // 10: postroad.directory.v1.Member.backups:type_name -> postroad.directory.v1.Backups
+	51, // 10: postroad.directory.v1.Member.backups:type_name -> postroad.directory.v1.Backups
 	8,  // 11: postroad.directory.v1.RemoveMemberResponse.removed:type_name -> postroad.directory.v1.Member
-	38, // 12: postroad.directory.v1.ApplyProvisionallyRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	39, // 13: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	18, // 14: postroad.directory.v1.ConfirmResponse.confirmed:type_name -> postroad.directory.v1.Unconfirmed
-	25, // 15: postroad.directory.v1.LoggedResponse.entry:type_name -> postroad.directory.v1.LogEntry
-	40, // 16: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
-	39, // 17: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	25, // 18: postroad.directory.v1.LogResponse.entries:type_name -> postroad.directory.v1.LogEntry
-	18, // 19: postroad.directory.v1.LogResponse.unconfirmed:type_name -> postroad.directory.v1.Unconfirmed
-	41, // 20: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
-	27, // 21: postroad.directory.v1.ListRequest.page:type_name -> postroad.directory.v1.Page
-	42, // 22: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
-	45, // 23: postroad.directory.v1.ListResponse.totals:type_name -> postroad.directory.v1.ListResponse.TotalsEntry
-	38, // 24: postroad.directory.v1.ApplyAllRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	39, // 25: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	32, // 26: postroad.directory.v1.BackupResponse.origin:type_name -> postroad.directory.v1.BackupOrigin
-	50, // 27: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
-	32, // 28: postroad.directory.v1.RestoreRequest.origin:type_name -> postroad.directory.v1.BackupOrigin
-	50, // 29: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
-	39, // 30: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	50, // 31: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
-	40, // 32: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
+	40, // 12: postroad.directory.v1.ApplyProvisionallyRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	41, // 13: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	20, // 14: postroad.directory.v1.ConfirmResponse.confirmed:type_name -> postroad.directory.v1.Unconfirmed
+	27, // 15: postroad.directory.v1.LoggedResponse.entry:type_name -> postroad.directory.v1.LogEntry
+	42, // 16: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
+	41, // 17: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	27, // 18: postroad.directory.v1.LogResponse.entries:type_name -> postroad.directory.v1.LogEntry
+	20, // 19: postroad.directory.v1.LogResponse.unconfirmed:type_name -> postroad.directory.v1.Unconfirmed
+	43, // 20: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
+	29, // 21: postroad.directory.v1.ListRequest.page:type_name -> postroad.directory.v1.Page
+	44, // 22: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
+	47, // 23: postroad.directory.v1.ListResponse.totals:type_name -> postroad.directory.v1.ListResponse.TotalsEntry
+	40, // 24: postroad.directory.v1.ApplyAllRequest.part:type_name -> postroad.directory.v1.ApplyRequest
+	41, // 25: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	34, // 26: postroad.directory.v1.BackupResponse.origin:type_name -> postroad.directory.v1.BackupOrigin
+	52, // 27: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
+	34, // 28: postroad.directory.v1.RestoreRequest.origin:type_name -> postroad.directory.v1.BackupOrigin
+	52, // 29: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
+	41, // 30: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	52, // 31: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
+	42, // 32: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
 	0,  // 33: postroad.directory.v1.Change.action:type_name -> postroad.directory.v1.Action
-	50, // 34: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
-	50, // 35: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
-	50, // 36: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
-	40, // 37: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
-	38, // 38: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
-	41, // 39: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
-	43, // 40: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
-	36, // 41: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
-	26, // 42: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
-	29, // 43: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
-	31, // 44: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
-	34, // 45: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
-	10, // 46: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
-	12, // 47: postroad.directory.v1.DirectoryService.UseMembers:input_type -> postroad.directory.v1.UseMembersRequest
-	23, // 48: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
-	19, // 49: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
-	21, // 50: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
-	14, // 51: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
-	16, // 52: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
-	1,  // 53: postroad.directory.v1.DirectoryService.ApplyLabelled:input_type -> postroad.directory.v1.ApplyLabelledRequest
-	3,  // 54: postroad.directory.v1.DirectoryService.Import:input_type -> postroad.directory.v1.ImportRequest
-	39, // 55: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
-	42, // 56: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
-	44, // 57: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
-	37, // 58: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
-	28, // 59: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
-	30, // 60: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
-	33, // 61: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
-	35, // 62: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
-	11, // 63: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
-	13, // 64: postroad.directory.v1.DirectoryService.UseMembers:output_type -> postroad.directory.v1.UseMembersResponse
-	24, // 65: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
-	20, // 66: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
-	22, // 67: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
-	15, // 68: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
-	17, // 69: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
-	2,  // 70: postroad.directory.v1.DirectoryService.ApplyLabelled:output_type -> postroad.directory.v1.ApplyLabelledResponse
-	5,  // 71: postroad.directory.v1.DirectoryService.Import:output_type -> postroad.directory.v1.ImportResponse
-	55, // [55:72] is the sub-list for method output_type
-	38, // [38:55] is the sub-list for method input_type
+	52, // 34: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
+	52, // 35: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
+	52, // 36: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
+	42, // 37: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
+	40, // 38: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
+	43, // 39: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
+	45, // 40: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
+	38, // 41: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
+	28, // 42: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
+	31, // 43: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
+	33, // 44: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
+	36, // 45: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
+	12, // 46: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
+	14, // 47: postroad.directory.v1.DirectoryService.UseMembers:input_type -> postroad.directory.v1.UseMembersRequest
+	10, // 48: postroad.directory.v1.DirectoryService.RestartMember:input_type -> postroad.directory.v1.RestartMemberRequest
+	25, // 49: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
+	21, // 50: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
+	23, // 51: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
+	16, // 52: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
+	18, // 53: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
+	1,  // 54: postroad.directory.v1.DirectoryService.ApplyLabelled:input_type -> postroad.directory.v1.ApplyLabelledRequest
+	3,  // 55: postroad.directory.v1.DirectoryService.Import:input_type -> postroad.directory.v1.ImportRequest
+	41, // 56: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
+	44, // 57: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
+	46, // 58: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
+	39, // 59: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
+	30, // 60: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
+	32, // 61: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
+	35, // 62: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
+	37, // 63: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
+	13, // 64: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
+	15, // 65: postroad.directory.v1.DirectoryService.UseMembers:output_type -> postroad.directory.v1.UseMembersResponse
+	11, // 66: postroad.directory.v1.DirectoryService.RestartMember:output_type -> postroad.directory.v1.RestartMemberResponse
+	26, // 67: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
+	22, // 68: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
+	24, // 69: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
+	17, // 70: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
+	19, // 71: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
+	2,  // 72: postroad.directory.v1.DirectoryService.ApplyLabelled:output_type -> postroad.directory.v1.ApplyLabelledResponse
+	5,  // 73: postroad.directory.v1.DirectoryService.Import:output_type -> postroad.directory.v1.ImportResponse
+	56, // [56:74] is the sub-list for method output_type
+	38, // [38:56] is the sub-list for method input_type
 	38, // [38:38] is the sub-list for extension type_name
 	38, // [38:38] is the sub-list for extension extendee
 	0,  // [0:38] is the sub-list for field type_name
@@ -3397,14 +3509,14 @@ func file_postroad_directory_v1_service_proto_init() {
 	}
 	file_postroad_directory_v1_directory_proto_init()
 	file_postroad_directory_v1_recovery_proto_init()
-	file_postroad_directory_v1_service_proto_msgTypes[24].OneofWrappers = []any{}
+	file_postroad_directory_v1_service_proto_msgTypes[26].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_service_proto_rawDesc), len(file_postroad_directory_v1_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   45,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

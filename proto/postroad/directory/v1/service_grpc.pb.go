@@ -29,6 +29,7 @@ const (
 	DirectoryService_Restore_FullMethodName            = "/postroad.directory.v1.DirectoryService/Restore"
 	DirectoryService_RemoveMember_FullMethodName       = "/postroad.directory.v1.DirectoryService/RemoveMember"
 	DirectoryService_UseMembers_FullMethodName         = "/postroad.directory.v1.DirectoryService/UseMembers"
+	DirectoryService_RestartMember_FullMethodName      = "/postroad.directory.v1.DirectoryService/RestartMember"
 	DirectoryService_Log_FullMethodName                = "/postroad.directory.v1.DirectoryService/Log"
 	DirectoryService_Logged_FullMethodName             = "/postroad.directory.v1.DirectoryService/Logged"
 	DirectoryService_Undo_FullMethodName               = "/postroad.directory.v1.DirectoryService/Undo"
@@ -68,6 +69,8 @@ type DirectoryServiceClient interface {
 	// UseMembers tells the asked node of members of etcd that it does not know, after all those that
 	// it knew were lost. The node still checks that their configuration continues its own.
 	UseMembers(ctx context.Context, in *UseMembersRequest, opts ...grpc.CallOption) (*UseMembersResponse, error)
+	// RestartMember makes a member of etcd stop and start again. It answers before the member stops.
+	RestartMember(ctx context.Context, in *RestartMemberRequest, opts ...grpc.CallOption) (*RestartMemberResponse, error)
 	// Log returns the last changes of the configuration, newest first.
 	Log(ctx context.Context, in *LogRequest, opts ...grpc.CallOption) (*LogResponse, error)
 	// Logged returns the objects of one change, as they were before and after it.
@@ -219,6 +222,16 @@ func (c *directoryServiceClient) UseMembers(ctx context.Context, in *UseMembersR
 	return out, nil
 }
 
+func (c *directoryServiceClient) RestartMember(ctx context.Context, in *RestartMemberRequest, opts ...grpc.CallOption) (*RestartMemberResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestartMemberResponse)
+	err := c.cc.Invoke(ctx, DirectoryService_RestartMember_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *directoryServiceClient) Log(ctx context.Context, in *LogRequest, opts ...grpc.CallOption) (*LogResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(LogResponse)
@@ -346,6 +359,8 @@ type DirectoryServiceServer interface {
 	// UseMembers tells the asked node of members of etcd that it does not know, after all those that
 	// it knew were lost. The node still checks that their configuration continues its own.
 	UseMembers(context.Context, *UseMembersRequest) (*UseMembersResponse, error)
+	// RestartMember makes a member of etcd stop and start again. It answers before the member stops.
+	RestartMember(context.Context, *RestartMemberRequest) (*RestartMemberResponse, error)
 	// Log returns the last changes of the configuration, newest first.
 	Log(context.Context, *LogRequest) (*LogResponse, error)
 	// Logged returns the objects of one change, as they were before and after it.
@@ -402,6 +417,9 @@ func (UnimplementedDirectoryServiceServer) RemoveMember(context.Context, *Remove
 }
 func (UnimplementedDirectoryServiceServer) UseMembers(context.Context, *UseMembersRequest) (*UseMembersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method UseMembers not implemented")
+}
+func (UnimplementedDirectoryServiceServer) RestartMember(context.Context, *RestartMemberRequest) (*RestartMemberResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RestartMember not implemented")
 }
 func (UnimplementedDirectoryServiceServer) Log(context.Context, *LogRequest) (*LogResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Log not implemented")
@@ -589,6 +607,24 @@ func _DirectoryService_UseMembers_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DirectoryService_RestartMember_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestartMemberRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DirectoryServiceServer).RestartMember(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DirectoryService_RestartMember_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DirectoryServiceServer).RestartMember(ctx, req.(*RestartMemberRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DirectoryService_Log_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(LogRequest)
 	if err := dec(in); err != nil {
@@ -698,6 +734,10 @@ var DirectoryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "UseMembers",
 			Handler:    _DirectoryService_UseMembers_Handler,
+		},
+		{
+			MethodName: "RestartMember",
+			Handler:    _DirectoryService_RestartMember_Handler,
 		},
 		{
 			MethodName: "Log",

@@ -9,6 +9,7 @@
 package doctorv1
 
 import (
+	v1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -475,7 +476,9 @@ type MayStopResponse struct {
 	// The findings are ordered as in ExamineResponse.
 	Findings []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
 	// These nodes did not answer, for the reason given.
-	Missing       map[string]string `protobuf:"bytes,4,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Missing map[string]string `protobuf:"bytes,4,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// These members of etcd run on the node's host.
+	Members       []*v1.Member `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -538,11 +541,18 @@ func (x *MayStopResponse) GetMissing() map[string]string {
 	return nil
 }
 
+func (x *MayStopResponse) GetMembers() []*v1.Member {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
 var File_postroad_doctor_v1_doctor_proto protoreflect.FileDescriptor
 
 const file_postroad_doctor_v1_doctor_proto_rawDesc = "" +
 	"\n" +
-	"\x1fpostroad/doctor/v1/doctor.proto\x12\x12postroad.doctor.v1\"E\n" +
+	"\x1fpostroad/doctor/v1/doctor.proto\x12\x12postroad.doctor.v1\x1a#postroad/directory/v1/service.proto\"E\n" +
 	"\x0eExamineRequest\x12\x1b\n" +
 	"\tall_nodes\x18\x01 \x01(\bR\ballNodes\x12\x16\n" +
 	"\x06checks\x18\x02 \x03(\tR\x06checks\"\xca\x02\n" +
@@ -570,12 +580,13 @@ const file_postroad_doctor_v1_doctor_proto_rawDesc = "" +
 	"depends_on\x18\n" +
 	" \x03(\tR\tdependsOn\"$\n" +
 	"\x0eMayStopRequest\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"\x81\x02\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\xba\x02\n" +
 	"\x0fMayStopResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x19\n" +
 	"\bmay_stop\x18\x02 \x01(\bR\amayStop\x127\n" +
 	"\bfindings\x18\x03 \x03(\v2\x1b.postroad.doctor.v1.FindingR\bfindings\x12J\n" +
-	"\amissing\x18\x04 \x03(\v20.postroad.doctor.v1.MayStopResponse.MissingEntryR\amissing\x1a:\n" +
+	"\amissing\x18\x04 \x03(\v20.postroad.doctor.v1.MayStopResponse.MissingEntryR\amissing\x127\n" +
+	"\amembers\x18\x05 \x03(\v2\x1d.postroad.directory.v1.MemberR\amembers\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*j\n" +
@@ -620,6 +631,7 @@ var file_postroad_doctor_v1_doctor_proto_goTypes = []any{
 	(*MayStopResponse)(nil), // 6: postroad.doctor.v1.MayStopResponse
 	nil,                     // 7: postroad.doctor.v1.ExamineResponse.MissingEntry
 	nil,                     // 8: postroad.doctor.v1.MayStopResponse.MissingEntry
+	(*v1.Member)(nil),       // 9: postroad.directory.v1.Member
 }
 var file_postroad_doctor_v1_doctor_proto_depIdxs = []int32{
 	4, // 0: postroad.doctor.v1.ExamineResponse.findings:type_name -> postroad.doctor.v1.Finding
@@ -628,15 +640,16 @@ var file_postroad_doctor_v1_doctor_proto_depIdxs = []int32{
 	1, // 3: postroad.doctor.v1.Finding.result:type_name -> postroad.doctor.v1.Result
 	4, // 4: postroad.doctor.v1.MayStopResponse.findings:type_name -> postroad.doctor.v1.Finding
 	8, // 5: postroad.doctor.v1.MayStopResponse.missing:type_name -> postroad.doctor.v1.MayStopResponse.MissingEntry
-	2, // 6: postroad.doctor.v1.DoctorService.Examine:input_type -> postroad.doctor.v1.ExamineRequest
-	5, // 7: postroad.doctor.v1.DoctorService.MayStop:input_type -> postroad.doctor.v1.MayStopRequest
-	3, // 8: postroad.doctor.v1.DoctorService.Examine:output_type -> postroad.doctor.v1.ExamineResponse
-	6, // 9: postroad.doctor.v1.DoctorService.MayStop:output_type -> postroad.doctor.v1.MayStopResponse
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	9, // 6: postroad.doctor.v1.MayStopResponse.members:type_name -> postroad.directory.v1.Member
+	2, // 7: postroad.doctor.v1.DoctorService.Examine:input_type -> postroad.doctor.v1.ExamineRequest
+	5, // 8: postroad.doctor.v1.DoctorService.MayStop:input_type -> postroad.doctor.v1.MayStopRequest
+	3, // 9: postroad.doctor.v1.DoctorService.Examine:output_type -> postroad.doctor.v1.ExamineResponse
+	6, // 10: postroad.doctor.v1.DoctorService.MayStop:output_type -> postroad.doctor.v1.MayStopResponse
+	9, // [9:11] is the sub-list for method output_type
+	7, // [7:9] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_postroad_doctor_v1_doctor_proto_init() }

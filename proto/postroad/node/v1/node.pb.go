@@ -301,6 +301,117 @@ func (x *Passport) GetRewriteTrail() []byte {
 	return nil
 }
 
+// RestartRequest is the request of the call Restart.
+type RestartRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the node.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The name of the person who asks, for the log. The name in the caller's certificate takes
+	// precedence.
+	By string `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`
+	// True to check only that the node can be restarted.
+	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestartRequest) Reset() {
+	*x = RestartRequest{}
+	mi := &file_postroad_node_v1_node_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestartRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestartRequest) ProtoMessage() {}
+
+func (x *RestartRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_node_v1_node_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestartRequest.ProtoReflect.Descriptor instead.
+func (*RestartRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RestartRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RestartRequest) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *RestartRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// RestartResponse is the answer of the call Restart.
+type RestartResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time when the process that stops was started, in milliseconds since 1970.
+	StartedUnixMs int64 `protobuf:"varint,1,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestartResponse) Reset() {
+	*x = RestartResponse{}
+	mi := &file_postroad_node_v1_node_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestartResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestartResponse) ProtoMessage() {}
+
+func (x *RestartResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_node_v1_node_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestartResponse.ProtoReflect.Descriptor instead.
+func (*RestartResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RestartResponse) GetStartedUnixMs() int64 {
+	if x != nil {
+		return x.StartedUnixMs
+	}
+	return 0
+}
+
 // TakeOverRequest is the request of the call TakeOver.
 type TakeOverRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -319,7 +430,7 @@ type TakeOverRequest struct {
 
 func (x *TakeOverRequest) Reset() {
 	*x = TakeOverRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[1]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -331,7 +442,7 @@ func (x *TakeOverRequest) String() string {
 func (*TakeOverRequest) ProtoMessage() {}
 
 func (x *TakeOverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[1]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -344,7 +455,7 @@ func (x *TakeOverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeOverRequest.ProtoReflect.Descriptor instead.
 func (*TakeOverRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{1}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TakeOverRequest) GetNode() string {
@@ -392,7 +503,7 @@ type TakeOverResponse struct {
 
 func (x *TakeOverResponse) Reset() {
 	*x = TakeOverResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[2]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -404,7 +515,7 @@ func (x *TakeOverResponse) String() string {
 func (*TakeOverResponse) ProtoMessage() {}
 
 func (x *TakeOverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[2]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -417,7 +528,7 @@ func (x *TakeOverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeOverResponse.ProtoReflect.Descriptor instead.
 func (*TakeOverResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{2}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *TakeOverResponse) GetNode() string {
@@ -462,7 +573,7 @@ type AcceptLossRequest struct {
 
 func (x *AcceptLossRequest) Reset() {
 	*x = AcceptLossRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[3]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -474,7 +585,7 @@ func (x *AcceptLossRequest) String() string {
 func (*AcceptLossRequest) ProtoMessage() {}
 
 func (x *AcceptLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[3]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -487,7 +598,7 @@ func (x *AcceptLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptLossRequest.ProtoReflect.Descriptor instead.
 func (*AcceptLossRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{3}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AcceptLossRequest) GetNode() string {
@@ -519,7 +630,7 @@ type AcceptLossResponse struct {
 
 func (x *AcceptLossResponse) Reset() {
 	*x = AcceptLossResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[4]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -531,7 +642,7 @@ func (x *AcceptLossResponse) String() string {
 func (*AcceptLossResponse) ProtoMessage() {}
 
 func (x *AcceptLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[4]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -544,7 +655,7 @@ func (x *AcceptLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptLossResponse.ProtoReflect.Descriptor instead.
 func (*AcceptLossResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{4}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AcceptLossResponse) GetNode() string {
@@ -579,7 +690,7 @@ type LedgerRequest struct {
 
 func (x *LedgerRequest) Reset() {
 	*x = LedgerRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[5]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +702,7 @@ func (x *LedgerRequest) String() string {
 func (*LedgerRequest) ProtoMessage() {}
 
 func (x *LedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[5]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +715,7 @@ func (x *LedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerRequest.ProtoReflect.Descriptor instead.
 func (*LedgerRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{5}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LedgerRequest) GetAllNodes() bool {
@@ -627,7 +738,7 @@ type LedgerResponse struct {
 
 func (x *LedgerResponse) Reset() {
 	*x = LedgerResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[6]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +750,7 @@ func (x *LedgerResponse) String() string {
 func (*LedgerResponse) ProtoMessage() {}
 
 func (x *LedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[6]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +763,7 @@ func (x *LedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerResponse.ProtoReflect.Descriptor instead.
 func (*LedgerResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{6}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LedgerResponse) GetNodes() []*NodeLedger {
@@ -703,7 +814,7 @@ type NodeLedger struct {
 
 func (x *NodeLedger) Reset() {
 	*x = NodeLedger{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[7]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +826,7 @@ func (x *NodeLedger) String() string {
 func (*NodeLedger) ProtoMessage() {}
 
 func (x *NodeLedger) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[7]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +839,7 @@ func (x *NodeLedger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLedger.ProtoReflect.Descriptor instead.
 func (*NodeLedger) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{7}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NodeLedger) GetNode() string {
@@ -825,7 +936,7 @@ type LedgerLine struct {
 
 func (x *LedgerLine) Reset() {
 	*x = LedgerLine{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[8]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +948,7 @@ func (x *LedgerLine) String() string {
 func (*LedgerLine) ProtoMessage() {}
 
 func (x *LedgerLine) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[8]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +961,7 @@ func (x *LedgerLine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerLine.ProtoReflect.Descriptor instead.
 func (*LedgerLine) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{8}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LedgerLine) GetName() string {
@@ -896,7 +1007,7 @@ type ObjectsRequest struct {
 
 func (x *ObjectsRequest) Reset() {
 	*x = ObjectsRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[9]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +1019,7 @@ func (x *ObjectsRequest) String() string {
 func (*ObjectsRequest) ProtoMessage() {}
 
 func (x *ObjectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[9]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +1032,7 @@ func (x *ObjectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectsRequest.ProtoReflect.Descriptor instead.
 func (*ObjectsRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{9}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ObjectsRequest) GetKind() string {
@@ -958,7 +1069,7 @@ type ObjectsResponse struct {
 
 func (x *ObjectsResponse) Reset() {
 	*x = ObjectsResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[10]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +1081,7 @@ func (x *ObjectsResponse) String() string {
 func (*ObjectsResponse) ProtoMessage() {}
 
 func (x *ObjectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[10]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +1094,7 @@ func (x *ObjectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectsResponse.ProtoReflect.Descriptor instead.
 func (*ObjectsResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{10}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ObjectsResponse) GetObjects() []*ObjectStatus {
@@ -1040,7 +1151,7 @@ type ObjectStatus struct {
 
 func (x *ObjectStatus) Reset() {
 	*x = ObjectStatus{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[11]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1052,7 +1163,7 @@ func (x *ObjectStatus) String() string {
 func (*ObjectStatus) ProtoMessage() {}
 
 func (x *ObjectStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[11]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1065,7 +1176,7 @@ func (x *ObjectStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectStatus.ProtoReflect.Descriptor instead.
 func (*ObjectStatus) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{11}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ObjectStatus) GetNode() string {
@@ -1183,7 +1294,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[12]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1195,7 +1306,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[12]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1208,7 +1319,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{12}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Certificate) GetFile() string {
@@ -1248,7 +1359,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[13]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1260,7 +1371,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[13]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1273,7 +1384,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{13}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{15}
 }
 
 // StatusResponse is the state of one node.
@@ -1342,7 +1453,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[14]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1465,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[14]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1478,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{14}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -1577,7 +1688,7 @@ type CertificateInUse struct {
 
 func (x *CertificateInUse) Reset() {
 	*x = CertificateInUse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[15]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +1700,7 @@ func (x *CertificateInUse) String() string {
 func (*CertificateInUse) ProtoMessage() {}
 
 func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[15]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +1713,7 @@ func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateInUse.ProtoReflect.Descriptor instead.
 func (*CertificateInUse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{15}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CertificateInUse) GetUse() string {
@@ -1650,7 +1761,7 @@ type LostSpool struct {
 
 func (x *LostSpool) Reset() {
 	*x = LostSpool{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[16]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1773,7 @@ func (x *LostSpool) String() string {
 func (*LostSpool) ProtoMessage() {}
 
 func (x *LostSpool) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[16]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1786,7 @@ func (x *LostSpool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostSpool.ProtoReflect.Descriptor instead.
 func (*LostSpool) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{16}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LostSpool) GetSpool() []byte {
@@ -1744,7 +1855,7 @@ type SecondCopyStatus struct {
 
 func (x *SecondCopyStatus) Reset() {
 	*x = SecondCopyStatus{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1867,7 @@ func (x *SecondCopyStatus) String() string {
 func (*SecondCopyStatus) ProtoMessage() {}
 
 func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1880,7 @@ func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondCopyStatus.ProtoReflect.Descriptor instead.
 func (*SecondCopyStatus) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SecondCopyStatus) GetMode() string {
@@ -1880,7 +1991,7 @@ type Keeper struct {
 
 func (x *Keeper) Reset() {
 	*x = Keeper{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +2003,7 @@ func (x *Keeper) String() string {
 func (*Keeper) ProtoMessage() {}
 
 func (x *Keeper) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2016,7 @@ func (x *Keeper) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keeper.ProtoReflect.Descriptor instead.
 func (*Keeper) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Keeper) GetNode() string {
@@ -1959,7 +2070,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2082,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2095,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Owner) GetNode() string {
@@ -2053,7 +2164,7 @@ type Taken struct {
 
 func (x *Taken) Reset() {
 	*x = Taken{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2176,7 @@ func (x *Taken) String() string {
 func (*Taken) ProtoMessage() {}
 
 func (x *Taken) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2189,7 @@ func (x *Taken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Taken.ProtoReflect.Descriptor instead.
 func (*Taken) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Taken) GetSpool() []byte {
@@ -2124,7 +2235,7 @@ type ClosedMailPort struct {
 
 func (x *ClosedMailPort) Reset() {
 	*x = ClosedMailPort{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2136,7 +2247,7 @@ func (x *ClosedMailPort) String() string {
 func (*ClosedMailPort) ProtoMessage() {}
 
 func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2149,7 +2260,7 @@ func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedMailPort.ProtoReflect.Descriptor instead.
 func (*ClosedMailPort) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ClosedMailPort) GetNode() string {
@@ -2193,7 +2304,7 @@ type Pressure struct {
 
 func (x *Pressure) Reset() {
 	*x = Pressure{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2316,7 @@ func (x *Pressure) String() string {
 func (*Pressure) ProtoMessage() {}
 
 func (x *Pressure) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2329,7 @@ func (x *Pressure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pressure.ProtoReflect.Descriptor instead.
 func (*Pressure) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Pressure) GetResource() string {
@@ -2269,7 +2380,7 @@ type BootEvent struct {
 
 func (x *BootEvent) Reset() {
 	*x = BootEvent{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2281,7 +2392,7 @@ func (x *BootEvent) String() string {
 func (*BootEvent) ProtoMessage() {}
 
 func (x *BootEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2294,7 +2405,7 @@ func (x *BootEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootEvent.ProtoReflect.Descriptor instead.
 func (*BootEvent) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *BootEvent) GetName() string {
@@ -2320,7 +2431,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2332,7 +2443,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2345,7 +2456,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 // NodesResponse is the answer of the call Nodes.
@@ -2363,7 +2474,7 @@ type NodesResponse struct {
 
 func (x *NodesResponse) Reset() {
 	*x = NodesResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2375,7 +2486,7 @@ func (x *NodesResponse) String() string {
 func (*NodesResponse) ProtoMessage() {}
 
 func (x *NodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2388,7 +2499,7 @@ func (x *NodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesResponse.ProtoReflect.Descriptor instead.
 func (*NodesResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodesResponse) GetNodes() []*StatusResponse {
@@ -2449,7 +2560,13 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"taken_over\x18n \x01(\bR\ttakenOver\x12)\n" +
 	"\x10reports_to_local\x18\x8c\x01 \x01(\tR\x0ereportsToLocal\x12+\n" +
 	"\x11reports_to_domain\x18\x8d\x01 \x01(\tR\x0freportsToDomain\x12$\n" +
-	"\rrewrite_trail\x18\xf7\x01 \x01(\fR\frewriteTrail\"k\n" +
+	"\rrewrite_trail\x18\xf7\x01 \x01(\fR\frewriteTrail\"M\n" +
+	"\x0eRestartRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
+	"\x02by\x18\x02 \x01(\tR\x02by\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"9\n" +
+	"\x0fRestartResponse\x12&\n" +
+	"\x0fstarted_unix_ms\x18\x01 \x01(\x03R\rstartedUnixMs\"k\n" +
 	"\x0fTakeOverRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\tR\x02by\x12\x17\n" +
@@ -2640,7 +2757,7 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x04etcd\x18\x03 \x03(\v2\x1d.postroad.directory.v1.MemberR\x04etcd\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\xed\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\xbd\x04\n" +
 	"\vNodeService\x12K\n" +
 	"\x06Status\x12\x1f.postroad.node.v1.StatusRequest\x1a .postroad.node.v1.StatusResponse\x12H\n" +
 	"\x05Nodes\x12\x1e.postroad.node.v1.NodesRequest\x1a\x1f.postroad.node.v1.NodesResponse\x12N\n" +
@@ -2648,7 +2765,8 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x06Ledger\x12\x1f.postroad.node.v1.LedgerRequest\x1a .postroad.node.v1.LedgerResponse\x12W\n" +
 	"\n" +
 	"AcceptLoss\x12#.postroad.node.v1.AcceptLossRequest\x1a$.postroad.node.v1.AcceptLossResponse\x12Q\n" +
-	"\bTakeOver\x12!.postroad.node.v1.TakeOverRequest\x1a\".postroad.node.v1.TakeOverResponseB<Z:github.com/postroad/postroad/proto/postroad/node/v1;nodev1b\x06proto3"
+	"\bTakeOver\x12!.postroad.node.v1.TakeOverRequest\x1a\".postroad.node.v1.TakeOverResponse\x12N\n" +
+	"\aRestart\x12 .postroad.node.v1.RestartRequest\x1a!.postroad.node.v1.RestartResponseB<Z:github.com/postroad/postroad/proto/postroad/node/v1;nodev1b\x06proto3"
 
 var (
 	file_postroad_node_v1_node_proto_rawDescOnce sync.Once
@@ -2662,85 +2780,89 @@ func file_postroad_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_postroad_node_v1_node_proto_rawDescData
 }
 
-var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_postroad_node_v1_node_proto_goTypes = []any{
 	(*Passport)(nil),           // 0: postroad.node.v1.Passport
-	(*TakeOverRequest)(nil),    // 1: postroad.node.v1.TakeOverRequest
-	(*TakeOverResponse)(nil),   // 2: postroad.node.v1.TakeOverResponse
-	(*AcceptLossRequest)(nil),  // 3: postroad.node.v1.AcceptLossRequest
-	(*AcceptLossResponse)(nil), // 4: postroad.node.v1.AcceptLossResponse
-	(*LedgerRequest)(nil),      // 5: postroad.node.v1.LedgerRequest
-	(*LedgerResponse)(nil),     // 6: postroad.node.v1.LedgerResponse
-	(*NodeLedger)(nil),         // 7: postroad.node.v1.NodeLedger
-	(*LedgerLine)(nil),         // 8: postroad.node.v1.LedgerLine
-	(*ObjectsRequest)(nil),     // 9: postroad.node.v1.ObjectsRequest
-	(*ObjectsResponse)(nil),    // 10: postroad.node.v1.ObjectsResponse
-	(*ObjectStatus)(nil),       // 11: postroad.node.v1.ObjectStatus
-	(*Certificate)(nil),        // 12: postroad.node.v1.Certificate
-	(*StatusRequest)(nil),      // 13: postroad.node.v1.StatusRequest
-	(*StatusResponse)(nil),     // 14: postroad.node.v1.StatusResponse
-	(*CertificateInUse)(nil),   // 15: postroad.node.v1.CertificateInUse
-	(*LostSpool)(nil),          // 16: postroad.node.v1.LostSpool
-	(*SecondCopyStatus)(nil),   // 17: postroad.node.v1.SecondCopyStatus
-	(*Keeper)(nil),             // 18: postroad.node.v1.Keeper
-	(*Owner)(nil),              // 19: postroad.node.v1.Owner
-	(*Taken)(nil),              // 20: postroad.node.v1.Taken
-	(*ClosedMailPort)(nil),     // 21: postroad.node.v1.ClosedMailPort
-	(*Pressure)(nil),           // 22: postroad.node.v1.Pressure
-	(*BootEvent)(nil),          // 23: postroad.node.v1.BootEvent
-	(*NodesRequest)(nil),       // 24: postroad.node.v1.NodesRequest
-	(*NodesResponse)(nil),      // 25: postroad.node.v1.NodesResponse
-	nil,                        // 26: postroad.node.v1.TakeOverResponse.TakenOverEntry
-	nil,                        // 27: postroad.node.v1.TakeOverResponse.MissingEntry
-	nil,                        // 28: postroad.node.v1.TakeOverResponse.EarlierEntry
-	nil,                        // 29: postroad.node.v1.LedgerResponse.MissingEntry
-	nil,                        // 30: postroad.node.v1.ObjectsResponse.MissingEntry
-	nil,                        // 31: postroad.node.v1.LostSpool.TakenOverEntry
-	nil,                        // 32: postroad.node.v1.NodesResponse.MissingEntry
-	(*v1.Renewal)(nil),         // 33: postroad.directory.v1.Renewal
-	(*v1.Member)(nil),          // 34: postroad.directory.v1.Member
+	(*RestartRequest)(nil),     // 1: postroad.node.v1.RestartRequest
+	(*RestartResponse)(nil),    // 2: postroad.node.v1.RestartResponse
+	(*TakeOverRequest)(nil),    // 3: postroad.node.v1.TakeOverRequest
+	(*TakeOverResponse)(nil),   // 4: postroad.node.v1.TakeOverResponse
+	(*AcceptLossRequest)(nil),  // 5: postroad.node.v1.AcceptLossRequest
+	(*AcceptLossResponse)(nil), // 6: postroad.node.v1.AcceptLossResponse
+	(*LedgerRequest)(nil),      // 7: postroad.node.v1.LedgerRequest
+	(*LedgerResponse)(nil),     // 8: postroad.node.v1.LedgerResponse
+	(*NodeLedger)(nil),         // 9: postroad.node.v1.NodeLedger
+	(*LedgerLine)(nil),         // 10: postroad.node.v1.LedgerLine
+	(*ObjectsRequest)(nil),     // 11: postroad.node.v1.ObjectsRequest
+	(*ObjectsResponse)(nil),    // 12: postroad.node.v1.ObjectsResponse
+	(*ObjectStatus)(nil),       // 13: postroad.node.v1.ObjectStatus
+	(*Certificate)(nil),        // 14: postroad.node.v1.Certificate
+	(*StatusRequest)(nil),      // 15: postroad.node.v1.StatusRequest
+	(*StatusResponse)(nil),     // 16: postroad.node.v1.StatusResponse
+	(*CertificateInUse)(nil),   // 17: postroad.node.v1.CertificateInUse
+	(*LostSpool)(nil),          // 18: postroad.node.v1.LostSpool
+	(*SecondCopyStatus)(nil),   // 19: postroad.node.v1.SecondCopyStatus
+	(*Keeper)(nil),             // 20: postroad.node.v1.Keeper
+	(*Owner)(nil),              // 21: postroad.node.v1.Owner
+	(*Taken)(nil),              // 22: postroad.node.v1.Taken
+	(*ClosedMailPort)(nil),     // 23: postroad.node.v1.ClosedMailPort
+	(*Pressure)(nil),           // 24: postroad.node.v1.Pressure
+	(*BootEvent)(nil),          // 25: postroad.node.v1.BootEvent
+	(*NodesRequest)(nil),       // 26: postroad.node.v1.NodesRequest
+	(*NodesResponse)(nil),      // 27: postroad.node.v1.NodesResponse
+	nil,                        // 28: postroad.node.v1.TakeOverResponse.TakenOverEntry
+	nil,                        // 29: postroad.node.v1.TakeOverResponse.MissingEntry
+	nil,                        // 30: postroad.node.v1.TakeOverResponse.EarlierEntry
+	nil,                        // 31: postroad.node.v1.LedgerResponse.MissingEntry
+	nil,                        // 32: postroad.node.v1.ObjectsResponse.MissingEntry
+	nil,                        // 33: postroad.node.v1.LostSpool.TakenOverEntry
+	nil,                        // 34: postroad.node.v1.NodesResponse.MissingEntry
+	(*v1.Renewal)(nil),         // 35: postroad.directory.v1.Renewal
+	(*v1.Member)(nil),          // 36: postroad.directory.v1.Member
 }
 var file_postroad_node_v1_node_proto_depIdxs = []int32{
-	26, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
-	27, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
-	28, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
-	7,  // 3: postroad.node.v1.LedgerResponse.nodes:type_name -> postroad.node.v1.NodeLedger
-	29, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
-	8,  // 5: postroad.node.v1.NodeLedger.lines:type_name -> postroad.node.v1.LedgerLine
-	8,  // 6: postroad.node.v1.NodeLedger.queued:type_name -> postroad.node.v1.LedgerLine
-	8,  // 7: postroad.node.v1.NodeLedger.held:type_name -> postroad.node.v1.LedgerLine
-	16, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
-	11, // 9: postroad.node.v1.ObjectsResponse.objects:type_name -> postroad.node.v1.ObjectStatus
-	30, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
-	12, // 11: postroad.node.v1.ObjectStatus.certificates:type_name -> postroad.node.v1.Certificate
-	23, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
-	22, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
-	21, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
-	17, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
-	16, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
-	15, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
-	33, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
-	31, // 19: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
-	18, // 20: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
-	19, // 21: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
-	20, // 22: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
-	14, // 23: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
-	32, // 24: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
-	34, // 25: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
-	13, // 26: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
-	24, // 27: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
-	9,  // 28: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
-	5,  // 29: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
-	3,  // 30: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
-	1,  // 31: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
-	14, // 32: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
-	25, // 33: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
-	10, // 34: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
-	6,  // 35: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
-	4,  // 36: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
-	2,  // 37: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
-	32, // [32:38] is the sub-list for method output_type
-	26, // [26:32] is the sub-list for method input_type
+	28, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
+	29, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
+	30, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
+	9,  // 3: postroad.node.v1.LedgerResponse.nodes:type_name -> postroad.node.v1.NodeLedger
+	31, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
+	10, // 5: postroad.node.v1.NodeLedger.lines:type_name -> postroad.node.v1.LedgerLine
+	10, // 6: postroad.node.v1.NodeLedger.queued:type_name -> postroad.node.v1.LedgerLine
+	10, // 7: postroad.node.v1.NodeLedger.held:type_name -> postroad.node.v1.LedgerLine
+	18, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
+	13, // 9: postroad.node.v1.ObjectsResponse.objects:type_name -> postroad.node.v1.ObjectStatus
+	32, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
+	14, // 11: postroad.node.v1.ObjectStatus.certificates:type_name -> postroad.node.v1.Certificate
+	25, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
+	24, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
+	23, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
+	19, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
+	18, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
+	17, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
+	35, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
+	33, // 19: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
+	20, // 20: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
+	21, // 21: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
+	22, // 22: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
+	16, // 23: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
+	34, // 24: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
+	36, // 25: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
+	15, // 26: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
+	26, // 27: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
+	11, // 28: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
+	7,  // 29: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
+	5,  // 30: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
+	3,  // 31: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
+	1,  // 32: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
+	16, // 33: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
+	27, // 34: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
+	12, // 35: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
+	8,  // 36: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
+	6,  // 37: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
+	4,  // 38: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
+	2,  // 39: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
+	33, // [33:40] is the sub-list for method output_type
+	26, // [26:33] is the sub-list for method input_type
 	26, // [26:26] is the sub-list for extension type_name
 	26, // [26:26] is the sub-list for extension extendee
 	0,  // [0:26] is the sub-list for field type_name
@@ -2757,7 +2879,7 @@ func file_postroad_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_node_v1_node_proto_rawDesc), len(file_postroad_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,6 +27,7 @@ const (
 	NodeService_Ledger_FullMethodName     = "/postroad.node.v1.NodeService/Ledger"
 	NodeService_AcceptLoss_FullMethodName = "/postroad.node.v1.NodeService/AcceptLoss"
 	NodeService_TakeOver_FullMethodName   = "/postroad.node.v1.NodeService/TakeOver"
+	NodeService_Restart_FullMethodName    = "/postroad.node.v1.NodeService/Restart"
 )
 
 // NodeServiceClient is the client API for NodeService service.
@@ -47,6 +48,9 @@ type NodeServiceClient interface {
 	AcceptLoss(ctx context.Context, in *AcceptLossRequest, opts ...grpc.CallOption) (*AcceptLossResponse, error)
 	// TakeOver makes the nodes that keep second copies for a dead node deliver that mail.
 	TakeOver(ctx context.Context, in *TakeOverRequest, opts ...grpc.CallOption) (*TakeOverResponse, error)
+	// Restart makes a node stop and start again. It answers before the node stops, and does not ask
+	// whether the node is needed.
+	Restart(ctx context.Context, in *RestartRequest, opts ...grpc.CallOption) (*RestartResponse, error)
 }
 
 type nodeServiceClient struct {
@@ -117,6 +121,16 @@ func (c *nodeServiceClient) TakeOver(ctx context.Context, in *TakeOverRequest, o
 	return out, nil
 }
 
+func (c *nodeServiceClient) Restart(ctx context.Context, in *RestartRequest, opts ...grpc.CallOption) (*RestartResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RestartResponse)
+	err := c.cc.Invoke(ctx, NodeService_Restart_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // NodeServiceServer is the server API for NodeService service.
 // All implementations must embed UnimplementedNodeServiceServer
 // for forward compatibility.
@@ -135,6 +149,9 @@ type NodeServiceServer interface {
 	AcceptLoss(context.Context, *AcceptLossRequest) (*AcceptLossResponse, error)
 	// TakeOver makes the nodes that keep second copies for a dead node deliver that mail.
 	TakeOver(context.Context, *TakeOverRequest) (*TakeOverResponse, error)
+	// Restart makes a node stop and start again. It answers before the node stops, and does not ask
+	// whether the node is needed.
+	Restart(context.Context, *RestartRequest) (*RestartResponse, error)
 	mustEmbedUnimplementedNodeServiceServer()
 }
 
@@ -162,6 +179,9 @@ func (UnimplementedNodeServiceServer) AcceptLoss(context.Context, *AcceptLossReq
 }
 func (UnimplementedNodeServiceServer) TakeOver(context.Context, *TakeOverRequest) (*TakeOverResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TakeOver not implemented")
+}
+func (UnimplementedNodeServiceServer) Restart(context.Context, *RestartRequest) (*RestartResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Restart not implemented")
 }
 func (UnimplementedNodeServiceServer) mustEmbedUnimplementedNodeServiceServer() {}
 func (UnimplementedNodeServiceServer) testEmbeddedByValue()                     {}
@@ -292,6 +312,24 @@ func _NodeService_TakeOver_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _NodeService_Restart_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RestartRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(NodeServiceServer).Restart(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: NodeService_Restart_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(NodeServiceServer).Restart(ctx, req.(*RestartRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // NodeService_ServiceDesc is the grpc.ServiceDesc for NodeService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -322,6 +360,10 @@ var NodeService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TakeOver",
 			Handler:    _NodeService_TakeOver_Handler,
+		},
+		{
+			MethodName: "Restart",
+			Handler:    _NodeService_Restart_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
