@@ -31,7 +31,7 @@ func nodeRestart(c *cli) *cobra.Command {
 		Use:   "restart NODE... | --all",
 		Short: "Restart nodes and their members of etcd, one at a time",
 		Long: `Restart nodes one at a time, each after the member of etcd on its host. The new processes run the
-installed version of the program, and read node.yaml and etcd.env again.
+installed version of the program and read node.yaml again. Under systemd, they also read etcd.env.
 
 Before each node, the command waits as 'doctor --may-stop NODE --restart --wait' does. It goes on
 when the member votes again, and the node is ready, up in link state and connected to the keepers
