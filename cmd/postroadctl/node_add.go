@@ -137,6 +137,19 @@ func (a *addition) mayJoin(ctx context.Context, server *directory.Object) error 
 	if err == nil && asked.GetRenewal().GetIssuer() == "" {
 		return &failure{errors.New("the organisation has no node that issues certificates; choose one with 'postroadctl ca issuer SERVER'"), exitConflict}
 	}
+	if issuer := asked.GetRenewal().GetIssuer(); err == nil && issuer != asked.GetName() {
+		return a.issuerAnswers(ctx, issuer)
+	}
+	return err
+}
+
+// issuerAnswers names the issuer as such, because nothing else tells why that host matters for a new one.
+func (a *addition) issuerAnswers(ctx context.Context, issuer string) error {
+	nodes, err := nodev1.NewNodeServiceClient(a.conn).Nodes(ctx, &nodev1.NodesRequest{})
+	if why, silent := nodes.GetMissing()[issuer]; silent {
+		return &failure{fmt.Errorf("nothing was changed, because %s issues the certificates of new hosts and does not answer (%s); start it, "+
+			"or if it is gone, make another server the issuer with 'postroadctl ca issuer SERVER'", issuer, why), exitUnavailable}
+	}
 	return err
 }
 

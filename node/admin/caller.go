@@ -113,7 +113,7 @@ func (s *Server) signed(ctx context.Context, method string, rights trust.Rights,
 			return err
 		}
 		return fmt.Errorf("%s asks for %s, and %s that; run postroadctl of this version "+
-			"with a context that has the role %s (--context), or ask this node itself", caller(ctx), b, phrase.Unsigned, needs.role)
+			"with a context that has the role %s (--context), or on the host of %s", caller(ctx), b, phrase.Unsigned, needs.role, s.cfg.Node.Status().GetName())
 	case signed != method:
 		return fmt.Errorf("%s has signed %s, not this", by.Name, signed)
 	case len(b.chain) > 0 && b.chain[0].Subject.CommonName != by.Name:

@@ -81,6 +81,7 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 	if objs, _, _, err := d.s.cfg.Catalog.Objects(directory.KindOrganization, ""); err == nil && len(objs) > 0 {
 		c.Organization = objs[0]
 	}
+	c.Servers, _, _, _ = d.s.cfg.Catalog.Objects(directory.KindServer, "") // without them, their checks find nothing
 	var beside sync.WaitGroup
 	beside.Go(func() { c.Members = d.s.members(ctx)() })
 	beside.Go(func() { c.Paths = d.s.peers.pathsToHosts(ctx, d.s.cfg.Node.Topology()) })

@@ -366,7 +366,7 @@ func (s *Server) nodeMayCall(ctx context.Context, method string, rights trust.Ri
 	if rights.Forwardable && s.fromNode(ctx) {
 		if err := s.allowed(ctx, method, rights, s.demandOf(method, rights, req)); err != nil {
 			s.cfg.Logger.Warn("admin_change_refused", zap.String("method", method), zap.String("via", caller(ctx)), zap.Error(err))
-			return status.Errorf(codes.PermissionDenied, "%s: %v", method, err)
+			return status.Error(codes.PermissionDenied, err.Error())
 		}
 		return nil
 	}
@@ -374,8 +374,8 @@ func (s *Server) nodeMayCall(ctx context.Context, method string, rights trust.Ri
 	if rights.ReadsMail {
 		does = "shows the content of mail"
 	}
-	return status.Errorf(codes.PermissionDenied, "%s %s: it needs a context with the role %s (`postroadctl user add`) or the node's unix socket",
-		method, does, rights.LeastRole())
+	return status.Errorf(codes.PermissionDenied, "this request %s: it needs a context with the role %s (`postroadctl user add`) or the node's unix socket",
+		does, rights.LeastRole())
 }
 
 // passedOn are requests that another node has checked. A node may ask for its own mail anyway.

@@ -11,17 +11,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/postroad/postroad/node"
 	"github.com/postroad/postroad/node/cluster/issuer"
+	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
-	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
-	"github.com/postroad/postroad/store/etcd"
 )
 
 // Join makes this host the Server that a token is for. A host that has joined needs no token, and
-// then only starts. A new token for the same Server gives the host a member of etcd, or lets a
-// member that has lost its data join again.
+// then only starts. A new token for the same Server gives the host a member of etcd, lets a
+// member that has lost its data join again, or gives a renamed host its new name.
 func Join(ctx context.Context, h *Host, token string) error {
 	release, err := h.open()
 	if err != nil {
@@ -40,12 +38,15 @@ func Join(ctx context.Context, h *Host, token string) error {
 		return errors.New("a token is required; 'postroadctl node add NAME --group GROUP' prints one")
 	}
 	redeemed := false
+	var own *issuerv1.Token // a token of this host's own node, which has yet to be started
 	if token != "" {
 		t, err := issuer.ParseToken(token)
 		if err != nil {
 			return err
 		}
-		if redeemed = p.Token != tokenSum(t); redeemed {
+		if redeemed = p.Token != tokenSum(t); redeemed && h.Foreground && t.GetIssuer() == p.Server && h.suits(p, t) == nil {
+			own = t
+		} else if redeemed {
 			if err := h.redeem(ctx, &p, t); err != nil {
 				return err
 			}
@@ -55,7 +56,7 @@ func Join(ctx context.Context, h *Host, token string) error {
 		if p.Done && !redeemed {
 			return h.resume(ctx, s)
 		}
-		if err := h.startAll(ctx, s); err != nil {
+		if err := h.startJoined(ctx, s, &p, own); err != nil {
 			return err
 		}
 		if err := h.awaitNode(ctx, s); err != nil {
@@ -72,6 +73,31 @@ func Join(ctx context.Context, h *Host, token string) error {
 		h.doctor(ctx, "--one")
 		return nil
 	})
+}
+
+// startJoined starts the services. A token that the host's own node has issued is redeemed in between.
+func (h *Host) startJoined(ctx context.Context, s services, p *progress, own *issuerv1.Token) error {
+	if own == nil {
+		// A host that has its data starts whatever the other members do.
+		needsOthers := !p.Done || exists(h.etc("etcd.env")) && !member.HasData(h.etcdData())
+		if err := h.startAll(ctx, s); err != nil || !needsOthers {
+			return err
+		}
+		return h.checkEtcd(ctx, *p)
+	}
+	if err := h.makeFolders(own.GetMember()); err != nil {
+		return err
+	}
+	if err := s.start(ctx, nodeService); err != nil {
+		return err
+	}
+	if err := h.awaitNode(ctx, s); err != nil {
+		return err
+	}
+	if err := h.redeem(ctx, p, own); err != nil || !exists(h.etc("etcd.env")) {
+		return err
+	}
+	return s.start(ctx, etcdService)
 }
 
 func tokenSum(t *issuerv1.Token) string {
@@ -96,6 +122,9 @@ func (h *Host) redeem(ctx context.Context, p *progress, t *issuerv1.Token) error
 	}
 	if m := j.GetMember(); m != nil {
 		if err := h.writeEtcdFlags("--name", j.GetServer(), "--client", m.GetClientAddress(), "--peer", m.GetPeerAddress()); err != nil {
+			return err
+		}
+		if err := h.readdress(ctx, m); err != nil {
 			return err
 		}
 		if err := h.joinAt(j.GetEtcdEndpoints()); err != nil {
@@ -148,23 +177,13 @@ func (h *Host) awaitMember(ctx context.Context, s services, p progress) error {
 	if !exists(h.etc("etcd.env")) {
 		return nil
 	}
-	c, err := node.LoadConfig(h.etc("node.yaml"))
-	if err != nil {
-		return err
-	}
-	id, err := h.nodeIdentity()
-	if err != nil {
-		return err
-	}
-	d, err := etcd.Open(ctx, etcd.Config{Endpoints: c.Etcd.Endpoints, TLS: id.EtcdTLS(), Organization: p.Organization})
+	d, err := h.openEtcd(ctx, p)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
 	err = await(ctx, func(ctx context.Context) error {
-		members := d.Members(ctx)
-		i := slices.IndexFunc(members, func(m *directoryv1.Member) bool { return m.GetName() == p.Server })
-		if i < 0 || members[i].GetRole() == "" || members[i].GetRole() == "learner" {
+		if !votes(d.Members(ctx), p.Server) {
 			return errors.New("this host's member has not joined etcd")
 		}
 		return nil

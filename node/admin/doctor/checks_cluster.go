@@ -91,6 +91,12 @@ var clusterChecks = []Check{
 	{Code: OldAuthority, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No replaced authority is still trusted.",
 		Explanation: "A root or a host authority was [replaced](../certificates.md#how-do-i-replace-the-root), but not retired. Its key can " +
 			"still sign certificates that the nodes accept."},
+	{Code: NameUnresolved, Area: Cluster, Limit: localLimit, Passed: "The names of all servers resolve.",
+		Explanation: "A node cannot look up the name of a server. Nodes remember addresses, so mail flows, but a host that joins later " +
+			"cannot reach that server. The usual cause is a host that was [renamed](../install.md#how-do-i-rename-a-host) only in DNS."},
+	{Code: RenameLeft, Area: Cluster, Limit: localLimit, Causes: []string{RenameLeft}, Passed: "No certificate or member of etcd has an old name of its host.",
+		Explanation: "The `fqdn` of a Server has changed, but the node's certificate or the host's member of etcd still has the old name. " +
+			"[One join](../install.md#how-do-i-rename-a-host) changes both."},
 	{Code: NodeCloned, Area: Cluster, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "No server runs on two hosts.",
 		Explanation: "Two hosts run as the same server, usually because a virtual machine was [cloned](../troubleshooting.md#two-hosts-run-as-one-node). " +
 			"The neighbours of the server notice it within a minute. A restart or a new address does not cause this finding."},

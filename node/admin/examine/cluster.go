@@ -29,6 +29,8 @@ func (n *Node) ownExams() []Exam {
 		{[]string{doctor.PortClosed}, n.ports},
 		{[]string{doctor.CAKeyOnHost}, n.caKey},
 		known(n.etcd, doctor.EtcdUnreachable),
+		{[]string{doctor.NameUnresolved}, n.names},
+		known(n.oldCertificate, doctor.RenameLeft),
 		n.withdrawals(),
 		known(n.clones, doctor.NodeCloned),
 		known(func() []doctor.Finding { return doctor.Status(n.Status(), n.VirtualServers(name)) }, doctor.StatusCodes()...),

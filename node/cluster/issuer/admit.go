@@ -187,7 +187,7 @@ func (i *Issuer) admit(ctx context.Context, req *issuerv1.JoinRequest) (*issuerv
 	var leaves []*x509.Certificate
 	var keys []trust.KeyID
 	sign := func(role trust.Role, request []byte, hosts ...string) ([]byte, error) {
-		chain, err := i.signRequest(trust.Name{Organization: id.Name.Organization, Role: role, Name: server.Name}, request, slices.Compact(hosts), now)
+		chain, err := i.signRequest(trust.Name{Organization: id.Name.Organization, Role: role, Name: server.Name}, request, slices.Compact(slices.Sorted(slices.Values(hosts))), now)
 		if err != nil {
 			return nil, err
 		}
@@ -199,7 +199,8 @@ func (i *Issuer) admit(ctx context.Context, req *issuerv1.JoinRequest) (*issuerv
 	}
 	if g.MemberPeer != "" {
 		j.Member = &issuerv1.MemberAddresses{ClientAddress: g.MemberClient, PeerAddress: g.MemberPeer}
-		if j.MemberChain, err = sign(trust.RoleMember, req.GetMemberRequest(), hostOf(g.MemberPeer), hostOf(g.MemberClient)); err != nil {
+		hosts := append([]string{hostOf(g.MemberPeer), hostOf(g.MemberClient)}, hostsOfMember(members, server.Name)...)
+		if j.MemberChain, err = sign(trust.RoleMember, req.GetMemberRequest(), hosts...); err != nil {
 			return nil, err
 		}
 	}

@@ -41,7 +41,8 @@ func Join(ctx context.Context, t *issuerv1.Token, at Place) (*issuerv1.JoinRespo
 		return nil, err
 	} else if err != nil {
 		return nil, fmt.Errorf(
-			"cannot reach the issuer %s at %s: %w; check that its node runs and that this host may connect to that port, then run the same command again",
+			"cannot reach the issuer %s at %s: %w; check that its node runs and that this host may connect to that port, then run the same command again. "+
+				"If the issuer was renamed or moved after the token was made, make a new token with `postroadctl node add`",
 			t.GetIssuer(), t.GetAddress(), err)
 	}
 	j := reply.GetJoined()

@@ -55,6 +55,19 @@ func (m Member) holds(c *x509.Certificate) bool {
 	})
 }
 
+// hostsOfMember returns the hosts under which the others know a member now. Its next certificate
+// keeps them, because the others learn a new name only by a connection to the old one.
+func hostsOfMember(members []Member, name string) (hosts []string) {
+	for _, m := range members {
+		for _, address := range slices.Concat(m.PeerURLs, m.ClientURLs) {
+			if u, err := url.Parse(address); err == nil && m.Name == name && !isLocal(u.Hostname()) {
+				hosts = append(hosts, u.Hostname())
+			}
+		}
+	}
+	return hosts
+}
+
 // isLocal reports whether a host means something else on every machine.
 func isLocal(host string) bool {
 	ip, err := netip.ParseAddr(host)

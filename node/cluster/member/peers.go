@@ -56,11 +56,13 @@ func (c Config) currentMembers() map[string]string {
 	return c.Members
 }
 
-// announcePeerAddress stores a changed peer address of the only member. etcd keeps the address
-// of the first start, which for a single host is often one that no other member could reach.
+// announcePeerAddress stores a changed peer address. etcd keeps the address of the first start, which
+// for a single host is often one that no other member could reach, and for a renamed host is its old
+// name. One of several members announces only an address at which the others would accept its certificate.
 func (c Config) announcePeerAddress(ctx context.Context, cfg *embed.Config, s *etcdserver.EtcdServer) {
-	members, own := s.Cluster().Members(), []string{cfg.AdvertisePeerUrls[0].String()}
-	if len(members) != 1 || c.staysAlone() || slices.Equal(members[0].PeerURLs, own) {
+	stored, own := s.Cluster().Member(s.MemberID()), []string{cfg.AdvertisePeerUrls[0].String()}
+	certified := c.Identity != nil && isForAll(c.Identity.Chain()[0], own) && !protocol.IsLoopback(protocol.HostOf(own[0]))
+	if stored == nil || len(s.Cluster().Members()) > 1 && !certified || c.staysAlone() || slices.Equal(stored.PeerURLs, own) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)

@@ -1,0 +1,92 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/internal/phrase"
+	"github.com/postroad/postroad/node"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/etcd"
+)
+
+// obstacleLasts is how long a member must be away before a join gives up. A restart takes less.
+const obstacleLasts = 15 * time.Second
+
+// openEtcd connects to etcd as the node of this host does.
+func (h *Host) openEtcd(ctx context.Context, p progress) (*etcd.Directory, error) {
+	c, err := node.LoadConfig(h.etc("node.yaml"))
+	if err != nil {
+		return nil, err
+	}
+	id, err := h.nodeIdentity()
+	if err != nil {
+		return nil, err
+	}
+	return etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(h.data(), c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: p.Organization})
+}
+
+// checkEtcd ends a join early if the other members of etcd keep it from succeeding.
+func (h *Host) checkEtcd(ctx context.Context, p progress) error {
+	d, err := h.openEtcd(ctx, p)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	ctx, cancel := context.WithTimeout(ctx, obstacleLasts)
+	defer cancel()
+	return pace.Retry(ctx, 250*time.Millisecond, nil, func(ctx context.Context) error {
+		return obstacle(d.Members(ctx), p.Server, exists(h.etc("etcd.env")))
+	})
+}
+
+// obstacle says why a server cannot join. A node needs one member that answers. A new member needs
+// all others, because etcd refuses to grow while one of them is away.
+func obstacle(members []*directoryv1.Member, server string, withMember bool) error {
+	if votes(members, server) {
+		return nil
+	}
+	answers := slices.ContainsFunc(members, func(m *directoryv1.Member) bool { return m.GetRole() != "" })
+	var away []*directoryv1.Member
+	for _, m := range members {
+		unstarted := m.GetId() != "" && m.GetName() == "" // such as this host's own learner
+		if m.GetRole() == "" && m.GetName() != server && !unstarted {
+			away = append(away, m)
+		}
+	}
+	if len(away) == 0 || answers && !withMember {
+		return nil
+	}
+	lines := []string{"this host reaches no member of etcd, so its node cannot read the configuration:"}
+	if answers {
+		lines = []string{"this host's member cannot join etcd, which takes a new member only while all others answer:"}
+	}
+	for _, m := range away {
+		lines = append(lines, fmt.Sprintf("  The member %s does not answer: %s.", strings.TrimSpace(m.GetName()+" at "+m.GetAddress()), m.GetError()),
+			"  "+cureFor(m))
+	}
+	return errors.New(strings.Join(lines, "\n"))
+}
+
+func cureFor(m *directoryv1.Member) string {
+	if phrase.FaultOf(m.GetError()) == phrase.FaultDNS {
+		return "Its name must resolve on this host. If its host was renamed, 'postroadctl doctor' says what is left to do."
+	}
+	cure := "Start it with 'systemctl start postroad-etcd' on its host, or open its ports " + portEtcd + " and " + portEtcdPeers + "."
+	if m.GetName() != "" {
+		cure += fmt.Sprintf(" If that host is gone for good, run 'postroadctl directory remove-member %s'.", m.GetName())
+	}
+	return cure
+}
+
+// votes reports whether the member of a server answers and has its vote.
+func votes(members []*directoryv1.Member, server string) bool {
+	return slices.ContainsFunc(members, func(m *directoryv1.Member) bool {
+		return m.GetName() == server && m.GetRole() != "" && m.GetRole() != "learner"
+	})
+}

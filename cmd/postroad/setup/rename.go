@@ -1,0 +1,44 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"slices"
+
+	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
+)
+
+// readdress gives the host's member the addresses for which it has just got a certificate. They
+// differ from those in etcd.env after the host was renamed.
+func (h *Host) readdress(ctx context.Context, to *issuerv1.MemberAddresses) error {
+	flags, err := h.etcdFlags()
+	if err != nil {
+		return err
+	}
+	client, peer := slices.Index(flags, "--client")+1, slices.Index(flags, "--peer")+1
+	if min(client, peer) == 0 || max(client, peer) == len(flags) || slices.Contains(flags, "--cluster") {
+		return nil // the administrator has written the file
+	}
+	old := flags[client]
+	if old == to.GetClientAddress() && flags[peer] == to.GetPeerAddress() {
+		return nil
+	}
+	config, err := os.ReadFile(h.etc("node.yaml"))
+	if err != nil {
+		return err
+	}
+	// etcd.env is written last, so that a repeated run still finds the old address there.
+	if err := h.write("node.yaml", bytes.ReplaceAll(config, []byte("//"+old), []byte("//"+to.GetClientAddress()))); err != nil {
+		return err
+	}
+	flags[client], flags[peer] = to.GetClientAddress(), to.GetPeerAddress()
+	if err := h.write("etcd.env", etcdEnvironment(flags)); err != nil {
+		return err
+	}
+	h.say("The member of etcd moves from %s to %s.", old, to.GetClientAddress())
+	if h.Foreground {
+		return nil // it has not been started yet
+	}
+	return systemctl(ctx, "try-restart", etcdService)
+}
