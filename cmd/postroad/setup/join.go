@@ -134,6 +134,11 @@ func (h *Host) redeem(ctx context.Context, p *progress, t *issuerv1.Token) error
 	if err := h.writeNodeConfig(j.GetOrganization(), j.GetServer(), j.GetEtcdEndpoints()); err != nil {
 		return err
 	}
+	if !p.Done {
+		if err := h.renewEndpoints(ctx, j.GetEtcdEndpoints()); err != nil {
+			return err
+		}
+	}
 	h.say("Joined the organisation %s as %s (%s), and wrote this host's files in %s.", j.GetOrganization(), j.GetServer(), j.GetFqdn(), h.etc())
 	p.Organization, p.Server, p.Token = j.GetOrganization(), j.GetServer(), tokenSum(t)
 	return h.writeProgress(*p)

@@ -75,7 +75,7 @@ func obstacle(members []*directoryv1.Member, server string, withMember bool) err
 
 func cureFor(m *directoryv1.Member) string {
 	if phrase.FaultOf(m.GetError()) == phrase.FaultDNS {
-		return "Its name must resolve on this host. If its host was renamed, 'postroadctl doctor' says what is left to do."
+		return "Its name must resolve on this host. If its host was renamed, 'postroadctl doctor' says what is left; then join with a new token."
 	}
 	cure := "Start it with 'systemctl start postroad-etcd' on its host, or open its ports " + portEtcd + " and " + portEtcdPeers + "."
 	if m.GetName() != "" {

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"regexp"
 	"slices"
+	"strings"
 
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 )
@@ -41,4 +43,21 @@ func (h *Host) readdress(ctx context.Context, to *issuerv1.MemberAddresses) erro
 		return nil // it has not been started yet
 	}
 	return systemctl(ctx, "try-restart", etcdService)
+}
+
+// endpointsLine matches the line of node.yaml as writeNodeConfig has written it.
+var endpointsLine = regexp.MustCompile(`(?m)^  endpoints: \[".*"\]$`)
+
+// renewEndpoints replaces the members that an unfinished join was told of. Their names may be why it failed.
+func (h *Host) renewEndpoints(ctx context.Context, endpoints []string) error {
+	old, err := os.ReadFile(h.etc("node.yaml"))
+	config := endpointsLine.ReplaceAllLiteral(old, []byte(`  endpoints: ["`+strings.Join(endpoints, `", "`)+`"]`))
+	if err != nil || bytes.Equal(config, old) {
+		return err
+	}
+	if err := h.write("node.yaml", config); err != nil || h.Foreground {
+		return err
+	}
+	// The services of the failed join still run, and wait for the old names.
+	return systemctl(ctx, "try-restart", "--no-block", etcdService, nodeService)
 }

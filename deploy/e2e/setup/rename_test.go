@@ -48,6 +48,7 @@ func TestRenamedHostsAndFailingJoins(t *testing.T) {
 	}
 
 	rename(hosts, "mail", "mx")
+	first.run("postroadctl context set ada@example --endpoint mx.example.test:6910").OK(t)
 	finds("name-unresolved", "The name mail.example.test does not resolve")
 	first.setFQDN("mail", "mx")
 	finds("rename-unfinished", "still has the name mail.example.test in etcd.env", "postroadctl node add mail --etcd")
