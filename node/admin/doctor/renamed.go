@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -39,12 +38,12 @@ const rejoinCure = "Make a new token with this command, and run the line that it
 func (c ClusterFacts) renamed() (found []Finding) {
 	for _, m := range c.Members {
 		i := slices.IndexFunc(c.Servers, func(o *directoryv1.Object) bool { return o.GetMetadata().GetName() == m.GetName() })
-		host, _, _ := net.SplitHostPort(m.GetAddress())
+		host := withoutPort(m.GetAddress())
 		if _, err := netip.ParseAddr(host); i < 0 || err == nil || onLoopback(m) || m.GetRenewal().GetSignedBy() == "" {
 			continue
 		}
 		spec := c.Servers[i].GetServer()
-		if admin, _, _ := net.SplitHostPort(directory.AdminAddress(spec)); strings.EqualFold(host, admin) || strings.EqualFold(host, spec.GetFqdn()) {
+		if strings.EqualFold(host, withoutPort(directory.AdminAddress(spec))) || strings.EqualFold(host, spec.GetFqdn()) {
 			continue
 		}
 		found = append(found, Finding{Code: RenameLeft, Result: Warn, Object: memberObject(m), Nodes: []string{m.GetName()},
@@ -53,4 +52,8 @@ func (c ClusterFacts) renamed() (found []Finding) {
 			Cure: rejoinCure, Paste: "postroadctl node add " + shellWord(m.GetName()) + " --etcd"})
 	}
 	return found
+}
+
+func withoutPort(address string) string {
+	return strings.Trim(address[:max(0, strings.LastIndex(address, ":"))], "[]")
 }
