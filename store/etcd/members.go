@@ -84,6 +84,18 @@ func (d *Directory) Clusters(ctx context.Context, endpoints []string) map[uint64
 	return clusters
 }
 
+// LocalPosition returns the identity and the revision that one member has. It needs no majority, so
+// the answer may be outdated. The Directory must have been opened with that member's endpoint alone.
+func (d *Directory) LocalPosition(ctx context.Context) (at directory.Position, err error) {
+	ctx, cancel := context.WithTimeout(ctx, membersWithin)
+	defer cancel()
+	resp, err := d.client.Get(ctx, d.keys.Identity(), clientv3.WithSerializable())
+	if err == nil && len(resp.Kvs) > 0 {
+		at = directory.Position{Identity: string(resp.Kvs[0].Value), Revision: resp.Header.GetRevision()}
+	}
+	return at, err
+}
+
 // HasMajority reports whether etcd confirms a read with a majority of its members, as it does a
 // change. It asks over the connections that changes take, which outlast expired certificates.
 func (d *Directory) HasMajority(ctx context.Context) bool {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -113,13 +114,16 @@ type candidate struct {
 
 // findBackups lists the backups to try, the newest first.
 func (r *rescue) findBackups(ctx context.Context, own *trust.Identity) (found []candidate, err error) {
-	paths := []string{r.Backup}
+	paths, now := []string{r.Backup}, time.Now()
 	if r.Backup == "" {
-		paths, err = recovery.List(recovery.Folder(r.etcdData()))
+		paths, err = recovery.List(recovery.Folder(r.etcdData()), now)
 	} else if info, failed := os.Stat(r.Backup); failed != nil {
 		err = fmt.Errorf("--backup: %w", failed)
 	} else if info.IsDir() {
-		paths, err = recovery.List(r.Backup)
+		paths, err = recovery.List(r.Backup, now)
+	}
+	if i := slices.IndexFunc(paths, func(path string) bool { return recovery.Misdated(path, now) }); i >= 0 {
+		r.say("The backup %s is dated in the future. Such backups are tried last. If this host's clock is wrong, correct it first.", paths[i])
 	}
 	for _, path := range paths {
 		found = append(found, candidate{path, func() ([]byte, error) { return os.ReadFile(path) }})

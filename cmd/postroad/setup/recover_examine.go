@@ -37,13 +37,7 @@ func (r *rescue) examine(ctx context.Context) error {
 	if err := r.backup.Withdrawn(r.visitor.Record()); err != nil {
 		r.distrust = err.Error()
 	}
-	for _, w := range r.visitor.Record().Withdrawn {
-		if _, news := r.backup.Record.Merge(trust.Record{Withdrawn: []trust.Withdrawal{w}}); news {
-			r.withdrawals = append(r.withdrawals, cmp.Or(w.Name, string(w.Key)))
-		}
-	}
-	slices.Sort(r.withdrawals)
-	r.withdrawals = slices.Compact(r.withdrawals)
+	r.withdrawals = lacking(r.backup.Record, r.visitor.Record().Withdrawn)
 	r.hasData, r.canStart = member.HasData(r.etcdData()), !r.beside || r.DryRun
 	r.hasACME, r.hasAuthority = len(r.backup.ACME[r.server]) > 0, r.findAuthority()
 	return cmp.Or(r.noteEtcd(ctx, survivors), ctx.Err())
@@ -207,11 +201,29 @@ func (r *rescue) noteEtcd(ctx context.Context, survivors map[string]*survivor) e
 	}
 	slices.Sort(r.clusters)
 	if r.majority = d.HasMajority(ctx); !r.majority {
-		return nil
+		return r.noteLag(ctx, survivors)
 	}
 	has, err := d.Origin(ctx)
 	r.empty = err == nil && has.GetIdentity() == ""
 	return err
+}
+
+// noteLag compares this host's member with the surviving nodes. The backup stands in for a silent member.
+func (r *rescue) noteLag(ctx context.Context, survivors map[string]*survivor) error {
+	if !r.hasData {
+		return nil
+	}
+	d, err := r.openEtcd(ctx, []string{r.ownEndpoint()})
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	at, err := d.LocalPosition(ctx)
+	if r.lagUnsure = err != nil; r.lagUnsure {
+		at = directory.Position{Identity: r.backup.Origin.GetIdentity(), Revision: r.backup.Origin.GetRevision()}
+	}
+	r.ahead = aheadOf(at, survivors)
+	return nil
 }
 
 func (r *rescue) openEtcd(ctx context.Context, endpoints []string) (*etcd.Directory, error) {

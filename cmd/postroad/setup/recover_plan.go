@@ -35,6 +35,10 @@ type findings struct {
 	majority, empty bool
 	// clusters has one text for each etcd that answers, with the addresses of its members.
 	clusters []string
+	// ahead is a surviving node that has changes which this host's member lacks. lagUnsure says that the
+	// member is silent, so that the node was only compared with the backup.
+	ahead     string
+	lagUnsure bool
 
 	issuer      string
 	issuerWorks bool
@@ -45,6 +49,8 @@ type findings struct {
 	weakened []string
 	// withdrawals are the holders and keys whose withdrawal the survivors know and the backup lacks.
 	withdrawals []string
+	// leftOut are those whose withdrawal only perimeter nodes know.
+	leftOut []string
 	// distrust says why the backup's author is no longer trusted.
 	distrust string
 }
@@ -127,7 +133,7 @@ func (f findings) plan(force bool) (steps []step, err error) {
 	return steps, nil
 }
 
-// doubts are the signs that the steps would leave two etcds at work, or restore a thief's backup.
+// doubts are the signs that the steps would leave two etcds at work, lose changes, or restore a thief's backup.
 func (f findings) doubts(steps []step) (doubts []string) {
 	if f.distrust != "" && slices.Contains(steps, restoreConfiguration) {
 		doubts = append(doubts, "The member that signed the backup was withdrawn since ("+f.distrust+"). Name another member's backup with --backup.")
@@ -135,6 +141,11 @@ func (f findings) doubts(steps []step) (doubts []string) {
 	if len(f.weakened) > 0 && slices.Contains(steps, restoreConfiguration) {
 		doubts = append(doubts, "A survivor's copy of the configuration, which nobody has signed, lacks protections that the backup has: "+
 			strings.Join(f.weakened, ", ")+". --backup-only restores the backup instead.")
+	}
+	if f.ahead != "" && !f.lagUnsure && slices.Contains(steps, shrinkEtcd) {
+		doubts = append(doubts, fmt.Sprintf("The node %s has changes that this host's member lacks, and would refuse the directory. "+
+			"If another member has survived, run 'postroad recover' on its host. Otherwise run 'postroadctl directory backup --kept FILE' on %[1]s, "+
+			"go on with --force, and then run 'postroadctl directory restore FILE' on %[1]s too.", f.ahead))
 	}
 	if len(f.clusters) > 1 {
 		doubts = append(doubts, "Separate etcd clusters answer, one at "+strings.Join(f.clusters, " and another at ")+
@@ -202,6 +213,10 @@ func (f findings) describe(s step) string {
 	if len(f.withdrawals) > 0 {
 		kept = fmt.Sprintf("\n  It keeps %s that the backup lacks: %s.", syntax.Count(len(f.withdrawals), "withdrawal"), strings.Join(f.withdrawals, ", "))
 	}
+	if len(f.leftOut) > 0 {
+		kept += fmt.Sprintf("\n  It leaves out %s that only perimeter nodes know: %q. Withdraw those certificates again if you did withdraw them.",
+			syntax.Count(len(f.leftOut), "withdrawal"), f.leftOut[:min(len(f.leftOut), 20)])
+	}
 	switch s {
 	case restoreAuthority:
 		return "Write the certificate authority to /etc/postroad/ca, and make an administrator's context."
@@ -212,7 +227,7 @@ func (f findings) describe(s step) string {
 	case foundEtcd:
 		return "Start a new etcd on this host. Do this only if the earlier members are gone for good."
 	case shrinkEtcd:
-		return "Make this host's member the only member of etcd, with all its data. Do this only if the others are gone for good." + kept
+		return "Make this host's member the only member of etcd. Do this only if the others are gone for good." + f.lag() + kept
 	case restoreConfiguration:
 		if f.newer != "" {
 			return "Restore the configuration from " + f.newer + ". --backup-only restores the backup instead." + kept
@@ -220,4 +235,15 @@ func (f findings) describe(s step) string {
 		return "Restore the configuration from the backup." + kept
 	}
 	return "Tell " + strings.Join(f.astray, ", ") + " where etcd is."
+}
+
+// lag warns of the changes that are lost if this host's member goes on alone.
+func (f findings) lag() string {
+	switch {
+	case f.ahead == "":
+		return ""
+	case f.lagUnsure:
+		return "\n  The member does not answer, and may lack changes that " + f.ahead + " has. To find out, start postroad-etcd and run this command again."
+	}
+	return "\n  The member lacks changes that " + f.ahead + " has. They are lost unless you restore that node's copy."
 }

@@ -38,7 +38,11 @@ const (
 
 // survivor is a host that takes connections on its admin port. nodes is nil if it has not answered.
 type survivor struct {
-	nodes       *nodev1.NodesResponse
+	nodes *nodev1.NodesResponse
+	// exposed says that the node is in the perimeter, where it is most easily taken over.
+	exposed bool
+	// identity names the etcd in which revision counts; "" if the node does not tell.
+	identity    string
 	revision    int64
 	withdrawals []*trustv1.Withdrawal
 }
@@ -52,26 +56,77 @@ func (r *rescue) findSurvivors(ctx context.Context) (map[string]*survivor, error
 		servers = append(slices.Clone(servers), r.serverCalled(r.server))
 	}
 	r.askAll(ctx, servers, found)
-	newest := func(a, b string) int { return cmp.Compare(found[b].revision, found[a].revision) }
-	for _, name := range slices.SortedFunc(maps.Keys(found), newest) {
-		if found[name].nodes != nil && !exposed(r.serverCalled(name)) {
-			err := r.readKept(ctx, name)
-			if err == nil {
-				break
-			}
-			r.say("The configuration that %s has kept cannot be used: %v.", name, err)
+	for _, name := range newestFirst(found, r.backup.Origin) {
+		err := r.readKept(ctx, name)
+		if err == nil {
+			break
 		}
+		r.say("The configuration that %s has kept cannot be used: %v.", name, err)
 	}
 	r.askAll(ctx, slices.DeleteFunc(slices.Clone(r.config.Servers()), func(s directory.Server) bool {
 		_, asked := first.Server(s.Name)
 		return asked
 	}), found)
-	for _, s := range found {
-		if _, err := r.visitor.Learn(trust.Record{Withdrawn: believable(s.withdrawals, r.backup.Escrow.Root(), time.Now())}); err != nil {
-			return nil, err
+	for name, s := range found {
+		s.exposed = s.exposed || exposed(r.serverCalled(name))
+	}
+	var record trust.Record
+	record, r.leftOut = gatherWithdrawals(r.visitor.Record(), found, r.backup.Escrow.Root(), time.Now())
+	_, err := r.visitor.Learn(record)
+	return found, err
+}
+
+// newestFirst names the survivors whose configuration may be restored. Revisions of different etcds
+// cannot be compared: an etcd that the backup succeeds is outdated, and one that it does not know came later.
+func newestFirst(found map[string]*survivor, backup *directoryv1.BackupOrigin) []string {
+	era := func(name string) int {
+		if id := found[name].identity; id != "" && id != backup.GetIdentity() {
+			return 1
+		}
+		return 0
+	}
+	names := slices.SortedFunc(maps.Keys(found), func(a, b string) int {
+		return cmp.Or(cmp.Compare(era(b), era(a)), cmp.Compare(found[b].revision, found[a].revision), cmp.Compare(a, b))
+	})
+	return slices.DeleteFunc(names, func(name string) bool {
+		s := found[name]
+		return s.nodes == nil || s.exposed || slices.Contains(backup.GetSucceeds(), s.identity)
+	})
+}
+
+// aheadOf names the survivor that has come furthest beyond a position of the same etcd; "" if none has.
+func aheadOf(at directory.Position, found map[string]*survivor) (ahead string) {
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		if s := found[name]; s.identity != "" && s.identity == at.Identity && s.revision > at.Revision {
+			ahead, at.Revision = name, s.revision
 		}
 	}
-	return found, nil
+	return ahead
+}
+
+// gatherWithdrawals adds the survivors' withdrawals to a record. Those that only perimeter nodes
+// know are left out and named, because one such node could otherwise shut the administrators out.
+func gatherWithdrawals(record trust.Record, found map[string]*survivor, root trust.KeyID, now time.Time) (_ trust.Record, leftOut []string) {
+	var doubtful []trust.Withdrawal
+	for _, s := range found {
+		if known := believable(s.withdrawals, root, now); s.exposed {
+			doubtful = append(doubtful, known...)
+		} else {
+			record, _ = record.Merge(trust.Record{Withdrawn: known})
+		}
+	}
+	return record, lacking(record, doubtful)
+}
+
+// lacking names the holders and keys of the withdrawals that a record does not have.
+func lacking(record trust.Record, withdrawals []trust.Withdrawal) (names []string) {
+	for _, w := range withdrawals {
+		if _, news := record.Merge(trust.Record{Withdrawn: []trust.Withdrawal{w}}); news {
+			names = append(names, cmp.Or(w.Name, string(w.Key)))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // serverCalled also knows this host when the backup is older than its Server.
@@ -94,7 +149,7 @@ func (r *rescue) askAll(ctx context.Context, servers []directory.Server, found m
 				return
 			}
 			_ = conn.Close()
-			s := new(survivor)
+			s := &survivor{exposed: exposed(server)}
 			_ = r.call(ctx, server, answerWithin, func(ctx context.Context, conn *grpc.ClientConn) error { // without an answer the host is unsure
 				own, errStatus := nodev1.NewNodeServiceClient(conn).Status(ctx, &nodev1.StatusRequest{})
 				nodes, errNodes := nodev1.NewNodeServiceClient(conn).Nodes(ctx, &nodev1.NodesRequest{})
@@ -102,7 +157,10 @@ func (r *rescue) askAll(ctx context.Context, servers []directory.Server, found m
 				if err := errors.Join(errStatus, errNodes, errList); err != nil {
 					return err
 				}
-				*s = survivor{nodes, own.GetDirectoryRevision(), list.GetWithdrawals()}
+				s.nodes, s.revision, s.withdrawals = nodes, own.GetDirectoryRevision(), list.GetWithdrawals()
+				if !s.exposed {
+					s.identity = keptIdentity(ctx, conn)
+				}
 				return nil
 			})
 			mu.Lock()
@@ -111,6 +169,16 @@ func (r *rescue) askAll(ctx context.Context, servers []directory.Server, found m
 		})
 	}
 	asking.Wait()
+}
+
+// keptIdentity asks which etcd a node follows. Only the first part of its copy says so.
+func keptIdentity(ctx context.Context, conn *grpc.ClientConn) string {
+	parts, err := directoryv1.NewDirectoryServiceClient(conn).Backup(ctx, &directoryv1.BackupRequest{Kept: true, DkimOptional: true})
+	if err != nil {
+		return ""
+	}
+	first, _ := parts.Recv() // readKept reports a copy that cannot be read
+	return first.GetOrigin().GetIdentity()
 }
 
 // call runs f with an administrator's connection to a node.

@@ -9,7 +9,9 @@ import (
 
 	"github.com/postroad/postroad/node/cluster/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 func TestRecoveryPlan(t *testing.T) {
@@ -27,6 +29,12 @@ func TestRecoveryPlan(t *testing.T) {
 		"the own member is only stopped": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, false, true)}},
 		"two members are lost": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, true, false)},
 			want: []step{shrinkEtcd}},
+		"the last member is behind a node": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, true, false),
+			ahead: "d"}, refusal: "--kept FILE' on d", forced: []step{shrinkEtcd}},
+		"only the backup is behind a node": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, false, false),
+			ahead: "d", lagUnsure: true}, want: []step{shrinkEtcd}},
+		"a member that is behind can catch up": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, true, true),
+			ahead: "d"}},
 		"a silent member's host runs": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, true, false),
 			running: []string{"c"}}, refusal: "member on c is silent", forced: []step{shrinkEtcd}},
 		"the network is split": {findings: findings{canStart: true, voters: []voter{{"a", false}}, seeMajority: []string{"d"}},
@@ -73,6 +81,37 @@ func TestBelievableWithdrawals(t *testing.T) {
 	}, trust.KeyOf(ca.Certificate()), now)
 	if len(got) != 1 || got[0].Name != "ada" || !got[0].At.Before(now) {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestWithdrawalsOfThePerimeterAreLeftOut(t *testing.T) {
+	eve, ada := &trustv1.Withdrawal{Role: "admin", Name: "eve"}, &trustv1.Withdrawal{Role: "admin", Name: "ada"}
+	record, leftOut := gatherWithdrawals(trust.Record{}, map[string]*survivor{
+		"inside": {withdrawals: []*trustv1.Withdrawal{eve}},
+		"edge":   {withdrawals: []*trustv1.Withdrawal{eve, ada}, exposed: true},
+	}, "root", time.Now())
+	if len(record.Withdrawn) != 1 || record.Withdrawn[0].Name != "eve" || !slices.Equal(leftOut, []string{"ada"}) {
+		t.Errorf("%+v is kept, and %q left out", record.Withdrawn, leftOut)
+	}
+	if said := (findings{leftOut: leftOut}).describe(restoreConfiguration); !strings.Contains(said, `"ada"`) {
+		t.Errorf("the plan does not name the withdrawal: %s", said)
+	}
+}
+
+func TestRevisionsCountWithinOneEtcd(t *testing.T) {
+	at := func(identity string, revision int64) *survivor {
+		return &survivor{nodes: new(nodev1.NodesResponse), identity: identity, revision: revision}
+	}
+	found := map[string]*survivor{"outdated": at("first", 900), "slow": at("second", 20), "quick": at("second", 30), "later": at("third", 5),
+		"silent": {}, "edge": {nodes: new(nodev1.NodesResponse), exposed: true, revision: 999}}
+	got := newestFirst(found, &directoryv1.BackupOrigin{Identity: "second", Succeeds: []string{"first"}})
+	if !slices.Equal(got, []string{"later", "quick", "slow"}) {
+		t.Errorf("the copies are tried in the order %q", got)
+	}
+	for revision, want := range map[int64]string{10: "quick", 30: ""} {
+		if got := aheadOf(directory.Position{Identity: "second", Revision: revision}, found); got != want {
+			t.Errorf("%q is ahead of revision %d, want %q", got, revision, want)
+		}
 	}
 }
 

@@ -30,8 +30,26 @@ func TimeOf(path string) (created time.Time) {
 	return created
 }
 
-// List returns the paths of the backups in a folder, the newest first. A missing folder has none.
-func List(folder string) (paths []string, err error) {
+// clockSkew is how far the clocks of two hosts may differ before a backup counts as misdated.
+const clockSkew = time.Hour
+
+// Misdated reports whether a backup is dated in the future, so that its name does not tell its age.
+func Misdated(path string, now time.Time) bool { return TimeOf(path).After(now.Add(clockSkew)) }
+
+// splitMisdated keeps the order of the paths.
+func splitMisdated(paths []string, now time.Time) (sound, misdated []string) {
+	for _, path := range paths {
+		if Misdated(path, now) {
+			misdated = append(misdated, path)
+		} else {
+			sound = append(sound, path)
+		}
+	}
+	return sound, misdated
+}
+
+// List returns the paths of the backups in a folder, the newest first and the misdated last. A missing folder has none.
+func List(folder string, now time.Time) (paths []string, err error) {
 	entries, err := os.ReadDir(folder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -42,5 +60,5 @@ func List(folder string) (paths []string, err error) {
 		}
 	}
 	slices.SortFunc(paths, func(a, b string) int { return cmp.Or(TimeOf(b).Compare(TimeOf(a)), cmp.Compare(a, b)) })
-	return paths, nil
+	return slices.Concat(splitMisdated(paths, now)), nil
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 )
 
 // A member keeps its newest backups, and the first and the last of some hours, days and months.
@@ -40,14 +41,16 @@ func expired(paths []string) (old []string) {
 
 // ownIn lists this member's backups in a folder, which other members and organisations may share.
 func (m *Maker) ownIn(folder string) ([]string, error) {
-	paths, err := List(folder)
+	paths, err := List(folder, time.Now())
 	return slices.DeleteFunc(paths, func(path string) bool { return filepath.Base(path) != m.nameAt(TimeOf(path)) }), err
 }
 
 // prune applies the retention to the folder of a new backup. That backup stays even if the clock has gone back.
+// Misdated backups are counted apart, or they would take the places of all that are made later.
 func (m *Maker) prune(fresh string) error {
 	paths, err := m.ownIn(filepath.Dir(fresh))
-	for _, path := range expired(paths) {
+	sound, misdated := splitMisdated(paths, time.Now())
+	for _, path := range slices.Concat(expired(sound), expired(misdated)) {
 		if path != fresh {
 			err = errors.Join(err, os.Remove(path))
 		}
