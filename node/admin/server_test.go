@@ -101,7 +101,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	reads, impersonal = append(reads, "Fetch", "Present"), append(impersonal, "ACMEService/")
 	reads, forwardable = append(reads, "Holdings"), append(forwardable, "CreateToken", "PrepareKey")
 	impersonal = append(impersonal, "IssuerService/", "TrustService/Holdings")
-	forwardable = append(forwardable, "Restart")
+	reads, forwardable = append(reads, "GetEscrow", "NewestBackup"), append(forwardable, "Restart")
 	operates := []string{"Act", "Outbound", "Retry", "Quarantine", "Dequeue", "Matrix", "Dialogue", "Send"}
 	ada, paris := w.identity(trust.RoleAdmin, "ada"), w.identity(trust.RoleServer, "paris")
 	for service, info := range r.servers[0].GetServiceInfo() {
@@ -116,7 +116,8 @@ func TestEveryMethodIsClassified(t *testing.T) {
 			if slices.Contains(operates, m.Name) {
 				want.NeedsAdmin, want.Role = false, trust.RoleOperator
 			}
-			if m.Name == "UseMembers" { // it changes only where the asked node looks for etcd
+			// UseMembers changes only where the asked node looks for etcd. An escrow has the root's own signature.
+			if m.Name == "UseMembers" || m.Name == "SetEscrow" {
 				want.WritesDirectory = false
 			}
 			got, known := trust.RightsOf(full)
