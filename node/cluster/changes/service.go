@@ -224,5 +224,10 @@ func addTrust(ctx context.Context, d *etcd.Directory, asks judge.Case, encoded [
 	if err != nil {
 		return err
 	}
-	return trustsync.Add(ctx, d, judge.AskedTrust(asks, offered))
+	restore, _ := asks.Request.(*directoryv1.RestoreRequest)
+	backedUp, err := trustsync.Decode([]byte(restore.GetOrigin().GetTrustRecord()))
+	if err != nil {
+		return err
+	}
+	return trustsync.Add(ctx, d, judge.AskedTrust(asks, offered, backedUp))
 }

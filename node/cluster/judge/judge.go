@@ -3,6 +3,7 @@
 package judge
 
 import (
+	"crypto/x509"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,6 +39,9 @@ type Case struct {
 	Guarded   string // why the node may not write by itself; empty if it may
 
 	Permit *trust.Permit // nil if nobody has signed
+	// Signer is the certificate behind Permit, and Roots are those that the member trusts.
+	Signer *x509.Certificate
+	Roots  []*x509.Certificate
 	// Request is the request of the permit's method. It is nil for an older node, which shows only
 	// its transactions. It proves something only if the permit has a digest.
 	Request proto.Message

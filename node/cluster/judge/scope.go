@@ -147,11 +147,16 @@ func MayAddTrust(c Case) error {
 // out the certificates that replace the withdrawn ones.
 const clockSkew = 10 * time.Minute
 
-// AskedTrust returns the part of a node's trust record that the request asks for. A restore and a
-// repair ask for all that the node knows. Authorities count only if a root has signed them.
-func AskedTrust(c Case, offered trust.Record) trust.Record {
+// AskedTrust returns the part of a node's trust record that the request asks for. A restore asks
+// for backedUp, the record in its request. Beyond that, a restore and a repair get only what is
+// believable. Authorities count only if a root has signed them.
+func AskedTrust(c Case, offered, backedUp trust.Record) trust.Record {
 	r, _ := c.Request.(*trustv1.AddRequest)
 	if len(r.GetWithdrawals())+len(r.GetAuthorities()) == 0 {
+		offered.Withdrawn = believable(c, offered.Withdrawn)
+		if c.Permit.Digest != nil { // otherwise the node may have made the request up
+			offered, _ = offered.Merge(backedUp)
+		}
 		return offered
 	}
 	offered.Withdrawn = slices.DeleteFunc(slices.Clone(offered.Withdrawn), func(w trust.Withdrawal) bool {
@@ -165,4 +170,27 @@ func AskedTrust(c Case, offered trust.Record) trust.Record {
 		})
 	})
 	return offered
+}
+
+// believable limits the withdrawals for which there is only the node's word. One compromised node
+// must not lock everybody out, so the signer and the signer's root stay valid, and no withdrawal
+// reaches into the future. An honest node loses nothing, because it has just accepted the signer.
+func believable(c Case, offered []trust.Withdrawal) (kept []trust.Withdrawal) {
+	spared := []trust.KeyID{trust.KeyOf(c.Signer)}
+	for _, root := range c.Roots {
+		if c.Signer.CheckSignatureFrom(root) == nil {
+			spared = append(spared, trust.KeyOf(root))
+		}
+	}
+	by, issued := c.Permit.By, trust.FirstIssuedAt(c.Signer)
+	for _, w := range offered {
+		if w.At.After(c.Now) {
+			w.At = c.Now.UTC()
+		}
+		ofSigner := w.Key == "" && w.Role == by.Role && w.Name == by.Name && !issued.After(w.At)
+		if !ofSigner && !slices.Contains(spared, w.Key) {
+			kept = append(kept, w)
+		}
+	}
+	return kept
 }

@@ -33,7 +33,10 @@ func (a *admission) asker(ctx context.Context) (judge.Case, error) {
 		if err != nil {
 			return asks, protocol.Denied(err)
 		}
-		asks.Permit = &permit
+		if asks.Signer, err = trust.Signer([]byte(delegations[0])); err != nil {
+			return asks, protocol.Denied(err)
+		}
+		asks.Permit, asks.Roots = &permit, a.identity.Roots()
 	}
 	return asks, nil
 }
