@@ -183,7 +183,10 @@ every certificate that they have signed. This cannot be undone. Connections that
 such a certificate are closed and opened again.
 
 The command refuses while a node, an etcd member or a person has no certificate of the new
-authority, or while a host does not answer. With --force, these holders lose their access.`,
+authority, or while a host does not answer. With --force, these holders lose their access.
+
+After you have retired a root, run 'postroadctl recovery create --replace'. The earlier recovery key
+accepts a backup that is forged with that root.`,
 		Args: needs(),
 		RunE: c.runLong(func(whole context.Context, _ []string) error {
 			ctx, cancel := context.WithTimeout(whole, c.timeout)
@@ -205,6 +208,10 @@ authority, or while a host does not answer. With --force, these holders lose the
 			if done && ofRoot {
 				err = errors.Join(err, c.forgetRoots(targets))
 				c.keepEscrow(whole)
+				if stored, unknown := c.storedEscrow(whole); unknown != nil || len(stored) > 0 {
+					c.warn([]string{"the recovery key still accepts a backup that is forged with the retired root; " +
+						"run 'postroadctl recovery create --replace' now"})
+				}
 			}
 			return err
 		}),

@@ -134,6 +134,10 @@ func (p *printer) printBackup(name string, b *recovery.Backup) error {
 			t.ACME = append(t.ACME, server)
 		}
 	}
+	for _, root := range b.WithdrawnAnchors() {
+		p.warn([]string{fmt.Sprintf("this recovery key accepts a backup that is forged with the withdrawn root %.12s; "+
+			"take that root out of ca.crt in the CA's folder if it is still there, and run 'postroadctl recovery create --replace'", root)})
+	}
 	if p.structured() {
 		return p.value(p.out, t)
 	}

@@ -175,6 +175,23 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
+func TestWithdrawnAnchors(t *testing.T) {
+	old, next, key := newAuthority(t), newAuthority(t), must(NewKey())(t)
+	root := trust.KeyOf(old.Certificate())
+	b := Backup{Escrow: old.escrow(t, key), Record: trust.Record{Withdrawn: []trust.Withdrawal{{Role: trust.RoleAdmin, Name: "eve"}}}}
+	if got := b.WithdrawnAnchors(); got != nil {
+		t.Errorf("before the root is retired: %v", got)
+	}
+	b.Record.Withdrawn = append(b.Record.Withdrawn, trust.Withdrawal{Key: root})
+	b.Escrow = must(b.Escrow.Update(next.Authority, next.dir, time.Now()))(t)
+	if got := b.WithdrawnAnchors(); !slices.Equal(got, []trust.KeyID{root}) {
+		t.Errorf("after the root is retired: %v, want %s", got, root)
+	}
+	if b.Escrow = next.escrow(t, must(NewKey())(t)); b.WithdrawnAnchors() != nil {
+		t.Error("a new recovery key vouches for the retired root")
+	}
+}
+
 func TestMemberKeepsTheLatestKeyOfItsRoot(t *testing.T) {
 	ca := newAuthority(t)
 	earlier, present := ca.escrow(t, must(NewKey())(t)), ca.escrow(t, must(NewKey())(t))

@@ -161,6 +161,18 @@ func (b *Backup) Withdrawn(known trust.Record) error {
 	return err
 }
 
+// WithdrawnAnchors returns the withdrawn roots for which the recovery key still vouches. Whoever has
+// the key of such a root can forge a backup that leaves the withdrawal out.
+func (b *Backup) WithdrawnAnchors() (roots []trust.KeyID) {
+	for _, c := range trust.ParseCertificates([]byte(b.Escrow.Anchors)) {
+		root := trust.KeyOf(c)
+		if !slices.Contains(roots, root) && slices.ContainsFunc(b.Record.Withdrawn, func(w trust.Withdrawal) bool { return w.Key == root }) {
+			roots = append(roots, root)
+		}
+	}
+	return roots
+}
+
 // Users returns the users who are not withdrawn as ROLE/NAME, sorted.
 func (b *Backup) Users() (users []string) {
 	for _, c := range parseAll(b.Escrow.Issued) {
