@@ -10,7 +10,7 @@ kind: Organization
 name: example
 spec:
   postmaster: alice@example.com      # reads what is sent to postmaster
-  signedOrders: true                 # no host alone can stop or delete mail on the others
+  security: strict                   # no host alone can change the configuration, or delete mail on the others
   failedMail: {keep: true}           # mail that bounces can be sent again
 ---
 # Which domains are ours. Strangers may send to known recipients in them only.

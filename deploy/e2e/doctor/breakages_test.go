@@ -109,7 +109,13 @@ var settingBreakages = []breakage{
 	{name: "the MX host makes strangers sign in", result: warn, code: "mx", about: "no virtual server here accepts",
 		harm: func(s *site) { s.edit("  senderPolicy:", "  authentication: {required: true}\n  senderPolicy:") }},
 	{name: "orders are not signed", result: warn, code: "unsigned-orders", about: "Organization/example",
-		harm: func(s *site) { s.edit("  signedOrders: true\n", "") }, cure: pasteFields},
+		harm: func(s *site) { s.edit("  signedOrders: true\n", "") },
+		cure: func(s *site, f finding) { // the cure is not applied, because the other cures run without a context
+			if f.Paste != "security: strict" {
+				s.t.Errorf("want the advice to make the organisation strict:\n%v", f)
+			}
+			s.repair()
+		}},
 	{name: "mail has no second copy", result: warn, code: "no-second-copy", about: "RoutingGroup/paris",
 		harm: func(s *site) { s.edit("{secondCopy: {mode: prefer}}", "{description: Paris}") }, cure: pasteFields},
 }

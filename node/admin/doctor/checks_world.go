@@ -153,7 +153,7 @@ var worldChecks = []Check{
 		Explanation: "With `recipientFilter.acceptUnknown`, spam to unknown recipients bounces to its forged senders, " +
 			"which puts a public address on block lists."},
 	{Code: UnsignedOrders, Area: World, Limit: time.Second, Cheap: true, Passed: "No exposed node can delete mail on other nodes.",
-		Explanation: "Without `signedOrders`, a compromised node can stop, redirect or delete mail on all other nodes. " +
+		Explanation: "Without `security: strict`, a compromised node can stop, redirect or delete mail on all other nodes. " +
 			"The check warns if there are several servers and one of them accepts mail on a public address or has `hashedRecipients`."},
 	{Code: RuleAddress, Area: World, Limit: time.Second, Cheap: true, Passed: "No mail rule redirects to an address that cannot get mail.",
 		Explanation: "The node looks up each address to which a MailRule redirects. If nobody has the address, " +

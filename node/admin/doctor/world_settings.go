@@ -40,7 +40,8 @@ func JudgeSettings(conf *directory.Configuration, self directory.Server, listene
 	if len(conf.Servers()) > 1 && !directory.SignsActions(conf.Organization().Spec) && (exposed || self.Spec.GetHashedRecipients()) {
 		found = append(found, Finding{Code: UnsignedOrders, Result: Warn, Object: org,
 			Text: "An intruder on a node that faces the Internet could stop, redirect or delete the mail on all other nodes.",
-			Cure: addToSpec(org) + " Such actions on other nodes then need an administrator's certificate.", Paste: "signedOrders: true"})
+			Cure: "Read \"How do I make an organisation strict?\" in docs/security.md. " + addToSpec(org) +
+				" Such actions and every change then need an administrator's context.", Paste: "security: strict"})
 	}
 	if undecidedOnCopies(conf, self) && !Loopback(directory.SMTPAddress(self.Spec)) && conf.NoKeeper(self) == "" {
 		// In the Organization, the mode would also apply to servers that have no keeper, and become their fault.
