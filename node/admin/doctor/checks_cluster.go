@@ -91,7 +91,7 @@ var clusterChecks = []Check{
 	{Code: OldAuthority, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No replaced authority is still trusted.",
 		Explanation: "A root or a host authority was [replaced](../certificates.md#how-do-i-replace-the-root), but not retired. Its key can " +
 			"still sign certificates that the nodes accept."},
-	{Code: NameUnresolved, Area: Cluster, Limit: localLimit, Passed: "The names of all servers resolve.",
+	{Code: NameUnresolved, Area: Cluster, Limit: localLimit, Causes: []string{HostAddress}, Passed: "The names of all servers resolve.",
 		Explanation: "A node cannot look up the name of a server. Nodes remember addresses, so mail flows, but a host that joins later " +
 			"cannot reach that server. The usual cause is a host that was [renamed](../install.md#how-do-i-rename-a-host) only in DNS."},
 	{Code: RenameLeft, Area: Cluster, Limit: localLimit, Causes: []string{RenameLeft}, Passed: "No certificate or member of etcd has an old name of its host.",

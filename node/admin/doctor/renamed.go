@@ -18,7 +18,7 @@ const (
 
 // Unresolved returns the finding for a server whose name a node cannot look up.
 func Unresolved(name, host string) Finding {
-	return Finding{Code: NameUnresolved, Result: Warn, Object: server(name),
+	return Finding{Code: NameUnresolved, Result: Warn, Object: server(name), DependsOn: []string{host},
 		Text: fmt.Sprintf("The name %s does not resolve. Nodes that remember its address keep working, but a new host cannot reach it.", host),
 		Cure: "Put the name into DNS or /etc/hosts. If the host has a new name, write that into fqdn and any addresses of its Server, " +
 			"and run doctor again to see what is left.",
