@@ -348,6 +348,9 @@ func request(m protoreflect.MethodDescriptor, node string) proto.Message {
 	if f := m.Input().Fields().ByName("checks"); f != nil { // all checks of doctor would take seconds
 		req.Mutable(f).List().Append(protoreflect.ValueOfString("none"))
 	}
+	if m.Name() == "Restart" { // later steps need the nodes
+		req.Set(m.Input().Fields().ByName("dry_run"), protoreflect.ValueOfBool(true))
+	}
 	if node == "" {
 		return req
 	}
