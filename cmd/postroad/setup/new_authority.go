@@ -40,7 +40,10 @@ func NewAuthority(ctx context.Context, h *Host, r Recovery) error {
 		return err
 	}
 	defer d.Close()
-	alone := !d.HasMajority(ctx) && !d.HasMajority(ctx) // the first attempt may have met an election
+	alone := !d.HasMajority(ctx)
+	if alone { // the first attempt may have met an election
+		alone = !d.HasMajority(ctx)
+	}
 	if alone && (!r.Force || !member.HasData(h.etcdData())) {
 		return errors.New("etcd has no majority, so a new root cannot be recorded; start its members. If most of them are lost for good, " +
 			"run this command with --force on a host whose member has survived, and that member goes on alone")
