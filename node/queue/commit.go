@@ -68,8 +68,8 @@ func newCommitter(c *Config, cache *cache, in *intake, d *dispatcher, q *quarant
 }
 
 // A steady trickle of mail would cost a sync for each delivery, so results are gathered. A crash repeats the deliveries
-// whose results are not written, so at most gatherResults wait, for at most gatherTime. A burst of up to promptCommits
-// commits does not wait at all.
+// whose results are not written, so gathering ends at gatherResults results or after gatherTime. More results can arrive
+// during a commit. A burst of up to promptCommits commits does not wait at all.
 const (
 	promptCommits = 100
 	gatherTime    = 20 * time.Millisecond

@@ -57,7 +57,7 @@ func (pl *planner) journal(r *Rule, env *mail.Envelope, p *Plan) (_ spool.Incomi
 	return pl.c.Journal(r.Address, env, p.reached(), &content{store: pl.c.Store, id: spool.ID(env.ID), size: env.Size})
 }
 
-// journaled passes a journal report to the intake. The report has its own IDs, so a tracking event of the original message names it.
+// journaled passes a journal report to the intake. The report has an ID of its own, which is recorded in the original message's tracking.
 func (pl *planner) journaled(r *Rule, env *mail.Envelope, report spool.Incoming) {
 	e := eventOf(env, mail.EventRedirect, "JOURNAL", pl.c.Now())
 	e.Recipients, e.Detail = []string{r.Address.String()}, "journal report by rule "+r.Name+": "+mail.ID(report.ID).String()

@@ -50,7 +50,7 @@ func (r *Runner) resize(ctx context.Context) error {
 	return r.controlRecord.update(func(d *controlData) { d.Sizes = slices.Clone(limits) })
 }
 
-// reclass reclassifies the messages that a new limit may affect. least is the smallest new limit, and classes up to it stay valid.
+// reclass classifies mail for other hosts again if its queue has no size class, or one above least, the smallest new limit.
 func (r *Runner) reclass(ctx context.Context, limits []int64, least int64) error {
 	var ids []string
 	for _, q := range r.List() {

@@ -152,7 +152,7 @@ func (s *store) scanRange(r pebble.Reader, low, high []byte, f func(k, v []byte)
 func (s *store) scanMessage(id ID, f func(k messageKey, v []byte) error) error {
 	it, err := s.db.NewIter(&pebble.IterOptions{
 		LowerBound: appendMessagePrefix(nil, id),
-		// No kind is above 'z'.
+		// The bound is exclusive, so every kind must sort below 'z'.
 		UpperBound: appendMessageKey(nil, id, 'z'),
 	})
 	if err != nil {

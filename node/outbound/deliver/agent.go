@@ -40,9 +40,9 @@ type Dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Timeouts limits each step of a session. A zero field gets the value of RFC 5321 section 4.5.3.2, or for
-// a node of the organisation the value in brackets. Nodes get less time because they are fast, and because
-// there is usually another route.
+// Timeouts limits each step of a session. A zero field gets the default beside it, which follows RFC 5321
+// section 4.5.3.2 where that has one. The defaults for our own nodes are in brackets. Nodes get less time because
+// they are fast, and because there is usually another route.
 type Timeouts struct {
 	Connect  time.Duration // one address; 30 s (5 s)
 	Greeting time.Duration // and EHLO, STARTTLS, AUTH; 5 min (20 s)
@@ -107,7 +107,7 @@ type Options struct {
 	Window      int
 	WindowBytes int64
 
-	// Random is in [0, 1), for shares of smart hosts; nil: rand.Float64.
+	// Random returns a number in [0, 1) for the weighted choice of a smart host. The default is rand.Float64.
 	Random func() float64
 
 	// Tap gets the lines of all SMTP sessions, except those under a context from [WithListener]. It may be

@@ -16,8 +16,8 @@ type delivery struct {
 	// carried says that the undecided targets go over another connection, so this one does not report the
 	// delivery.
 	carried bool
-	// tagRefused says that a host has refused an address with a tag, such as "ada+shop@". untagged is then
-	// set on the next connection, which leaves the tags out.
+	// tagRefused says that a host has refused a subaddress, such as "ada+shop@". untagged is then
+	// set on the next connection, which leaves "+shop" out.
 	tagRefused, untagged bool
 }
 

@@ -11,8 +11,8 @@ const (
 )
 
 // waitForMail waits for the feed to have mail, at most for Timeouts.Idle. It returns false if the writer
-// should quit. A reply can require that too, but cannot interrupt Feed.Wait. So while replies are
-// outstanding, it waits in short steps that double in length.
+// should quit. A reply may end the session, but cannot interrupt Feed.Wait. So while replies are
+// outstanding, waitForMail waits in short steps that double in length.
 func (s *session) waitForMail() bool {
 	piece := firstWait
 	for left := s.peer.limits.Idle; left > 0; {

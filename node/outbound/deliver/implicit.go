@@ -14,8 +14,8 @@ import (
 // port 465, among them Exchange.
 var errNotImplicit = errors.New("the host does not begin with TLS")
 
-// implicitTLS says whether the connection begins with the handshake (RFC 8314 section 3.3): to a
-// smart host on port 465 unless TLS is switched off, and on any port if the hop says so.
+// implicitTLS says whether the connection begins with the handshake (RFC 8314 section 3.3). Only
+// connections to smart hosts do: if the hop asks for it, or on port 465 unless TLS is off or the host greets in the clear.
 func (p *peer) implicitTLS() bool {
 	o := &p.hop.Options
 	byPort := strings.HasSuffix(p.at.address, ":465") && o.TLS != mail.TLSNone && !p.at.greetsInClear
@@ -42,7 +42,7 @@ func (a *Agent) beginWithTLS(ctx context.Context, p *peer, limit time.Duration) 
 	return err
 }
 
-// withPlainCure adds the cure for a host that has no TLS at all, if only its port makes TLS a must.
+// withPlainCure suggests `tls: none` for a host without TLS, if TLS was required only because the port is 465.
 // The end of the text is short, because link state keeps only that part.
 func (p *peer) withPlainCure(e *ConnectError) *ConnectError {
 	if p.at.mayBePlain {

@@ -7,11 +7,12 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// Some providers block an account after repeated errors. All mail under a sparing alarm therefore shares one attempt per
-// retry interval, and is retried together once the cause is gone. The long waits are written to disk, so that the held mail
-// does not block new mail in its queue.
+// Some providers block an account after repeated errors. The alarm for such a refusal therefore rests: all its mail shares one
+// attempt per retry interval, and is retried together once the cause is gone. The long waits are written to disk, so that the held
+// mail does not block new mail in its queue.
 
 // longestRest bounds the wait (ms) of a held message, because the provider may accept it although it refuses the others.
+// A retry interval that is longer still applies.
 const longestRest = day / 2
 
 // Held says how a refused entry waits.
@@ -22,7 +23,8 @@ type Held struct {
 	OfServer    bool // see [Refusal.OfServer]
 }
 
-// rest marks the alarm as resting, and returns the time of the next attempt for an entry that it holds.
+// rest marks the alarm as resting, and returns the time of the next attempt for an entry that it holds. The entry waits one
+// interval for each held entry.
 func (a *alarm) rest(interval time.Duration, now int64) int64 {
 	a.resting, a.probeAt = true, now+interval.Milliseconds()
 	return now + max(interval.Milliseconds(), min(interval.Milliseconds()*int64(len(a.held)), longestRest))
