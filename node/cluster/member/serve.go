@@ -58,6 +58,7 @@ func Serve(ctx context.Context, c Config, listening func(endpoints []string)) er
 			})
 		})
 	}
+	this := c // the followers read c, so the settings of a single run go into a copy
 	for {
 		// The file is read before etcd reads it, so that no change between the two is missed.
 		inUse, err := os.ReadFile(c.TLS.CAFile)
@@ -71,8 +72,8 @@ func Serve(ctx context.Context, c Config, listening func(endpoints []string)) er
 			end()
 		})
 		var forced atomic.Bool
-		c.startAlone = func() { forced.Store(true); end() }
-		err = serveOnce(run, c, listening)
+		this.startAlone = func() { forced.Store(true); end() }
+		err = serveOnce(run, this, listening)
 		ended := run.Err() != nil
 		end()
 		follower.Wait()
@@ -82,7 +83,7 @@ func Serve(ctx context.Context, c Config, listening func(endpoints []string)) er
 		case ctx.Err() != nil:
 			return nil
 		}
-		if c.alone = forced.Load(); !c.alone {
+		if this.alone = forced.Load(); !this.alone {
 			announce()
 		} else if err := c.keepData(time.Now()); err != nil {
 			return err
