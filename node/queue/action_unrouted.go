@@ -259,7 +259,7 @@ func (a *actionRun) endUnrouted(m unroutedMessage, o *Action) (gone, silent bool
 	} else {
 		e.Detail += ", no report"
 	}
-	switch err = a.c.Store.End(spool.ID(m.id), line, nil, reports...); {
+	switch err = a.c.Store.End(spool.ID(m.id), line, nil, nil, reports...); {
 	case errors.Is(err, spool.ErrNotFound):
 		return true, false, nil
 	case err != nil:

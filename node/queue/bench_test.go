@@ -37,7 +37,7 @@ func noopAgent(count *atomic.Int64, total int64, done chan struct{}) Agent {
 // nullStore accepts everything: what remains is the queue's own cost.
 type nullStore struct{ fakeStore }
 
-func (*nullStore) Plan(spool.ID, []byte, []spool.Entry, []spool.Posting, ...spool.Incoming) error {
+func (*nullStore) Plan(spool.ID, []byte, []spool.Entry, []spool.Posting, []spool.Note, ...spool.Incoming) error {
 	return nil
 }
 

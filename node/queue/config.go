@@ -14,10 +14,10 @@ import (
 
 // Store is the part of *spool.Spool that the runner uses. It returns the spool's errors.
 type Store interface {
-	Plan(id spool.ID, plan []byte, entries []spool.Entry, posts []spool.Posting, reports ...spool.Incoming) error
+	Plan(id spool.ID, plan []byte, entries []spool.Entry, posts []spool.Posting, notes []spool.Note, reports ...spool.Incoming) error
 	Settle(list ...spool.Settlement) (finished []bool, err error)
 	Remove(id spool.ID, reports ...spool.Incoming) error
-	End(id spool.ID, line spool.Line, posts []spool.Posting, reports ...spool.Incoming) error
+	End(id spool.ID, line spool.Line, posts []spool.Posting, notes []spool.Note, reports ...spool.Incoming) error
 	Load(id spool.ID) (spool.Stored, error)
 	OpenBody(id spool.ID) (*spool.BodyReader, error)
 	Submitted(after spool.ID, limit int) ([]spool.ID, error)

@@ -83,7 +83,7 @@ func (s *fakeStore) reports(list []spool.Incoming) {
 	}
 }
 
-func (s *fakeStore) Plan(id spool.ID, plan []byte, entries []spool.Entry, posts []spool.Posting, reports ...spool.Incoming) error {
+func (s *fakeStore) Plan(id spool.ID, plan []byte, entries []spool.Entry, posts []spool.Posting, notes []spool.Note, reports ...spool.Incoming) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.check("plan"); err != nil {
@@ -143,10 +143,10 @@ func (s *fakeStore) Settle(list ...spool.Settlement) ([]bool, error) {
 }
 
 func (s *fakeStore) Remove(id spool.ID, reports ...spool.Incoming) error {
-	return s.End(id, spool.Deleted, nil, reports...)
+	return s.End(id, spool.Deleted, nil, nil, reports...)
 }
 
-func (s *fakeStore) End(id spool.ID, _ spool.Line, posts []spool.Posting, reports ...spool.Incoming) error {
+func (s *fakeStore) End(id spool.ID, _ spool.Line, posts []spool.Posting, notes []spool.Note, reports ...spool.Incoming) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.msgs[id] == nil {

@@ -85,7 +85,7 @@ func fill(b *testing.B, dir string) {
 			plan := codec.EncodePlan([]mail.Target{{Address: a, Destination: d}})
 			due := env.Received.UnixMilli()
 			t := schedule.Tag{Created: due}
-			if err := sp.Plan(spool.ID(env.ID), plan, []spool.Entry{{Queue: schedule.KeyOf(d, mail.Class{}, nil).Name(), Due: due, Tag: t.Encode()}}, nil); err != nil {
+			if err := sp.Plan(spool.ID(env.ID), plan, []spool.Entry{{Queue: schedule.KeyOf(d, mail.Class{}, nil).Name(), Due: due, Tag: t.Encode()}}, nil, nil); err != nil {
 				b.Fatal(err)
 			}
 		}

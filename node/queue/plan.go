@@ -75,7 +75,7 @@ func (pl *planner) plan(it item, p Plan) error {
 		reports = append(reports, in)
 	}
 	if len(targets) == 0 {
-		if err = pl.c.Store.End(spool.ID(it.id), spool.Merged, p.postings(it.env, 0), reports...); err == nil {
+		if err = pl.c.Store.End(spool.ID(it.id), spool.Merged, p.postings(it.env, 0), nil, reports...); err == nil {
 			pl.announce(it.env, p)
 		}
 	} else {
@@ -270,7 +270,7 @@ func (pl *planner) enqueue(it item, p Plan, targets []mail.Target, groups []grou
 		entries[i] = spool.Entry{Queue: g.name, Due: due, Tag: refs[i].Tag}
 	}
 	hops, reserved, hot := pl.reserve(it, groups)
-	err := pl.c.Store.Plan(spool.ID(it.id), codec.EncodePlan(targets), entries, p.postings(it.env, len(targets)), reports...)
+	err := pl.c.Store.Plan(spool.ID(it.id), codec.EncodePlan(targets), entries, p.postings(it.env, len(targets)), nil, reports...)
 	if err == nil {
 		if hot {
 			pl.cache.put(it.id, &message{it.env, targets})

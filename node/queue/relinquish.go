@@ -126,10 +126,10 @@ func (r *Runner) relinquishEntries(ctx context.Context, id mail.ID, list []spool
 
 // relinquishWhole ends a message that the scheduler does not have.
 func (r *Runner) relinquishWhole(id mail.ID, list []spool.Entry) error {
-	err := r.c.Store.End(spool.ID(id), spool.Ceded, nil)
+	err := r.c.Store.End(spool.ID(id), spool.Ceded, nil, nil)
 	if unreadable(err) { // the spool removes an unreadable message only after it is set aside
 		if err = r.c.Store.SetAside(spool.ID(id), codec.EncodeDamage(codec.Damage{At: r.c.Now(), Reason: err.Error()}), list...); err == nil {
-			err = r.c.Store.End(spool.ID(id), spool.Ceded, nil)
+			err = r.c.Store.End(spool.ID(id), spool.Ceded, nil, nil)
 		}
 	}
 	if err == nil {

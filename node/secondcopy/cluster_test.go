@@ -252,7 +252,7 @@ func (h *host) relinquish(ctx context.Context, ids []mail.ID, _ string) error {
 		return ctx.Err()
 	}
 	for _, id := range ids {
-		if err := h.Store().End(spool.ID(id), spool.Ceded, nil); err != nil && !errors.Is(err, spool.ErrNotFound) {
+		if err := h.Store().End(spool.ID(id), spool.Ceded, nil, nil); err != nil && !errors.Is(err, spool.ErrNotFound) {
 			return err
 		}
 	}
@@ -391,7 +391,7 @@ func (h *host) accept(names ...string) {
 
 // advance gives a message the progress "half".
 func (h *host) advance(name string) {
-	h.of.must(h.Store().Plan(idOf(name), []byte("half"), []spool.Entry{{Queue: "q", Due: 1}, {Queue: "q", Due: 2}}, nil))
+	h.of.must(h.Store().Plan(idOf(name), []byte("half"), []spool.Entry{{Queue: "q", Due: 1}, {Queue: "q", Due: 2}}, nil, nil))
 	_, err := h.Store().Settle(spool.Settlement{ID: idOf(name), Queue: "q", Due: 1})
 	h.of.must(err)
 }

@@ -101,11 +101,12 @@ func openKeeper(c *Config, own *owner) *keeper {
 		}
 		return err
 	})
-	err := c.Spool.Notes(func(n spool.Note) {
+	err := c.Spool.ScanNotes(noteTaken, "", func(n spool.Note) bool {
 		var t secondcopyv1.Taken
 		if id, ok := readNote(n, noteTaken, &t); ok {
 			k.ownerState(sixteen(t.GetOwner())).core.Took(id, sixteen(t.GetSpool()), time.UnixMilli(t.GetAtUnixMs()))
 		}
+		return true
 	})
 	if err != nil {
 		c.Logger.Error("second_copy_unreadable", zap.Error(err), zap.String("cure", "start the node again, which repairs its spool"))

@@ -71,11 +71,12 @@ func openOwner(c *Config) *owner {
 		core: custody.NewOwner(), peers: map[mail.GUID]*peer{}, waiting: map[mail.ID]*awaited{},
 	}
 	// An error is harmless: a keeper whose note is unreadable calls Remind.
-	_ = c.Spool.Notes(func(n spool.Note) {
+	_ = c.Spool.ScanNotes(noteKeeper, "", func(n spool.Note) bool {
 		if g, ok := strings.CutPrefix(n.Key, noteKeeper); ok {
 			p := o.ensurePeer(sixteen([]byte(g)))
 			p.mayHoldMail, p.expected = true, time.Now().Add(bootsWithin)
 		}
+		return true
 	})
 	if o.Configure(c.Directory()); o.Wanted() {
 		o.reviewAll(context.Background(), custody.Found)

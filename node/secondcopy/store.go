@@ -84,7 +84,11 @@ func (s Store) withdraw(msgs []spool.Incoming) error {
 	s.o.refused.Add(1)
 	err := mail.ErrNoSecondCopy
 	for _, m := range msgs {
-		err = errors.Join(err, s.End(m.ID, spool.Withdrawn, nil))
+		undo := make([]spool.Note, len(m.Notes)) // the client is refused, so no note may say that the message was accepted
+		for i, n := range m.Notes {
+			undo[i].Key = n.Key
+		}
+		err = errors.Join(err, s.End(m.ID, spool.Withdrawn, nil, undo))
 	}
 	return err
 }
@@ -162,9 +166,9 @@ func (o *owner) stepped(id spool.ID, children []spool.Incoming, wanted, finished
 }
 
 // Plan wraps Spool.Plan. A plan without postings or reports is not sent, because a keeper would compute the same plan.
-func (s Store) Plan(id spool.ID, plan []byte, entries []spool.Entry, posts []spool.Posting, reports ...spool.Incoming) error {
+func (s Store) Plan(id spool.ID, plan []byte, entries []spool.Entry, posts []spool.Posting, notes []spool.Note, reports ...spool.Incoming) error {
 	wanted := s.o.expect(id, reports)
-	err := s.Spool.Plan(id, plan, entries, posts, reports...)
+	err := s.Spool.Plan(id, plan, entries, posts, notes, reports...)
 	if len(posts)+len(reports) > 0 {
 		s.o.stepped(id, reports, wanted, false, err)
 	}
@@ -185,16 +189,16 @@ func (s Store) Settle(list ...spool.Settlement) ([]bool, error) {
 }
 
 // End wraps Spool.End.
-func (s Store) End(id spool.ID, line spool.Line, posts []spool.Posting, reports ...spool.Incoming) error {
+func (s Store) End(id spool.ID, line spool.Line, posts []spool.Posting, notes []spool.Note, reports ...spool.Incoming) error {
 	wanted := s.o.expect(id, reports)
-	err := s.Spool.End(id, line, posts, reports...)
+	err := s.Spool.End(id, line, posts, notes, reports...)
 	s.o.stepped(id, reports, wanted, true, err)
 	return err
 }
 
 // Remove wraps Spool.Remove.
 func (s Store) Remove(id spool.ID, reports ...spool.Incoming) error {
-	return s.End(id, spool.Deleted, nil, reports...)
+	return s.End(id, spool.Deleted, nil, nil, reports...)
 }
 
 // SetAside wraps Spool.SetAside. The keeper of a damaged message takes it over.

@@ -124,6 +124,9 @@ func addIncoming(batch *pebble.Batch, msgs []Incoming) error {
 		if err := batch.Set(appendSubmittedKey(buf[:0], m.ID), nil, nil); err != nil {
 			return err
 		}
+		if err := addNotes(batch, m.Notes); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -267,7 +267,7 @@ func firstErrorOf(s *Spool) error {
 	if err := s.Accept(Incoming{ID: ID{1}, Body: b}, Incoming{ID: ID{2}, Body: b}); err != nil {
 		return err
 	}
-	if err := s.Plan(ID{1}, nil, []Entry{{Queue: "q", Due: 1}}, nil); err != nil {
+	if err := s.Plan(ID{1}, nil, []Entry{{Queue: "q", Due: 1}}, nil, nil); err != nil {
 		return err
 	}
 	if _, err := s.Settle(Settlement{ID: ID{1}, Queue: "q", Due: 1}); err != nil {

@@ -109,11 +109,11 @@ func (c *change) lastReference(b bodyID) (bool, error) {
 // Remove durably deletes a message in any state, and accepts reports in the same batch. The ledger counts the
 // message's recipients as Deleted. Errors: ErrNotFound, ErrInvalid, ErrFull, ErrFailed, ErrClosed.
 func (w *writer) Remove(id ID, reports ...Incoming) error {
-	return w.End(id, Deleted, nil, reports...)
+	return w.End(id, Deleted, nil, nil, reports...)
 }
 
-// End is like Remove, but the ledger counts some recipients as posts says and the remaining ones in line.
-func (w *writer) End(id ID, line Line, posts []Posting, reports ...Incoming) error {
+// End is like Remove, but the ledger counts some recipients as posts says and the remaining ones in line, and notes are written.
+func (w *writer) End(id ID, line Line, posts []Posting, notes []Note, reports ...Incoming) error {
 	size, err := checkIncoming(w.bodies, reports)
 	if err == nil {
 		err = checkPostings(append(posts[:len(posts):len(posts)], Posting{Line: line}))
@@ -133,6 +133,9 @@ func (w *writer) End(id ID, line Line, posts []Posting, reports ...Incoming) err
 	c := w.newChange(int(size))
 	c.lock = 1<<shardOf(id) | shardsOf(reports)
 	c.reports = reports
+	if err := addNotes(c.batch, notes); err != nil {
+		return err
+	}
 	if err := c.run(func() error { return c.end(id, line, posts) }); err != nil {
 		return err
 	}

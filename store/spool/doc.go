@@ -23,7 +23,7 @@
 //	store       store.go, failure.go, keys.go   reads and writes Pebble until it is closed or the disk fails
 //	messages    messages.go                     caches and locks messages
 //	writer      change.go, accept.go, plan.go,  changes messages, with one batch for each call
-//	            settle.go, delete.go, transfer.go
+//	            settle.go, delete.go, transfer.go, notes.go
 //	lists       lists.go, scan_damaged.go       lists messages, queues and entries
 //	bodies      body.go, body_file.go           streams message content in and out
 //	quarantine  quarantine.go                   tracks the quarantined messages
@@ -49,7 +49,7 @@
 //	0x00 "controllost"         that record was in a lost block          -
 //	0x00 "reclaim" message     there may be orphaned bodies             -
 //	0x00 "mark" run            the last mark of one Open                8 octets (marks.go)
-//	0x00 "note" key            a note (transfer.go)                     caller's octets
+//	0x00 "note" key            a note (notes.go)                        caller's octets
 //	'b' body chunk             256 KiB of a body, the last one less     octets of the body
 //	'm' message 'e'            the envelope                             flags, body, chunks, size, file, caller's octets
 //	'm' message 'o' target     the last outcome of a target             caller's octets

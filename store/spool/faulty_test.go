@@ -158,7 +158,7 @@ func (l *life) live() {
 	l.accept(some(100), id(3), id(4))
 	l.accept(nil, id(5))
 	for n := byte(1); n <= 4; n++ {
-		l.call(there, func() error { return l.s.Plan(id(n), []byte("plan"), []Entry{{"a", 1, nil}, {"b", 1, nil}}, nil) })
+		l.call(there, func() error { return l.s.Plan(id(n), []byte("plan"), []Entry{{"a", 1, nil}, {"b", 1, nil}}, nil, nil) })
 	}
 	l.settle(Settlement{ID: id(1), Queue: "a", Due: 1, Outcomes: []OutcomeRecord{{1, []byte("later")}}, Requeue: &Entry{"a", 2, nil}})
 	l.accept(some(8*chunkSize), id(6)) // more than a memtable

@@ -113,7 +113,7 @@ func finishOne(s *Spool, id ID) error {
 	}
 	if m.Plan == nil {
 		m.Entries = []Entry{{Queue: "a", Due: 1}, {Queue: "b", Due: 2}}
-		if err := s.Plan(id, []byte("plan"), m.Entries, nil); err != nil {
+		if err := s.Plan(id, []byte("plan"), m.Entries, nil, nil); err != nil {
 			return err
 		}
 	}

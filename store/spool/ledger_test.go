@@ -60,7 +60,7 @@ func TestLedgerLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Nobody was found behind one recipient of the message, the other failed.
-	if err := s.End(ID{3}, Failed, []Posting{{Merged, 1}}); err != nil {
+	if err := s.End(ID{3}, Failed, []Posting{{Merged, 1}}, nil); err != nil {
 		t.Fatal(err)
 	}
 	want := Ledger{

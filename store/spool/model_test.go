@@ -124,7 +124,7 @@ func (m *machine) Plan(t *rapid.T) {
 		entries = append(entries, e)
 		x.entries[entryKey{e.Queue, e.Due}] = true
 	}
-	if err := m.s.Plan(id, []byte("plan"), entries, plannedPosts(len(entries))); err != nil {
+	if err := m.s.Plan(id, []byte("plan"), entries, plannedPosts(len(entries)), nil); err != nil {
 		t.Fatal(err)
 	}
 	x.planned, x.unsynced = true, true

@@ -8,13 +8,13 @@ import (
 )
 
 // Plan stores the plan of a submitted message and puts the message into at least one queue. reports,
-// for recipients that failed at once, are accepted in the same batch. posts tells the ledger how the
+// for recipients that failed at once, and notes are in the same batch. posts tells the ledger how the
 // queued recipients differ from the accepted ones: Expanded, Merged, or ended without being queued.
 //
 // Plan does not sync, so after a crash the message may be submitted again, without the reports. Any
 // later sync makes the plan durable too, so no durable change can depend on a lost plan.
 // Errors: ErrNotFound, ErrInvalid if the message is already planned or quarantined, ErrFull, ErrFailed, ErrClosed.
-func (w *writer) Plan(id ID, plan []byte, entries []Entry, posts []Posting, reports ...Incoming) error {
+func (w *writer) Plan(id ID, plan []byte, entries []Entry, posts []Posting, notes []Note, reports ...Incoming) error {
 	if err := errors.Join(checkEntries(entries), checkPostings(posts)); err != nil {
 		return fmt.Errorf("plan of message %x: %w", id, err)
 	}
@@ -36,7 +36,7 @@ func (w *writer) Plan(id ID, plan []byte, entries []Entry, posts []Posting, repo
 	var posted postings
 	posted.recipients(posts)
 	posted.incoming(Generated, reports)
-	err = w.plan(id, plan, entries, reports, posted, int(size))
+	err = w.plan(id, plan, entries, notes, reports, posted, int(size))
 	w.messages.unlockAll(set)
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (w *writer) Plan(id ID, plan []byte, entries []Entry, posts []Posting, repo
 	return w.store.fault(faultPlanApplied)
 }
 
-func (w *writer) plan(id ID, plan []byte, entries []Entry, reports []Incoming, posted postings, size int) error {
+func (w *writer) plan(id ID, plan []byte, entries []Entry, notes []Note, reports []Incoming, posted postings, size int) error {
 	m, err := w.messages.find(id)
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (w *writer) plan(id ID, plan []byte, entries []Entry, reports []Incoming, p
 			return err
 		}
 	}
-	if err := addIncoming(batch, reports); err != nil {
+	if err := errors.Join(addIncoming(batch, reports), addNotes(batch, notes)); err != nil {
 		return err
 	}
 	if err := posted.write(batch, id); err != nil {

@@ -97,6 +97,9 @@ func (c *change) settle(e *Settlement, finished *bool) error {
 		c.skip(e)
 		return nil
 	}
+	if err := addNotes(c.batch, e.Notes); err != nil {
+		return err
+	}
 	c.reports = append(c.reports, e.Reports...)
 	line := c.posts.recipients(e.Ends)
 	if e.Requeue == nil && len(e.Also) == 0 && len(m.entries) == 0 {

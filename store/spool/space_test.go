@@ -121,7 +121,7 @@ func TestFullDiskIsADelay(t *testing.T) {
 	if err := s.Accept(Incoming{ID: ID{3}, Body: refused}); !errors.Is(err, ErrFull) {
 		t.Errorf("accepted on a full disk: %v", err)
 	}
-	if err := s.Plan(ID{1}, nil, []Entry{{Queue: "q", Due: 1}}, nil); !errors.Is(err, ErrFull) {
+	if err := s.Plan(ID{1}, nil, []Entry{{Queue: "q", Due: 1}}, nil, nil); !errors.Is(err, ErrFull) {
 		t.Errorf("planned on a full disk: %v", err)
 	}
 	g.shut.Store(false)
@@ -187,7 +187,7 @@ func TestFailedDisk(t *testing.T) {
 	if _, err := s.Settle(Settlement{ID: ID{1}, Queue: "q", Due: 1}); !errors.Is(err, ErrFailed) {
 		t.Errorf("settled after a failure: %v", err)
 	}
-	if err := s.Plan(ID{1}, nil, []Entry{{Queue: "q", Due: 1}}, nil); !errors.Is(err, ErrFailed) {
+	if err := s.Plan(ID{1}, nil, []Entry{{Queue: "q", Due: 1}}, nil, nil); !errors.Is(err, ErrFailed) {
 		t.Errorf("planned after a failure: %v", err)
 	}
 	if err := s.Close(); !errors.Is(err, ErrFailed) {

@@ -82,7 +82,7 @@ func accept(t testing.TB, s *Spool, id ID, text []byte) {
 
 func plan(t testing.TB, s *Spool, id ID, entries ...Entry) {
 	t.Helper()
-	if err := s.Plan(id, []byte("plan"), entries, plannedPosts(len(entries))); err != nil {
+	if err := s.Plan(id, []byte("plan"), entries, plannedPosts(len(entries)), nil); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -256,7 +256,7 @@ func TestReportsComeWithTheSettlement(t *testing.T) {
 	s := opened(t, vfs.NewMem())
 	accept(t, s, ID{1}, []byte("message"))
 	report := body(t, s, []byte("report"))
-	if err := s.Plan(ID{1}, nil, []Entry{{Queue: "q", Due: 1}}, nil, Incoming{ID: ID{2}, Body: report}); err != nil {
+	if err := s.Plan(ID{1}, nil, []Entry{{Queue: "q", Due: 1}}, nil, nil, Incoming{ID: ID{2}, Body: report}); err != nil {
 		t.Fatal(err)
 	}
 	if got := settle(t, s, Settlement{ID: ID{1}, Queue: "q", Due: 1, Reports: []Incoming{{ID: ID{3}, Body: body(t, s, []byte("second"))}}}); !got[0] {

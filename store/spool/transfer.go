@@ -4,8 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // OpenAnnex opens or creates another spool in a subfolder of this one, with the same options. verify is Options.Verify.
@@ -27,15 +25,6 @@ type Transfer struct {
 	Out   []ID       // removed if they exist, and counted as Ceded
 	Notes []Note
 }
-
-// Note is an opaque key-value record that the caller stores beside the messages.
-type Note struct {
-	Key   string
-	Value []byte // empty: the note is deleted
-}
-
-// keyNote, followed by the caller's key, holds a note.
-const keyNote = "\x00note"
 
 // Transfer commits durably, all or nothing. Errors: ErrInvalid, ErrCorrupt, ErrFull, ErrFailed, ErrClosed.
 func (w *writer) Transfer(t Transfer) error {
@@ -72,42 +61,14 @@ func (w *writer) Transfer(t Transfer) error {
 	return w.store.fault(faultTransferSynced)
 }
 
-func (c *change) transfer(t Transfer) (err error) {
+func (c *change) transfer(t Transfer) error {
 	// Reads do not see the batch, so a duplicate ID would be deleted and counted twice.
 	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(t.Out), func(a, b ID) int { return slices.Compare(a[:], b[:]) })) {
 		if err := c.end(id, Ceded, nil); err != nil && !errors.Is(err, ErrNotFound) {
 			return err
 		}
 	}
-	for _, n := range t.Notes {
-		if key := []byte(keyNote + n.Key); len(n.Value) == 0 {
-			err = errors.Join(err, c.batch.Delete(key, nil))
-		} else {
-			err = errors.Join(err, c.batch.Set(key, n.Value, nil))
-		}
-	}
-	return err
-}
-
-// Note returns the value of a note, or nil if there is none. Errors: ErrCorrupt, ErrUnreadable.
-func (l *lists) Note(key string) ([]byte, error) {
-	v, err := l.store.get([]byte(keyNote + key))
-	if errors.Is(err, ErrNotFound) {
-		return nil, nil
-	}
-	return v, err
-}
-
-// Notes calls f with each note. Values are valid only during the call. Errors: ErrCorrupt, ErrUnreadable, ErrClosed.
-func (l *lists) Notes(f func(Note)) error {
-	return l.store.scan([]byte(keyNote), keyAfter(keyNote), func(it *pebble.Iterator) (bool, error) {
-		v, err := it.ValueAndErr()
-		if err != nil {
-			return false, l.store.readError(err)
-		}
-		f(Note{string(it.Key()[len(keyNote):]), v})
-		return it.Next(), nil
-	})
+	return addNotes(c.batch, t.Notes)
 }
 
 // keyAfter returns the first key above all keys with the given prefix.

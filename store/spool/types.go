@@ -18,6 +18,8 @@ type Incoming struct {
 	Envelope []byte // opaque; written once, never rewritten
 	// Recipients is the number of recipients in the envelope, for the ledger.
 	Recipients int
+	// Notes are written in the batch that stores the message.
+	Notes []Note
 }
 
 // Entry is a message's place in one queue. A message has at most one entry with
@@ -53,6 +55,8 @@ type Settlement struct {
 	// Ends counts the recipients that leave the spool with this settlement. The settlement that finishes a
 	// message needs at least one posting, even of zero recipients, to select the message's ledger line.
 	Ends []Posting
+	// Notes are written in the same batch, unless the settlement is skipped.
+	Notes []Note
 }
 
 // Stored is all the data of a message except its body.

@@ -47,7 +47,7 @@ func TestWalk(t *testing.T) {
 	for i := range 10 {
 		id := ID{byte(i + 1)}
 		accept(t, s, id, []byte("text"))
-		if err := s.Plan(id, bytes.Repeat([]byte{byte(i)}, 3000), []Entry{{Queue: "q", Due: 1, Tag: []byte{byte(i)}}}, nil); err != nil {
+		if err := s.Plan(id, bytes.Repeat([]byte{byte(i)}, 3000), []Entry{{Queue: "q", Due: 1, Tag: []byte{byte(i)}}}, nil, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,0 +1,36 @@
+package spool
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+func TestNotesShareTheFateOfTheirBatch(t *testing.T) {
+	s := opened(t, vfs.NewMem())
+	note := func(key string) []Note { return []Note{{key, []byte("v")}} }
+	err := errors.Join(
+		s.Accept(Incoming{ID: ID{1}, Body: body(t, s, []byte("x")), Notes: note("a1")}, Incoming{ID: ID{2}, Body: body(t, s, []byte("y"))}),
+		s.Plan(ID{1}, []byte("plan"), []Entry{{Queue: "q", Due: 1}}, nil, note("a2")),
+		s.End(ID{2}, Deleted, nil, note("a3")),
+		s.SetNotes(Note{"b", []byte("of another writer")}),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"a4", "a-skipped"} {
+		settle(t, s, Settlement{ID: ID{1}, Queue: "q", Due: 1, Ends: []Posting{{Line: Delivered}}, Notes: note(key)})
+	}
+	if err := s.End(ID{2}, Deleted, nil, note("a-refused")); !errors.Is(err, ErrNotFound) {
+		t.Fatalf("ending a message twice: %v", err)
+	}
+	for from, want := range map[string][]string{"": {"a1", "a2", "a3"}, "a3": {"a3", "a4"}, "a5": nil} {
+		var got []string
+		err := s.ScanNotes("a", from, func(n Note) bool { got = append(got, n.Key); return len(got) < 3 })
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("from %q: %q, %v; want %q", from, got, err, want)
+		}
+	}
+}
