@@ -32,7 +32,9 @@ import (
 func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prometheus.Registerer) *examine.Node {
 	e := &examine.Node{Host: n.cfg.host(), Stages: v.stages, Operator: v.Operator, Status: v.Status, Imports: sources.Status}
 	e.Host.Record = n.record
-	p.run("doctor", examine.NewWatcher(n.cfg.Name, e.Exams, metrics, n.log.Named("doctor")).Run)
+	w := examine.NewWatcher(n.cfg.Name, e.Exams, metrics, n.log.Named("doctor"))
+	w.Found = func(found []*doctorv1.Finding) { n.deps.Manager.Failure(doctor.FirstFailure(found)) }
+	p.run("doctor", w.Run)
 	return e
 }
 

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap/buffer"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/postroad/postroad/internal/journald"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/observe/livelog"
 )
@@ -86,9 +87,9 @@ func newLogger(c LogConfig, given *zap.Logger) (log *zap.Logger, live *livelog.L
 		return given.WithOptions(zap.WrapCore(func(own zapcore.Core) zapcore.Core { return zapcore.NewTee(own, kept) })), live, func() error { return nil }, nil
 	}
 	out := &zapcore.BufferedWriteSyncer{WS: zapcore.Lock(forgiving{os.Stderr}), FlushInterval: logFlush}
-	core := live.Core(json, out)
+	core := live.Core(journald.ForStderr(json), out)
 	if c.Format == "console" {
-		core = zapcore.NewTee(zapcore.NewCore(terse{zapcore.NewConsoleEncoder(format)}, out, zapcore.DebugLevel), live.Core(json, io.Discard))
+		core = zapcore.NewTee(zapcore.NewCore(journald.ForStderr(terse{zapcore.NewConsoleEncoder(format)}), out, zapcore.DebugLevel), live.Core(json, io.Discard))
 	}
 	core = zapcore.RegisterHooks(core, func(e zapcore.Entry) error {
 		if e.Level >= zapcore.WarnLevel {

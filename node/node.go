@@ -60,15 +60,18 @@ type Manager interface {
 	Status(text string)
 	// Ready says that the node takes mail.
 	Ready()
+	// Failure says what is wrong with the running node. An empty text says that nothing is.
+	Failure(text string)
 	// Stopping says that it takes no more.
 	Stopping()
 }
 
 type nobody struct{}
 
-func (nobody) Status(string) {}
-func (nobody) Ready()        {}
-func (nobody) Stopping()     {}
+func (nobody) Status(string)  {}
+func (nobody) Failure(string) {}
+func (nobody) Ready()         {}
+func (nobody) Stopping()      {}
 
 // Node is one node.
 type Node struct {

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/postroad/postroad/cmd/postroad/systemd"
+	"github.com/postroad/postroad/internal/journald"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/reach"
@@ -137,10 +138,7 @@ func runEtcd(ctx context.Context, c member.Config, id *trust.Identity, offsite r
 		return err
 	}
 	defer manager.Close()
-	log, err := etcdLogger()
-	if err != nil {
-		return err
-	}
+	log := etcdLogger()
 	c.Logger = log
 	go manager.Live(ctx)
 	defer reachMembers(ctx, &c)()
@@ -152,6 +150,9 @@ func runEtcd(ctx context.Context, c member.Config, id *trust.Identity, offsite r
 		// It has started: whoever starts the members one by one is not kept waiting.
 		manager.Ready()
 		manager.Status("waits until more than half of the members run")
+	}
+	if manager != nil {
+		c.Failure = manager.Failure
 	}
 	// The manager hears of the stop before it begins.
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -201,11 +202,9 @@ func serverNames(typed []string) (names []string) {
 }
 
 // etcdLogger writes lines of the form that nodes have.
-func etcdLogger() (*zap.Logger, error) {
-	z := zap.NewProductionConfig()
-	z.Sampling, z.DisableStacktrace, z.DisableCaller = nil, true, true
-	f := &z.EncoderConfig
+func etcdLogger() *zap.Logger {
+	f := zap.NewProductionEncoderConfig()
 	f.EncodeTime = func(t time.Time, enc zapcore.PrimitiveArrayEncoder) { zapcore.RFC3339NanoTimeEncoder(t.UTC(), enc) }
 	f.TimeKey, f.MessageKey, f.NameKey = "ts", "event", "part"
-	return z.Build()
+	return zap.New(zapcore.NewCore(journald.ForStderr(zapcore.NewJSONEncoder(f)), zapcore.Lock(os.Stderr), zapcore.InfoLevel))
 }

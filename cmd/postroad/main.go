@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/mem"
 
 	"github.com/postroad/postroad/cmd/buildinfo"
+	"github.com/postroad/postroad/internal/journald"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -76,7 +77,11 @@ func complain(to io.Writer, err error) {
 	said := make(chan struct{})
 	go func() {
 		defer close(said)
-		fmt.Fprintf(to, "postroad: %v\n", err)
+		text := fmt.Sprintf("postroad: %v\n", err)
+		if to == os.Stderr && journald.ReadsStderr() && !errors.Is(err, errRestart) {
+			text = journald.Error(text)
+		}
+		fmt.Fprint(to, text)
 	}()
 	select {
 	case <-said:

@@ -4,14 +4,23 @@
 package systemd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
+	"unicode"
 
 	"github.com/postroad/postroad/internal/pace"
+)
+
+const (
+	ready = "ready"
+	// longestStatus counts characters, which keeps a datagram below systemd's limit of 4096 bytes.
+	longestStatus = 800
 )
 
 // Manager is the service manager. Nil stands for none, and is told nothing.
@@ -19,6 +28,10 @@ type Manager struct {
 	conn *net.UnixConn
 	// watchdog is how long the manager waits for a sign of life; 0: it does not.
 	watchdog time.Duration
+
+	mu sync.Mutex
+	// running is the status between Ready and Stopping, and empty at other times.
+	running string
 }
 
 // Open reads the environment of the process whose ID is pid; without a NOTIFY_SOCKET
@@ -40,7 +53,7 @@ func Open(getenv func(string) string, pid int) (*Manager, error) {
 	if err != nil {
 		return nil, fmt.Errorf("NOTIFY_SOCKET: %w; start without it, or with Type=exec", err)
 	}
-	return &Manager{conn, watchdog}, nil
+	return &Manager{conn: conn, watchdog: watchdog}, nil
 }
 
 // watchdog is sd_watchdog_enabled(3): another process's time is not ours.
@@ -57,13 +70,51 @@ func watchdog(getenv func(string) string, pid int) (time.Duration, error) {
 }
 
 // Ready ends the start: `systemctl start` returns.
-func (m *Manager) Ready() { m.tell("READY=1", "STATUS=ready") }
+func (m *Manager) Ready() { m.enter(ready, "READY=1", "STATUS="+ready) }
 
 // Stopping begins the stop.
-func (m *Manager) Stopping() { m.tell("STOPPING=1", "STATUS=stopping: what is in flight is finished") }
+func (m *Manager) Stopping() {
+	m.enter("", "STOPPING=1", "STATUS=stopping: what is in flight is finished")
+}
 
-// Status is a line for `systemctl status`.
-func (m *Manager) Status(text string) { m.tell("STATUS=" + strings.ReplaceAll(text, "\n", " ")) }
+func (m *Manager) enter(running string, lines ...string) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.running = running
+	m.tell(lines...)
+}
+
+// Failure shows what is wrong with a running service, or "ready" again if text is empty. It leaves
+// the status of a start or a stop alone, and does not repeat itself.
+func (m *Manager) Failure(text string) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if text = cmp.Or(text, ready); m.running != "" && m.running != text {
+		m.running = text
+		m.Status(text)
+	}
+}
+
+// Status is a line for `systemctl status`. The text may quote another host, and systemd drops a
+// status that is too long or not UTF-8.
+func (m *Manager) Status(text string) {
+	line := []rune(strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text))
+	if len(line) > longestStatus {
+		line = append(line[:longestStatus], '…')
+	}
+	m.tell("STATUS=" + string(line))
+}
 
 // Live gives a sign of life twice in each time of the watchdog until ctx ends. It says
 // that the process runs at all; without a watchdog it returns at once.

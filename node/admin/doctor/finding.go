@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -84,4 +85,17 @@ func Failed(findings []*doctorv1.Finding) error {
 		return fmt.Errorf("%s failed", syntax.Count(n, "check"))
 	}
 	return nil
+}
+
+// FirstFailure describes the first failure of folded findings in one line. It is empty if there is none.
+func FirstFailure(findings []*doctorv1.Finding) string {
+	n := Count(findings, Fail)
+	if n == 0 {
+		return ""
+	}
+	f, more := findings[0], ""
+	if n > 1 {
+		more = fmt.Sprintf(" (and %d more)", n-1)
+	}
+	return fmt.Sprintf("FAIL %s%s: %s", strings.TrimSpace(f.GetCode()+" "+f.GetObject()), more, f.GetText())
 }

@@ -73,6 +73,9 @@ func TestWatcherReportsOnlyChanges(t *testing.T) {
 			var events []string
 			for _, e := range logs.TakeAll() {
 				events = append(events, e.Message)
+				if (e.Level == zap.ErrorLevel) != (step.result == doctor.Fail) {
+					t.Errorf("%+v: %s has the level %v", step, e.Message, e.Level)
+				}
 			}
 			var m dto.Metric
 			if err := w.gauge.WithLabelValues(doctor.DiskFull, "fail").Write(&m); err != nil {

@@ -20,6 +20,9 @@ const watchEvery = 30 * time.Second
 
 // Watcher runs the cheap checks by itself, and reports their results as a metric and in the log.
 type Watcher struct {
+	// Found gets the folded findings of each run. It may be nil, and is set before Run.
+	Found func([]*doctorv1.Finding)
+
 	node   string
 	exams  func() []Exam
 	log    *zap.Logger
@@ -74,15 +77,18 @@ func (w *Watcher) report(findings []*doctorv1.Finding) {
 		result doctor.Result
 	}
 	counts, faults := make(map[series]int), make(map[subject]doctor.Result)
-	for _, f := range doctor.Fold(findings) {
+	findings = doctor.Fold(findings)
+	if w.Found != nil {
+		w.Found(findings)
+	}
+	for _, f := range findings {
 		s := subject{f.GetCode(), f.GetObject()}
 		counts[series{s.code, f.GetResult()}]++
 		if f.GetResult() < doctor.Warn || faults[s] >= f.GetResult() {
 			continue
 		}
 		if faults[s] = f.GetResult(); w.faults[s] != f.GetResult() {
-			w.log.Warn("doctor_finding", zap.String("check", s.code), zap.String("result", word(f.GetResult())), zap.String("object", s.object),
-				zap.String("reason", f.GetText()), zap.String("cure", strings.TrimSpace(f.GetCure()+" "+f.GetPaste())))
+			w.logFinding(f)
 		}
 	}
 	for s := range w.faults {
@@ -98,6 +104,15 @@ func (w *Watcher) report(findings []*doctorv1.Finding) {
 			}
 		}
 	}
+}
+
+func (w *Watcher) logFinding(f *doctorv1.Finding) {
+	level := zap.WarnLevel
+	if f.GetResult() == doctor.Fail {
+		level = zap.ErrorLevel
+	}
+	w.log.Log(level, "doctor_finding", zap.String("check", f.GetCode()), zap.String("result", word(f.GetResult())), zap.String("object", f.GetObject()),
+		zap.String("reason", f.GetText()), zap.String("cure", strings.TrimSpace(f.GetCure()+" "+f.GetPaste())))
 }
 
 func word(r doctor.Result) string { return strings.ToLower(strings.TrimPrefix(r.String(), "RESULT_")) }

@@ -78,6 +78,8 @@ type Config struct {
 	// Waiting, if not nil, is called when one of several has to wait for the others
 	// before it answers; maybe more than once.
 	Waiting func()
+	// Failure, if not nil, is called every few seconds with the reason why the member takes no changes, or with "".
+	Failure func(string)
 
 	authority *authorityFile // set by Serve
 	dial      *dialFiles     // set by useIdentity
@@ -185,6 +187,9 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 		}
 		c.announcePeerAddress(ctx, cfg, e.Server)
 		started.attend(running, c.Perimeter, cmp.Or(c.Logger, zap.NewNop()))
+		if c.Failure != nil {
+			started.withStore(running, func(ctx context.Context) { started.reportFailures(ctx, c.Failure) })
+		}
 		started.runJobs(running, admitted, c.Jobs)
 		return started, nil
 	case <-e.Server.StopNotify():

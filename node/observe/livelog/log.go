@@ -6,6 +6,7 @@
 package livelog
 
 import (
+	"bytes"
 	"encoding/json"
 	"io"
 	"strings"
@@ -75,11 +76,11 @@ func (k *keeper) Write(e zapcore.Entry, fields []zapcore.Field) error {
 		return err
 	}
 	defer buf.Free()
-	b := buf.Bytes()
+	b := bytes.TrimLeft(buf.Bytes(), "<01234567>") // only out gets the journal's priority
 	k.lines.Add(Line{
 		Time: e.Time, Level: e.Level, Part: partOf(e.LoggerName), Event: e.Message, Truncated: len(b) > maxLine, json: string(b[:min(len(b), maxLine)]),
 	})
-	_, err = k.out.Write(b)
+	_, err = k.out.Write(buf.Bytes())
 	return err
 }
 
