@@ -39,7 +39,7 @@ var layers = [][]string{
 	{"node/admin/draw", "node/admin/verify"},
 	{"node/pipeline"},
 	{"node/pipeline/precheck"},
-	{"node/inbound/", "node/categorize", "node/route/", "node/queue/", "node/secondcopy/", "node/outbound/", "node/observe/"},
+	{"node/inbound/", "node/categorize", "node/route/", "node/queue/", "node/secondcopy/", "node/outbound/", "node/observe/", "node/notice/channel"},
 	{"node/border/"},
 	{"node/cluster/"},
 	{"store/"},
@@ -88,6 +88,8 @@ var rules = []rule{
 	{pkg: "node/observe/top", imports: []string{"node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},
 
+	{pkg: "node/notice/channel", imports: []string{"node/border/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
+
 	// border checks, filters and signs mail.
 	{pkg: "node/border/acme", imports: []string{"proto/", "store/directory", "store/safefile", "store/textfile"}},
 	{pkg: "node/border/authenticate", imports: []string{"node/border/dkim", "node/mail", "node/mail/draft", "node/mail/header"}},
@@ -98,6 +100,7 @@ var rules = []rule{
 	{pkg: "node/border/milter", imports: []string{"node/cluster/transport", "node/mail", "node/mail/draft", "node/mail/header", "proto/", "store/directory"}},
 	{pkg: "node/border/milter/miltertest"},
 	{pkg: "node/border/mtasts", imports: []string{"node/mail", "store/safefile", "store/textfile"}},
+	{pkg: "node/border/post", imports: []string{"store/textfile"}},
 	{pkg: "node/border/vouch", imports: []string{"node/border/authenticate", "node/border/dkim", "node/mail", "node/mail/header", "node/mail/srs", "store/directory"}},
 	{pkg: "node/border/signin", imports: []string{"node/mail", "store/textfile"}},
 
@@ -144,7 +147,7 @@ var rules = []rule{
 	{pkg: "node/admin/view", imports: []string{"filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/export", "internal/syntax"}, not: impure},
 
 	// pipeline connects the stages, and node starts and stops everything.
-	{pkg: "node/pipeline", imports: []string{"filter", "linkstate", "node/border/", "node/categorize", "node/cluster/", "node/inbound/", "node/mail/", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
+	{pkg: "node/pipeline", imports: []string{"filter", "linkstate", "node/border/", "node/categorize", "node/cluster/", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},
 	{pkg: "node", imports: []string{"internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},

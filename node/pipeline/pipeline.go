@@ -31,6 +31,7 @@ import (
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
+	"github.com/postroad/postroad/node/notice/channel"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/probe"
 	"github.com/postroad/postroad/node/observe/track"
@@ -121,6 +122,7 @@ type Pipeline struct {
 	Inbound, Outbound dialog.Tap
 
 	Prober    *probe.Prober
+	Channels  *channel.Sender
 	Traffic   *Traffic
 	events    *events
 	mailPorts *mailports.Watcher
@@ -149,6 +151,7 @@ func New(c Config) (*Pipeline, error) {
 	p.wireOut()
 	p.wireQueues()
 	p.wireProber()
+	p.wireChannels()
 	return p, nil
 }
 

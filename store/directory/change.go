@@ -422,6 +422,8 @@ func References(o *directoryv1.Object) []Key {
 		}
 	case *directoryv1.Object_ForeignConnector:
 		add(KindRoutingGroup, s.ForeignConnector.GetRoutingGroup())
+	case *directoryv1.Object_Channel:
+		add(KindServer, s.Channel.GetServers()...)
 	case *directoryv1.Object_MailRule:
 		add(KindServer, s.MailRule.GetServers()...)
 	case *directoryv1.Object_Recipient:

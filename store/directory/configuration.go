@@ -62,6 +62,7 @@ type Configuration struct {
 	sources        set[*directoryv1.DirectorySource]
 	dkimKeys       set[*directoryv1.DKIMKey]
 	srs            *directoryv1.SRS
+	channels       set[*directoryv1.Channel]
 
 	// connectors holds all three kinds, one kind after the other. Two kinds may use the same
 	// name, so this set has no index by name.
@@ -97,7 +98,7 @@ func NewConfiguration(revision int64, objs []*Object) (*Configuration, error) {
 	}
 	for _, s := range []interface{ index() error }{
 		&c.groups, &c.servers, &c.virtualServers, &c.rgcs, &c.smtpConnectors, &c.foreign,
-		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules, &c.sources, &c.dkimKeys, &c.mailRules,
+		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules, &c.sources, &c.dkimKeys, &c.mailRules, &c.channels,
 	} {
 		if err := s.index(); err != nil {
 			return nil, err
@@ -160,6 +161,8 @@ func (c *Configuration) add(o *Object, guids map[GUID]Key) error {
 		c.dkimKeys.add(guid, o, o.GetDkimKey())
 	case *directoryv1.Object_Srs:
 		c.srs = o.GetSrs()
+	case *directoryv1.Object_Channel:
+		c.channels.add(guid, o, o.GetChannel())
 	}
 	return nil
 }

@@ -37,6 +37,7 @@ const (
 	KindDirectorySource       = "DirectorySource"
 	KindDKIMKey               = "DKIMKey"
 	KindSRS                   = "SRS"
+	KindChannel               = "Channel"
 )
 
 // Kinds lists all kinds in the order of the schema, in which each kind mostly

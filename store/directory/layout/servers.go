@@ -47,6 +47,9 @@ func (l Layout) RemoveServer(server string) (Edit, error) {
 	for _, o := range l.Of(directory.KindDirectorySource) {
 		e.change(o, func(o *directory.Object) { without(&o.GetDirectorySource().Servers) })
 	}
+	for _, o := range l.Of(directory.KindChannel) {
+		e.change(o, func(o *directory.Object) { without(&o.GetChannel().Servers) })
+	}
 	e.Delete = append(l.virtualServersOf(nameOf(s)), s)
 	l.noteEmptied(&e, s)
 	if err := l.unused(e); err != nil {

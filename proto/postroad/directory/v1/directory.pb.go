@@ -1319,6 +1319,75 @@ func (KeyState) EnumDescriptor() ([]byte, []int) {
 	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{22}
 }
 
+// The service behind a channel.
+type ChannelType int32
+
+const (
+	// The type is missing.
+	ChannelType_CHANNEL_TYPE_UNSPECIFIED ChannelType = 0
+	// An incoming webhook of Slack.
+	ChannelType_CHANNEL_TYPE_SLACK ChannelType = 1
+	// A workflow of Microsoft Teams that starts when a webhook request is received.
+	ChannelType_CHANNEL_TYPE_TEAMS ChannelType = 2
+	// A topic of an ntfy server.
+	ChannelType_CHANNEL_TYPE_NTFY ChannelType = 3
+	// A program of your own, which gets the notices as JSON.
+	ChannelType_CHANNEL_TYPE_WEBHOOK ChannelType = 4
+	// Mail, which is sent past the queues.
+	ChannelType_CHANNEL_TYPE_MAIL ChannelType = 5
+	// A URL that is called while all is well, at a service that raises an alarm when the calls stop.
+	ChannelType_CHANNEL_TYPE_HEARTBEAT ChannelType = 6
+)
+
+// Enum value maps for ChannelType.
+var (
+	ChannelType_name = map[int32]string{
+		0: "CHANNEL_TYPE_UNSPECIFIED",
+		1: "CHANNEL_TYPE_SLACK",
+		2: "CHANNEL_TYPE_TEAMS",
+		3: "CHANNEL_TYPE_NTFY",
+		4: "CHANNEL_TYPE_WEBHOOK",
+		5: "CHANNEL_TYPE_MAIL",
+		6: "CHANNEL_TYPE_HEARTBEAT",
+	}
+	ChannelType_value = map[string]int32{
+		"CHANNEL_TYPE_UNSPECIFIED": 0,
+		"CHANNEL_TYPE_SLACK":       1,
+		"CHANNEL_TYPE_TEAMS":       2,
+		"CHANNEL_TYPE_NTFY":        3,
+		"CHANNEL_TYPE_WEBHOOK":     4,
+		"CHANNEL_TYPE_MAIL":        5,
+		"CHANNEL_TYPE_HEARTBEAT":   6,
+	}
+)
+
+func (x ChannelType) Enum() *ChannelType {
+	p := new(ChannelType)
+	*p = x
+	return p
+}
+
+func (x ChannelType) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChannelType) Descriptor() protoreflect.EnumDescriptor {
+	return file_postroad_directory_v1_directory_proto_enumTypes[23].Descriptor()
+}
+
+func (ChannelType) Type() protoreflect.EnumType {
+	return &file_postroad_directory_v1_directory_proto_enumTypes[23]
+}
+
+func (x ChannelType) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChannelType.Descriptor instead.
+func (ChannelType) EnumDescriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+}
+
 // When a rewrite rule changes a message.
 type RewriteStage int32
 
@@ -1358,11 +1427,11 @@ func (x RewriteStage) String() string {
 }
 
 func (RewriteStage) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[23].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[24].Descriptor()
 }
 
 func (RewriteStage) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[23]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[24]
 }
 
 func (x RewriteStage) Number() protoreflect.EnumNumber {
@@ -1371,7 +1440,7 @@ func (x RewriteStage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RewriteStage.Descriptor instead.
 func (RewriteStage) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{24}
 }
 
 // What a rule does with a message.
@@ -1431,11 +1500,11 @@ func (x MailRuleAction) String() string {
 }
 
 func (MailRuleAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[24].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[25].Descriptor()
 }
 
 func (MailRuleAction) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[24]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[25]
 }
 
 func (x MailRuleAction) Number() protoreflect.EnumNumber {
@@ -1444,7 +1513,7 @@ func (x MailRuleAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MailRuleAction.Descriptor instead.
 func (MailRuleAction) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{24}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
 // The fields that every object has.
@@ -1671,6 +1740,7 @@ type Object struct {
 	//	*Object_DirectorySource
 	//	*Object_DkimKey
 	//	*Object_Srs
+	//	*Object_Channel
 	Spec          isObject_Spec `protobuf_oneof:"spec"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1873,6 +1943,15 @@ func (x *Object) GetSrs() *SRS {
 	return nil
 }
 
+func (x *Object) GetChannel() *Channel {
+	if x != nil {
+		if x, ok := x.Spec.(*Object_Channel); ok {
+			return x.Channel
+		}
+	}
+	return nil
+}
+
 type isObject_Spec interface {
 	isObject_Spec()
 }
@@ -1945,6 +2024,10 @@ type Object_Srs struct {
 	Srs *SRS `protobuf:"bytes,26,opt,name=srs,proto3,oneof"`
 }
 
+type Object_Channel struct {
+	Channel *Channel `protobuf:"bytes,27,opt,name=channel,proto3,oneof"`
+}
+
 func (*Object_Organization) isObject_Spec() {}
 
 func (*Object_RoutingGroup) isObject_Spec() {}
@@ -1978,6 +2061,8 @@ func (*Object_DirectorySource) isObject_Spec() {}
 func (*Object_DkimKey) isObject_Spec() {}
 
 func (*Object_Srs) isObject_Spec() {}
+
+func (*Object_Channel) isObject_Spec() {}
 
 // The settings that apply to all servers of the organisation. There is exactly one Organization.
 // Example: {postmaster: postmaster@example.test, maxMessageSize: 50MiB}.
@@ -9672,6 +9757,96 @@ func (x *SRS) GetRotated() string {
 	return ""
 }
 
+// A place where people are told when `postroadctl doctor` finds something wrong, and when it is
+// over. `postroadctl notify test` tries it.
+// Example: {type: slack, urlFile: /etc/postroad/slack.url}.
+type Channel struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The service that receives the notices.
+	// Required. Example: slack.
+	Type ChannelType `protobuf:"varint,1,opt,name=type,proto3,enum=postroad.directory.v1.ChannelType" json:"type,omitempty"`
+	// The file that holds the service's URL, which is a secret. Each server that sends needs the
+	// file. In the URL, "{server}" stands for the name of the server. All types except mail need it.
+	// Default: none. Example: /etc/postroad/slack.url.
+	UrlFile string `protobuf:"bytes,2,opt,name=url_file,json=urlFile,proto3" json:"url_file,omitempty"`
+	// The recipients of a channel of the type mail.
+	// Default: none. Range: at most 10 addresses. Example: [oncall@example.test].
+	To []string `protobuf:"bytes,3,rep,name=to,proto3" json:"to,omitempty"`
+	// The sender address of a channel of the type mail.
+	// Default: the postmaster's address. Example: relay@example.test.
+	From string `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
+	// The servers that may send to this channel.
+	// Default: all servers. Example: [paris-1].
+	Servers       []string `protobuf:"bytes,5,rep,name=servers,proto3" json:"servers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Channel) Reset() {
+	*x = Channel{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Channel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Channel) ProtoMessage() {}
+
+func (x *Channel) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Channel.ProtoReflect.Descriptor instead.
+func (*Channel) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
+}
+
+func (x *Channel) GetType() ChannelType {
+	if x != nil {
+		return x.Type
+	}
+	return ChannelType_CHANNEL_TYPE_UNSPECIFIED
+}
+
+func (x *Channel) GetUrlFile() string {
+	if x != nil {
+		return x.UrlFile
+	}
+	return ""
+}
+
+func (x *Channel) GetTo() []string {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *Channel) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Channel) GetServers() []string {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
 // A weekly timetable that says when a connector sends mail. Times are in steps of 15 minutes.
 // Connectors refer to a schedule by its name, which cannot be "always" or "never".
 // Example: {timeZone: Europe/Paris, open: ["Mon-Fri 22:00-06:00"]}.
@@ -9690,7 +9865,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9702,7 +9877,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9715,7 +9890,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Schedule) GetTimeZone() string {
@@ -9784,7 +9959,7 @@ type MailRule struct {
 
 func (x *MailRule) Reset() {
 	*x = MailRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9796,7 +9971,7 @@ func (x *MailRule) String() string {
 func (*MailRule) ProtoMessage() {}
 
 func (x *MailRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9809,7 +9984,7 @@ func (x *MailRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailRule.ProtoReflect.Descriptor instead.
 func (*MailRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *MailRule) GetMatch() string {
@@ -9927,7 +10102,7 @@ type AddressRewrite struct {
 
 func (x *AddressRewrite) Reset() {
 	*x = AddressRewrite{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9939,7 +10114,7 @@ func (x *AddressRewrite) String() string {
 func (*AddressRewrite) ProtoMessage() {}
 
 func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9952,7 +10127,7 @@ func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRewrite.ProtoReflect.Descriptor instead.
 func (*AddressRewrite) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *AddressRewrite) GetAddress() string {
@@ -10011,7 +10186,7 @@ type HeaderEdit struct {
 
 func (x *HeaderEdit) Reset() {
 	*x = HeaderEdit{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10023,7 +10198,7 @@ func (x *HeaderEdit) String() string {
 func (*HeaderEdit) ProtoMessage() {}
 
 func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10036,7 +10211,7 @@ func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderEdit.ProtoReflect.Descriptor instead.
 func (*HeaderEdit) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *HeaderEdit) GetAdd() string {
@@ -10146,7 +10321,7 @@ type DirectorySource struct {
 
 func (x *DirectorySource) Reset() {
 	*x = DirectorySource{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10158,7 +10333,7 @@ func (x *DirectorySource) String() string {
 func (*DirectorySource) ProtoMessage() {}
 
 func (x *DirectorySource) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10171,7 +10346,7 @@ func (x *DirectorySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySource.ProtoReflect.Descriptor instead.
 func (*DirectorySource) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *DirectorySource) GetUrls() []string {
@@ -10318,7 +10493,7 @@ type HomeServerRule struct {
 
 func (x *HomeServerRule) Reset() {
 	*x = HomeServerRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10330,7 +10505,7 @@ func (x *HomeServerRule) String() string {
 func (*HomeServerRule) ProtoMessage() {}
 
 func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10343,7 +10518,7 @@ func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeServerRule.ProtoReflect.Descriptor instead.
 func (*HomeServerRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *HomeServerRule) GetFilter() string {
@@ -10380,7 +10555,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x0e\n" +
 	"\x02dn\x18\x03 \x01(\tR\x02dn\x12\x16\n" +
 	"\x06edited\x18\x04 \x03(\tR\x06edited\x12\x18\n" +
-	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xad\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xe9\n" +
 	"\n" +
 	"\x06Object\x12;\n" +
 	"\bmetadata\x18\x01 \x01(\v2\x1f.postroad.directory.v1.MetadataR\bmetadata\x12I\n" +
@@ -10401,7 +10576,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\tmail_rule\x18\x17 \x01(\v2\x1f.postroad.directory.v1.MailRuleH\x00R\bmailRule\x12S\n" +
 	"\x10directory_source\x18\x18 \x01(\v2&.postroad.directory.v1.DirectorySourceH\x00R\x0fdirectorySource\x12;\n" +
 	"\bdkim_key\x18\x19 \x01(\v2\x1e.postroad.directory.v1.DKIMKeyH\x00R\adkimKey\x12.\n" +
-	"\x03srs\x18\x1a \x01(\v2\x1a.postroad.directory.v1.SRSH\x00R\x03srsB\x06\n" +
+	"\x03srs\x18\x1a \x01(\v2\x1a.postroad.directory.v1.SRSH\x00R\x03srs\x12:\n" +
+	"\achannel\x18\x1b \x01(\v2\x1e.postroad.directory.v1.ChannelH\x00R\achannelB\x06\n" +
 	"\x04spec\"\x92\x06\n" +
 	"\fOrganization\x12\x1e\n" +
 	"\n" +
@@ -11039,7 +11215,13 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x1a\n" +
 	"\bdisabled\x18\x02 \x01(\bR\bdisabled\x12\x18\n" +
 	"\asecrets\x18\x03 \x03(\tR\asecrets\x12\x18\n" +
-	"\arotated\x18\x04 \x01(\tR\arotated\";\n" +
+	"\arotated\x18\x04 \x01(\tR\arotated\"\x9a\x01\n" +
+	"\aChannel\x126\n" +
+	"\x04type\x18\x01 \x01(\x0e2\".postroad.directory.v1.ChannelTypeR\x04type\x12\x19\n" +
+	"\burl_file\x18\x02 \x01(\tR\aurlFile\x12\x0e\n" +
+	"\x02to\x18\x03 \x03(\tR\x02to\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\tR\x04from\x12\x18\n" +
+	"\aservers\x18\x05 \x03(\tR\aservers\";\n" +
 	"\bSchedule\x12\x1b\n" +
 	"\ttime_zone\x18\x01 \x01(\tR\btimeZone\x12\x12\n" +
 	"\x04open\x18\x02 \x03(\tR\x04open\"\xf6\x03\n" +
@@ -11206,7 +11388,15 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x0eKEY_STATE_SEEN\x10\x03\x12\x15\n" +
 	"\x11KEY_STATE_SIGNING\x10\x04\x12\x15\n" +
 	"\x11KEY_STATE_RETIRED\x10\x05\x12\x15\n" +
-	"\x11KEY_STATE_REVOKED\x10\x06*e\n" +
+	"\x11KEY_STATE_REVOKED\x10\x06*\xbf\x01\n" +
+	"\vChannelType\x12\x1c\n" +
+	"\x18CHANNEL_TYPE_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12CHANNEL_TYPE_SLACK\x10\x01\x12\x16\n" +
+	"\x12CHANNEL_TYPE_TEAMS\x10\x02\x12\x15\n" +
+	"\x11CHANNEL_TYPE_NTFY\x10\x03\x12\x18\n" +
+	"\x14CHANNEL_TYPE_WEBHOOK\x10\x04\x12\x15\n" +
+	"\x11CHANNEL_TYPE_MAIL\x10\x05\x12\x1a\n" +
+	"\x16CHANNEL_TYPE_HEARTBEAT\x10\x06*e\n" +
 	"\fRewriteStage\x12\x1d\n" +
 	"\x19REWRITE_STAGE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15REWRITE_STAGE_ARRIVAL\x10\x01\x12\x1b\n" +
@@ -11233,8 +11423,8 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 	return file_postroad_directory_v1_directory_proto_rawDescData
 }
 
-var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
+var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 84)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(Security)(0),                   // 0: postroad.directory.v1.Security
 	(SecondCopyMode)(0),             // 1: postroad.directory.v1.SecondCopyMode
@@ -11259,290 +11449,294 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(DequeueMethod)(0),              // 20: postroad.directory.v1.DequeueMethod
 	(FilterAction)(0),               // 21: postroad.directory.v1.FilterAction
 	(KeyState)(0),                   // 22: postroad.directory.v1.KeyState
-	(RewriteStage)(0),               // 23: postroad.directory.v1.RewriteStage
-	(MailRuleAction)(0),             // 24: postroad.directory.v1.MailRuleAction
-	(*Metadata)(nil),                // 25: postroad.directory.v1.Metadata
-	(*Provenance)(nil),              // 26: postroad.directory.v1.Provenance
-	(*Object)(nil),                  // 27: postroad.directory.v1.Object
-	(*Organization)(nil),            // 28: postroad.directory.v1.Organization
-	(*FailedMail)(nil),              // 29: postroad.directory.v1.FailedMail
-	(*Tracking)(nil),                // 30: postroad.directory.v1.Tracking
-	(*SecondCopy)(nil),              // 31: postroad.directory.v1.SecondCopy
-	(*ReportLimits)(nil),            // 32: postroad.directory.v1.ReportLimits
-	(*LinkStateTimings)(nil),        // 33: postroad.directory.v1.LinkStateTimings
-	(*RoutingGroup)(nil),            // 34: postroad.directory.v1.RoutingGroup
-	(*BackPressure)(nil),            // 35: postroad.directory.v1.BackPressure
-	(*Server)(nil),                  // 36: postroad.directory.v1.Server
-	(*LocalSender)(nil),             // 37: postroad.directory.v1.LocalSender
-	(*ServerOutbound)(nil),          // 38: postroad.directory.v1.ServerOutbound
-	(*DrainNote)(nil),               // 39: postroad.directory.v1.DrainNote
-	(*LocalDelivery)(nil),           // 40: postroad.directory.v1.LocalDelivery
-	(*Maildir)(nil),                 // 41: postroad.directory.v1.Maildir
-	(*LMTP)(nil),                    // 42: postroad.directory.v1.LMTP
-	(*VirtualServer)(nil),           // 43: postroad.directory.v1.VirtualServer
-	(*OldDevices)(nil),              // 44: postroad.directory.v1.OldDevices
-	(*RateLimit)(nil),               // 45: postroad.directory.v1.RateLimit
-	(*ConnectionControl)(nil),       // 46: postroad.directory.v1.ConnectionControl
-	(*ProtocolPolicy)(nil),          // 47: postroad.directory.v1.ProtocolPolicy
-	(*SenderPolicy)(nil),            // 48: postroad.directory.v1.SenderPolicy
-	(*SenderAuthentication)(nil),    // 49: postroad.directory.v1.SenderAuthentication
-	(*RecipientFilter)(nil),         // 50: postroad.directory.v1.RecipientFilter
-	(*FilterUse)(nil),               // 51: postroad.directory.v1.FilterUse
-	(*BlockLists)(nil),              // 52: postroad.directory.v1.BlockLists
-	(*BlockList)(nil),               // 53: postroad.directory.v1.BlockList
-	(*Milter)(nil),                  // 54: postroad.directory.v1.Milter
-	(*MilterTimeouts)(nil),          // 55: postroad.directory.v1.MilterTimeouts
-	(*ProtocolLog)(nil),             // 56: postroad.directory.v1.ProtocolLog
-	(*DisplayNames)(nil),            // 57: postroad.directory.v1.DisplayNames
-	(*ServerTLS)(nil),               // 58: postroad.directory.v1.ServerTLS
-	(*ACME)(nil),                    // 59: postroad.directory.v1.ACME
-	(*DNSUpdate)(nil),               // 60: postroad.directory.v1.DNSUpdate
-	(*CertificateFiles)(nil),        // 61: postroad.directory.v1.CertificateFiles
-	(*ServerAuthentication)(nil),    // 62: postroad.directory.v1.ServerAuthentication
-	(*LDAPAuthentication)(nil),      // 63: postroad.directory.v1.LDAPAuthentication
-	(*RelayPolicy)(nil),             // 64: postroad.directory.v1.RelayPolicy
-	(*InboundLimits)(nil),           // 65: postroad.directory.v1.InboundLimits
-	(*RetryClock)(nil),              // 66: postroad.directory.v1.RetryClock
-	(*PriorityTimes)(nil),           // 67: postroad.directory.v1.PriorityTimes
-	(*Outbound)(nil),                // 68: postroad.directory.v1.Outbound
-	(*OutboundTimeouts)(nil),        // 69: postroad.directory.v1.OutboundTimeouts
-	(*SiteLimits)(nil),              // 70: postroad.directory.v1.SiteLimits
-	(*Detection)(nil),               // 71: postroad.directory.v1.Detection
-	(*Damping)(nil),                 // 72: postroad.directory.v1.Damping
-	(*Restrictions)(nil),            // 73: postroad.directory.v1.Restrictions
-	(*BridgeheadWeight)(nil),        // 74: postroad.directory.v1.BridgeheadWeight
-	(*BridgeheadVirtualServer)(nil), // 75: postroad.directory.v1.BridgeheadVirtualServer
-	(*RoutingGroupConnector)(nil),   // 76: postroad.directory.v1.RoutingGroupConnector
-	(*AddressSpace)(nil),            // 77: postroad.directory.v1.AddressSpace
-	(*SMTPConnector)(nil),           // 78: postroad.directory.v1.SMTPConnector
-	(*ClientCertificate)(nil),       // 79: postroad.directory.v1.ClientCertificate
-	(*ConnectorLimits)(nil),         // 80: postroad.directory.v1.ConnectorLimits
-	(*SmartHostWeight)(nil),         // 81: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 82: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 83: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 84: postroad.directory.v1.OutboundCredentials
-	(*OAuth)(nil),                   // 85: postroad.directory.v1.OAuth
-	(*ForeignConnector)(nil),        // 86: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 87: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 88: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 89: postroad.directory.v1.Recipient
-	(*Person)(nil),                  // 90: postroad.directory.v1.Person
-	(*RecipientRestrictions)(nil),   // 91: postroad.directory.v1.RecipientRestrictions
-	(*Mailbox)(nil),                 // 92: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 93: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 94: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 95: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 96: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 97: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 98: postroad.directory.v1.Account
-	(*ScramKeys)(nil),               // 99: postroad.directory.v1.ScramKeys
-	(*DKIMKey)(nil),                 // 100: postroad.directory.v1.DKIMKey
-	(*SRS)(nil),                     // 101: postroad.directory.v1.SRS
-	(*Schedule)(nil),                // 102: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 103: postroad.directory.v1.MailRule
-	(*AddressRewrite)(nil),          // 104: postroad.directory.v1.AddressRewrite
-	(*HeaderEdit)(nil),              // 105: postroad.directory.v1.HeaderEdit
-	(*DirectorySource)(nil),         // 106: postroad.directory.v1.DirectorySource
-	(*HomeServerRule)(nil),          // 107: postroad.directory.v1.HomeServerRule
-	(*durationpb.Duration)(nil),     // 108: google.protobuf.Duration
+	(ChannelType)(0),                // 23: postroad.directory.v1.ChannelType
+	(RewriteStage)(0),               // 24: postroad.directory.v1.RewriteStage
+	(MailRuleAction)(0),             // 25: postroad.directory.v1.MailRuleAction
+	(*Metadata)(nil),                // 26: postroad.directory.v1.Metadata
+	(*Provenance)(nil),              // 27: postroad.directory.v1.Provenance
+	(*Object)(nil),                  // 28: postroad.directory.v1.Object
+	(*Organization)(nil),            // 29: postroad.directory.v1.Organization
+	(*FailedMail)(nil),              // 30: postroad.directory.v1.FailedMail
+	(*Tracking)(nil),                // 31: postroad.directory.v1.Tracking
+	(*SecondCopy)(nil),              // 32: postroad.directory.v1.SecondCopy
+	(*ReportLimits)(nil),            // 33: postroad.directory.v1.ReportLimits
+	(*LinkStateTimings)(nil),        // 34: postroad.directory.v1.LinkStateTimings
+	(*RoutingGroup)(nil),            // 35: postroad.directory.v1.RoutingGroup
+	(*BackPressure)(nil),            // 36: postroad.directory.v1.BackPressure
+	(*Server)(nil),                  // 37: postroad.directory.v1.Server
+	(*LocalSender)(nil),             // 38: postroad.directory.v1.LocalSender
+	(*ServerOutbound)(nil),          // 39: postroad.directory.v1.ServerOutbound
+	(*DrainNote)(nil),               // 40: postroad.directory.v1.DrainNote
+	(*LocalDelivery)(nil),           // 41: postroad.directory.v1.LocalDelivery
+	(*Maildir)(nil),                 // 42: postroad.directory.v1.Maildir
+	(*LMTP)(nil),                    // 43: postroad.directory.v1.LMTP
+	(*VirtualServer)(nil),           // 44: postroad.directory.v1.VirtualServer
+	(*OldDevices)(nil),              // 45: postroad.directory.v1.OldDevices
+	(*RateLimit)(nil),               // 46: postroad.directory.v1.RateLimit
+	(*ConnectionControl)(nil),       // 47: postroad.directory.v1.ConnectionControl
+	(*ProtocolPolicy)(nil),          // 48: postroad.directory.v1.ProtocolPolicy
+	(*SenderPolicy)(nil),            // 49: postroad.directory.v1.SenderPolicy
+	(*SenderAuthentication)(nil),    // 50: postroad.directory.v1.SenderAuthentication
+	(*RecipientFilter)(nil),         // 51: postroad.directory.v1.RecipientFilter
+	(*FilterUse)(nil),               // 52: postroad.directory.v1.FilterUse
+	(*BlockLists)(nil),              // 53: postroad.directory.v1.BlockLists
+	(*BlockList)(nil),               // 54: postroad.directory.v1.BlockList
+	(*Milter)(nil),                  // 55: postroad.directory.v1.Milter
+	(*MilterTimeouts)(nil),          // 56: postroad.directory.v1.MilterTimeouts
+	(*ProtocolLog)(nil),             // 57: postroad.directory.v1.ProtocolLog
+	(*DisplayNames)(nil),            // 58: postroad.directory.v1.DisplayNames
+	(*ServerTLS)(nil),               // 59: postroad.directory.v1.ServerTLS
+	(*ACME)(nil),                    // 60: postroad.directory.v1.ACME
+	(*DNSUpdate)(nil),               // 61: postroad.directory.v1.DNSUpdate
+	(*CertificateFiles)(nil),        // 62: postroad.directory.v1.CertificateFiles
+	(*ServerAuthentication)(nil),    // 63: postroad.directory.v1.ServerAuthentication
+	(*LDAPAuthentication)(nil),      // 64: postroad.directory.v1.LDAPAuthentication
+	(*RelayPolicy)(nil),             // 65: postroad.directory.v1.RelayPolicy
+	(*InboundLimits)(nil),           // 66: postroad.directory.v1.InboundLimits
+	(*RetryClock)(nil),              // 67: postroad.directory.v1.RetryClock
+	(*PriorityTimes)(nil),           // 68: postroad.directory.v1.PriorityTimes
+	(*Outbound)(nil),                // 69: postroad.directory.v1.Outbound
+	(*OutboundTimeouts)(nil),        // 70: postroad.directory.v1.OutboundTimeouts
+	(*SiteLimits)(nil),              // 71: postroad.directory.v1.SiteLimits
+	(*Detection)(nil),               // 72: postroad.directory.v1.Detection
+	(*Damping)(nil),                 // 73: postroad.directory.v1.Damping
+	(*Restrictions)(nil),            // 74: postroad.directory.v1.Restrictions
+	(*BridgeheadWeight)(nil),        // 75: postroad.directory.v1.BridgeheadWeight
+	(*BridgeheadVirtualServer)(nil), // 76: postroad.directory.v1.BridgeheadVirtualServer
+	(*RoutingGroupConnector)(nil),   // 77: postroad.directory.v1.RoutingGroupConnector
+	(*AddressSpace)(nil),            // 78: postroad.directory.v1.AddressSpace
+	(*SMTPConnector)(nil),           // 79: postroad.directory.v1.SMTPConnector
+	(*ClientCertificate)(nil),       // 80: postroad.directory.v1.ClientCertificate
+	(*ConnectorLimits)(nil),         // 81: postroad.directory.v1.ConnectorLimits
+	(*SmartHostWeight)(nil),         // 82: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 83: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 84: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 85: postroad.directory.v1.OutboundCredentials
+	(*OAuth)(nil),                   // 86: postroad.directory.v1.OAuth
+	(*ForeignConnector)(nil),        // 87: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 88: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 89: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 90: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 91: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 92: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 93: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 94: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 95: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 96: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 97: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 98: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 99: postroad.directory.v1.Account
+	(*ScramKeys)(nil),               // 100: postroad.directory.v1.ScramKeys
+	(*DKIMKey)(nil),                 // 101: postroad.directory.v1.DKIMKey
+	(*SRS)(nil),                     // 102: postroad.directory.v1.SRS
+	(*Channel)(nil),                 // 103: postroad.directory.v1.Channel
+	(*Schedule)(nil),                // 104: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 105: postroad.directory.v1.MailRule
+	(*AddressRewrite)(nil),          // 106: postroad.directory.v1.AddressRewrite
+	(*HeaderEdit)(nil),              // 107: postroad.directory.v1.HeaderEdit
+	(*DirectorySource)(nil),         // 108: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 109: postroad.directory.v1.HomeServerRule
+	(*durationpb.Duration)(nil),     // 110: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
-	26,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
-	25,  // 1: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
-	28,  // 2: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
-	34,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
-	36,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
-	43,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
-	76,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
-	78,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	86,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	87,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	89,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	96,  // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	97,  // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	98,  // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	102, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	103, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	106, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
-	100, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
-	101, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
-	33,  // 19: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
-	32,  // 20: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
-	31,  // 21: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	108, // 22: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
-	30,  // 23: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
-	0,   // 24: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
-	108, // 25: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
-	29,  // 26: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
-	108, // 27: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
-	108, // 28: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
-	1,   // 29: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
-	108, // 30: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
-	108, // 31: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	108, // 32: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	108, // 33: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	108, // 34: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	108, // 35: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
-	31,  // 36: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	40,  // 37: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
-	2,   // 38: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
-	38,  // 39: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
-	35,  // 40: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
-	39,  // 41: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
-	37,  // 42: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
-	41,  // 43: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
-	42,  // 44: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	58,  // 45: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	62,  // 46: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	64,  // 47: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	65,  // 48: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	66,  // 49: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	68,  // 50: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
-	5,   // 51: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
-	6,   // 52: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	46,  // 53: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	47,  // 54: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	48,  // 55: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	49,  // 56: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
-	50,  // 57: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	51,  // 58: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	52,  // 59: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	56,  // 60: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	57,  // 61: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	54,  // 62: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
-	31,  // 63: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	44,  // 64: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
-	45,  // 65: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
-	3,   // 66: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	108, // 67: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	4,   // 68: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
-	7,   // 69: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	7,   // 70: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	108, // 71: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	108, // 72: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	8,   // 73: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	108, // 74: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	108, // 75: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	53,  // 76: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	108, // 77: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	55,  // 78: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	9,   // 79: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	108, // 80: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	108, // 81: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	108, // 82: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	10,  // 83: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	61,  // 84: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	59,  // 85: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	60,  // 86: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	63,  // 87: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	11,  // 88: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	108, // 89: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	108, // 90: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	108, // 91: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	108, // 92: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	108, // 93: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	108, // 94: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	108, // 95: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	108, // 96: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	108, // 97: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	108, // 98: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	108, // 99: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	108, // 100: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	108, // 101: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	108, // 102: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	67,  // 103: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	67,  // 104: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	108, // 105: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	108, // 106: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	108, // 107: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	12,  // 108: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	69,  // 109: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	70,  // 110: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	84,  // 111: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	108, // 112: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	108, // 113: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	108, // 114: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	108, // 115: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	108, // 116: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	108, // 117: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	108, // 118: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	108, // 119: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	108, // 120: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	72,  // 121: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	108, // 122: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	108, // 123: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	108, // 124: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	73,  // 125: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	71,  // 126: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	14,  // 127: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 128: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	39,  // 129: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 130: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	74,  // 131: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	75,  // 132: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	15,  // 133: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	77,  // 134: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	16,  // 135: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	83,  // 136: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	73,  // 137: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	71,  // 138: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	14,  // 139: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	17,  // 140: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	12,  // 141: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	84,  // 142: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 143: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	39,  // 144: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 145: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	74,  // 146: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	75,  // 147: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	82,  // 148: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	54,  // 149: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	19,  // 150: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	81,  // 151: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	18,  // 152: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	79,  // 153: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	80,  // 154: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	20,  // 155: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	84,  // 156: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	108, // 157: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	85,  // 158: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	77,  // 159: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	16,  // 160: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	42,  // 161: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	73,  // 162: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	71,  // 163: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 164: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	39,  // 165: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 166: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	74,  // 167: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	75,  // 168: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	54,  // 169: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	14,  // 170: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	17,  // 171: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	88,  // 172: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	92,  // 173: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	94,  // 174: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	95,  // 175: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	90,  // 176: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	91,  // 177: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	93,  // 178: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	21,  // 179: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	99,  // 180: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	22,  // 181: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	24,  // 182: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	23,  // 183: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	104, // 184: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	105, // 185: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	84,  // 186: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	107, // 187: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	108, // 188: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	108, // 189: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	108, // 190: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	191, // [191:191] is the sub-list for method output_type
-	191, // [191:191] is the sub-list for method input_type
-	191, // [191:191] is the sub-list for extension type_name
-	191, // [191:191] is the sub-list for extension extendee
-	0,   // [0:191] is the sub-list for field type_name
+	27,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
+	26,  // 1: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
+	29,  // 2: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
+	35,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
+	37,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
+	44,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
+	77,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
+	79,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
+	87,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	88,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	90,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	97,  // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	98,  // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	99,  // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	104, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	105, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	108, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	101, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
+	102, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
+	103, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
+	34,  // 20: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
+	33,  // 21: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
+	32,  // 22: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	110, // 23: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
+	31,  // 24: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
+	0,   // 25: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
+	110, // 26: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
+	30,  // 27: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
+	110, // 28: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
+	110, // 29: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
+	1,   // 30: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
+	110, // 31: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
+	110, // 32: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	110, // 33: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	110, // 34: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	110, // 35: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	110, // 36: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	32,  // 37: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	41,  // 38: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
+	2,   // 39: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
+	39,  // 40: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
+	36,  // 41: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
+	40,  // 42: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
+	38,  // 43: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
+	42,  // 44: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
+	43,  // 45: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
+	59,  // 46: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	63,  // 47: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	65,  // 48: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	66,  // 49: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	67,  // 50: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	69,  // 51: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	5,   // 52: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
+	6,   // 53: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
+	47,  // 54: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	48,  // 55: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	49,  // 56: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	50,  // 57: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
+	51,  // 58: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	52,  // 59: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	53,  // 60: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	57,  // 61: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	58,  // 62: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	55,  // 63: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	32,  // 64: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	45,  // 65: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
+	46,  // 66: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
+	3,   // 67: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
+	110, // 68: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	4,   // 69: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
+	7,   // 70: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	7,   // 71: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	110, // 72: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	110, // 73: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	8,   // 74: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
+	110, // 75: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	110, // 76: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	54,  // 77: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	110, // 78: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	56,  // 79: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	9,   // 80: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	110, // 81: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	110, // 82: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	110, // 83: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	10,  // 84: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	62,  // 85: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	60,  // 86: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	61,  // 87: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	64,  // 88: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	11,  // 89: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	110, // 90: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	110, // 91: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	110, // 92: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	110, // 93: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	110, // 94: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	110, // 95: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	110, // 96: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	110, // 97: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	110, // 98: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	110, // 99: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	110, // 100: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	110, // 101: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	110, // 102: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	110, // 103: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	68,  // 104: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	68,  // 105: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	110, // 106: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	110, // 107: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	110, // 108: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	12,  // 109: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	70,  // 110: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	71,  // 111: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	85,  // 112: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	110, // 113: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	110, // 114: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	110, // 115: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	110, // 116: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	110, // 117: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	110, // 118: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	110, // 119: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	110, // 120: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	110, // 121: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	73,  // 122: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	110, // 123: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	110, // 124: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	110, // 125: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	74,  // 126: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	72,  // 127: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	14,  // 128: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 129: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	40,  // 130: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	13,  // 131: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	75,  // 132: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	76,  // 133: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	15,  // 134: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	78,  // 135: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	16,  // 136: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	84,  // 137: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	74,  // 138: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	72,  // 139: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	14,  // 140: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	17,  // 141: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	12,  // 142: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	85,  // 143: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 144: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	40,  // 145: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	13,  // 146: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	75,  // 147: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	76,  // 148: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	83,  // 149: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	55,  // 150: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	19,  // 151: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	82,  // 152: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	18,  // 153: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	80,  // 154: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	81,  // 155: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	20,  // 156: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	85,  // 157: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	110, // 158: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	86,  // 159: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	78,  // 160: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	16,  // 161: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	43,  // 162: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	74,  // 163: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	72,  // 164: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 165: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	40,  // 166: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	13,  // 167: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	75,  // 168: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	76,  // 169: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	55,  // 170: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	14,  // 171: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	17,  // 172: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	89,  // 173: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	93,  // 174: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	95,  // 175: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	96,  // 176: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	91,  // 177: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	92,  // 178: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	94,  // 179: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	21,  // 180: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	100, // 181: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	22,  // 182: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	23,  // 183: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	25,  // 184: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	24,  // 185: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	106, // 186: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	107, // 187: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	85,  // 188: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	109, // 189: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	110, // 190: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	110, // 191: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	110, // 192: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	193, // [193:193] is the sub-list for method output_type
+	193, // [193:193] is the sub-list for method input_type
+	193, // [193:193] is the sub-list for extension type_name
+	193, // [193:193] is the sub-list for extension extendee
+	0,   // [0:193] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -11568,6 +11762,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*Object_DirectorySource)(nil),
 		(*Object_DkimKey)(nil),
 		(*Object_Srs)(nil),
+		(*Object_Channel)(nil),
 	}
 	file_postroad_directory_v1_directory_proto_msgTypes[4].OneofWrappers = []any{}
 	file_postroad_directory_v1_directory_proto_msgTypes[15].OneofWrappers = []any{
@@ -11589,8 +11784,8 @@ func file_postroad_directory_v1_directory_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
-			NumEnums:      25,
-			NumMessages:   83,
+			NumEnums:      26,
+			NumMessages:   84,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,81 @@
+package channel
+
+import (
+	"bytes"
+	"encoding/json"
+	"regexp"
+	"strings"
+)
+
+// The limits on a request's body, in bytes.
+const (
+	// Slack limits each section and not their sum, but cuts messages of over 40,000 characters.
+	maxSlack = 30000
+	// Teams allows 28 KB after it has expanded the card, and has failed with requests of 24 KB.
+	maxTeams = 16000
+	// ntfy turns a longer message into an attachment.
+	maxNtfy = 4000
+)
+
+type object = map[string]any
+
+// fit leaves out the last notices until the body is within the limit.
+func fit(m message, limit int, format func(message) []byte) []byte {
+	for {
+		body := format(m)
+		if len(body) <= limit || len(m.Notices) == 1 {
+			return body
+		}
+		m = m.first(len(m.Notices) - 1)
+	}
+}
+
+func encode(v any) []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false) // the escapes would take six bytes of the limit for each character
+	_ = e.Encode(v)        // strings, numbers and times of today always encode
+	return b.Bytes()
+}
+
+// slack uses only plain_text, in which Slack reads neither markup, links nor mentions. The text beside the
+// blocks is for push notifications. It is parsed, so it is escaped.
+func slack(m message) []byte {
+	plain := func(text string) object { return object{"type": "plain_text", "text": text, "emoji": false} }
+	var blocks []object
+	for _, n := range m.Notices {
+		blocks = append(blocks,
+			object{"type": "header", "text": plain(line(unbracket(n.heading()), 150))},
+			object{"type": "section", "text": plain(unbracket(strings.Join(n.details(), "\n")))})
+	}
+	blocks = append(blocks, object{"type": "context", "elements": []object{plain(unbracket("Postroad " + line(m.Organization, 60) + ". " + m.footer()))}})
+	escaped := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(m.Title)
+	return encode(object{"text": escaped, "mrkdwn": false, "unfurl_links": false, "unfurl_media": false, "blocks": blocks})
+}
+
+var slackMention = regexp.MustCompile(`<([!@#])`)
+
+// unbracket breaks the form of a mention, for the services that take Slack's format and parse more than Slack does.
+// It keeps the length, on which the limit of a section depends.
+func unbracket(text string) string { return slackMention.ReplaceAllString(text, "($1") }
+
+// teams uses only TextRun, which renders no Markdown. A mention would need an entry in msteams.entities.
+func teams(m message) []byte {
+	var body []object
+	add := func(text, spacing string, style object) {
+		style["type"], style["text"] = "TextRun", text
+		body = append(body, object{"type": "RichTextBlock", "spacing": spacing, "inlines": []object{style}})
+	}
+	for _, n := range m.Notices {
+		add(n.heading(), "medium", object{"weight": "bolder", "color": []string{"attention", "warning", "good"}[n.rank()]})
+		for _, text := range n.details() {
+			add(text, "none", object{})
+		}
+	}
+	add("Postroad "+line(m.Organization, 60)+". "+m.footer(), "medium", object{"isSubtle": true})
+	card := object{
+		"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.2",
+		"msteams": object{"width": "Full"}, "body": body,
+	}
+	return encode(object{"type": "message", "attachments": []object{{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}}})
+}

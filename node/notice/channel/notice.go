@@ -1,0 +1,154 @@
+package channel
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// Result says how serious a notice is.
+type Result string
+
+// The results are those of doctor. Test marks the message of `postroadctl notify test`.
+const (
+	Fail Result = "fail"
+	Warn Result = "warn"
+	Test Result = "test"
+)
+
+// Notice tells of one cause of trouble, or of its end. Any of its texts may quote a stranger. The JSON
+// form is what a channel of the type webhook receives, so it stays compatible.
+type Notice struct {
+	// Code names the check of doctor, such as "cert-expiring".
+	Code   string `json:"code"`
+	Object string `json:"object,omitempty"`
+	// Result stays what it was when the trouble has ended.
+	Result Result    `json:"result"`
+	Ended  bool      `json:"ended"`
+	Text   string    `json:"text"`
+	Since  time.Time `json:"since,omitzero"`
+	// Affected is the number of messages that wait because of the trouble.
+	Affected int64    `json:"affectedMessages,omitempty"`
+	Cure     string   `json:"cure,omitempty"`
+	Paste    string   `json:"paste,omitempty"`
+	Nodes    []string `json:"nodes,omitempty"`
+}
+
+// message is the notices that one node sends at one time.
+type message struct {
+	Organization string    `json:"organization"`
+	Server       string    `json:"server"`
+	Time         time.Time `json:"time"`
+	Title        string    `json:"title"`
+	Notices      []Notice  `json:"notices"`
+	// Omitted counts the notices that did not fit.
+	Omitted int `json:"omitted,omitempty"`
+}
+
+// maxNotices keeps a message readable, and below Slack's limit of 50 blocks.
+const maxNotices = 20
+
+// newMessage puts the most serious notices first, so that they are the last to be left out.
+func newMessage(organization, server string, now time.Time, notices []Notice) message {
+	m := message{Organization: organization, Server: server, Time: now.UTC().Truncate(time.Second)}
+	for _, n := range notices {
+		m.Notices = append(m.Notices, n.bounded())
+	}
+	slices.SortStableFunc(m.Notices, func(a, b Notice) int { return cmp.Compare(a.rank(), b.rank()) })
+	m.Title = "Postroad " + line(organization, 60) + ": " + m.Notices[0].heading()
+	if len(notices) > 1 {
+		m.Title += fmt.Sprintf(", and %d more", len(notices)-1)
+	}
+	return m.first(maxNotices)
+}
+
+// first returns the message with at most n of its notices.
+func (m message) first(n int) message {
+	n = min(n, len(m.Notices))
+	m.Notices, m.Omitted = m.Notices[:n], m.Omitted+len(m.Notices)-n
+	return m
+}
+
+func (m message) footer() string {
+	text := "Sent by " + line(m.Server, 60) + ". For the present state, run: postroadctl doctor"
+	if m.Omitted > 0 {
+		return fmt.Sprintf("%d more did not fit. %s", m.Omitted, text)
+	}
+	return text
+}
+
+// plain returns the message for channels that show plain text.
+func (m message) plain() string {
+	var b strings.Builder
+	for _, n := range m.Notices {
+		b.WriteString(n.heading() + "\n" + strings.Join(n.details(), "\n") + "\n\n")
+	}
+	return b.String() + m.footer()
+}
+
+// bounded cuts the texts so that a single notice fits every channel: its details stay below Slack's 3,000
+// characters. Only Paste keeps its line ends, so a stranger's reply cannot pose as a line of the notice.
+func (n Notice) bounded() Notice {
+	n.Code, n.Object, n.Text, n.Cure = line(n.Code, 40), line(n.Object, 100), line(n.Text, 900), line(n.Cure, 600)
+	if n.Paste = string(mail.Visible([]byte(strings.TrimRight(n.Paste, "\n")))); len(n.Paste) > 900 {
+		n.Paste = "" // half a command or DNS record would do harm
+	}
+	n.Since = n.Since.UTC().Truncate(time.Second)
+	return n
+}
+
+func (n Notice) rank() int {
+	switch {
+	case n.Ended:
+		return 2
+	case n.Result == Fail:
+		return 0
+	}
+	return 1
+}
+
+func (n Notice) heading() string {
+	word := strings.ToUpper(string(n.Result))
+	if n.Ended {
+		word = "RESOLVED"
+	}
+	return strings.TrimSpace(word + " " + n.Code + " " + n.Object)
+}
+
+// details returns the lines below the heading.
+func (n Notice) details() []string {
+	lines := []string{"Found: " + n.Text}
+	add := func(wanted bool, text string) {
+		if wanted {
+			lines = append(lines, text)
+		}
+	}
+	since := "Since: "
+	if n.Ended {
+		lines[0], since = "This is over: "+n.Text, "It began: "
+	}
+	add(len(n.Nodes) > 0, "Nodes: "+line(strings.Join(n.Nodes, ", "), 200))
+	add(!n.Since.IsZero(), since+n.Since.Format("2006-01-02 15:04 UTC"))
+	add(!n.Ended && n.Affected > 0, fmt.Sprintf("Messages affected: %d", n.Affected))
+	add(!n.Ended && n.Cure != "", "Cure: "+n.Cure)
+	add(!n.Ended && n.Paste != "", n.Paste)
+	return lines
+}
+
+// line returns a text as one line of at most so many bytes, with control characters written out.
+func line(text string, most int) string {
+	text = string(mail.Visible([]byte(strings.Join(strings.Fields(text), " "))))
+	if len(text) <= most {
+		return text
+	}
+	end := most - len("...")
+	for !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end] + "..."
+}

@@ -1,0 +1,153 @@
+// Package channel sends notices to Slack, Microsoft Teams, ntfy, a webhook or a mailbox, and calls heartbeat URLs.
+//
+// It makes one attempt for each call, and remembers the last outcome of each channel. Its caller decides
+// what is told, and when an attempt is repeated. Any text of a notice may quote a stranger, so each format
+// uses only elements in which the service reads no markup and no mentions.
+package channel
+
+import (
+	"context"
+	"errors"
+	"mime"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/postroad/postroad/node/border/post"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// placeholder stands for the name of the sending server in a URL.
+const placeholder = "{server}"
+
+// Config is what a Sender needs of its node.
+type Config struct {
+	// Server is the name of this node.
+	Server    string
+	Directory func() *directory.Configuration
+}
+
+// Sender sends to the channels from one node. It is safe for concurrent use, and does nothing by itself.
+type Sender struct {
+	cfg    Config
+	client *post.Client
+
+	mu   sync.Mutex
+	last map[directory.GUID]Attempt
+}
+
+// Attempt is the outcome of one call of a channel.
+type Attempt struct {
+	Time time.Time
+	// Err is nil if the service has accepted the message.
+	Err error
+	// revision is that of the channel. An attempt says nothing about a channel that has changed since.
+	revision int64
+}
+
+// NewSender makes a Sender.
+func NewSender(cfg Config) *Sender {
+	return &Sender{cfg: cfg, client: post.NewClient(), last: map[directory.GUID]Attempt{}}
+}
+
+// Send tells a channel of the notices in one message. Notices that exceed the service's size limit are
+// only counted. The error is a [*post.Error].
+func (s *Sender) Send(ctx context.Context, ch directory.Channel, notices []Notice) error {
+	if len(notices) == 0 {
+		return nil
+	}
+	m := newMessage(s.cfg.Directory().Organization().Name, s.cfg.Server, time.Now(), notices)
+	return s.remember(ctx, ch, s.send(ctx, ch, m))
+}
+
+// Beat calls the URL of a heartbeat channel. The error is a [*post.Error].
+func (s *Sender) Beat(ctx context.Context, ch directory.Channel) error {
+	return s.remember(ctx, ch, s.post(ctx, ch, http.Header{"Content-Type": {"text/plain"}}, []byte(s.cfg.Server+"\n")))
+}
+
+// Check says whether this node has what it needs to send to a channel. It uses no network.
+func (s *Sender) Check(ch directory.Channel) error {
+	if ch.Spec.GetType() == directoryv1.ChannelType_CHANNEL_TYPE_MAIL {
+		return nil
+	}
+	_, err := s.url(ch)
+	return err
+}
+
+// Last returns the latest attempt since the node started and since the channel was changed.
+func (s *Sender) Last(ch directory.Channel) (Attempt, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a, ok := s.last[ch.GUID]
+	return a, ok && a.revision == ch.Revision
+}
+
+func (s *Sender) remember(ctx context.Context, ch directory.Channel, err error) error {
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		return err // the caller has given up, which is no fault of the channel
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.last[ch.GUID] = Attempt{Time: time.Now(), Err: err, revision: ch.Revision}
+	return err
+}
+
+func (s *Sender) send(ctx context.Context, ch directory.Channel, m message) error {
+	asJSON := http.Header{"Content-Type": {"application/json"}}
+	switch ch.Spec.GetType() {
+	case directoryv1.ChannelType_CHANNEL_TYPE_SLACK:
+		return s.post(ctx, ch, asJSON, fit(m, maxSlack, slack))
+	case directoryv1.ChannelType_CHANNEL_TYPE_TEAMS:
+		return s.post(ctx, ch, asJSON, fit(m, maxTeams, teams))
+	case directoryv1.ChannelType_CHANNEL_TYPE_WEBHOOK:
+		return s.post(ctx, ch, asJSON, encode(m))
+	case directoryv1.ChannelType_CHANNEL_TYPE_NTFY:
+		return s.post(ctx, ch, ntfyHeader(m), fit(m, maxNtfy, func(m message) []byte { return []byte(m.plain()) }))
+	}
+	return &post.Error{Text: "this node cannot send notices to a channel of the type " + directory.ChannelTypeName(ch.Spec), Cure: "upgrade the node"}
+}
+
+// ntfyHeader lets only a failure ring through. ntfy decodes a title as RFC 2047 says.
+func ntfyHeader(m message) http.Header {
+	rank := m.Notices[0].rank()
+	return http.Header{
+		"Content-Type": {"text/plain; charset=utf-8"},
+		"X-Title":      {mime.BEncoding.Encode("utf-8", subject(m))},
+		"X-Priority":   {[]string{"high", "default", "default"}[rank]},
+		"X-Tags":       {[]string{"rotating_light", "warning", "white_check_mark"}[rank]},
+	}
+}
+
+// subject is the title without the start of an encoded word, which a reader would decode into any text.
+func subject(m message) string { return strings.ReplaceAll(m.Title, "=?", "= ?") }
+
+func (s *Sender) post(ctx context.Context, ch directory.Channel, header http.Header, body []byte) error {
+	to, err := s.url(ch)
+	if err != nil {
+		return err
+	}
+	return s.client.Post(ctx, to, header, body)
+}
+
+// url reads the file anew for each call, so that a new URL needs no restart.
+func (s *Sender) url(ch directory.Channel) (*url.URL, error) {
+	file := ch.Spec.GetUrlFile()
+	text, err := post.ReadSecret(file)
+	if err != nil {
+		return nil, err
+	}
+	to, ok := post.ParseURL(strings.ReplaceAll(text, placeholder, s.cfg.Server))
+	if !ok {
+		return nil, &post.Error{Text: file + " holds no URL that begins with https:// or http://", Cure: "write the whole URL into the file, without quotes"}
+	}
+	if directory.IsHeartbeat(ch) && len(s.cfg.Directory().ChannelServers(ch)) > 1 && !strings.Contains(text, placeholder) {
+		return nil, &post.Error{
+			Text: "the URL in " + file + " is not called, because several servers share it and a live one would hide a dead one",
+			Cure: "put " + placeholder + " into the URL, or make one Channel for each server and name that server in its field servers",
+		}
+	}
+	return to, nil
+}
