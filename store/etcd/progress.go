@@ -42,10 +42,14 @@ func (d *Directory) memberVersion(ctx context.Context, member uint64) string {
 // beat asks etcd for a sign of life: how far the watch has come, or, where the answer to
 // that cannot be trusted, only whether it is the same directory still.
 func (f *follower) beat(ctx context.Context) error {
+	// Without the version, the catalog's revision would stay behind those of the other nodes until an object changes.
+	if f.stream != 0 && f.version == "" {
+		f.version = f.d.memberVersion(ctx, f.member)
+	}
 	switch {
 	case f.stream != 0 && f.stream != f.d.streams.Load():
 		return errResumed
-	case f.stream != 0 && !f.exact:
+	case f.stream != 0 && !exactProgress(f.version):
 		return f.contact(ctx)
 	}
 	if f.missed++; f.missed > 3 {

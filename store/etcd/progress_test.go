@@ -35,6 +35,8 @@ type hasty struct {
 	version string
 	behind  *grpc.ClientConn
 	broken  atomic.Bool
+	// mute makes it refuse to tell its version.
+	mute atomic.Bool
 }
 
 func (h *hasty) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
@@ -46,6 +48,9 @@ func (h *hasty) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, err
 }
 
 func (h *hasty) Status(ctx context.Context, r *pb.StatusRequest) (*pb.StatusResponse, error) {
+	if h.mute.Load() {
+		return nil, status.Error(codes.Internal, "not now")
+	}
 	s, err := pb.NewMaintenanceClient(h.behind).Status(ctx, r)
 	if err == nil {
 		s.Version = h.version
@@ -132,4 +137,28 @@ func TestWatchDoesNotBelieveHastyProgress(t *testing.T) {
 	if !h.broken.Load() || r.snapshots != 1 {
 		t.Errorf("overtaken %v, %d snapshots; want true and 1", h.broken.Load(), r.snapshots)
 	}
+}
+
+// Revisions also pass without a change of an object, and doctor compares those of all nodes.
+func TestWatchAsksAgainForTheVersionOfItsMember(t *testing.T) {
+	e := startEtcd(t, member.Config{})
+	t.Cleanup(e.Stop)
+	direct := openDirectory(t, e.Endpoints())
+	apply(t, direct, loadThreeSites(t)...)
+	h, endpoint := before(t, e.Endpoints()[0][len("http://"):], "3.7.3")
+	h.mute.Store(true)
+	d := openDirectory(t, []string{endpoint})
+	r := newReplica()
+	defer follow(t, d, r)()
+	apply(t, direct, mailbox("first", "oslo-1", "first@example.test"))
+	r.until(t, "the first change", r.has("first"))
+	apply(t, direct, mailbox("second", "oslo-1", "second@example.test"))
+	r.until(t, "a change that the watch has told", r.has("second"))
+
+	put, err := direct.client.Put(t.Context(), "/no-object", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.mute.Store(false)
+	r.until(t, "the revision without an object", func() bool { return r.at.Revision == put.Header.Revision })
 }

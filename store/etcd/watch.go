@@ -73,11 +73,12 @@ type follower struct {
 	d  *Directory
 	at directory.Position
 	fn func(directory.Event) error
-	// exact: the member that serves this session can be believed how far it has come.
-	exact  bool
-	stream int64   // the watch's; 0: it is not open yet
-	missed int     // heartbeats without an answer
-	salt   *string // of all answers in this session
+	// member serves the watch. Its version is empty until it has told it.
+	member  uint64
+	version string
+	stream  int64   // the watch's; 0: it is not open yet
+	missed  int     // heartbeats without an answer
+	salt    *string // of all answers in this session
 }
 
 func (f *follower) emit(e directory.Event) error {
@@ -152,7 +153,7 @@ func (f *follower) session(ctx context.Context) error {
 // than a moment ago.
 func (f *follower) opened(ctx context.Context, member uint64, afterSnapshot bool) error {
 	f.stream = f.d.streams.Load()
-	f.exact = exactProgress(f.d.memberVersion(ctx, member))
+	f.member, f.version = member, f.d.memberVersion(ctx, member)
 	from, identity, err := f.d.check(ctx, f.at)
 	if afterSnapshot && from != 0 {
 		// It has all changes behind its newest object, deletions for example. To go back for
@@ -255,7 +256,7 @@ func (f *follower) response(ctx context.Context, resp clientv3.WatchResponse) er
 				break
 			}
 		}
-	} else if resp.IsProgressNotify() && f.exact {
+	} else if resp.IsProgressNotify() && exactProgress(f.version) {
 		e.Position.Revision = max(f.at.Revision, resp.Header.Revision)
 	}
 	f.fill(&e, resp.Events)
