@@ -27,6 +27,7 @@ import (
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/node/observe/livelog"
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
+	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -94,6 +95,7 @@ type Config struct {
 	ACME      PublicCertificates
 	Probes    Probes
 	Examiner  Examiner
+	Channels  Channels
 	Trust     Trust
 	Recovery  Recovery
 	Logger    *zap.Logger
@@ -144,6 +146,7 @@ func New(cfg Config) (*Server, error) {
 
 func (s *Server) add(l net.Listener, g *grpc.Server) {
 	acmev1.RegisterACMEServiceServer(g, &acmeService{s: s})
+	channelv1.RegisterChannelServiceServer(g, &channelService{s: s})
 	consolev1.RegisterConsoleServiceServer(g, &consoleService{s: s})
 	directoryv1.RegisterDirectoryServiceServer(g, &directoryService{s: s})
 	directoryv1.RegisterSourceServiceServer(g, &sourceService{s: s})

@@ -103,6 +103,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	impersonal = append(impersonal, "IssuerService/", "TrustService/Holdings")
 	reads, forwardable = append(reads, "GetEscrow", "NewestBackup"), append(forwardable, "Restart")
 	operates := []string{"Act", "Outbound", "Retry", "Quarantine", "Dequeue", "Matrix", "Dialogue", "Send"}
+	reads, forwardable, operates = append(reads, "ListChannels"), append(forwardable, "TestChannels"), append(operates, "TestChannels")
 	ada, paris := w.identity(trust.RoleAdmin, "ada"), w.identity(trust.RoleServer, "paris")
 	for service, info := range r.servers[0].GetServiceInfo() {
 		for _, m := range info.Methods {
@@ -116,6 +117,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 			if slices.Contains(operates, m.Name) {
 				want.NeedsAdmin, want.Role = false, trust.RoleOperator
 			}
+			want.Harmless = want.Harmless || m.Name == "TestChannels"
 			// UseMembers changes only where the asked node looks for etcd. An escrow has the root's own signature.
 			if m.Name == "UseMembers" || m.Name == "SetEscrow" {
 				want.WritesDirectory = false

@@ -9,7 +9,7 @@ import (
 // Channel is a place where people are told of findings.
 type Channel = Entry[*directoryv1.Channel]
 
-// maxChannelRecipients is small because a notice goes to each recipient in a transaction of its own.
+// maxChannelRecipients is small because no queue paces the mail of a channel.
 const maxChannelRecipients = 10
 
 // Channels returns all channels.
@@ -17,17 +17,38 @@ func (c *Configuration) Channels() []Channel { return c.channels.list }
 
 // ChannelsOf returns the channels to which a server may send.
 func (c *Configuration) ChannelsOf(server string) []Channel {
-	return slices.DeleteFunc(slices.Clone(c.channels.list), func(ch Channel) bool { return !slices.Contains(c.ChannelServers(ch), server) })
+	s, known := c.Server(server)
+	return slices.DeleteFunc(slices.Clone(c.channels.list), func(ch Channel) bool { return !known || !maySend(s, ch) })
 }
 
 // ChannelServers returns the names of the servers that may send to a channel.
 func (c *Configuration) ChannelServers(ch Channel) (names []string) {
 	for _, s := range c.servers.list {
-		if only := ch.Spec.GetServers(); len(only) == 0 || slices.Contains(only, s.Name) {
+		if maySend(s, ch) {
 			names = append(names, s.Name)
 		}
 	}
 	return names
+}
+
+// maySend leaves only the heartbeat to a server with hashedRecipients, since notices name people.
+func maySend(s Server, ch Channel) bool {
+	only := ch.Spec.GetServers()
+	return (len(only) == 0 || slices.Contains(only, s.Name)) && (IsHeartbeat(ch) || !s.Spec.GetHashedRecipients())
+}
+
+// ChannelLeavesBy says whether a bridgehead of the connector with that name may send to a channel.
+func (c *Configuration) ChannelLeavesBy(ch Channel, connector string) bool {
+	var group string
+	var bridgeheads []string
+	if e, ok := c.SMTPConnector(connector); ok {
+		group, bridgeheads = e.Spec.GetRoutingGroup(), e.Spec.GetLocalBridgeheads()
+	} else if e, ok := c.ForeignConnector(connector); ok {
+		group, bridgeheads = e.Spec.GetRoutingGroup(), e.Spec.GetLocalBridgeheads()
+	}
+	return slices.ContainsFunc(c.servers.list, func(s Server) bool {
+		return maySend(s, ch) && s.Spec.GetRoutingGroup() == group && (len(bridgeheads) == 0 || slices.Contains(bridgeheads, s.Name))
+	})
 }
 
 // IsHeartbeat says whether a channel is called while all is well, and so takes no notices.
@@ -47,6 +68,9 @@ func ChannelTypeName(ch *directoryv1.Channel) string {
 func (c *checker) channel(ch *directoryv1.Channel) {
 	for i, name := range ch.GetServers() {
 		c.references(item("servers", i), KindServer, name, c.exists(KindServer, name))
+		if c.servers[name].GetHashedRecipients() && !IsHeartbeat(Channel{Spec: ch}) {
+			c.failf(item("servers", i), "is %q, which has hashedRecipients and so sends only heartbeats; name a server inside", name)
+		}
 	}
 	switch ch.GetType() {
 	case directoryv1.ChannelType_CHANNEL_TYPE_UNSPECIFIED:

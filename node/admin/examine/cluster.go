@@ -38,6 +38,7 @@ func (n *Node) ownExams() []Exam {
 		known(func() []doctor.Finding { return doctor.Drains(name, n.Operator.Topology()) }, doctor.Drained),
 		known(n.failedMail, doctor.MailFailed, doctor.FailedMailNotKept),
 		{[]string{doctor.Badmail}, n.badmail},
+		known(n.channels, doctor.NoChannel, doctor.ChannelFails),
 		known(n.holds, doctor.ProviderHold),
 		known(n.queues, doctor.MailStalled, doctor.MailFrozen, doctor.MailQuarantined, doctor.OutboundDisabled),
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
+	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -76,6 +77,9 @@ var rights = map[string]Rights{
 	// Both calls also check that the caller is a node that serves the host name.
 	acmev1.ACMEService_Fetch_FullMethodName:   {Impersonal: true},
 	acmev1.ACMEService_Present_FullMethodName: {Impersonal: true},
+
+	channelv1.ChannelService_ListChannels_FullMethodName: {Role: RoleViewer},
+	channelv1.ChannelService_TestChannels_FullMethodName: {Role: RoleOperator, Forwardable: true, Harmless: true},
 
 	// The call refuses nodes itself.
 	consolev1.ConsoleService_CreateLink_FullMethodName: {Role: RoleViewer},

@@ -129,6 +129,9 @@ func (n Notice) details() []string {
 		}
 	}
 	since := "Since: "
+	if n.Result == Test {
+		return []string{n.Text}
+	}
 	if n.Ended {
 		lines[0], since = "This is over: "+n.Text, "It began: "
 	}

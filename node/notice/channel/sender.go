@@ -28,6 +28,7 @@ type Config struct {
 	// Server is the name of this node.
 	Server    string
 	Directory func() *directory.Configuration
+	Mailer    Mailer
 }
 
 // Sender sends to the channels from one node. It is safe for concurrent use, and does nothing by itself.
@@ -36,49 +37,65 @@ type Sender struct {
 	client *post.Client
 
 	mu   sync.Mutex
-	last map[directory.GUID]Attempt
+	last map[directory.GUID]attempt
 }
 
-// Attempt is the outcome of one call of a channel.
-type Attempt struct {
-	Time time.Time
-	// Err is nil if the service has accepted the message.
-	Err error
+// attempt is the outcome of one call of a channel.
+type attempt struct {
+	time time.Time
+	err  error
 	// revision is that of the channel. An attempt says nothing about a channel that has changed since.
 	revision int64
 }
 
 // NewSender makes a Sender.
 func NewSender(cfg Config) *Sender {
-	return &Sender{cfg: cfg, client: post.NewClient(), last: map[directory.GUID]Attempt{}}
+	return &Sender{cfg: cfg, client: post.NewClient(), last: map[directory.GUID]attempt{}}
 }
 
 // Send tells a channel of the notices in one message. Notices that exceed the service's size limit are
-// only counted. The error is a [*post.Error].
+// only counted. Mail counts as sent if it has reached one recipient, so that a wrong address does not make
+// the caller repeat it to the others. The error is or wraps a [*post.Error].
 func (s *Sender) Send(ctx context.Context, ch directory.Channel, notices []Notice) error {
-	if len(notices) == 0 {
-		return nil
+	if err := s.Check(ch); err != nil || len(notices) == 0 {
+		return err
 	}
 	m := newMessage(s.cfg.Directory().Organization().Name, s.cfg.Server, time.Now(), notices)
-	return s.remember(ctx, ch, s.send(ctx, ch, m))
+	if ch.Spec.GetType() != directoryv1.ChannelType_CHANNEL_TYPE_MAIL {
+		return s.remember(ctx, ch, s.send(ctx, ch, m))
+	}
+	reached, err := s.mail(ctx, ch, m)
+	if err := s.remember(ctx, ch, err); !reached {
+		return err
+	}
+	return nil
 }
 
 // Beat calls the URL of a heartbeat channel. The error is a [*post.Error].
 func (s *Sender) Beat(ctx context.Context, ch directory.Channel) error {
+	if err := s.Check(ch); err != nil {
+		return err
+	}
 	return s.remember(ctx, ch, s.post(ctx, ch, http.Header{"Content-Type": {"text/plain"}}, []byte(s.cfg.Server+"\n")))
 }
 
-// Check says whether this node has what it needs to send to a channel. It uses no network.
+// Check says whether this node has what it needs to send to a channel. It uses no network. Its errors are
+// not remembered as attempts, so they end as soon as their cause does.
 func (s *Sender) Check(ch directory.Channel) error {
-	if ch.Spec.GetType() == directoryv1.ChannelType_CHANNEL_TYPE_MAIL {
-		return nil
-	}
-	_, err := s.url(ch)
+	_, err := s.prepare(ch)
 	return err
 }
 
-// Last returns the latest attempt since the node started and since the channel was changed.
-func (s *Sender) Last(ch directory.Channel) (Attempt, bool) {
+// prepare is Check, and also returns the ways of a channel of the type mail.
+func (s *Sender) prepare(ch directory.Channel) ([]Way, error) {
+	if ch.Spec.GetType() == directoryv1.ChannelType_CHANNEL_TYPE_MAIL {
+		return s.ways(ch)
+	}
+	_, err := s.url(ch)
+	return nil, err
+}
+
+func (s *Sender) lastAttempt(ch directory.Channel) (attempt, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a, ok := s.last[ch.GUID]
@@ -91,7 +108,7 @@ func (s *Sender) remember(ctx context.Context, ch directory.Channel, err error) 
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last[ch.GUID] = Attempt{Time: time.Now(), Err: err, revision: ch.Revision}
+	s.last[ch.GUID] = attempt{time: time.Now(), err: err, revision: ch.Revision}
 	return err
 }
 

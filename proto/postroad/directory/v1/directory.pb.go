@@ -9775,7 +9775,7 @@ type Channel struct {
 	// The sender address of a channel of the type mail.
 	// Default: the postmaster's address. Example: relay@example.test.
 	From string `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
-	// The servers that may send to this channel.
+	// The servers that may send to this channel. A server with hashedRecipients only calls heartbeats.
 	// Default: all servers. Example: [paris-1].
 	Servers       []string `protobuf:"bytes,5,rep,name=servers,proto3" json:"servers,omitempty"`
 	unknownFields protoimpl.UnknownFields

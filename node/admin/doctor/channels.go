@@ -1,0 +1,55 @@
+package doctor
+
+import (
+	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// Codes of the checks about the channels that get notices.
+const (
+	NoChannel    = "no-channel"
+	ChannelFails = "channel"
+)
+
+// NoChannel is not Cheap, or it would raise an alert in each organisation that relies on Prometheus.
+var channelChecks = []Check{
+	{Code: NoChannel, Area: Cluster, Limit: localLimit, Passed: "The organisation has a channel for notices.",
+		Explanation: "The organisation has no Channel, so nobody is told when a check fails, unless Prometheus watches the nodes. " +
+			"[Notices](../notices.md) shows how to add one."},
+	{Code: ChannelFails, Area: World, Limit: localLimit, Cheap: true, Causes: []string{LinkDown, ProviderHold, SmartHost},
+		Passed: "No channel has failed.",
+		Explanation: "A node cannot read the URL of a Channel, or its last notice, test or heartbeat was not accepted. The check sends nothing " +
+			"itself. The warning ends when the node next reaches the channel, as with `postroadctl notify test`."},
+}
+
+// HasChannel asks for a channel, except in a demo.
+func HasChannel(conf *directory.Configuration, demo bool) []Finding {
+	switch {
+	case len(conf.Channels()) > 0:
+		return nil
+	case demo:
+		return []Finding{Skipped(NoChannel, "The node listens on a loopback address, as in a demo.")}
+	}
+	return []Finding{{Code: NoChannel, Result: Warn, Object: "Organization/" + conf.Organization().Name,
+		Text: "Nobody is told when something goes wrong, because there is no Channel.",
+		Cure: "Upgrade all nodes first. Write the URL of Slack, Teams or ntfy into a file that the user postroad can read on each host, " +
+			"and apply a Channel like this one. /usr/share/doc/postroad/notices.md has the steps, also for mail and heartbeats.",
+		Paste: "{kind: Channel, name: chat, spec: {type: slack, urlFile: /etc/postroad/chat.url}}"}}
+}
+
+// Channels only warns, because mail does not depend on a channel and another node may reach it.
+func Channels(results []*channelv1.ChannelResult) (found []Finding) {
+	for _, r := range results {
+		if r.GetOutcome() != channelv1.Outcome_OUTCOME_FAILED {
+			continue
+		}
+		text := "The last attempt to reach the channel has failed: "
+		if r.GetAttemptedUnixMs() == 0 {
+			text = "The node cannot send to the channel: "
+		}
+		found = append(found, Finding{Code: ChannelFails, Result: Warn, Object: directory.KindChannel + "/" + r.GetChannel(), DependsOn: r.GetConnectors(),
+			Text: text + sentence(r.GetReason()), Cure: "Please " + sentence(r.GetCure()) + " Then try the channel:",
+			Paste: "postroadctl notify test " + shellWord(r.GetChannel())})
+	}
+	return found
+}

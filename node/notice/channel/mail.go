@@ -1,0 +1,158 @@
+package channel
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"mime/quotedprintable"
+	"strings"
+	"time"
+
+	"github.com/postroad/postroad/node/border/post"
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// MailTimeout bounds the sending of one message to all recipients of a channel.
+const MailTimeout = 45 * time.Second
+
+// Mailer sends mail past the queues.
+type Mailer interface {
+	// Ways looks up the recipients and their next hops. It uses no network.
+	Ways(e *mail.Envelope) ([]Way, error)
+	// Serve is the life of one connection to a next hop.
+	Serve(context.Context, mail.Hop, mail.Feed) error
+}
+
+// Way is a next hop, with the recipients behind it.
+type Way struct {
+	Hop      mail.Hop
+	Envelope *mail.Envelope
+	Targets  []mail.Target
+}
+
+// elsewhere says that a channel's mail leaves from another node that may send to the channel.
+type elsewhere struct{ error }
+
+func (e elsewhere) Unwrap() error { return e.error }
+
+// ways returns how the mail of a channel goes from this node. It refuses to hand mail for an outside host to
+// another node, because the mail would then wait in the very queue that it is to tell of.
+func (s *Sender) ways(ch directory.Channel) ([]Way, error) {
+	conf, now := s.cfg.Directory(), time.Now()
+	from, err := mail.ParseAddress(cmp.Or(ch.Spec.GetFrom(), directory.Postmaster(conf.Organization().Spec, conf.FirstDomain())))
+	if err != nil {
+		return nil, &post.Error{Text: "the mail has no sender address", Cure: "set the field from of the Channel"}
+	}
+	var random [10]byte
+	rand.Read(random[:])
+	id := mail.NewID(now, random)
+	e := &mail.Envelope{ID: id, Origin: id, Received: now, Created: now, From: from, Local: true, Hops: 1}
+	for _, text := range ch.Spec.GetTo() {
+		if to, err := mail.ParseAddress(text); err == nil { // validation has refused the others
+			e.Recipients = append(e.Recipients, mail.Recipient{Address: to, Notify: mail.NotifyNever})
+		}
+	}
+	ways, err := s.cfg.Mailer.Ways(e)
+	if err != nil {
+		return nil, &post.Error{Text: line(err.Error(), 300), Cure: "correct the field to of the Channel"}
+	}
+	for _, w := range ways {
+		if w.Hop.Kind != mail.HopNode || w.Targets[0].Destination.Inside() {
+			continue
+		}
+		err := &post.Error{
+			Text: fmt.Sprintf("mail to %s leaves from another node, so this one cannot send it past the queues", w.Targets[0].Address),
+			Cure: "add a bridgehead of the connector " + w.Hop.Exit + " that has no hashedRecipients to the field servers of the Channel, or use another type",
+		}
+		if conf.ChannelLeavesBy(ch, w.Hop.Exit) {
+			return ways, elsewhere{err}
+		}
+		return ways, err
+	}
+	return ways, nil
+}
+
+// mail reports whether anybody has got the message, and the first failure.
+func (s *Sender) mail(ctx context.Context, ch directory.Channel, m message) (reached bool, failure error) {
+	ways, err := s.ways(ch)
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, MailTimeout)
+	defer cancel()
+	results := make(chan []error, len(ways))
+	for _, w := range ways { // side by side, so that a silent host does not use up the time of the others
+		go func() { results <- s.deliver(ctx, w, letter(ch, w.Envelope, m)) }()
+	}
+	for range ways {
+		for _, err := range <-results {
+			reached, failure = reached || err == nil, cmp.Or(failure, err)
+		}
+	}
+	return reached, failure
+}
+
+// deliver returns the result for each target. Nothing is stored, so nothing is repeated or bounced.
+func (s *Sender) deliver(ctx context.Context, w Way, c content) (results []error) {
+	e := *w.Envelope
+	e.Size = c.Size()
+	feed := &single{next: &mail.Transaction{Envelope: &e, Targets: w.Targets, Content: c, Attempt: 1}, done: make(chan []mail.Outcome, 1)}
+	err := errors.New(w.Hop.Reason)
+	if w.Hop.Kind != mail.HopUnreachable && w.Hop.Kind != mail.HopFail {
+		err = cmp.Or(s.cfg.Mailer.Serve(ctx, w.Hop, feed), errors.New("the connection ended before the message was sent"))
+	}
+	failed := func(to mail.Address, why string) error {
+		return &post.Error{
+			Text: fmt.Sprintf("mail to %s was not sent: %s", to, strings.TrimSuffix(line(why, 300), ".")),
+			Cure: fmt.Sprintf("run `postroadctl probe smtp %s --sender %s`, which shows the dialogue", to, e.From),
+		}
+	}
+	if len(feed.done) == 0 {
+		return []error{failed(w.Targets[0].Address, err.Error())}
+	}
+	for i, o := range <-feed.done {
+		if results = append(results, nil); o.Result != mail.Delivered {
+			results[i] = failed(w.Targets[i].Address, o.Explained())
+		}
+	}
+	return results
+}
+
+// letter is plain text. Auto-Submitted keeps vacation programs from answering (RFC 3834).
+func letter(ch directory.Channel, e *mail.Envelope, m message) content {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "From: Postroad <%s>\r\nTo: %s\r\nSubject: %s\r\nDate: %s\r\nMessage-ID: <%s@%s>\r\n",
+		e.From, strings.Join(ch.Spec.GetTo(), ",\r\n "), strings.ReplaceAll(mime.BEncoding.Encode("utf-8", subject(m)), "?= =?", "?=\r\n =?"),
+		m.Time.Format(time.RFC1123Z), e.Origin, e.From.Domain)
+	b.WriteString("Auto-Submitted: auto-generated\r\nX-Auto-Response-Suppress: All\r\nMIME-Version: 1.0\r\n" +
+		"Content-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n")
+	body := quotedprintable.NewWriter(&b)
+	_, _ = io.WriteString(body, m.plain()+"\n") // a buffer takes everything
+	_ = body.Close()
+	return b.Bytes()
+}
+
+type content []byte
+
+func (c content) Open() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(c)), nil }
+func (c content) Size() int64                  { return int64(len(c)) }
+
+// single is a feed of one transaction.
+type single struct {
+	next *mail.Transaction
+	done chan []mail.Outcome
+}
+
+func (f *single) Next() (t *mail.Transaction) {
+	t, f.next = f.next, nil
+	return t
+}
+
+func (f *single) Wait(time.Duration) bool                           { return f.next != nil }
+func (f *single) Done(_ *mail.Transaction, outcomes []mail.Outcome) { f.done <- outcomes }
