@@ -41,6 +41,7 @@ Without systemd, as in a container, add --foreground. The command then runs etcd
 SIGTERM or SIGINT. The same command starts them again later.`,
 		Example: `  postroad init
   postroad init --domain example.com --hostname mail.example.com --admin ada
+  postroad init --domain example.com --hostname mail.example.com --admin ada --channel slack --channel-url-file slack.url
   postroad init --domain example.com --hostname relay.example.com --admin ada \
       --type relay --smart-host smtp.example.net --relay-networks 10.1.0.0/16`,
 		Args: cobra.NoArgs,
@@ -66,6 +67,9 @@ SIGTERM or SIGINT. The same command starts them again later.`,
 	f.StringVar(&a.Organization, "organization", "", "name of the organisation (default: the first part of the domain)")
 	f.StringVar(&a.Server, "name", "", "name of this host's Server object (default: the first part of the host name)")
 	f.StringVar(&a.Group, "group", "", "name of this host's routing group, that is, its site (default office)")
+	f.StringVar(&a.Channel, "channel", "", "type of the channel that tells you of trouble: slack, teams, ntfy, webhook, mail or heartbeat")
+	f.StringVar(&a.ChannelURLFile, "channel-url-file", "", "file with the channel's URL, which the first run copies to /etc/postroad/channel.url")
+	f.StringVar(&a.ChannelTo, "channel-to", "", "address that gets the notices of --channel mail")
 	return cmd
 }
 

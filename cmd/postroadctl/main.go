@@ -117,7 +117,7 @@ func addCommands(root *cobra.Command, c *cli) {
 		group("directory", "Back up the configuration, list its changes and undo them", directoryBackup(c), directoryRestore(c), directoryLog(c),
 			directoryDiff(c), directoryUndo(c), directoryConfirm(c), directoryAccept(c), directoryRemoveMember(c)))
 	section("Find the cause of a problem:",
-		probeCommand(c),
+		probeCommand(c), notifyCommand(c),
 		group("route", "Explain which way mail takes, and why", routeExplain(c), routeResolve(c), routeLog(c)),
 		group("topology", "Show the map of routing groups and connectors, and try out changes", topologyShow(c), topologyWhatIf(c)),
 		group("linkstate", "Show and check which servers and connectors the nodes consider up",

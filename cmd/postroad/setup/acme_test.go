@@ -12,7 +12,7 @@ import (
 func TestACMENeedsAnExplicitYes(t *testing.T) {
 	for typed, want := range map[string]int{"\n": 0, "no\n": 0, "perhaps\nYes\n": 2} {
 		var out strings.Builder
-		h := Host{Terminal: strings.NewReader("example.com\n" + typed + "paris\n"), Out: &out}
+		h := Host{Terminal: strings.NewReader("example.com\n" + typed + "paris\n\n"), Out: &out}
 		a := Answers{Hostname: "mail.example.com", Address: "192.0.2.1", Type: TypeInternet, SmartHost: "192.0.2.2", Admin: "ada"}
 		if err := h.complete(t.Context(), &a); err != nil || !strings.Contains(out.String(), "terms of service of Let's Encrypt") {
 			t.Fatalf("%q: %v\n%s", typed, err, &out)

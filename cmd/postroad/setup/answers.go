@@ -38,6 +38,12 @@ type Answers struct {
 	// ACME is "yes" if the user has agreed to the terms of the authority at ACMEURL, and else empty.
 	ACME    string `json:"acme,omitempty"`
 	ACMEURL string `json:"acmeUrl,omitempty"`
+	// Channel is the type of the first channel for notices, or empty.
+	Channel   string `json:"channel,omitempty"`
+	ChannelTo string `json:"channelTo,omitempty"`
+	// ChannelURLFile is read by the first run only. The URL is a secret, so it is not stored with the answers.
+	ChannelURLFile string `json:"-"`
+	channelURL     string
 }
 
 // AwaitsProvider says whether the host is a relay without a smart host. Its organisation file has no
@@ -77,6 +83,8 @@ func (a *Answers) questions() []question {
 		{flag: "organization", value: &a.Organization, usual: func() string { return firstLabel(a.Domain) }, check: label},
 		{flag: "name", value: &a.Server, usual: func() string { return firstLabel(a.Hostname) }, check: label},
 		{flag: "group", value: &a.Group, text: "The name of this host's site, such as paris", usual: func() string { return "office" }, check: label},
+		{flag: "channel", value: &a.Channel, text: "The channel that tells you of trouble: " + channelTypes, optional: true, check: checkChannel},
+		{flag: "channel-to", value: &a.ChannelTo, optional: true, check: a.checkChannelTo},
 	}
 }
 
@@ -102,6 +110,9 @@ func (h *Host) complete(ctx context.Context, a *Answers) error {
 		if err != nil {
 			return err
 		}
+	}
+	if err := h.completeChannel(ctx, terminal, a); err != nil {
+		return err
 	}
 	if terminal == nil || a.Address != "" || resolves(ctx, a.Hostname) == nil {
 		return nil

@@ -16,7 +16,7 @@ import (
 func TestQuestions(t *testing.T) {
 	t.Setenv("SUDO_USER", "ada")
 	var out strings.Builder
-	typed := []string{"", "ada@example.com", " Bücher.Example. \r", "bücher.example", "Relay.example.net", "Relay", "smtp.example.net:587", "10.1.2.3/16 2001:db8::1", "", "Paris"}
+	typed := []string{"", "ada@example.com", " Bücher.Example. \r", "bücher.example", "Relay.example.net", "Relay", "smtp.example.net:587", "10.1.2.3/16 2001:db8::1", "", "Paris", "none"}
 	h := Host{Terminal: strings.NewReader(strings.Join(typed, "\n") + "\n"), Out: &out}
 	a := Answers{Address: "192.0.2.1"}
 	if err := h.complete(t.Context(), &a); err != nil {

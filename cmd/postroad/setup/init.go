@@ -49,6 +49,9 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 		if err := h.plan(ctx, &a); err != nil {
 			return err
 		}
+		if err := h.writeChannel(a); err != nil {
+			return err
+		}
 		p = progress{Organization: a.Organization, Server: a.Server, Init: &a}
 		if err := h.writeProgress(p); err != nil {
 			return err
@@ -179,6 +182,7 @@ func (h *Host) advise(ctx context.Context, a Answers) error {
 	}
 	h.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", h.etc("ca"))
 	h.say("- To add a host, run 'postroadctl node add NAME --group GROUP'.")
+	h.tryChannel(ctx, a)
 	return nil
 }
 

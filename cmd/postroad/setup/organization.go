@@ -5,6 +5,7 @@ import (
 	"cmp"
 	_ "embed"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"text/template"
@@ -34,10 +35,10 @@ func (a Answers) organization(path string) ([]byte, error) {
 	var text bytes.Buffer
 	err = t.Execute(&text, struct {
 		Answers
-		File  string
-		Relay bool
-		Roles []string // the addresses that RFC 2142 expects of a domain
-	}{a, path, a.Type == TypeRelay, slices.DeleteFunc([]string{"postmaster", "abuse"}, func(r string) bool { return r == a.Admin })})
+		File, ChannelFile string
+		Relay             bool
+		Roles             []string // the addresses that RFC 2142 expects of a domain
+	}{a, path, filepath.Join(filepath.Dir(path), channelFile), a.Type == TypeRelay, slices.DeleteFunc([]string{"postmaster", "abuse"}, func(r string) bool { return r == a.Admin })})
 	return text.Bytes(), err
 }
 

@@ -275,6 +275,7 @@ func leastRole(m protoreflect.MethodDescriptor) trust.Role {
 	service, name := string(m.Parent().Name()), string(m.Name())
 	viewers := map[string]string{
 		"DirectoryService": "Get List Log Logged", "KeyService": "ListKeys", "SourceService": "ListSources", "DoctorService": "Examine MayStop",
+		"ChannelService":   "ListChannels",
 		"LinkStateService": "Diff Get List Validate Watch", "LogService": "FollowLog ListLevels", "NodeService": "Ledger Objects Nodes Status",
 		"ConsoleService": "CreateLink",
 		"ProbeService":   "Sightings", "QueueService": "List Messages Shape Show", "TopologyService": "Explain History Resolve WhatIf Show Traffic",

@@ -148,12 +148,13 @@ func expiryCell(n *nodev1.StatusResponse, c *nodev1.CertificateInUse, now time.T
 }
 
 type nodesPage struct {
-	Figures []keyFigure
-	Faults  []string
-	Absence string
-	Columns []column
-	Rows    []nodeRow
-	Etcd    table
+	Figures  []keyFigure
+	Faults   []string
+	Absence  string
+	Columns  []column
+	Rows     []nodeRow
+	Etcd     table
+	Channels channelList
 }
 
 type nodeRow struct {
@@ -171,6 +172,7 @@ func loadNodes(r *request) (*content, error) {
 		return nil, err
 	}
 	sort = max(sort-1, 0)
+	readChannels := latestChannels(r)
 	nodes, links, answers, err := askNodes(r)
 	if err != nil {
 		return nil, err
@@ -178,7 +180,7 @@ func loadNodes(r *request) (*content, error) {
 	m := answers.Value
 	p := nodesPage{Absence: answers.absence(), Faults: verify.NodeFaults(m, r.now), Etcd: etcdTable(m.GetEtcd()),
 		Figures: append([]keyFigure{linkHealthOf(links).nodeFigure(m.GetMissing())}, nodeFigures(m)...)}
-	p.Figures[0].Link = ""
+	p.Figures[0].Link, p.Channels = "", readChannels()
 	for _, name := range names {
 		p.Columns = append(p.Columns,
 			column{Column: view.Column{Name: strings.ToUpper(name)}, Link: address(r.URL.Path, r.URL.Query(), []string{"sort", name})})

@@ -48,7 +48,7 @@ func Channels(results []*channelv1.ChannelResult) (found []Finding) {
 			text = "The node cannot send to the channel: "
 		}
 		found = append(found, Finding{Code: ChannelFails, Result: Warn, Object: directory.KindChannel + "/" + r.GetChannel(), DependsOn: r.GetConnectors(),
-			Text: text + sentence(r.GetReason()), Cure: "Please " + sentence(r.GetCure()) + " Then try the channel:",
+			Text: text + sentence(r.GetReason()), Cure: instruction(r.GetCure()) + " Then try the channel:",
 			Paste: "postroadctl notify test " + shellWord(r.GetChannel())})
 	}
 	return found

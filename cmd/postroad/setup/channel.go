@@ -1,0 +1,98 @@
+package setup
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/node/border/post"
+	"github.com/postroad/postroad/node/mail"
+)
+
+// channelFile holds the URL of the first channel.
+const channelFile = "channel.url"
+
+const (
+	channelMail  = "mail"
+	channelTypes = "slack, teams, ntfy, webhook, mail or heartbeat"
+)
+
+func checkChannel(s string) (string, error) {
+	if s = strings.ToLower(s); !slices.Contains([]string{"slack", "teams", "ntfy", "webhook", channelMail, "heartbeat"}, s) {
+		return "", errors.New("must be " + channelTypes)
+	}
+	return s, nil
+}
+
+func (a *Answers) checkChannelTo(s string) (string, error) {
+	if a.Channel != channelMail {
+		return "", errors.New("is only used with --channel mail")
+	}
+	if _, err := mail.ParseAddress(s); err != nil || !strings.Contains(s, "@") {
+		return "", errors.New("must be one mail address, such as oncall@example.net")
+	}
+	return s, nil
+}
+
+// completeChannel gets the address or the URL that the type of the channel needs. terminal may be nil.
+func (h *Host) completeChannel(ctx context.Context, terminal *bufio.Scanner, a *Answers) error {
+	switch needsURL := a.Channel != "" && a.Channel != channelMail; {
+	case a.ChannelURLFile != "" && !needsURL:
+		return errors.New("--channel-url-file: also give --channel with slack, teams, ntfy, webhook or heartbeat")
+	case a.ChannelURLFile != "":
+		text, err := post.ReadSecret(a.ChannelURLFile)
+		if err == nil {
+			a.channelURL, err = checkChannelURL(text)
+		}
+		if err != nil {
+			return fmt.Errorf("--channel-url-file: %w", err)
+		}
+		return nil
+	case needsURL && terminal == nil:
+		return errors.New("--channel-url-file: a file with the channel's URL is required")
+	case needsURL:
+		return h.ask(ctx, terminal, question{flag: "channel-url-file", value: &a.channelURL, text: "The channel's URL", check: checkChannelURL})
+	case a.Channel == "" || a.ChannelTo != "":
+		return nil
+	case terminal == nil:
+		return errors.New("--channel-to: an address is required with --channel mail")
+	}
+	return h.ask(ctx, terminal, question{flag: "channel-to", value: &a.ChannelTo, text: "The address that gets the notices", check: a.checkChannelTo})
+}
+
+func checkChannelURL(s string) (string, error) {
+	if _, ok := post.ParseURL(s); !ok {
+		return "", errors.New("must be a URL that begins with https:// or http://")
+	}
+	return s, nil
+}
+
+// writeChannel stores the URL before the answers are stored, because a later run does not ask for it again.
+func (h *Host) writeChannel(a Answers) error {
+	if a.channelURL == "" {
+		return nil
+	}
+	if old, err := post.ReadSecret(h.etc(channelFile)); err == nil && old != a.channelURL {
+		return fmt.Errorf("%s has another URL, and nothing is overwritten; delete the file, or name it with --channel-url-file", h.etc(channelFile))
+	}
+	return h.write(channelFile, []byte(a.channelURL+"\n"))
+}
+
+// tryChannel sends a test message. A failure does not fail the setup, and doctor repeats it with its cure.
+func (h *Host) tryChannel(ctx context.Context, a Answers) {
+	switch {
+	case a.Channel == "":
+		h.say("- Nobody is told when something goes wrong. /usr/share/doc/postroad/notices.md shows how to add a channel.")
+	case a.Channel == channelMail && a.AwaitsProvider():
+		h.say("- When the connector works, run 'postroadctl notify test'. Mail cannot tell you that the provider refuses mail, so add a second channel.")
+	default:
+		if a.Channel != channelMail && a.Channel != "heartbeat" {
+			h.say("- Copy %s, with its owner and mode, to each host that you add.", h.etc(channelFile))
+		}
+		h.say("\nRunning 'postroadctl notify test':\n")
+		_ = h.postroadctl(ctx, "notify", "test").Run() // the command has printed why it failed
+	}
+}
