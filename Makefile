@@ -146,7 +146,7 @@ SITES ?= 200
 REFUSALS ?= 200
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
-NIGHTLY := $(addprefix nightly-,kills accidents properties worlds explain movein renewal secondcopy refusals moves certificates faults compose)
+NIGHTLY := $(addprefix nightly-,kills notices accidents properties worlds explain movein renewal secondcopy refusals moves certificates faults compose)
 LONG = $(TEST) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
@@ -161,6 +161,9 @@ nightly-properties:
 	RAPID_CHECKS=$(CHECKS) $(LONG) $(UNIT)
 nightly-worlds:
 	$(LONG) ./linkstate/sim ./node/cluster/topo/mailsim ./node/secondcopy/custody -seeds $(SEEDS)
+nightly-notices:
+	$(LONG) ./node/notice -seeds 500
+	$(LONG) ./deploy/e2e/doctor -run TestNotices -notice-speed 10
 nightly-explain:
 	$(LONG) ./node/admin/operator -run TestExplainTellsWhatHappens -organizations 1000
 nightly-movein:

@@ -340,6 +340,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 		return nil, err
 	}
 	web := n.openConsole(p, v.self.Spec.GetFqdn())
+	notices := n.newNotifier(v)
 	a, err := admin.New(admin.Config{
 		Socket: n.cfg.AdminSocket, Listener: l, TLS: n.identity.ServerTLS(), Admits: n.admits(v.catalog), Verify: n.identity.Verify, FromNode: n.fromNode,
 		Delegated: n.identity.Delegated, Hashed: v.hashed, Certificate: n.identity.Certificate, Console: web.forAPI(),
@@ -349,13 +350,14 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,
 		Sources: sources, Keys: keys, Issuer: n.issuer, Trust: n.adminTrust(v.directory), Recovery: v.directory, Connections: n.connections,
-		Probes: v, Examiner: n.startDoctor(p, v, sources, v.stages.Metrics),
+		Notices: notices, Probes: v, Examiner: n.startDoctor(p, v, sources, v.stages.Metrics),
 	})
 	if err != nil {
 		l.Close()
 		return nil, err
 	}
 	p.run("admin API", a.Run)
+	p.run("notices", func(ctx context.Context) error { return notices.Run(ctx, a) })
 	web.serve(p, a)
 	n.reached("admin")
 	return a, nil

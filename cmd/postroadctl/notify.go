@@ -17,8 +17,8 @@ import (
 const notifyTimeout = time.Minute
 
 func notifyCommand(c *cli) *cobra.Command {
-	return group("notify", "Try the channels that tell people of trouble",
-		notifyTest(c),
+	return group("notify", "Try the channels that tell people of trouble, and silence findings",
+		notifyTest(c), silenceCommand(c), silencesCommand(c), unsilenceCommand(c),
 	)
 }
 

@@ -33,8 +33,8 @@ var layers = [][]string{
 	{"node", "internal/testnode", "cmd/contexts", "cmd/endpoints"},
 	{"movein/"},
 	{"node/admin/examine"},
-	{"node/admin", "node/admin/console", "node/admin/operator"},
-	{"node/admin/client", "node/admin/view"},
+	{"node/admin", "node/admin/console", "node/admin/operator", "node/notice"},
+	{"node/admin/client", "node/admin/view", "node/notice/troubles"},
 	{"node/admin/doctor"},
 	{"node/admin/draw", "node/admin/verify"},
 	{"node/pipeline"},
@@ -88,6 +88,8 @@ var rules = []rule{
 	{pkg: "node/observe/top", imports: []string{"node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},
 
+	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/border/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
+	{pkg: "node/notice/troubles", imports: []string{"node/admin/doctor", "proto/"}, not: impure},
 	{pkg: "node/notice/channel", imports: []string{"node/border/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
 
 	// border checks, filters and signs mail.

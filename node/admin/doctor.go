@@ -37,10 +37,23 @@ type doctorService struct {
 
 // Examine runs the checks of this node, and on request those of all nodes and of the cluster.
 func (d *doctorService) Examine(ctx context.Context, req *doctorv1.ExamineRequest) (*doctorv1.ExamineResponse, error) {
-	resp := &doctorv1.ExamineResponse{BeganUnixMs: time.Now().UnixMilli(), Node: d.s.cfg.Node.Status().GetName()}
 	if err := doctor.Known(req.GetChecks()); err != nil && !d.s.fromNode(ctx) { // a newer node may know more checks
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
+	resp := d.unfolded(ctx, req)
+	resp.Findings = doctor.Fold(resp.Findings)
+	for _, f := range resp.Findings {
+		if d.s.cfg.Notices != nil && f.GetResult() >= doctor.Warn {
+			f.Silence = d.s.cfg.Notices.SilenceOf(f)
+		}
+	}
+	resp.EndedUnixMs = time.Now().UnixMilli()
+	return resp, nil
+}
+
+// unfolded returns the findings as each node gave them.
+func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineRequest) *doctorv1.ExamineResponse {
+	resp := &doctorv1.ExamineResponse{BeganUnixMs: time.Now().UnixMilli(), Node: d.s.cfg.Node.Status().GetName()}
 	own := make(chan []*doctorv1.Finding, 1)
 	go func() { own <- d.s.cfg.Examiner.Examine(ctx, req.GetChecks()) }()
 	resp.Examined = []string{resp.GetNode()}
@@ -63,9 +76,7 @@ func (d *doctorService) Examine(ctx context.Context, req *doctorv1.ExamineReques
 	} else {
 		resp.Findings = <-own
 	}
-	resp.Findings = doctor.Fold(resp.Findings)
-	resp.EndedUnixMs = time.Now().UnixMilli()
-	return resp, nil
+	return resp
 }
 
 // examined is the answer of another node, with the offset of its clock.

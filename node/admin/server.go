@@ -35,6 +35,7 @@ import (
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
+	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -95,7 +96,11 @@ type Config struct {
 	ACME      PublicCertificates
 	Probes    Probes
 	Examiner  Examiner
+<<<<<<< HEAD
 	Channels  Channels
+=======
+	Notices   Notices
+>>>>>>> b510aa86 (notice: tell the findings of doctor to the channels)
 	Trust     Trust
 	Recovery  Recovery
 	Logger    *zap.Logger
@@ -157,6 +162,7 @@ func (s *Server) add(l net.Listener, g *grpc.Server) {
 	linkstatev1.RegisterLinkStateServiceServer(g, &linkStateService{s: s, node: s.cfg.Node})
 	logv1.RegisterLogServiceServer(g, &logService{s: s})
 	nodev1.RegisterNodeServiceServer(g, &nodeService{s: s})
+	noticev1.RegisterNoticeServiceServer(g, &noticeService{s: s})
 	probev1.RegisterProbeServiceServer(g, &probeService{s: s})
 	queuev1.RegisterQueueServiceServer(g, &queueService{s: s, node: s.cfg.Node})
 	topologyv1.RegisterTopologyServiceServer(g, &topologyService{s: s, node: s.cfg.Node})

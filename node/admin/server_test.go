@@ -104,6 +104,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	reads, forwardable = append(reads, "GetEscrow", "NewestBackup"), append(forwardable, "Restart")
 	operates := []string{"Act", "Outbound", "Retry", "Quarantine", "Dequeue", "Matrix", "Dialogue", "Send"}
 	reads, forwardable, operates = append(reads, "ListChannels"), append(forwardable, "TestChannels"), append(operates, "TestChannels")
+	reads, operates = append(reads, "ListSilences", "Share", "Relay"), append(operates, "Silence")
 	ada, paris := w.identity(trust.RoleAdmin, "ada"), w.identity(trust.RoleServer, "paris")
 	for service, info := range r.servers[0].GetServiceInfo() {
 		for _, m := range info.Methods {

@@ -33,6 +33,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/trust"
 	_ "github.com/postroad/postroad/proto/postroad/console/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
+	_ "github.com/postroad/postroad/proto/postroad/notice/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 )
 
@@ -283,6 +284,7 @@ func leastRole(m protoreflect.MethodDescriptor) trust.Role {
 		"ServerReflection": "ServerReflectionInfo",
 	}
 	operators := map[string]string{"QueueService": "Act Outbound Retry Quarantine Dequeue", "ProbeService": "Matrix Dialogue Send"}
+	viewers["NoticeService"], operators["NoticeService"] = "ListSilences", "Silence"
 	switch {
 	case slices.Contains(strings.Fields(viewers[service]), name):
 		return trust.RoleViewer

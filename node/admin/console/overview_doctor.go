@@ -36,6 +36,7 @@ type diagnosis struct {
 type doctorFinding struct {
 	*doctorv1.Finding
 	Level, Where string
+	Silenced     string
 	Effects      []doctorFinding
 }
 
@@ -107,7 +108,7 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 }
 
 func newDoctorFinding(f *doctorv1.Finding) doctorFinding {
-	out := doctorFinding{Finding: f, Level: warning, Where: f.GetObject()}
+	out := doctorFinding{Finding: f, Level: warning, Where: f.GetObject(), Silenced: view.Silenced(f)}
 	if f.GetResult() == doctor.Fail {
 		out.Level = bad
 	}

@@ -63,7 +63,7 @@ func (c ClusterFacts) backups(now time.Time) (found []Finding) {
 	}
 	skip := func(why string, codes ...string) {
 		for _, code := range append(codes, BackupOverdue, BackupsOnOneDisk, BackupCopyFails) {
-			found = append(found, Skipped(code, why))
+			found = append(found, Finding{Code: code, Result: Skip, Text: why, Undecided: silent > 0})
 		}
 	}
 	switch {

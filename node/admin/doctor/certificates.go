@@ -84,6 +84,7 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 			f.Text, f.Cure = fmt.Sprintf("%s is not valid before %s.", what, date(c.Begins)), "Check the host's clock. "+f.Cure
 		case c.Ends.Sub(now) < c.warning():
 			f.Code, f.Result, f.Text = CertExpiring, Warn, fmt.Sprintf("%s expires on %s.", what, date(c.Ends))
+			f.Ends = c.Ends
 		}
 		if f.Text != "" {
 			found = append(found, f)

@@ -67,7 +67,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		if !stopped {
 			f.Cure, f.Paste = "The members may be running. Check their hosts, their certificates, and the network and the firewalls on the way to them.", ""
 		}
-		return append(found, Skipped(EtcdMemberDown, why), Skipped(EtcdNoSpareVote, why), f)
+		return append(found, Undecided(EtcdMemberDown, why), Undecided(EtcdNoSpareVote, why), f)
 	}
 	return slices.Concat(found, down, c.spareVote(causes[2:]))
 }

@@ -3,8 +3,10 @@ package doctor
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/mail"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 
@@ -30,10 +32,18 @@ type Finding struct {
 	Object            string
 	Text, Cure, Paste string
 	DependsOn         []string
+	// Ends is set by a warning that something expires. Notices repeat it as that time nears.
+	Ends      time.Time
+	Undecided bool
 }
 
-// Skipped returns the finding of a check that does not apply or could not be made.
+// Skipped returns the finding of a check that does not apply.
 func Skipped(code, why string) Finding { return Finding{Code: code, Result: Skip, Text: why} }
+
+// Undecided returns the finding of a check that could not be made.
+func Undecided(code, why string) Finding {
+	return Finding{Code: code, Result: Skip, Text: why, Undecided: true}
+}
 
 // Complete turns the findings of the checks with these codes into messages. It adds a PASS for each
 // check without a finding, and drops the findings of other checks. Findings without nodes get
@@ -50,7 +60,7 @@ func Complete(codes []string, found []Finding, nodes ...string) (all []*doctorv1
 				f.Nodes = nodes
 			}
 			all = append(all, &doctorv1.Finding{Code: code, Area: check.Area, Result: f.Result, Nodes: f.Nodes,
-				Object: f.Object, Text: f.Text, Cure: f.Cure, Paste: f.Paste, DependsOn: f.DependsOn})
+				Object: f.Object, Text: f.Text, Cure: f.Cure, Paste: f.Paste, DependsOn: f.DependsOn, EndsUnixMs: mail.Millis(f.Ends), Undecided: f.Undecided})
 		}
 		if len(all) == before {
 			all = append(all, &doctorv1.Finding{Code: code, Area: check.Area, Result: Pass, Nodes: nodes, Text: check.Passed})

@@ -67,6 +67,7 @@ func merge(findings []*doctorv1.Finding) (all []*doctorv1.Finding) {
 		m := same[k]
 		if m == nil {
 			m = &doctorv1.Finding{Code: k.code, Area: f.GetArea(), Result: k.result, Object: k.object, Text: k.text, Cure: k.cure, Paste: k.paste}
+			m.EndsUnixMs, m.Undecided = f.GetEndsUnixMs(), f.GetUndecided()
 			same[k], all = m, append(all, m)
 		}
 		m.Nodes, m.DependsOn = union(m.Nodes, f.GetNodes()), union(m.DependsOn, f.GetDependsOn())

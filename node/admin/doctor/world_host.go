@@ -256,5 +256,5 @@ func presumed(name string) string {
 
 // unanswered is the finding for a record about which a working name server gives no answer.
 func unanswered(code, object, why string) Finding {
-	return Finding{Code: code, Result: Skip, Object: object, Text: "DNS gave no answer: " + why + "."}
+	return Finding{Code: code, Result: Skip, Object: object, Text: "DNS gave no answer: " + why + ".", Undecided: true}
 }

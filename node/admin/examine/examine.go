@@ -80,9 +80,9 @@ func (e Exam) within(ctx context.Context, codes []string, limit time.Duration) [
 
 // unfinished warns once for an exam, and skips its other checks.
 func unfinished(codes []string, text, cure string) []doctor.Finding {
-	found := []doctor.Finding{{Code: codes[0], Result: doctor.Warn, Text: text, Cure: cure}}
+	found := []doctor.Finding{{Code: codes[0], Result: doctor.Warn, Text: text, Cure: cure, Undecided: true}}
 	for _, code := range codes[1:] {
-		found = append(found, doctor.Skipped(code, text))
+		found = append(found, doctor.Undecided(code, text))
 	}
 	return found
 }

@@ -35,7 +35,7 @@ func (n *Node) badmail(ctx context.Context) (found []doctor.Finding) {
 		case count > 0:
 			found = append(found, doctor.BadmailFound(folder, count, newest.Reason))
 		case err != nil:
-			found = append(found, doctor.Skipped(doctor.Badmail, "The folder cannot be read: "+err.Error()+"."))
+			found = append(found, doctor.Undecided(doctor.Badmail, "The folder cannot be read: "+err.Error()+"."))
 		}
 	}
 	return found

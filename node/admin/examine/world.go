@@ -82,7 +82,7 @@ func (w *world) withDNS(codes []string, run func(context.Context) []doctor.Findi
 		case dns.fresh != nil:
 			return run(ctx)
 		case len(dns.servers) > 0:
-			return skipAll(codes, "No name server answers.")
+			return undecided(codes, "No name server answers.")
 		case w.trial():
 			return skipAll(codes, "The node has a made-up name, and listens on loopback addresses only.")
 		}
@@ -93,6 +93,13 @@ func (w *world) withDNS(codes []string, run func(context.Context) []doctor.Findi
 func skipAll(codes []string, why string) (found []doctor.Finding) {
 	for _, code := range codes {
 		found = append(found, doctor.Skipped(code, why))
+	}
+	return found
+}
+
+func undecided(codes []string, why string) (found []doctor.Finding) {
+	for _, code := range codes {
+		found = append(found, doctor.Undecided(code, why))
 	}
 	return found
 }

@@ -25,7 +25,7 @@ func (w *world) blockLists(ctx context.Context) []doctor.Finding {
 	// Lists answer differently to different name servers, so these must be the ones that mail uses.
 	r, err := w.Stages.DNS.Now(mail.Hop{})
 	if err != nil || w.dns().fresh == nil {
-		return skipAll([]string{doctor.BlockList}, "The node has no name server that answers.")
+		return undecided([]string{doctor.BlockList}, "The node has no name server that answers.")
 	}
 	r = r.Fresh(r.Servers(), dnsPatience)
 	each(specs, func(i int, l *directoryv1.BlockList) {

@@ -25,7 +25,7 @@ func (w *world) storeUsers(ctx context.Context) []doctor.Finding {
 	}
 	users, total, err := w.someUsers()
 	if err != nil {
-		return skipAll(codes, "The recipients cannot be read: "+err.Error()+".")
+		return undecided(codes, "The recipients cannot be read: "+err.Error()+".")
 	}
 	ctx, cancel := context.WithTimeout(ctx, usersFor)
 	defer cancel()

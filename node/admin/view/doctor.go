@@ -62,6 +62,9 @@ func findingTitle(f *doctorv1.Finding) string {
 // findingBody does not wrap the lines to paste.
 func findingBody(f *doctorv1.Finding, indent string) string {
 	body := Wrap(indent, f.GetText())
+	if f.GetSilence() != nil {
+		body += Wrap(indent, Silenced(f))
+	}
 	if f.GetCure() != "" {
 		body += Wrap(indent, "Cure: "+f.GetCure())
 	}

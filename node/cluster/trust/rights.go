@@ -12,6 +12,7 @@ import (
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
+	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -139,6 +140,12 @@ var rights = map[string]Rights{
 	nodev1.NodeService_AcceptLoss_FullMethodName: {NeedsAdmin: true, Forwardable: true},
 	nodev1.NodeService_Restart_FullMethodName:    {NeedsAdmin: true, Forwardable: true},
 	nodev1.NodeService_TakeOver_FullMethodName:   {NeedsAdmin: true, Forwardable: true},
+
+	noticev1.NoticeService_ListSilences_FullMethodName: {Role: RoleViewer},
+	noticev1.NoticeService_Silence_FullMethodName:      {Role: RoleOperator},
+	// Both calls refuse all callers but nodes.
+	noticev1.NoticeService_Share_FullMethodName: {},
+	noticev1.NoticeService_Relay_FullMethodName: {},
 
 	probev1.ProbeService_Sightings_FullMethodName: {Role: RoleViewer, Impersonal: true},
 	probev1.ProbeService_Matrix_FullMethodName:    {Role: RoleOperator},

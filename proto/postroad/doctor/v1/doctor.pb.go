@@ -315,7 +315,13 @@ type Finding struct {
 	// If an earlier finding explains this one, this is the code of that finding.
 	CausedBy string `protobuf:"bytes,9,opt,name=caused_by,json=causedBy,proto3" json:"caused_by,omitempty"`
 	// A fault of one of these other objects could explain the finding.
-	DependsOn     []string `protobuf:"bytes,10,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
+	DependsOn []string `protobuf:"bytes,10,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
+	// This silence keeps the finding out of notices.
+	Silence *Silence `protobuf:"bytes,20,opt,name=silence,proto3" json:"silence,omitempty"`
+	// If the finding warns that something expires, this is the Unix time of the end, in milliseconds.
+	EndsUnixMs int64 `protobuf:"varint,21,opt,name=ends_unix_ms,json=endsUnixMs,proto3" json:"ends_unix_ms,omitempty"`
+	// The check applies but could not be made, so an earlier fault may still be there.
+	Undecided     bool `protobuf:"varint,22,opt,name=undecided,proto3" json:"undecided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -420,6 +426,118 @@ func (x *Finding) GetDependsOn() []string {
 	return nil
 }
 
+func (x *Finding) GetSilence() *Silence {
+	if x != nil {
+		return x.Silence
+	}
+	return nil
+}
+
+func (x *Finding) GetEndsUnixMs() int64 {
+	if x != nil {
+		return x.EndsUnixMs
+	}
+	return 0
+}
+
+func (x *Finding) GetUndecided() bool {
+	if x != nil {
+		return x.Undecided
+	}
+	return false
+}
+
+// Silence keeps findings out of notices for a time.
+type Silence struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// This is the code of the check.
+	Check string `protobuf:"bytes,1,opt,name=check,proto3" json:"check,omitempty"`
+	// This is the object of the finding, or the name of a node. If it is empty, the whole check is silenced.
+	Object string `protobuf:"bytes,2,opt,name=object,proto3" json:"object,omitempty"`
+	// This user has set or ended the silence.
+	By string `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
+	// The user gave this reason.
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The silence was last changed at this Unix time, in milliseconds.
+	ChangedUnixMs int64 `protobuf:"varint,5,opt,name=changed_unix_ms,json=changedUnixMs,proto3" json:"changed_unix_ms,omitempty"`
+	// The silence ends at this Unix time, in milliseconds.
+	UntilUnixMs   int64 `protobuf:"varint,6,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Silence) Reset() {
+	*x = Silence{}
+	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Silence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Silence) ProtoMessage() {}
+
+func (x *Silence) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Silence.ProtoReflect.Descriptor instead.
+func (*Silence) Descriptor() ([]byte, []int) {
+	return file_postroad_doctor_v1_doctor_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Silence) GetCheck() string {
+	if x != nil {
+		return x.Check
+	}
+	return ""
+}
+
+func (x *Silence) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
+}
+
+func (x *Silence) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Silence) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Silence) GetChangedUnixMs() int64 {
+	if x != nil {
+		return x.ChangedUnixMs
+	}
+	return 0
+}
+
+func (x *Silence) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
 // MayStopRequest names a node.
 type MayStopRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -431,7 +549,7 @@ type MayStopRequest struct {
 
 func (x *MayStopRequest) Reset() {
 	*x = MayStopRequest{}
-	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[3]
+	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +561,7 @@ func (x *MayStopRequest) String() string {
 func (*MayStopRequest) ProtoMessage() {}
 
 func (x *MayStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[3]
+	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +574,7 @@ func (x *MayStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MayStopRequest.ProtoReflect.Descriptor instead.
 func (*MayStopRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_doctor_v1_doctor_proto_rawDescGZIP(), []int{3}
+	return file_postroad_doctor_v1_doctor_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *MayStopRequest) GetNode() string {
@@ -485,7 +603,7 @@ type MayStopResponse struct {
 
 func (x *MayStopResponse) Reset() {
 	*x = MayStopResponse{}
-	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[4]
+	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -497,7 +615,7 @@ func (x *MayStopResponse) String() string {
 func (*MayStopResponse) ProtoMessage() {}
 
 func (x *MayStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[4]
+	mi := &file_postroad_doctor_v1_doctor_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -510,7 +628,7 @@ func (x *MayStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MayStopResponse.ProtoReflect.Descriptor instead.
 func (*MayStopResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_doctor_v1_doctor_proto_rawDescGZIP(), []int{4}
+	return file_postroad_doctor_v1_doctor_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MayStopResponse) GetNode() string {
@@ -565,7 +683,7 @@ const file_postroad_doctor_v1_doctor_proto_rawDesc = "" +
 	"\rended_unix_ms\x18\x06 \x01(\x03R\vendedUnixMs\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x03\n" +
 	"\aFinding\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12,\n" +
 	"\x04area\x18\x02 \x01(\x0e2\x18.postroad.doctor.v1.AreaR\x04area\x122\n" +
@@ -578,7 +696,18 @@ const file_postroad_doctor_v1_doctor_proto_rawDesc = "" +
 	"\tcaused_by\x18\t \x01(\tR\bcausedBy\x12\x1d\n" +
 	"\n" +
 	"depends_on\x18\n" +
-	" \x03(\tR\tdependsOn\"$\n" +
+	" \x03(\tR\tdependsOn\x125\n" +
+	"\asilence\x18\x14 \x01(\v2\x1b.postroad.doctor.v1.SilenceR\asilence\x12 \n" +
+	"\fends_unix_ms\x18\x15 \x01(\x03R\n" +
+	"endsUnixMs\x12\x1c\n" +
+	"\tundecided\x18\x16 \x01(\bR\tundecided\"\xab\x01\n" +
+	"\aSilence\x12\x14\n" +
+	"\x05check\x18\x01 \x01(\tR\x05check\x12\x16\n" +
+	"\x06object\x18\x02 \x01(\tR\x06object\x12\x0e\n" +
+	"\x02by\x18\x03 \x01(\tR\x02by\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12&\n" +
+	"\x0fchanged_unix_ms\x18\x05 \x01(\x03R\rchangedUnixMs\x12\"\n" +
+	"\runtil_unix_ms\x18\x06 \x01(\x03R\vuntilUnixMs\"$\n" +
 	"\x0eMayStopRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"\xba\x02\n" +
 	"\x0fMayStopResponse\x12\x12\n" +
@@ -620,36 +749,38 @@ func file_postroad_doctor_v1_doctor_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_doctor_v1_doctor_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_doctor_v1_doctor_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_postroad_doctor_v1_doctor_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_postroad_doctor_v1_doctor_proto_goTypes = []any{
 	(Area)(0),               // 0: postroad.doctor.v1.Area
 	(Result)(0),             // 1: postroad.doctor.v1.Result
 	(*ExamineRequest)(nil),  // 2: postroad.doctor.v1.ExamineRequest
 	(*ExamineResponse)(nil), // 3: postroad.doctor.v1.ExamineResponse
 	(*Finding)(nil),         // 4: postroad.doctor.v1.Finding
-	(*MayStopRequest)(nil),  // 5: postroad.doctor.v1.MayStopRequest
-	(*MayStopResponse)(nil), // 6: postroad.doctor.v1.MayStopResponse
-	nil,                     // 7: postroad.doctor.v1.ExamineResponse.MissingEntry
-	nil,                     // 8: postroad.doctor.v1.MayStopResponse.MissingEntry
-	(*v1.Member)(nil),       // 9: postroad.directory.v1.Member
+	(*Silence)(nil),         // 5: postroad.doctor.v1.Silence
+	(*MayStopRequest)(nil),  // 6: postroad.doctor.v1.MayStopRequest
+	(*MayStopResponse)(nil), // 7: postroad.doctor.v1.MayStopResponse
+	nil,                     // 8: postroad.doctor.v1.ExamineResponse.MissingEntry
+	nil,                     // 9: postroad.doctor.v1.MayStopResponse.MissingEntry
+	(*v1.Member)(nil),       // 10: postroad.directory.v1.Member
 }
 var file_postroad_doctor_v1_doctor_proto_depIdxs = []int32{
-	4, // 0: postroad.doctor.v1.ExamineResponse.findings:type_name -> postroad.doctor.v1.Finding
-	7, // 1: postroad.doctor.v1.ExamineResponse.missing:type_name -> postroad.doctor.v1.ExamineResponse.MissingEntry
-	0, // 2: postroad.doctor.v1.Finding.area:type_name -> postroad.doctor.v1.Area
-	1, // 3: postroad.doctor.v1.Finding.result:type_name -> postroad.doctor.v1.Result
-	4, // 4: postroad.doctor.v1.MayStopResponse.findings:type_name -> postroad.doctor.v1.Finding
-	8, // 5: postroad.doctor.v1.MayStopResponse.missing:type_name -> postroad.doctor.v1.MayStopResponse.MissingEntry
-	9, // 6: postroad.doctor.v1.MayStopResponse.members:type_name -> postroad.directory.v1.Member
-	2, // 7: postroad.doctor.v1.DoctorService.Examine:input_type -> postroad.doctor.v1.ExamineRequest
-	5, // 8: postroad.doctor.v1.DoctorService.MayStop:input_type -> postroad.doctor.v1.MayStopRequest
-	3, // 9: postroad.doctor.v1.DoctorService.Examine:output_type -> postroad.doctor.v1.ExamineResponse
-	6, // 10: postroad.doctor.v1.DoctorService.MayStop:output_type -> postroad.doctor.v1.MayStopResponse
-	9, // [9:11] is the sub-list for method output_type
-	7, // [7:9] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	4,  // 0: postroad.doctor.v1.ExamineResponse.findings:type_name -> postroad.doctor.v1.Finding
+	8,  // 1: postroad.doctor.v1.ExamineResponse.missing:type_name -> postroad.doctor.v1.ExamineResponse.MissingEntry
+	0,  // 2: postroad.doctor.v1.Finding.area:type_name -> postroad.doctor.v1.Area
+	1,  // 3: postroad.doctor.v1.Finding.result:type_name -> postroad.doctor.v1.Result
+	5,  // 4: postroad.doctor.v1.Finding.silence:type_name -> postroad.doctor.v1.Silence
+	4,  // 5: postroad.doctor.v1.MayStopResponse.findings:type_name -> postroad.doctor.v1.Finding
+	9,  // 6: postroad.doctor.v1.MayStopResponse.missing:type_name -> postroad.doctor.v1.MayStopResponse.MissingEntry
+	10, // 7: postroad.doctor.v1.MayStopResponse.members:type_name -> postroad.directory.v1.Member
+	2,  // 8: postroad.doctor.v1.DoctorService.Examine:input_type -> postroad.doctor.v1.ExamineRequest
+	6,  // 9: postroad.doctor.v1.DoctorService.MayStop:input_type -> postroad.doctor.v1.MayStopRequest
+	3,  // 10: postroad.doctor.v1.DoctorService.Examine:output_type -> postroad.doctor.v1.ExamineResponse
+	7,  // 11: postroad.doctor.v1.DoctorService.MayStop:output_type -> postroad.doctor.v1.MayStopResponse
+	10, // [10:12] is the sub-list for method output_type
+	8,  // [8:10] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_postroad_doctor_v1_doctor_proto_init() }
@@ -663,7 +794,7 @@ func file_postroad_doctor_v1_doctor_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_doctor_v1_doctor_proto_rawDesc), len(file_postroad_doctor_v1_doctor_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

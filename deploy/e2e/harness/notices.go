@@ -1,0 +1,42 @@
+package harness
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Notice is one entry of a message to a Channel of the type webhook.
+type Notice struct {
+	Code, Object, Result, Text, Cure string
+	Ended                            bool
+	Since                            time.Time
+	AffectedMessages                 int
+	Nodes                            []string
+}
+
+// Notices is the receiver of a Channel of the type webhook.
+type Notices struct {
+	mu  sync.Mutex
+	got []Notice
+}
+
+// ServeHTTP takes one message.
+func (n *Notices) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var message struct{ Notices []Notice }
+	if err := json.NewDecoder(r.Body).Decode(&message); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.got = append(n.got, message.Notices...)
+}
+
+// All returns the notices so far, oldest first.
+func (n *Notices) All() []Notice {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.got)
+}

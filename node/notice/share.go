@@ -1,0 +1,176 @@
+package notice
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/node/notice/troubles"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
+	"github.com/postroad/postroad/store/safefile"
+)
+
+// claim takes or keeps the role of the sender, if no other node has it.
+func (n *Notifier) claim(ctx context.Context) {
+	conf, now := n.cfg.Directory(), time.Now()
+	n.mu.Lock()
+	hangs := !n.surveying.IsZero() && now.Sub(n.surveying) > hangsAfter
+	claims := len(conf.Channels()) > 0 && takesPart(conf, n.cfg.Server) && !hangs && n.lease.Claims(now)
+	if !claims {
+		n.lease.Resign()
+		n.followLease()
+	}
+	n.mu.Unlock()
+	if !claims {
+		return
+	}
+	senders, _ := n.spread(ctx, true)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if ctx.Err() == nil {
+		n.lease.Answered(senders, time.Now())
+		n.followLease()
+	}
+}
+
+// followLease begins or ends the watch. The caller holds the mutex.
+func (n *Notifier) followLease() {
+	switch sending := n.lease.Sending(); {
+	case sending && n.watch == nil:
+		n.watch = troubles.NewWatch(n.log, n.cfg.Speed)
+		n.cfg.Logger.Info("notice_sender_began")
+		pace.Wake(n.elected)
+	case !sending && n.watch != nil:
+		n.watch = nil
+		n.cfg.Logger.Info("notice_sender_ended")
+	}
+}
+
+// spread merges the log with those of all other nodes, and returns the senders that they know of. A log
+// travels only if the digests differ.
+func (n *Notifier) spread(ctx context.Context, claim bool) (senders []string, missing map[string]string) {
+	conf, digest, missing := n.cfg.Directory(), n.digest(), map[string]string{}
+	n.mu.Lock()
+	cluster := n.cluster
+	n.mu.Unlock()
+	var calls sync.WaitGroup
+	for _, s := range conf.Servers() {
+		if s.Name == n.cfg.Server || !takesPart(conf, s.Name) || cluster == nil {
+			continue
+		}
+		calls.Go(func() {
+			answer, err := cluster.ShareLog(ctx, s.Name, &noticev1.ShareRequest{Claim: claim, Digest: digest})
+			if answer.GetLog() != nil {
+				_, err = cluster.ShareLog(ctx, s.Name, n.merge(answer.GetLog()))
+				pace.Wake(n.changed)
+			}
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			if senders = append(senders, answer.GetSender()); err != nil {
+				missing[s.Name] = err.Error()
+			}
+		})
+	}
+	calls.Wait()
+	return senders, missing
+}
+
+// merge takes what is new in another log, and returns the result.
+func (n *Notifier) merge(other *noticev1.Log) *noticev1.ShareRequest {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.log.Merge(other, time.Now())
+	return &noticev1.ShareRequest{Digest: n.log.Digest(), Log: n.log.Snapshot()}
+}
+
+// Share answers another node.
+func (n *Notifier) Share(from string, req *noticev1.ShareRequest) *noticev1.ShareResponse {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	now := time.Now()
+	if req.GetClaim() {
+		n.lease.Heard(from, now)
+		n.followLease()
+	}
+	resp := &noticev1.ShareResponse{Sender: n.lease.Sender(now)}
+	if req.GetLog() != nil {
+		n.log.Merge(req.GetLog(), now)
+		pace.Wake(n.changed)
+	} else if !bytes.Equal(req.GetDigest(), n.log.Digest()) {
+		resp.Log = n.log.Snapshot()
+	}
+	return resp
+}
+
+// Silence sets or ends a silence, and gives it to the nodes that answer.
+func (n *Notifier) Silence(ctx context.Context, req *noticev1.SilenceRequest, by string) (*noticev1.SilenceResponse, error) {
+	n.mu.Lock()
+	s, err := n.log.Silence(req, by, time.Now())
+	n.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	pace.Wake(n.changed)
+	_, missing := n.spread(ctx, false)
+	return &noticev1.SilenceResponse{Silence: s, Missing: missing}, nil
+}
+
+// Silences returns the silences that are in force.
+func (n *Notifier) Silences() []*doctorv1.Silence {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.log.Silences(time.Now())
+}
+
+// SilenceOf returns the silence that covers a finding, or nil.
+func (n *Notifier) SilenceOf(f *doctorv1.Finding) *doctorv1.Silence {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.log.SilenceOf(f, time.Now())
+}
+
+func (n *Notifier) digest() []byte {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.log.Digest()
+}
+
+// load goes on without a file that is damaged. Other nodes have the log too, and at worst a notice is repeated.
+func (n *Notifier) load() {
+	stored := &noticev1.Log{}
+	data, err := os.ReadFile(n.cfg.File)
+	if err == nil {
+		err = proto.Unmarshal(data, stored)
+	}
+	if err == nil {
+		n.log.Merge(stored, time.Now())
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		n.cfg.Logger.Warn("notice_log_unusable", zap.Error(err))
+	}
+}
+
+// save writes the log unless it has the digest of the file, and returns the file's new digest.
+func (n *Notifier) save(saved []byte) []byte {
+	latest := n.merge(nil)
+	if bytes.Equal(saved, latest.GetDigest()) {
+		return saved
+	}
+	data, err := proto.Marshal(latest.GetLog())
+	if err == nil {
+		err = safefile.Write(n.cfg.File, data, 0o600)
+	}
+	if err != nil {
+		n.cfg.Logger.Warn("notice_log_unusable", zap.Error(err))
+		return saved
+	}
+	return latest.GetDigest()
+}

@@ -1,0 +1,449 @@
+package notice
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/border/post"
+	"github.com/postroad/postroad/node/notice/channel"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
+)
+
+var seeds = flag.Int("seeds", 4, "how many random worlds to simulate")
+
+// world runs real Notifiers in simulated time. Only doctor, the network and the channel are imitated.
+type world struct {
+	t     *testing.T
+	dir   string
+	conf  *directory.Configuration
+	names []string
+
+	mu      sync.Mutex
+	running map[string]*host
+	side    map[string]int
+	// old nodes answer doctor and nothing else, and unable nodes lack the channel's file.
+	old, unable map[string]bool
+	faults      []doctor.Finding
+	refusal     error
+	slow        time.Duration // of a survey
+	messages    []string
+	attempts    int
+	runs, beats map[string]int
+}
+
+type host struct {
+	*world
+	name     string
+	notifier *Notifier
+	stop     func()
+}
+
+const channels = "---\n{kind: Channel, name: chat, spec: {type: slack, urlFile: /chat.url}}\n---\n{kind: Channel, name: pulse, spec: {type: heartbeat, urlFile: /pulse.url}}\n"
+
+// simulate starts nodes called a, b and so on, and lets them settle. A node called p is on the perimeter.
+func simulate(t *testing.T, names, objects string, story func(w *world)) {
+	t.Helper()
+	for _, name := range strings.Fields(names) {
+		objects += fmt.Sprintf("---\n{kind: Server, name: %s, spec: {routingGroup: g, hashedRecipients: %v}}\n", name, name == "p")
+	}
+	objs, err := document.DecodeYAML(strings.NewReader(objects), "world")
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, dir: t.TempDir(), conf: configure(t, objs), names: strings.Fields(names), running: map[string]*host{}, side: map[string]int{},
+			old: map[string]bool{}, unable: map[string]bool{}, runs: map[string]int{}, beats: map[string]int{}}
+		defer func() {
+			for _, name := range w.names {
+				w.kill(name)
+			}
+		}()
+		for _, name := range w.names {
+			w.start(name)
+		}
+		w.expect(5 * time.Minute)
+		story(w)
+	})
+}
+
+func configure(t *testing.T, objs []*directoryv1.Object) *directory.Configuration {
+	for i, o := range objs {
+		o.Metadata.Guid = fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1)
+	}
+	conf, err := directory.NewConfiguration(1, objs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return conf
+}
+
+func (w *world) set(change func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	change()
+}
+
+func (w *world) start(name string) {
+	h := &host{world: w, name: name}
+	h.notifier = New(Config{Server: name, File: filepath.Join(w.dir, name), Channels: h, Logger: zap.NewNop(),
+		Directory: func() *directory.Configuration { return w.conf }})
+	ctx, cancel := context.WithCancel(context.Background())
+	var done sync.WaitGroup
+	h.stop = func() { cancel(); done.Wait() }
+	w.set(func() { w.running[name] = h })
+	if !w.old[name] {
+		done.Go(func() { _ = h.notifier.Run(ctx, h) })
+	}
+}
+
+func (w *world) kill(name string) {
+	var h *host
+	w.set(func() { h = w.running[name]; delete(w.running, name) })
+	if h != nil {
+		h.stop()
+	}
+}
+
+func (w *world) restart(name string, down time.Duration) {
+	w.kill(name)
+	time.Sleep(down)
+	w.start(name)
+}
+
+func (w *world) fail(faults ...doctor.Finding) { w.set(func() { w.faults = faults }) }
+
+func fault(result doctor.Result, code, object string, nodes ...string) doctor.Finding {
+	return doctor.Finding{Result: result, Code: code, Object: object, Nodes: nodes, Text: "It is broken.", Cure: "Mend it."}
+}
+
+// during returns the messages that arrive within a time, or have arrived since the last call.
+func (w *world) during(d time.Duration) (got []string) {
+	time.Sleep(d)
+	w.set(func() { got, w.messages = w.messages, nil })
+	return got
+}
+
+func (w *world) expect(within time.Duration, want ...string) {
+	w.t.Helper()
+	if got := w.during(within); !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
+		w.t.Fatalf("within %v: got %q, want %q", within, got, want)
+	}
+}
+
+func (h *host) reach(node string) (n *Notifier, err error) {
+	h.set(func() {
+		if other := h.running[node]; other == nil || h.side[node] != h.side[h.name] || h.old[node] {
+			err = errors.New("no answer")
+		} else {
+			n = other.notifier
+		}
+	})
+	return n, err
+}
+
+func (h *host) Survey(ctx context.Context, checks []string) ([]*doctorv1.Finding, map[string]string) {
+	h.mu.Lock()
+	var found []doctor.Finding
+	var far []string
+	missing, slow := map[string]string{}, h.slow
+	for _, name := range h.names {
+		if h.side[name] != h.side[h.name] {
+			far = append(far, name)
+		} else if h.running[name] != nil {
+			continue
+		}
+		missing[name], found = "no answer", append(found, fault(doctor.Fail, doctor.NodeSilent, "Server/"+name, name))
+	}
+	if len(far) > 0 {
+		found = append(found, fault(doctor.Fail, doctor.NetworkPartition, "", far...))
+	}
+	for _, f := range h.faults {
+		if len(f.Nodes) == 0 || missing[f.Nodes[0]] == "" {
+			found = append(found, f)
+		}
+	}
+	for _, code := range checks {
+		h.runs[code]++
+	}
+	h.mu.Unlock()
+	select {
+	case <-time.After(slow):
+	case <-ctx.Done():
+	}
+	return doctor.Complete(checks, found), missing
+}
+
+func (h *host) Waiting(context.Context) func(*doctorv1.Finding, []string) int64 {
+	return func(*doctorv1.Finding, []string) int64 { return 0 }
+}
+
+func (h *host) ShareLog(_ context.Context, node string, req *noticev1.ShareRequest) (*noticev1.ShareResponse, error) {
+	if node == "p" {
+		h.t.Error("a perimeter node is given the log")
+	}
+	n, err := h.reach(node)
+	if err != nil {
+		return nil, err
+	}
+	return n.Share(h.name, proto.CloneOf(req)), nil
+}
+
+func (h *host) RelayNotice(ctx context.Context, node string, req *noticev1.RelayRequest) (*noticev1.RelayResponse, error) {
+	n, err := h.reach(node)
+	if err != nil {
+		return nil, err
+	}
+	return n.Relay(ctx, req), nil
+}
+
+func (h *host) Check(directory.Channel) (err error) {
+	h.set(func() {
+		if h.unable[h.name] {
+			err = errors.New("no such file")
+		}
+	})
+	return err
+}
+
+func (h *host) Send(_ context.Context, _ directory.Channel, notices []channel.Notice) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.attempts++; h.refusal != nil {
+		return h.refusal
+	}
+	var lines []string
+	for _, n := range notices {
+		word := string(n.Result)
+		if n.Ended {
+			word = "over"
+		}
+		lines = append(lines, strings.TrimSpace(word+" "+n.Code+" "+strings.Join(n.Nodes, ",")))
+	}
+	slices.Sort(lines)
+	h.messages = append(h.messages, strings.Join(lines, "; "))
+	return nil
+}
+
+func (h *host) Beat(context.Context, directory.Channel) error {
+	h.set(func() { h.beats[h.name]++ })
+	return nil
+}
+
+const promised = 2 * time.Minute
+
+// Each world goes through accidents in a random order and at random moments, with slow surveys, an old
+// node, and a node that lacks the channel's file. Every accident is told once, in time, and ended once.
+func TestRandomWorlds(t *testing.T) {
+	for seed := range uint64(*seeds) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 0))
+			upTo := func(d time.Duration) time.Duration { return time.Duration(r.Int64N(int64(d))) }
+			simulate(t, "a b c d e", channels, func(w *world) {
+				order := r.Perm(5)
+				node := func(i int) string { return w.names[order[i]] }
+				w.kill(node(0))
+				w.set(func() { w.old[node(0)], w.unable[node(1)], w.slow = true, true, upTo(12*time.Second) })
+				w.start(node(0))
+				rollingRestart := func() {
+					for _, i := range r.Perm(5) {
+						w.restart(w.names[i], upTo(20*time.Second))
+						time.Sleep(upTo(40 * time.Second))
+					}
+				}
+				accidents := []func(){
+					func() {
+						dead := node(r.IntN(5))
+						w.kill(dead)
+						w.expect(promised, "fail node-silent "+dead)
+						w.expect(upTo(time.Hour))
+						w.start(dead)
+						w.expect(3*time.Minute, "over node-silent "+dead)
+					},
+					func() {
+						w.fail(fault(doctor.Fail, doctor.EtcdDown, doctor.Etcd))
+						w.expect(promised, "fail etcd-down")
+						rollingRestart()
+						w.expect(5 * time.Minute)
+						w.fail()
+						w.expect(3*time.Minute, "over etcd-down")
+					},
+					func() {
+						near, far := []string{node(0), node(1), node(2)}, []string{node(3), node(4)}
+						slices.Sort(near)
+						slices.Sort(far)
+						w.set(func() { w.side[far[0]], w.side[far[1]] = 1, 1 })
+						w.expect(promised, "fail network-partition "+strings.Join(near, ","), "fail network-partition "+strings.Join(far, ","))
+						w.expect(upTo(time.Hour))
+						w.set(func() { clear(w.side) })
+						if got := w.during(3 * time.Minute); len(got) == 0 || len(got) > 2 || strings.Contains(strings.Join(got, ""), "fail") {
+							t.Fatalf("after the partition: %q", got)
+						}
+					},
+					func() {
+						at := node(r.IntN(5))
+						for range 30 {
+							w.fail(fault(doctor.Fail, doctor.LinkDown, "SMTPConnector/out", at))
+							time.Sleep(20*time.Second + upTo(time.Minute))
+							w.fail()
+							time.Sleep(20*time.Second + upTo(2*time.Minute))
+						}
+						if got := w.during(90 * time.Minute); len(got) < 2 || len(got) > 6 || got[len(got)-1] != "over link-down "+at {
+							t.Fatalf("a link that flaps 30 times: %q", got)
+						}
+					},
+					rollingRestart,
+				}
+				for _, i := range r.Perm(len(accidents)) {
+					w.expect(time.Hour + upTo(time.Minute))
+					accidents[i]()
+					w.expect(time.Hour + 5*time.Minute)
+				}
+			})
+		})
+	}
+}
+
+func TestSingleNodeRemembersOverARestart(t *testing.T) {
+	simulate(t, "a", channels, func(w *world) {
+		w.fail(fault(doctor.Fail, doctor.Milter, "VirtualServer/mx", "a"), fault(doctor.Fail, doctor.LMTP, "Server/a", "a"))
+		w.expect(promised, "fail lmtp a; fail milter a")
+		w.restart("a", time.Minute)
+		w.expect(time.Hour)
+		w.kill("a")
+		w.fail()
+		w.start("a")
+		w.expect(3*time.Minute, "over lmtp a; over milter a")
+	})
+}
+
+func TestOneStoryForOneTrouble(t *testing.T) {
+	simulate(t, "a b", channels, func(w *world) {
+		effect := fault(doctor.Fail, doctor.LinkDown, "SMTPConnector/out", "a")
+		w.fail(effect, fault(doctor.Fail, doctor.SmartHostLogin, "SMTPConnector/out", "a")) // a check that runs rarely
+		w.expect(promised, "fail smart-host-login a")
+		w.fail(effect) // until its next probe
+		w.expect(2 * time.Minute)
+		w.fail()
+		w.expect(3*time.Minute, "over smart-host-login a")
+
+		w.kill("b")
+		w.expect(35 * time.Second)
+		w.set(func() { w.side["b"] = 1 })
+		w.expect(promised-35*time.Second, "fail network-partition b")
+	})
+}
+
+func TestCheckThatCouldNotRunEndsNothing(t *testing.T) {
+	simulate(t, "a b", channels, func(w *world) {
+		w.fail(fault(doctor.Fail, doctor.MX, "example.com", "b"))
+		w.expect(24*time.Hour, "fail mx b")
+		w.fail(doctor.Undecided(doctor.MX, "No name server answers."))
+		w.expect(time.Hour)
+		w.kill("b")
+		w.fail()
+		w.expect(time.Hour, "fail node-silent b")
+		w.start("b")
+		if got := strings.Join(w.during(10*time.Minute), "; "); !strings.Contains(got, "over mx b") {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestWarningsAreCalm(t *testing.T) {
+	simulate(t, "a", channels, func(w *world) {
+		standing := []doctor.Finding{fault(doctor.Warn, doctor.NotStrict, ""), fault(doctor.Warn, doctor.DiskFull, "/var", "a"), fault(doctor.Warn, doctor.DMARC, "example.com")}
+		w.fail(standing...)
+		w.expect(4 * time.Minute)
+		if got := w.during(30 * time.Minute); len(got) > 2 || strings.Count(strings.Join(got, ""), "warn") != 3 {
+			t.Fatalf("got %q", got)
+		}
+		standing[1].Result = doctor.Fail
+		w.fail(slices.Clone(standing)...)
+		w.expect(promised, "fail disk-full a")
+		w.expect(24*time.Hour, "fail disk-full a")
+	})
+}
+
+func TestChannelThatIsAway(t *testing.T) {
+	simulate(t, "a b c d e", channels, func(w *world) {
+		w.set(func() { w.refusal = &post.Error{Text: "too many requests", Status: 429, RetryAfter: 20 * time.Minute} })
+		w.fail(fault(doctor.Fail, doctor.EtcdDown, doctor.Etcd))
+		w.expect(19 * time.Minute)
+		w.set(func() {
+			if w.refusal = errors.New("connection refused"); w.attempts != 1 {
+				t.Errorf("%d attempts in spite of Retry-After", w.attempts)
+			}
+		})
+		w.fail()
+		w.expect(time.Hour)
+		w.set(func() {
+			if w.refusal = nil; w.attempts > 60 {
+				t.Errorf("%d attempts in an hour", w.attempts)
+			}
+		})
+		w.expect(6*time.Minute, "over etcd-down") // people still learn that it happened
+	})
+}
+
+func TestSilenceHoldsOnAllNodesUntilItEnds(t *testing.T) {
+	simulate(t, "a b c", channels, func(w *world) {
+		req := &noticev1.SilenceRequest{Check: doctor.NodeSilent, Object: "a", ForMs: time.Hour.Milliseconds(), Reason: "new disk"}
+		if _, err := w.running["a"].notifier.Silence(t.Context(), req, "ada"); err != nil {
+			t.Fatal(err)
+		}
+		w.kill("a")
+		w.expect(59 * time.Minute)
+		w.expect(2*time.Minute, "fail node-silent a")
+	})
+}
+
+func TestHeartbeatStopsForAFailureOfItsNode(t *testing.T) {
+	simulate(t, "a b p", channels, func(w *world) {
+		w.fail(fault(doctor.Fail, doctor.DiskFull, "/var", "b"))
+		w.expect(promised, "fail disk-full b")
+		w.set(func() { clear(w.beats) })
+		w.expect(10 * time.Minute)
+		w.set(func() {
+			if w.beats["a"] < 9 || w.beats["b"] != 0 || w.beats["p"] < 9 {
+				t.Errorf("calls: %v", w.beats)
+			}
+		})
+	})
+}
+
+func TestLoadOfAHealthyDay(t *testing.T) {
+	simulate(t, "a b c", channels, func(w *world) {
+		w.set(func() { clear(w.runs) })
+		w.expect(24 * time.Hour)
+		w.set(func() {
+			for code, want := range map[string]int{doctor.NodeSilent: 2880, doctor.Milter: 1440, doctor.SmartHostLogin: 96, doctor.MX: 1} {
+				if got := w.runs[code]; got < want || got > want+2 {
+					t.Errorf("%s ran %d times, want %d", code, got, want)
+				}
+			}
+		})
+	})
+	simulate(t, "a b c", "", func(w *world) {
+		if w.expect(time.Hour); len(w.runs) > 0 {
+			t.Errorf("without a channel, these checks ran: %v", w.runs)
+		}
+	})
+}

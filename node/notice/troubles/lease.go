@@ -1,0 +1,65 @@
+package troubles
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// ClaimEvery is how often the sender tells the other nodes that it lives.
+	ClaimEvery = 10 * time.Second
+	claimLasts = 3 * ClaimEvery
+)
+
+// Lease says whether this node is the sender. A node claims that role when it has heard no claim for
+// a while, so each side of a partition gets a sender, and a node that restarts takes nothing back.
+// Of two nodes that claim, the first by name wins.
+type Lease struct {
+	self    string
+	lasts   time.Duration
+	began   time.Time
+	heard   map[string]time.Time
+	sending bool
+}
+
+// NewLease returns the lease of a node that has just started.
+func NewLease(self string, speed Speed, now time.Time) *Lease {
+	// A fast test must not shorten the lease below the time that a call to a silent node takes.
+	return &Lease{self: self, lasts: max(speed.Of(claimLasts), 5*time.Second), began: now, heard: map[string]time.Time{}}
+}
+
+// Sending says whether this node watches the cluster and sends the notices.
+func (l *Lease) Sending() bool { return l.sending }
+
+// Sender returns the first node by name whose claim still holds, or nothing.
+func (l *Lease) Sender(now time.Time) string {
+	maps.DeleteFunc(l.heard, func(_ string, at time.Time) bool { return now.Sub(at) >= l.lasts })
+	names := slices.Collect(maps.Keys(l.heard))
+	if l.sending {
+		names = append(names, l.self)
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return slices.Min(names)
+}
+
+// Claims says whether this node should send a claim to the others now.
+func (l *Lease) Claims(now time.Time) bool {
+	return l.sending || l.Sender(now) == "" && now.Sub(l.began) >= l.lasts
+}
+
+// Heard notes the claim of another node.
+func (l *Lease) Heard(node string, now time.Time) {
+	l.heard[node], l.sending = now, l.sending && l.self < node
+}
+
+// Answered takes the senders that the other nodes have named in their answers to a claim. So two
+// nodes that reach only a third still agree.
+func (l *Lease) Answered(senders []string, now time.Time) {
+	l.sending = !slices.ContainsFunc(append(senders, l.Sender(now)), func(s string) bool { return s != "" && s < l.self })
+}
+
+// Resign leaves the role to the others.
+func (l *Lease) Resign() { l.sending = false }

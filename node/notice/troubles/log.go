@@ -1,0 +1,173 @@
+// Package troubles decides which findings of doctor are told to people, and when. It is pure.
+//
+// A [Watch] says which checks are due, and turns their findings into troubles once they have lasted.
+// The [Log] holds the troubles, what each channel has heard of them, and the silences. Logs merge in
+// any order, so nodes can share them without etcd. A [Lease] says which node does the watching.
+package troubles
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
+)
+
+const (
+	day = 24 * time.Hour
+	// keepEnded is how long an ended trouble overrules the old log of a node that returns.
+	keepEnded = 7 * day
+	// maxTroubles bounds the log. Warnings may fill only half of it.
+	maxTroubles = 4000
+
+	remindOfFailure = day
+	remindOfWarning = 30 * day
+)
+
+// Speed divides the waiting times. It is 1, except in end-to-end tests.
+type Speed int
+
+// Of returns a waiting time at this speed.
+func (s Speed) Of(d time.Duration) time.Duration { return d / time.Duration(max(s, 1)) }
+
+// Log is one node's copy of what the nodes share.
+type Log struct {
+	troubles map[string]*noticev1.Trouble
+	silences map[string]*doctorv1.Silence
+}
+
+// NewLog returns an empty log.
+func NewLog() *Log {
+	return &Log{troubles: map[string]*noticev1.Trouble{}, silences: map[string]*doctorv1.Silence{}}
+}
+
+// Snapshot returns a copy for the disk or for another node.
+func (l *Log) Snapshot() *noticev1.Log {
+	return proto.CloneOf(&noticev1.Log{Troubles: l.troubles, Silences: l.silences})
+}
+
+// Merge takes the entries of another log that are newer, and forgets those that are no longer needed.
+func (l *Log) Merge(other *noticev1.Log, now time.Time) {
+	for key, t := range other.GetTroubles() {
+		if t.GetFinding() != nil && t.GetVersion() > l.troubles[key].GetVersion() {
+			l.troubles[key] = proto.CloneOf(t)
+		}
+	}
+	for key, s := range other.GetSilences() {
+		if s.GetChangedUnixMs() > l.silences[key].GetChangedUnixMs() {
+			l.silences[key] = s
+		}
+	}
+	maps.DeleteFunc(l.troubles, func(_ string, t *noticev1.Trouble) bool { return !isOpen(t) && age(t.GetOverUnixMs(), now) > keepEnded })
+	// A silence that was ended early must outlive every copy that is still in force.
+	maps.DeleteFunc(l.silences, func(_ string, s *doctorv1.Silence) bool { return age(s.GetChangedUnixMs(), now) > longestSilence })
+}
+
+// Digest is equal for logs that have nothing to give each other.
+func (l *Log) Digest() []byte {
+	h := sha256.New()
+	for _, key := range slices.Sorted(maps.Keys(l.troubles)) {
+		fmt.Fprintf(h, "%q %d\n", key, l.troubles[key].GetVersion())
+	}
+	for _, key := range slices.Sorted(maps.Keys(l.silences)) {
+		fmt.Fprintf(h, "%q %d\n", key, l.silences[key].GetChangedUnixMs())
+	}
+	return h.Sum(nil)
+}
+
+// Well says that no failure is open on a node or on the cluster as a whole, unless it is silenced.
+func (l *Log) Well(node string, now time.Time) bool {
+	for _, t := range l.troubles {
+		if f := t.GetFinding(); isOpen(t) && f.GetResult() == doctor.Fail && cmp.Or(nodeOf(f), node) == node && l.SilenceOf(f, now) == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// Item is one cause, on all the nodes that have it.
+type Item struct {
+	Finding *doctorv1.Finding
+	// Affects has the objects of the effects.
+	Affects []string
+	Since   time.Time
+	Ended   bool
+	keys    []string
+}
+
+// Owed returns what a channel has yet to hear, as one message.
+func (l *Log) Owed(channel string, now time.Time) (items []Item) {
+	for _, key := range slices.Sorted(maps.Keys(l.troubles)) {
+		t := l.troubles[key]
+		f, since := t.GetFinding(), time.UnixMilli(t.GetSinceUnixMs())
+		told, heard := t.GetTold()[channel]
+		if isOpen(t) && (l.SilenceOf(f, now) != nil || told != 0 && !reminderDue(f, time.UnixMilli(told), now)) || !isOpen(t) && !heard {
+			continue
+		}
+		i := slices.IndexFunc(items, func(it Item) bool {
+			return it.Ended != isOpen(t) && it.Finding.GetCode() == f.GetCode() && it.Finding.GetObject() == f.GetObject() &&
+				(it.Ended || it.Finding.GetResult() == f.GetResult() && it.Finding.GetText() == f.GetText())
+		})
+		if i < 0 {
+			i, items = len(items), append(items, Item{Finding: proto.CloneOf(f), Since: since, Ended: !isOpen(t)})
+		}
+		it := &items[i]
+		it.Finding.Nodes, it.Affects, it.keys = union(it.Finding.Nodes, f.GetNodes()), union(it.Affects, t.GetAffects()), append(it.keys, key)
+		if since.Before(it.Since) {
+			it.Since = since
+		}
+	}
+	return items
+}
+
+// reminderDue repeats a warning of an expiry whenever half of the remaining time has passed.
+func reminderDue(f *doctorv1.Finding, told, now time.Time) bool {
+	pause := remindOfWarning
+	if f.GetResult() == doctor.Fail {
+		pause = remindOfFailure
+	} else if ends := f.GetEndsUnixMs(); ends != 0 {
+		pause = min(pause, max(time.UnixMilli(ends).Sub(told)/2, day))
+	}
+	return now.Sub(told) >= pause
+}
+
+// Told notes that a channel has taken the items.
+func (l *Log) Told(channel string, items []Item, now time.Time) {
+	for _, it := range items {
+		for _, key := range it.keys {
+			t := l.troubles[key]
+			if t == nil {
+				continue
+			}
+			if touch(t, now); it.Ended {
+				delete(t.Told, channel)
+			} else {
+				t.Told[channel] = now.UnixMilli()
+			}
+		}
+	}
+}
+
+// touch prepares a trouble for a change that must win over the other copies, even if the clock is behind.
+func touch(t *noticev1.Trouble, now time.Time) {
+	if t.Version = max(t.Version+1, now.UnixNano()); t.Told == nil {
+		t.Told = map[string]int64{}
+	}
+}
+
+func isOpen(t *noticev1.Trouble) bool { return t != nil && t.GetOverUnixMs() == 0 }
+
+func age(unixMs int64, now time.Time) time.Duration { return now.Sub(time.UnixMilli(unixMs)) }
+
+func nodeOf(f *doctorv1.Finding) string { return cmp.Or(f.GetNodes()...) }
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}

@@ -1,0 +1,229 @@
+package troubles
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
+)
+
+const (
+	// A cause is told when it has lasted this long, which a restart does not.
+	holdFailure = 40 * time.Second
+	holdWarning = 5 * time.Minute
+	// A failure that never lasts is told when it appears flaps times within flapsWithin.
+	flaps       = 4
+	flapsWithin = 15 * time.Minute
+	// aftermath is how long an effect may outlive a told cause, as a link does until its next probe.
+	aftermath = 3 * time.Minute
+	// relapseWithin is how soon after its end a trouble must return to count as flapping.
+	relapseWithin = 2 * time.Hour
+)
+
+// quietFor is how long a trouble must be gone before its end is told.
+func quietFor(relapses int32) time.Duration {
+	return []time.Duration{40 * time.Second, 15 * time.Minute, time.Hour}[min(max(relapses, 0), 2)]
+}
+
+// Survey is one run of some checks on all nodes.
+type Survey struct {
+	Checks []string
+	// Findings are not folded, so each node's skipped checks are still there.
+	Findings []*doctorv1.Finding
+	// Missing has the nodes that did not run their checks.
+	Missing map[string]string
+}
+
+// Watch is what the sender has seen lately. A new sender begins with a new Watch and the shared log.
+type Watch struct {
+	log      *Log
+	speed    Speed
+	ran      map[string]time.Time // by check
+	ranAll   time.Time
+	revision int64
+	// faults has the warnings and failures from the last run of each check.
+	faults []*doctorv1.Finding
+	// These maps have the keys of troubles.
+	seen     map[string]*sighting
+	gone     map[string]time.Time
+	appeared map[string][]time.Time
+}
+
+// sighting is a fault on one node that has been there without a break.
+type sighting struct {
+	finding *doctorv1.Finding
+	since   time.Time
+	// causeSince is zero while another finding explains this one.
+	causeSince time.Time
+	affects    []string
+	// formerCauses are the told or silenced troubles that explained this fault until explained.
+	formerCauses []string
+	explained    time.Time
+}
+
+// NewWatch returns a watch that writes into the log.
+func NewWatch(log *Log, speed Speed) *Watch {
+	return &Watch{log: log, speed: speed, ran: map[string]time.Time{}, gone: map[string]time.Time{}, appeared: map[string][]time.Time{}}
+}
+
+// Observe opens and ends troubles by a survey that began at now. The channels are owed each new failure,
+// even if it ends before one of them can be reached.
+func (w *Watch) Observe(s Survey, channels []string, now time.Time) {
+	for _, code := range s.Checks {
+		w.ran[code] = now
+	}
+	earlier := slices.DeleteFunc(w.faults, func(f *doctorv1.Finding) bool { return w.ran[f.GetCode()].Equal(now) })
+	w.faults = slices.DeleteFunc(doctor.Fold(slices.Concat(s.Findings, earlier)), func(f *doctorv1.Finding) bool { return f.GetResult() < doctor.Warn })
+	before := w.seen
+	w.seen = map[string]*sighting{}
+	for rest := w.faults; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].GetCausedBy() != "" {
+			n++
+		}
+		w.follow(rest[0], rest[1:n], before, now)
+		rest = rest[n:]
+	}
+	maps.DeleteFunc(w.appeared, func(_ string, at []time.Time) bool { return now.Sub(at[len(at)-1]) > w.speed.Of(flapsWithin) })
+	w.open(channels, now)
+	w.end(s, now)
+}
+
+// follow notes one cause and its effects. A cause takes over the age of an effect that seemed to be the
+// cause so far, so a trouble is told in time, and only by its latest name.
+func (w *Watch) follow(cause *doctorv1.Finding, effects []*doctorv1.Finding, before map[string]*sighting, now time.Time) {
+	causes, began := w.sight(cause, before, now), now
+	var known, affects []string
+	for key, s := range causes {
+		if isOpen(w.log.troubles[key]) || w.log.SilenceOf(s.finding, now) != nil {
+			known = append(known, key)
+		}
+	}
+	for _, f := range effects {
+		affects = append(affects, f.GetObject())
+		for key, s := range w.sight(f, before, now) {
+			untold := !isOpen(w.log.troubles[key]) && !s.causeSince.IsZero() && !w.lingers(s, now) && w.log.SilenceOf(s.finding, now) == nil
+			if untold && f.GetResult() == cause.GetResult() && s.causeSince.Before(began) {
+				began = s.causeSince
+			}
+			if s.causeSince = (time.Time{}); len(known) > 0 {
+				s.formerCauses, s.explained = known, now
+			}
+		}
+	}
+	for key, s := range causes {
+		if s.affects = union(affects, nil); s.causeSince.IsZero() {
+			s.causeSince = began
+			w.appeared[key] = append(w.appeared[key][max(len(w.appeared[key])-flaps+1, 0):], now)
+		}
+		if s.causeSince.Before(s.since) {
+			s.since = s.causeSince
+		}
+	}
+}
+
+// sight returns the sightings of a finding, one for each of its nodes.
+func (w *Watch) sight(f *doctorv1.Finding, before map[string]*sighting, now time.Time) map[string]*sighting {
+	all := map[string]*sighting{}
+	for i := range max(len(f.GetNodes()), 1) {
+		one := proto.CloneOf(f)
+		one.Nodes, one.DependsOn = slices.Clone(f.GetNodes()[i:min(i+1, len(f.GetNodes()))]), nil
+		key := keyOf(one, one.GetResult())
+		if w.seen[key] != nil { // the same check has found several things about the object
+			continue
+		}
+		s := before[key]
+		if s == nil {
+			s = &sighting{since: now}
+		}
+		s.finding, w.seen[key], all[key] = one, s, s
+	}
+	return all
+}
+
+// keyOf has the result, so a warning that becomes a failure is a new trouble.
+func keyOf(f *doctorv1.Finding, result doctor.Result) string {
+	return fmt.Sprintf("%d %s %q %s", result, f.GetCode(), f.GetObject(), nodeOf(f))
+}
+
+func (w *Watch) lingers(s *sighting, now time.Time) bool {
+	return now.Sub(s.explained) < w.speed.Of(aftermath)
+}
+
+// ripe says whether a fault is a cause that deserves a notice.
+func (w *Watch) ripe(s *sighting, now time.Time) bool {
+	f := s.finding
+	if s.causeSince.IsZero() || w.lingers(s, now) || w.log.SilenceOf(f, now) != nil {
+		return false
+	}
+	if f.GetResult() == doctor.Warn {
+		return now.Sub(s.causeSince) >= w.speed.Of(holdWarning)
+	}
+	// Nodes disagree for a moment at each restart, so a rolling restart would look like flapping.
+	at := w.appeared[keyOf(f, f.GetResult())]
+	flapping := len(at) == flaps && now.Sub(at[0]) < w.speed.Of(flapsWithin) && f.GetCode() != doctor.NodesDisagree
+	return flapping || now.Sub(s.causeSince) >= w.speed.Of(holdFailure)
+}
+
+func (w *Watch) open(channels []string, now time.Time) {
+	for _, key := range slices.Sorted(maps.Keys(w.seen)) {
+		s, t := w.seen[key], w.log.troubles[key]
+		failure := s.finding.GetResult() == doctor.Fail
+		if isOpen(t) {
+			t.Finding, t.Affects = s.finding, s.affects // for the next reminder; other nodes need not hear of each new number
+			continue
+		}
+		if n := len(w.log.troubles); !w.ripe(s, now) || !w.ran[s.finding.GetCode()].Equal(now) || t == nil && (n >= maxTroubles || !failure && n >= maxTroubles/2) {
+			continue
+		}
+		next := &noticev1.Trouble{Version: t.GetVersion(), Finding: s.finding, Affects: s.affects, SinceUnixMs: s.since.UnixMilli(), Told: t.GetTold()}
+		if t != nil && age(t.GetOverUnixMs(), now) < w.speed.Of(relapseWithin) {
+			next.Relapses = t.GetRelapses() + 1
+		}
+		touch(next, now)
+		for _, name := range channels {
+			if _, ok := next.Told[name]; failure && !ok {
+				next.Told[name] = 0
+			}
+		}
+		w.log.troubles[key] = next
+	}
+}
+
+func (w *Watch) end(survey Survey, now time.Time) {
+	lingering := map[string]bool{}
+	for _, s := range w.seen {
+		for _, key := range s.formerCauses {
+			lingering[key] = lingering[key] || w.lingers(s, now)
+		}
+	}
+	for key, t := range w.log.troubles {
+		f := t.GetFinding()
+		switch {
+		case !isOpen(t), w.seen[key] != nil, w.seen[keyOf(f, doctor.Fail)] != nil, lingering[key], survey.undecided(f):
+			delete(w.gone, key)
+		case !w.ran[f.GetCode()].Equal(now):
+		case w.gone[key].IsZero():
+			w.gone[key] = now
+		case now.Sub(w.gone[key]) >= w.speed.Of(quietFor(t.GetRelapses())):
+			touch(t, now)
+			t.OverUnixMs = now.UnixMilli()
+			delete(w.gone, key)
+		}
+	}
+}
+
+// undecided says that the check behind a fault could not be made.
+func (s Survey) undecided(fault *doctorv1.Finding) bool {
+	node := nodeOf(fault)
+	_, missing := s.Missing[node]
+	return missing || slices.ContainsFunc(s.Findings, func(f *doctorv1.Finding) bool {
+		return f.GetUndecided() && f.GetCode() == fault.GetCode() && (node == "" || len(f.GetNodes()) == 0 || slices.Contains(f.GetNodes(), node))
+	})
+}
