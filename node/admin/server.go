@@ -96,11 +96,8 @@ type Config struct {
 	ACME      PublicCertificates
 	Probes    Probes
 	Examiner  Examiner
-<<<<<<< HEAD
 	Channels  Channels
-=======
 	Notices   Notices
->>>>>>> b510aa86 (notice: tell the findings of doctor to the channels)
 	Trust     Trust
 	Recovery  Recovery
 	Logger    *zap.Logger
