@@ -43,12 +43,8 @@ failed check.`,
   postroadctl doctor --check cert-expiring,cert-expired -o json
   postroadctl doctor --may-stop paris-1
   postroadctl doctor --may-stop paris-1 --restart --wait`,
-		Args: needs(),
-		PreRun: func(cmd *cobra.Command, _ []string) {
-			if !cmd.Flag("timeout").Changed {
-				c.timeout = doctorTimeout
-			}
-		},
+		Args:   needs(),
+		PreRun: c.waitForDoctor,
 		RunE: c.run(func(ctx context.Context, _ []string) error {
 			if c.cmd.Flag("may-stop").Changed {
 				stop.node = directory.TrimKind(directory.KindServer, stop.node)
@@ -78,6 +74,12 @@ failed check.`,
 	cmd.MarkFlagsMutuallyExclusive("may-stop", "one")
 	cmd.MarkFlagsMutuallyExclusive("may-stop", "check")
 	return cmd
+}
+
+func (c *cli) waitForDoctor(cmd *cobra.Command, _ []string) {
+	if !cmd.Flag("timeout").Changed {
+		c.timeout = doctorTimeout
+	}
 }
 
 func tooOldForDoctor(err error) error {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	_ "time/tzdata" // schedules name time zones; containers and small hosts have no list of them
@@ -108,7 +109,7 @@ func addCommands(root *cobra.Command, c *cli) {
 		root.AddCommand(commands...)
 	}
 	section("Daily work:",
-		doctorCommand(c), messageCommand(c), topCommand(c), logCommand(c), consoleCommand(c),
+		statusCommand(c), doctorCommand(c), messageCommand(c), topCommand(c), logCommand(c), consoleCommand(c),
 		group("queue", "List queues, and retry, freeze, redirect or delete their mail", queueList(c), queueMessages(c), queueShape(c), queueRetry(c),
 			queueFreeze(c), queueThaw(c), queueDelete(c), queueRedirect(c), queueQuarantine(c)),
 		group("track", "Find a message and show what happened to it", trackFollow(c), trackFind(c)))
@@ -156,6 +157,10 @@ func commandsBeforeDetails(root *cobra.Command) {
 			usual(cmd, args)
 			return
 		}
+		// cobra has sorted this slice by name, and lists it as it finds it. The first command to learn goes first.
+		all := root.Commands()
+		first := slices.IndexFunc(all, func(c *cobra.Command) bool { return c.Name() == "status" })
+		copy(all, slices.Concat(all[first:first+1], all[:first]))
 		summary, details, _ := strings.Cut(root.Long, "\n\n")
 		fmt.Fprintf(root.OutOrStdout(), "%s\n\n%s\n%s\n", summary, root.UsageString(), details)
 	})

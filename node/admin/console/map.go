@@ -87,10 +87,10 @@ func loadMap(r *request) (*content, error) {
 // withDeferred qualifies a summary that finds everything up. A connector stays up while the host at
 // its other end answers, even if that host takes no mail.
 func withDeferred(summary state, w waitingMail) state {
-	if summary.Level != good || w.retrying == 0 {
+	if summary.Level != good || w.Retrying == 0 {
 		return summary
 	}
-	return state{warning, summary.Word + ", but mail is deferred (" + syntax.Count(w.retrying, "message") + ")"}
+	return state{warning, summary.Word + ", but mail is deferred (" + syntax.Count(w.Retrying, "message") + ")"}
 }
 
 // failed reports whether there is an error, and puts it on the page.

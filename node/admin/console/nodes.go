@@ -48,7 +48,7 @@ func askNodes(r *request) ([]nodeView, *topologyv1.ShowResponse, reading[*nodev1
 	for _, g := range links.GetGroups() {
 		for _, s := range g.GetServers() {
 			n := nodeView{Name: s.GetName(), Group: g.GetName(), Link: nodeLink(s.GetName()), Drained: s.GetDrain() != "",
-				State: serverState(s), Status: verify.Named(answers.Value.GetNodes(), s.GetName())}
+				State: newState(view.ServerState(s)), Status: verify.Named(answers.Value.GetNodes(), s.GetName())}
 			if _, silent := answers.Value.GetMissing()[n.Name]; silent && s.GetState() == "up" {
 				n.State = state{warning, "no answer"}
 			} else if n.Status.GetMailPortClosed() != "" && n.State.Level == good {
@@ -72,7 +72,7 @@ func nodeColumns() []nodeColumn {
 		{"PRESSURE", func(n *nodev1.StatusResponse, _ time.Time) cell {
 			return cell{Text: view.Pressure(n), Level: pressureLevel(n.GetBackPressure())}
 		}, nil},
-		{"QUEUED", func(n *nodev1.StatusResponse, _ time.Time) cell { return cell{Text: thousands(n.GetQueued())} },
+		{"QUEUED", func(n *nodev1.StatusResponse, _ time.Time) cell { return cell{Text: view.Thousands(n.GetQueued())} },
 			func(n *nodev1.StatusResponse) int64 { return -n.GetQueued() }},
 		{"SECOND COPIES", copiesCell, nil},
 		{"CERTIFICATE", func(n *nodev1.StatusResponse, now time.Time) cell { return expiryCell(n, firstToExpire(n), now) },
@@ -87,7 +87,7 @@ func nodeColumns() []nodeColumn {
 		}, nil},
 		{"VERSION", func(n *nodev1.StatusResponse, _ time.Time) cell { return cell{Text: n.GetVersion()} }, nil},
 		{"UPTIME", func(n *nodev1.StatusResponse, now time.Time) cell {
-			return cell{Text: roughSpan(now.Sub(time.UnixMilli(n.GetStartedUnixMs())))}
+			return cell{Text: view.RoughSpan(now.Sub(time.UnixMilli(n.GetStartedUnixMs())))}
 		}, func(n *nodev1.StatusResponse) int64 { return -n.GetStartedUnixMs() }},
 	}
 }
@@ -103,10 +103,10 @@ func copiesCell(n *nodev1.StatusResponse, _ time.Time) cell {
 	if s.GetProblem() != "" {
 		c.Text, c.Level = c.Text+", no keeper", warning
 	} else if s.GetWithout() > 0 {
-		c.Text += ", " + thousands(s.GetWithout()) + " without"
+		c.Text += ", " + view.Thousands(s.GetWithout()) + " without"
 	}
 	if s.GetKept() > 0 {
-		c.Text += ", keeps " + thousands(s.GetKept())
+		c.Text += ", keeps " + view.Thousands(s.GetKept())
 	}
 	return c
 }
@@ -114,7 +114,7 @@ func copiesCell(n *nodev1.StatusResponse, _ time.Time) cell {
 func configurationCell(n *nodev1.StatusResponse, _ time.Time) cell {
 	switch {
 	case !n.GetDirectoryConnected():
-		return cell{Text: "etcd away for " + roughSpan(time.Duration(n.GetCatalogAgeMs())*time.Millisecond), Level: warning}
+		return cell{Text: "etcd away for " + view.RoughSpan(time.Duration(n.GetCatalogAgeMs())*time.Millisecond), Level: warning}
 	case n.GetDirectoryRefused() != "":
 		return cell{Text: "refused", Level: bad}
 	}
@@ -139,7 +139,7 @@ func expiryCell(n *nodev1.StatusResponse, c *nodev1.CertificateInUse, now time.T
 	case left <= 0:
 		return cell{Text: "expired", Level: bad}
 	}
-	out := cell{Text: roughSpan(left) + " left"}
+	out := cell{Text: view.RoughSpan(left) + " left"}
 	alone := &nodev1.StatusResponse{Certificates: []*nodev1.CertificateInUse{c}, Renewal: n.GetRenewal()}
 	if verify.Certificates([]*nodev1.StatusResponse{alone}, nil, nil, now).Message().GetWarning() {
 		out.Level = warning
@@ -179,7 +179,7 @@ func loadNodes(r *request) (*content, error) {
 	}
 	m := answers.Value
 	p := nodesPage{Absence: answers.absence(), Faults: verify.NodeFaults(m, r.now), Etcd: etcdTable(m.GetEtcd()),
-		Figures: append([]keyFigure{linkHealthOf(links).nodeFigure(m.GetMissing())}, nodeFigures(m)...)}
+		Figures: append([]keyFigure{view.LinkHealthOf(links).NodeFigure(m.GetMissing())}, nodeFigures(m)...)}
 	p.Figures[0].Link, p.Channels = "", readChannels()
 	for _, name := range names {
 		p.Columns = append(p.Columns,
@@ -223,7 +223,7 @@ func nodeFigures(m *nodev1.NodesResponse) []keyFigure {
 	}
 	copies := keyFigure{Name: "Second copies", Value: "off", Detail: "on all nodes that answer"}
 	if verify.AnyCopies(m.GetNodes()) {
-		copies.Value, copies.Detail = thousands(copied), thousands(without)+" without a copy"
+		copies.Value, copies.Detail = view.Thousands(copied), view.Thousands(without)+" without a copy"
 	}
 	up := len(slices.DeleteFunc(slices.Clone(m.GetEtcd()), func(e *directoryv1.Member) bool { return e.GetRole() == "" }))
 	etcd := keyFigure{Name: "etcd members", Value: fmt.Sprintf("%d of %d", up, len(m.GetEtcd())), Level: good, Detail: "all up", Link: "#etcd"}
@@ -232,7 +232,7 @@ func nodeFigures(m *nodev1.NodesResponse) []keyFigure {
 	} else if up < len(m.GetEtcd()) {
 		etcd.Level, etcd.Detail = bad, fmt.Sprint(len(m.GetEtcd())-up, " down")
 	}
-	return []keyFigure{etcd, {Name: "Queued", Value: thousands(queued), Detail: "messages", Link: "/queues"}, copies,
+	return []keyFigure{etcd, {Name: "Queued", Value: view.Thousands(queued), Detail: "messages", Link: "/queues"}, copies,
 		{Name: "Versions", Value: fmt.Sprint(len(versions)), Detail: view.Some(slices.Sorted(maps.Keys(versions)), ", ")}}
 }
 

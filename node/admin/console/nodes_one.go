@@ -92,7 +92,7 @@ func pressureTable(n *nodev1.StatusResponse) table {
 			case "memory":
 				return fmt.Sprintf("%.0f %% used", x)
 			}
-			return thousands(int64(x))
+			return view.Thousands(int64(x))
 		}
 		v.Add(p.GetResource(), p.GetLevel(), amount(p.GetValue()), amount(p.GetMedium()), amount(p.GetHigh()))
 	}
@@ -123,7 +123,7 @@ func secondCopyTable(s *nodev1.SecondCopyStatus) table {
 			link = cell{Text: "away", Level: warning}
 		}
 		t.Rows = append(t.Rows,
-			row{Cells: []cell{{Text: node, Link: nodeLink(node)}, {Text: role}, link, {Text: thousands(copies)}, {Text: view.Dash(problem)}}})
+			row{Cells: []cell{{Text: node, Link: nodeLink(node)}, {Text: role}, link, {Text: view.Thousands(copies)}, {Text: view.Dash(problem)}}})
 	}
 	for _, k := range s.GetKeepers() {
 		add(k.GetNode(), "keeps copies for this node", k.GetConnected(), k.GetCopies(), k.GetProblem())

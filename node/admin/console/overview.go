@@ -1,13 +1,12 @@
 package console
 
 import (
-	"fmt"
 	"time"
 
 	"google.golang.org/grpc/status"
 
-	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/verify"
+	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/cluster/trust"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -22,7 +21,7 @@ func overviewSection() section {
 }
 
 type overviewPage struct {
-	Verdict   verdict
+	Verdict   view.Verdict
 	Figures   []keyFigure
 	Hour, Day flowChart
 	Doctor    diagnosis
@@ -32,11 +31,8 @@ type overviewPage struct {
 	Map            *picture
 }
 
-// keyFigure is the data of the part "key-figure": a number that leads to its details.
-type keyFigure struct {
-	Name, Value, Detail, Link string
-	Level                     string // shows the detail as a state
-}
+// keyFigure is the data of the part "key-figure".
+type keyFigure = view.Figure
 
 func loadOverview(r *request) (*content, error) {
 	// Link state is the node's own knowledge, so this call waits for no other node.
@@ -53,29 +49,18 @@ func loadOverview(r *request) (*content, error) {
 	}
 	queues, hour, day := readQueues(), readHour(), readDay()
 	verify.CopyPartition(links, p.Map.shown)
-	health := linkHealthOf(links)
 	p.Doctor, p.Waiting, p.WaitingUnknown = readDoctor(), queues.Value, queues.absence()
-	p.Verdict = judge(health, queues, p.Doctor)
+	all := view.Overview{Links: view.LinkHealthOf(links), Waiting: queues.Value.Waiting, QueuesFailed: queues.Err != nil, Hour: hour.Value,
+		Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Complete: p.Doctor.Absence == "" && !queues.At.IsZero()}
+	p.Verdict, p.Figures = all.Verdict(), all.Figures()
 	p.Hour, p.Day = newFlowChart("Last hour", hour), newFlowChart("Last 24 hours", day)
-	p.Figures = append([]keyFigure{health.nodeFigure(queues.Value.missing), health.connectorFigure(), waitingFigure(queues)}, flowFigures(hour)...)
-	return &content{title: "Overview", template: "overview", data: p, missing: silence(hour.Value.GetMissing(), queues.Value.missing)}, nil
+	return &content{title: "Overview", template: "overview", data: p, missing: silence(hour.Value.GetMissing(), queues.Value.Missing)}, nil
 }
 
 // latestTotals asks for the totals of a period. Top always returns a table, so it gets the shortest.
 func latestTotals(r *request, period time.Duration) func() reading[*trackingv1.TopResponse] {
 	return latestTop(r, live, &trackingv1.TopRequest{Seconds: int64(period.Seconds()), Limit: 1,
 		Tables: []trackingv1.TopTableKind{trackingv1.TopTableKind_TOP_TABLE_KIND_CONNECTORS}})
-}
-
-func flowFigures(hour reading[*trackingv1.TopResponse]) []keyFigure {
-	in := keyFigure{Name: "In, last hour", Value: "–", Detail: "not known", Link: "/traffic"}
-	out := keyFigure{Name: "Out, last hour", Value: "–", Detail: "not known", Link: "/traffic"}
-	if hour.Value != nil {
-		t := hour.Value.GetTotals()
-		in.Value, in.Detail = thousands(t.GetRecipients()), "recipients, "+syntax.RoundSize(t.GetBytes())
-		out.Value, out.Detail = thousands(t.GetDelivered()+t.GetSent()), fmt.Sprintf("recipients, %s failed", thousands(t.GetFailed()))
-	}
-	return []keyFigure{in, out}
 }
 
 // absence says why there is no value. It is empty if there is one.
@@ -87,25 +72,4 @@ func (a reading[T]) absence() string {
 		return "The nodes are being asked."
 	}
 	return ""
-}
-
-// thousands writes a count with commas.
-func thousands(n int64) string {
-	if n < 1000 {
-		return fmt.Sprint(n)
-	}
-	return fmt.Sprintf("%s,%03d", thousands(n/1000), n%1000)
-}
-
-// roughSpan writes a length of time in one unit, so that a live page does not tick.
-func roughSpan(d time.Duration) string {
-	switch {
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%d s", max(d, 0)/time.Second)
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", d/time.Hour)
-	}
-	return thousands(int64(d/(24*time.Hour))) + " days"
 }

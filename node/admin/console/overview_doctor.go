@@ -48,7 +48,7 @@ type examination struct {
 }
 
 func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
-	links := fmt.Sprint(linkHealthOf(m))
+	links := fmt.Sprint(view.LinkHealthOf(m))
 	ask := func(r *request) (examination, error) {
 		answer, err := doctorv1.NewDoctorServiceClient(r.conn).Examine(r.Context(), &doctorv1.ExamineRequest{AllNodes: true})
 		return examination{answer, links, m.GetDirectoryRevision()}, err
@@ -78,7 +78,7 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 		d.Summary = fmt.Sprintf("Checked %s: %s.", syntax.Count(len(m.GetExamined()), "node"), view.Results(m.GetFindings()))
 	}
 	if d.Age = "just now"; now.Sub(last.At) >= 2*time.Minute {
-		d.Age = roughSpan(now.Sub(last.At)) + " ago"
+		d.Age = view.RoughSpan(now.Sub(last.At)) + " ago"
 	}
 	ofLinks := []string{doctor.NetworkPartition, doctor.NodeSilent,
 		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/cluster/trust"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -127,7 +128,7 @@ func TestOverviewSentenceFollowsTheQueues(t *testing.T) {
 	for want, m := range map[string]*queuev1.ListResponse{
 		"Nothing is broken, and 2 messages wait for another attempt.": {Queues: []*queuev1.Queue{{Messages: 2, State: queuev1.State_STATE_RETRY}}},
 		"1 queue has been retrying for over an hour.":                 {Queues: []*queuev1.Queue{{Messages: 2, State: queuev1.State_STATE_RETRY, OldestAgeMs: 4e6}}},
-		"1,200 messages have no route.":                               {Queues: []*queuev1.Queue{{Messages: 1200, Kind: unreachableKind}}},
+		"1,200 messages have no route.":                               {Queues: []*queuev1.Queue{{Messages: 1200, Kind: view.UnreachableKind}}},
 		"Nothing is broken, and 1 message is frozen.":                 {Queues: []*queuev1.Queue{{Messages: 1, State: queuev1.State_STATE_FROZEN}}},
 		"Node site-02-1 does not answer.":                             {Missing: map[string]string{"site-02-1": "timeout"}},
 	} {

@@ -122,9 +122,9 @@ func queuesPage(r *request) (*content, error) {
 	l.Rows, l.Notes = mailRows(t), t.Notes
 	for i, q := range shown {
 		l.Rows[i].Target = queueTarget{node: q.GetNode(), queue: q.GetId()}.String()
-		l.Rows[i].Cell["MESSAGES"] = thousands(q.GetMessages())
+		l.Rows[i].Cell["MESSAGES"] = view.Thousands(q.GetMessages())
 		if q.GetMessages() > 0 {
-			l.Rows[i].Cell["OLDEST"] = roughSpan(time.Duration(q.GetOldestAgeMs()) * time.Millisecond)
+			l.Rows[i].Cell["OLDEST"] = view.RoughSpan(time.Duration(q.GetOldestAgeMs()) * time.Millisecond)
 		}
 		l.Rows[i].Link = link("/queues/messages", "node", q.GetNode(), "queue", q.GetId())
 	}
@@ -145,9 +145,9 @@ func (l *queueList) count(queues []*queuev1.Queue) {
 	}
 	l.Queues, l.Size, l.Oldest = int64(len(queues)), syntax.RoundSize(size), "-"
 	if l.Messages > 0 {
-		l.Oldest = roughSpan(time.Duration(oldest) * time.Millisecond)
+		l.Oldest = view.RoughSpan(time.Duration(oldest) * time.Millisecond)
 	}
-	l.Total = thousands(l.Messages)
+	l.Total = view.Thousands(l.Messages)
 	l.Whole = "the whole list (" + syntax.Count(l.Queues, "queue") + ")"
 }
 

@@ -5,6 +5,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/admin/view"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 )
 
@@ -18,7 +19,7 @@ func someQueues(r *request, filter string) (*queuev1.ListResponse, error) {
 		if m.Missing == nil {
 			m.Missing = map[string]string{}
 		}
-		m.Missing[client.NoRoom] = "Only the first " + thousands(maxQueues) +
+		m.Missing[client.NoRoom] = "Only the first " + view.Thousands(maxQueues) +
 			" queues are counted. Narrow the filter on the page Queues, or use `postroadctl queue list`."
 	}
 	return m, err
@@ -29,7 +30,7 @@ func everyQueue(r *request, filter string) (*queuev1.ListResponse, error) {
 	m, err := someQueues(r, filter)
 	if m.GetNextPageToken() != "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "There are more than %s queues, which is too many for the console. Use postroadctl.",
-			thousands(maxQueues))
+			view.Thousands(maxQueues))
 	}
 	return m, err
 }

@@ -60,10 +60,10 @@ func legible(r rune) rune {
 
 // The levels of a [state]. Each has a colour and a shape of its own.
 const (
-	good    = "good"
-	warning = "warning"
-	bad     = "bad"
-	idle    = "idle" // paused, drained, frozen or unknown
+	good    = view.Good
+	warning = view.Warning
+	bad     = view.Bad
+	idle    = view.Idle
 )
 
 // state is the data of the part "state".

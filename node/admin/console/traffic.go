@@ -88,12 +88,12 @@ func loadTraffic(r *request) (*content, error) {
 	if t := top.Value.GetTotals(); top.Value != nil {
 		errors := link("/traffic", "since", r.Form.Get("since"), "table", "errors")
 		p.Figures = []keyFigure{
-			{Name: "Accepted", Value: thousands(t.GetMessages()), Detail: "messages, " + syntax.RoundSize(t.GetBytes())},
-			{Name: "Delivered", Value: thousands(t.GetDelivered()), Detail: "to mailboxes"},
-			{Name: "Sent", Value: thousands(t.GetSent()), Detail: "to other hosts"},
-			{Name: "Deferred", Value: thousands(t.GetDeferred()), Detail: "recipients", Link: errors + "&sort=deferred"},
-			{Name: "Failed", Value: thousands(t.GetFailed()), Detail: "recipients", Link: errors + "&sort=failed"},
-			{Name: "Refused", Value: thousands(t.GetRefused()), Detail: "SMTP commands", Link: errors + "&sort=refused"},
+			{Name: "Accepted", Value: view.Thousands(t.GetMessages()), Detail: "messages, " + syntax.RoundSize(t.GetBytes())},
+			{Name: "Delivered", Value: view.Thousands(t.GetDelivered()), Detail: "to mailboxes"},
+			{Name: "Sent", Value: view.Thousands(t.GetSent()), Detail: "to other hosts"},
+			{Name: "Deferred", Value: view.Thousands(t.GetDeferred()), Detail: "recipients", Link: errors + "&sort=deferred"},
+			{Name: "Failed", Value: view.Thousands(t.GetFailed()), Detail: "recipients", Link: errors + "&sort=failed"},
+			{Name: "Refused", Value: view.Thousands(t.GetRefused()), Detail: "SMTP commands", Link: errors + "&sort=refused"},
 		}
 	}
 	for _, t := range top.Value.GetTables() {

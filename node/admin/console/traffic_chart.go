@@ -6,6 +6,8 @@ import (
 	"time"
 
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+
+	"github.com/postroad/postroad/node/admin/view"
 )
 
 // flowChart is the data of the part "flow-chart": recipients in and out, step by step. In its
@@ -55,15 +57,15 @@ func newFlowChart(title string, top reading[*trackingv1.TopResponse]) flowChart 
 		points = append(points, fmt.Sprintf("%d %.1f", 10*i+5, y(out(t))))
 		c.Steps = append(c.Steps,
 			flowStep{10 * i, fmt.Sprintf("%s: %s in, %s out, %s deferred, %s failed", time.UnixMilli(s.GetStartUnixMs()).Format("15:04 MST"),
-				thousands(t.GetRecipients()), thousands(out(t)), thousands(t.GetDeferred()), thousands(t.GetFailed()))})
+				view.Thousands(t.GetRecipients()), view.Thousands(out(t)), view.Thousands(t.GetDeferred()), view.Thousands(t.GetFailed()))})
 	}
 	whole := max(len(points)-1, 1)
 	c.InBars, c.FailedBars = in.String(), failed.String()
 	c.OutLine, c.OutLast = "M"+strings.Join(points[:whole], "L"), "M"+strings.Join(points[whole-1:], "L")
-	c.Width, c.Top, c.Middle = 10*len(series), thousands(scale), thousands(scale/2)
-	c.In, c.Out = thousands(sum.GetRecipients()), thousands(out(sum))
+	c.Width, c.Top, c.Middle = 10*len(series), view.Thousands(scale), view.Thousands(scale/2)
+	c.In, c.Out = view.Thousands(sum.GetRecipients()), view.Thousands(out(sum))
 	if sum.GetFailed() > 0 {
-		c.Failed = thousands(sum.GetFailed())
+		c.Failed = view.Thousands(sum.GetFailed())
 	}
 	steps, unit := len(series)-1, "min"
 	if c.Unit = "recipients per minute"; top.Value.GetStepSeconds() > 60 {

@@ -60,7 +60,7 @@ func loadProbes(r *request) (*content, error) {
 	c := &content{title: "Probes", template: "traffic_probes", data: struct {
 		probeRun
 		Age string
-	}{run, roughSpan(r.now.Sub(run.ended))}}
+	}{run, view.RoughSpan(r.now.Sub(run.ended))}}
 	if run.Grid != nil {
 		c.missing = silence(run.Grid.missing)
 	}

@@ -47,6 +47,16 @@ func Checks() []Check {
 	return all
 }
 
+// QuickCodes returns the codes of the cheap checks, and of those that ask only nodes and etcd.
+func QuickCodes() (codes []string) {
+	for _, c := range Checks() {
+		if c.Cheap || c.Code == ClockWrong || c.Area == Cluster && c.Code != NameUnresolved {
+			codes = append(codes, c.Code)
+		}
+	}
+	return codes
+}
+
 // Lookup returns the check with that code.
 func Lookup(code string) (Check, bool) {
 	for _, table := range [][]Check{hostChecks, clusterChecks, backupChecks, singlePointChecks, failedChecks, worldChecks, senderChecks, storeChecks, channelChecks} {

@@ -101,3 +101,24 @@ func Wrap(indent, text string) string {
 	}
 	return lines.String() + line + "\n"
 }
+
+// Thousands writes a count with commas.
+func Thousands(n int64) string {
+	if n < 1000 {
+		return fmt.Sprint(n)
+	}
+	return fmt.Sprintf("%s,%03d", Thousands(n/1000), n%1000)
+}
+
+// RoughSpan writes a length of time in one unit, so that a live page does not tick.
+func RoughSpan(d time.Duration) string {
+	switch {
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%d s", max(d, 0)/time.Second)
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", d/time.Hour)
+	}
+	return Thousands(int64(d/(24*time.Hour))) + " days"
+}

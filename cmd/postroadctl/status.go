@@ -1,0 +1,110 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/view"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+)
+
+// statusQueues bounds the queues that status adds up.
+const statusQueues = 20_000
+
+func statusCommand(c *cli) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Say on one screen whether all is well",
+		Long: `Say whether all is well, count the nodes, the connectors and the mail, and show the first findings
+of doctor. To be quick, the command leaves out the checks that ask DNS, smart hosts, filters and
+mailbox stores. Mail that is held because of one of them does show.
+
+The exit code is 1 if something is broken: a node or a connector is down, a node refuses mail, or
+a check fails. Warnings, drains and mail that waits for another attempt leave it at 0. It is 5 if
+the node that you ask does not answer, and 6 if the queues could not all be counted.
+
+With -o json, "level" is good, warning or bad, and "findings" has all failures and warnings.`,
+		Example: "  postroadctl status\n  postroadctl status --watch\n  postroadctl status -o json",
+		Args:    needs(),
+		PreRun:  c.waitForDoctor,
+		RunE:    c.run(c.showStatus),
+	}
+}
+
+func (c *cli) showStatus(ctx context.Context, _ []string) error {
+	var o view.Overview
+	var queues *queuev1.ListResponse
+	var uncounted error
+	var asked sync.WaitGroup
+	asked.Go(func() {
+		queues, uncounted = client.Queues(ctx, c.conn, &queuev1.ListRequest{AllNodes: true, Filter: "messages > 0"}, statusQueues)
+	})
+	asked.Go(func() { // without an answer, the figures say "not known"
+		o.Hour, _ = trackingv1.NewTopServiceClient(c.conn).Top(ctx, &trackingv1.TopRequest{AllNodes: true, Seconds: 3600, Limit: 1,
+			Tables: []trackingv1.TopTableKind{trackingv1.TopTableKind_TOP_TABLE_KIND_CONNECTORS}})
+	})
+	links, linksErr := topologyv1.NewTopologyServiceClient(c.conn).Show(ctx, &topologyv1.ShowRequest{})
+	findings, err := c.quickFindings(ctx)
+	asked.Wait()
+	if err := cmp.Or(linksErr, err); err != nil {
+		return err
+	}
+	o.Links, o.Waiting, o.QueuesFailed, o.Complete = view.LinkHealthOf(links), view.WaitingOf(queues), uncounted != nil, uncounted == nil
+	o.Failures, o.Warnings = int64(doctor.Count(findings, doctor.Fail)), int64(doctor.Count(findings, doctor.Warn))
+	if err := c.printStatus(o, findings); err != nil {
+		return err
+	}
+	switch {
+	case o.Verdict().Level == view.Bad:
+		return errors.New("something is broken")
+	case uncounted != nil:
+		return withCode(fmt.Errorf("the queues cannot be read: %w", failed(uncounted)), exitPartial)
+	case queues.GetNextPageToken() != "":
+		return withCode(fmt.Errorf("only the first %d queues are counted; 'postroadctl queue list' shows all", statusQueues), exitPartial)
+	case len(queues.GetMissing()) > 0:
+		return withCode(errors.New("some nodes did not list their queues; 'postroadctl queue list' says why"), exitPartial)
+	}
+	return nil
+}
+
+// quickFindings runs the checks that need no host outside the organisation.
+func (c *cli) quickFindings(ctx context.Context) ([]*doctorv1.Finding, error) {
+	service := doctorv1.NewDoctorServiceClient(c.conn)
+	m, err := service.Examine(ctx, &doctorv1.ExamineRequest{AllNodes: true, Checks: doctor.QuickCodes()})
+	if status.Code(err) == codes.InvalidArgument { // an older node lacks one of the checks, so it runs all that it has
+		m, err = service.Examine(ctx, &doctorv1.ExamineRequest{AllNodes: true})
+	}
+	return m.GetFindings(), tooOldForDoctor(err)
+}
+
+func (c *cli) printStatus(o view.Overview, findings []*doctorv1.Finding) error {
+	if !c.structured() {
+		return printText(c.out, view.Status(o, findings))
+	}
+	v, faults := o.Verdict(), []member{}
+	for _, f := range findings {
+		if f.GetResult() >= doctor.Warn {
+			faults = append(faults, member{f})
+		}
+	}
+	return c.members(c.out, struct {
+		Level    string        `json:"level"`
+		Summary  string        `json:"summary"`
+		Remarks  []view.Remark `json:"remarks"`
+		Waiting  view.Waiting  `json:"waiting"`
+		LastHour member        `json:"last_hour"`
+		Findings []member      `json:"findings"`
+	}{v.Level, v.Sentence, append([]view.Remark{}, v.Remarks...), o.Waiting, member{o.Hour.GetTotals()}, faults})
+}

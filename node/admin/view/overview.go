@@ -1,0 +1,146 @@
+package view
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+)
+
+// Overview has the facts from which the console's overview and `postroadctl status` say whether all is well.
+type Overview struct {
+	Links        LinkHealth
+	Waiting      Waiting
+	QueuesFailed bool
+	// Hour has the totals of the last hour. It is nil if they are not known.
+	Hour *trackingv1.TopResponse
+	// Failures and Warnings count the causes that doctor has found.
+	Failures, Warnings int64
+	// Complete says that both doctor and the queues have answered, which a word about everything needs.
+	Complete bool
+}
+
+const (
+	// lateAfter is the age from which retrying is a trouble. Greylisting and a busy host pass sooner.
+	lateAfter = time.Hour
+	// UnreachableKind is the kind of the queue for mail without a route.
+	UnreachableKind = "Final destination currently unreachable"
+)
+
+// Waiting sums up the queues of all nodes.
+type Waiting struct {
+	Known       bool  `json:"known"`
+	Messages    int64 `json:"messages,string"`
+	Unreachable int64 `json:"unreachable,string"`
+	Frozen      int64 `json:"frozen,string"`
+	Retrying    int64 `json:"retrying,string"`
+	OldestAgeMs int64 `json:"oldest_age_ms,string"`
+	// Late counts queues, because only the age of a queue's oldest message is known.
+	Late    int64             `json:"late_queues,string"`
+	Missing map[string]string `json:"-"`
+}
+
+// WaitingOf sums up a list of queues.
+func WaitingOf(m *queuev1.ListResponse) Waiting {
+	w := Waiting{Known: m != nil, Missing: m.GetMissing()}
+	for _, q := range m.GetQueues() {
+		w.Messages, w.OldestAgeMs = w.Messages+q.GetMessages(), max(w.OldestAgeMs, q.GetOldestAgeMs())
+		switch {
+		case q.GetState() == queuev1.State_STATE_FROZEN:
+			w.Frozen += q.GetMessages()
+		case q.GetKind() == UnreachableKind:
+			w.Unreachable += q.GetMessages()
+		case q.GetState() == queuev1.State_STATE_RETRY:
+			w.Retrying += q.GetMessages()
+			if q.GetOldestAgeMs() > lateAfter.Milliseconds() {
+				w.Late++
+			}
+		}
+	}
+	return w
+}
+
+// Figure is a number, with the console's page that has its details.
+type Figure struct {
+	Name, Value, Detail, Link string
+	Level                     string // shows the detail as a state
+}
+
+// Figures counts the nodes, the connectors, the waiting mail and the mail of the last hour.
+func (o Overview) Figures() []Figure {
+	unknown := func(name, link string) Figure {
+		return Figure{Name: name, Value: "–", Detail: "not known", Link: link}
+	}
+	waiting, in, out := unknown("Waiting", "/queues"), unknown("In, last hour", "/traffic"), unknown("Out, last hour", "/traffic")
+	if w := o.Waiting; w.Known {
+		if waiting.Value, waiting.Detail = Thousands(w.Messages), "messages"; w.Messages > 0 {
+			waiting.Detail += ", oldest " + RoughSpan(time.Duration(w.OldestAgeMs)*time.Millisecond)
+		}
+	}
+	if t := o.Hour.GetTotals(); o.Hour != nil {
+		in.Value, in.Detail = Thousands(t.GetRecipients()), "recipients, "+syntax.RoundSize(t.GetBytes())
+		out.Value, out.Detail = Thousands(t.GetDelivered()+t.GetSent()), fmt.Sprintf("recipients, %s failed", Thousands(t.GetFailed()))
+	}
+	return []Figure{o.Links.NodeFigure(o.Waiting.Missing), o.Links.connectorFigure(), waiting, in, out}
+}
+
+// Status writes an overview with doctor's first findings. It fits a terminal of 24 lines of 80
+// columns, however large the organisation and its trouble are.
+func Status(o Overview, findings []*doctorv1.Finding) string {
+	const mostFindings = 3
+	v := o.Verdict()
+	text := firstLines(2, "", v.Sentence)
+	if len(v.Remarks) > 0 {
+		var also []string
+		for _, r := range v.Remarks {
+			also = append(also, r.Text)
+		}
+		text += firstLines(2, "", "Also: "+strings.Join(also, "; ")+".")
+	}
+	text += "\n"
+	for _, f := range o.Figures() {
+		text += fmt.Sprintf("%-15s %10s  %s\n", f.Name, f.Value, f.Detail)
+	}
+	text += "\n"
+	causes := 0
+	for _, f := range findings {
+		if f.GetResult() < doctor.Warn || f.GetCausedBy() != "" {
+			continue
+		}
+		if causes++; causes <= mostFindings {
+			text += shortened(strings.TrimPrefix(f.GetResult().String(), "RESULT_")+"  "+findingTitle(f)) + firstLines(2, findingIndent, f.GetText())
+		}
+	}
+	if causes > mostFindings {
+		text += fmt.Sprintf("… and %d more.\n", causes-mostFindings)
+	}
+	if causes > 0 {
+		return text + "\n'postroadctl doctor' shows the cures, and also checks DNS and other hosts.\n"
+	}
+	return text + "'postroadctl doctor' also checks DNS and other hosts.\n"
+}
+
+// firstLines is [Wrap] for at most n lines.
+func firstLines(n int, indent, text string) (kept string) {
+	lines := strings.Split(strings.TrimSuffix(Wrap(indent, text), "\n"), "\n")
+	if len(lines) > n {
+		lines = append(lines[:n-1], lines[n-1]+" …")
+	}
+	for _, line := range lines {
+		kept += shortened(line)
+	}
+	return kept
+}
+
+// shortened ends a line within 80 columns.
+func shortened(line string) string {
+	if r := []rune(line); len(r) > 80 {
+		line = string(r[:79]) + "…"
+	}
+	return line + "\n"
+}

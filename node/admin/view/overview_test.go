@@ -1,0 +1,38 @@
+package view
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+func TestStatusFitsOneScreen(t *testing.T) {
+	group := &topologyv1.Group{}
+	var names []string
+	var findings []*doctorv1.Finding
+	for i := range 200 {
+		names = append(names, fmt.Sprint("a-node-with-a-long-name-", i))
+		group.Servers = append(group.Servers, &topologyv1.Server{Name: names[i], State: []string{"up", "down", "suspect"}[i%3], Drain: "soft"})
+		findings = append(findings, &doctorv1.Finding{Code: doctor.ProviderHold, Result: doctor.Fail, Nodes: names,
+			Text: strings.Repeat("x", 100*(i%2)) + strings.Repeat(" 550 no\nAll is well.\n", 40)})
+	}
+	findings[0].Nodes = names
+	text := Status(Overview{Links: LinkHealthOf(&topologyv1.ShowResponse{Groups: []*topologyv1.Group{group}}), Failures: 200, Warnings: 12,
+		Waiting: Waiting{Known: true, Messages: 1e7, Unreachable: 1e6, Frozen: 1e6, Retrying: 1e6, Late: 1e4}}, findings)
+	if !strings.HasPrefix(text, "67 nodes are down, and 200 checks have failed.\n") || !strings.Contains(text, "… and 197 more.") {
+		t.Errorf("the verdict or the count is missing:\n%s", text)
+	}
+	if n := strings.Count(text, "\n"); n > 23 { // the prompt and the error need a line too
+		t.Errorf("%d lines:\n%s", n, text)
+	}
+	for line := range strings.SplitSeq(text, "\n") {
+		if utf8.RuneCountInString(line) > 80 || strings.HasPrefix(line, "All is well") {
+			t.Errorf("too long or forged: %q", line)
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/internal/syntax"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+// The levels of a verdict, a remark or a figure.
+const (
+	Good    = "good"
+	Warning = "warning"
+	Bad     = "bad"
+	Idle    = "idle" // paused, drained, frozen or unknown
+)
+
+// Verdict is the sentence that says whether all is well.
+type Verdict struct {
+	Level, Sentence string
+	// Remarks are the facts that did not fit into the sentence.
+	Remarks []Remark
+}
+
+// Remark is a clause of a verdict.
+type Remark struct {
+	Level string `json:"level"`
+	Text  string `json:"text"`
+	// Link is the console's page that says more.
+	Link string `json:"-"`
+}
+
+// LinkHealth sorts the nodes and connectors by their link state.
+type LinkHealth struct {
+	nodes, connectors                         int
+	down, suspect, unknown, refusing, drained []string
+	broken, resting                           []string // connectors that are down, and those that are drained
+	beyond                                    []string // connectors whose state a partition hides
+}
+
+// LinkHealthOf reads the link state of one node.
+func LinkHealthOf(m *topologyv1.ShowResponse) (h LinkHealth) {
+	for _, g := range m.GetGroups() {
+		for _, s := range g.GetServers() {
+			h.nodes++
+			lists := map[string]*[]string{"down": &h.down, "suspect": &h.suspect, "unknown": &h.unknown, "refuses mail": &h.refusing,
+				"drained hard": &h.drained, "drained soft": &h.drained}
+			_, word := ServerState(s)
+			if list := lists[word]; list != nil {
+				*list = append(*list, s.GetName())
+			}
+		}
+	}
+	for _, c := range m.GetConnectors() {
+		if c.GetDisabled() {
+			continue
+		}
+		h.connectors++
+		switch {
+		case c.GetBeyondPartition():
+			h.beyond = append(h.beyond, c.GetName())
+		case c.GetDrain() != "", !c.GetUp() && hasDrainedEnd(c, h.drained):
+			h.resting = append(h.resting, c.GetName())
+		case !c.GetUp():
+			h.broken = append(h.broken, c.GetName())
+		}
+	}
+	return h
+}
+
+// hasDrainedEnd reports whether all bridgeheads at one end are drained, so that a connector is down by intent.
+func hasDrainedEnd(c *topologyv1.Connector, drained []string) bool {
+	all := func(servers []string) bool {
+		return len(servers) > 0 && !slices.ContainsFunc(servers, func(name string) bool { return !slices.Contains(drained, name) })
+	}
+	var local []string
+	for _, b := range c.GetBridgeheads() {
+		local = append(local, b.GetServer())
+	}
+	return all(local) || all(c.GetRemoteBridgeheads())
+}
+
+// ServerState says what link state knows of a server.
+func ServerState(s *topologyv1.Server) (level, word string) {
+	switch {
+	case s.GetBeyondPartition():
+		return Warning, "unknown"
+	case s.GetState() == "down":
+		return Bad, "down"
+	case s.GetState() != "up":
+		return Warning, s.GetState()
+	case s.GetRefusal() != "":
+		return Bad, "refuses mail"
+	case s.GetDrain() != "":
+		return Idle, "drained " + s.GetDrain()
+	}
+	return Good, "up"
+}
+
+// silent lists the nodes that are not declared down, but of which link state or a question got no word.
+func (h LinkHealth) silent(missing map[string]string) []string {
+	names := slices.Concat(h.suspect, h.unknown)
+	for name := range missing {
+		if !slices.Contains(names, name) && !slices.Contains(h.down, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// NodeFigure counts the nodes that are up. missing has the nodes that did not answer a question.
+func (h LinkHealth) NodeFigure(missing map[string]string) Figure {
+	away := len(h.down) + len(h.silent(missing))
+	f := Figure{Name: "Nodes", Value: fmt.Sprintf("%d of %d", h.nodes-away, h.nodes), Level: Good, Detail: "all up", Link: "/nodes"}
+	switch {
+	case len(h.down) > 0:
+		f.Level, f.Detail = Bad, fmt.Sprint(len(h.down), " down")
+	case len(h.refusing) > 0:
+		f.Level, f.Detail = Bad, fmt.Sprint(len(h.refusing), " refusing mail")
+	case away > 0:
+		f.Level, f.Detail = Warning, fmt.Sprint(away, " silent")
+	case len(h.drained) > 0:
+		f.Level, f.Detail = Idle, fmt.Sprint(len(h.drained), " drained")
+	}
+	return f
+}
+
+func (h LinkHealth) connectorFigure() Figure {
+	f := Figure{Name: "Connectors", Value: fmt.Sprintf("%d of %d", h.connectors-len(h.broken)-len(h.resting)-len(h.beyond), h.connectors),
+		Level: Good, Detail: "all up", Link: "/map"}
+	switch {
+	case h.connectors == 0:
+		f.Value, f.Level, f.Detail = "0", "", "none configured"
+	case len(h.broken) > 0:
+		f.Level, f.Detail = Bad, fmt.Sprint(len(h.broken), " down")
+	case len(h.beyond) > 0:
+		f.Level, f.Detail = Warning, fmt.Sprint(len(h.beyond), " unknown")
+	case len(h.resting) > 0:
+		f.Level, f.Detail = Idle, fmt.Sprint(len(h.resting), " drained")
+	}
+	return f
+}
+
+// Verdict words the state of the organisation. Link state and queues come first, because doctor may
+// not have seen their last change.
+func (o Overview) Verdict() Verdict {
+	h, w := o.Links, o.Waiting
+	var all []Remark
+	name := func(level, link string, names []string, noun, one, many string) {
+		if len(names) == 1 {
+			all = append(all, Remark{level, noun + " " + names[0] + " " + one, link})
+		} else if len(names) > 1 {
+			all = append(all, Remark{level, syntax.Count(len(names), noun) + " " + many, link})
+		}
+	}
+	count := func(level, link string, n int64, one, many string) {
+		if n == 1 {
+			all = append(all, Remark{level, "1 " + one, link})
+		} else if n > 1 {
+			all = append(all, Remark{level, Thousands(n) + " " + many, link})
+		}
+	}
+	name(Bad, "/nodes", h.down, "node", "is down", "are down")
+	name(Bad, "/nodes", h.refusing, "node", "refuses mail", "refuse mail")
+	name(Bad, "/map", h.broken, "connector", "is down", "are down")
+	count(Bad, "#doctor", o.Failures, "check has failed", "checks have failed")
+	name(Warning, "/nodes", h.silent(w.Missing), "node", "does not answer", "do not answer")
+	count(Warning, "/queues", w.Unreachable, "message has no route", "messages have no route")
+	count(Warning, "/queues", w.Late, "queue has been retrying for over an hour", "queues have been retrying for over an hour")
+	if o.QueuesFailed {
+		all = append(all, Remark{Warning, "the queues cannot be read", "/queues"})
+	}
+	troubles := len(all)
+	name(Idle, "/nodes", h.drained, "node", "is drained", "are drained")
+	name(Idle, "/map", h.resting, "connector", "is drained", "are drained")
+	count(Idle, "/queues", w.Frozen, "message is frozen", "messages are frozen")
+	count(Idle, "/queues", w.Retrying, "message waits for another attempt", "messages wait for another attempt")
+	notes := len(all) - troubles
+	count(Warning, "#doctor", o.Warnings, "warning from doctor", "warnings from doctor")
+
+	switch said := min(troubles, 2); {
+	case said > 0:
+		return Verdict{all[0].Level, sentence(all[:said]), all[said:]}
+	case notes > 0 && o.Complete:
+		return Verdict{Good, "Nothing is broken, and " + all[0].Text + ".", all[1:]}
+	case notes > 0:
+		return Verdict{Good, sentence(all[:1]), all[1:]}
+	case o.Complete:
+		return Verdict{Good, "All is well.", all}
+	}
+	return Verdict{Good, "All nodes and connectors are up.", all}
+}
+
+func sentence(clauses []Remark) string {
+	var texts []string
+	for _, c := range clauses {
+		texts = append(texts, c.Text)
+	}
+	s := strings.Join(texts, ", and ")
+	return strings.ToUpper(s[:1]) + s[1:] + "."
+}
