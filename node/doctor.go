@@ -39,7 +39,11 @@ func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prom
 }
 
 func (c Config) host() examine.Host {
-	return examine.Host{Name: c.Name, Organization: c.Organization, Data: c.Data, TLS: c.TLS, EtcdTLS: c.Etcd.TLS, Endpoints: c.etcdEndpoints()}
+	h := examine.Host{Name: c.Name, Organization: c.Organization, Data: c.Data, TLS: c.TLS, EtcdTLS: c.Etcd.TLS, Endpoints: c.etcdEndpoints()}
+	if c.Console.Enabled {
+		h.Console.Cert, h.Console.Key = c.Console.Cert, c.Console.Key
+	}
+	return h
 }
 
 // Diagnose runs the checks of the host for a node that need not be running, as the user of this

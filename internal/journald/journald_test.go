@@ -20,8 +20,8 @@ func TestOnlyTheJournalGetsPriorities(t *testing.T) {
 		fmt.Sprint(stderr.Dev, ":", stderr.Ino):   "<7>{\"event\":\"d\"}\n{\"event\":\"i\"}\n<4>{\"event\":\"w\"}\n<3>{\"event\":\"e\"}\n",
 		fmt.Sprint(stderr.Dev, ":", stderr.Ino+1): plain,
 		fmt.Sprint(stderr.Dev+1, ":", stderr.Ino): plain,
-		"":                                        plain,
-		"nonsense":                                plain,
+		"":         plain,
+		"nonsense": plain,
 	} {
 		t.Setenv("JOURNAL_STREAM", stream)
 		var out bytes.Buffer

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -37,6 +38,9 @@ func (c *checker) credentials(field string, cr *directoryv1.OutboundCredentials,
 		c.oauth(field, cr)
 	case cr.GetUser() == "" || !path.IsAbs(cr.GetPasswordFile()):
 		c.failf(field, "must have user and an absolute passwordFile; write both")
+	}
+	if _, err := time.Parse(time.DateOnly, cr.GetExpires()); cr.GetExpires() != "" && err != nil {
+		c.failf(field+".expires", "must be a date as year, month and day; write it like 2028-06-30")
 	}
 	if tls == directoryv1.TLSPolicy_TLS_POLICY_NONE {
 		c.failf(field, "would cross the network in the clear with tls none; remove tls none")

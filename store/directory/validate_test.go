@@ -139,6 +139,7 @@ func TestValidate(t *testing.T) {
 		"address space twice":    {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*.net', 'smtp:*.NET;5']}", "addressSpaces[1]: SMTP:*.net is written twice"},
 		"connected to itself":    {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, connectedGroups: [{group: paris}]}", "connectedGroups[0].group: is the connector's own group"},
 		"credentials in clear":   {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], tls: none, credentials: {user: u, passwordFile: /p}}", "credentials: would cross the network in the clear"},
+		"a secret's end":         {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], credentials: {user: u, passwordFile: /p, expires: 6/30/2028}}", "credentials.expires: must be a date"},
 		"half credentials":       {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], credentials: {user: u}}", "credentials: must have user and an absolute passwordFile"},
 		"no gateway":             {"kind: ForeignConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['X400:c=us']}", "ForeignConnector/x: has no gateway"},
 		"relative drop":          {"kind: ForeignConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['X400:c=us'], dropDirectory: drop}", `dropDirectory: is "drop", must be an absolute path`},

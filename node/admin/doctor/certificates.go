@@ -15,6 +15,8 @@ import (
 const (
 	UsePublic      = "public"      // of a virtual server or a connector
 	UseApplication = "application" // for OAuth
+	UseChain       = "chain"       // an authority that is presented with a public certificate
+	UseTrusted     = "trusted"     // an authority in the CA file for another server
 )
 
 // Objects that are not in the configuration.
@@ -27,7 +29,9 @@ const (
 	day = 24 * time.Hour
 	// warnOfPublic is later than ACME clients renew: 30 days ahead of 90, or 15 ahead of 45.
 	warnOfPublic = 14 * day
-	shortLived   = 7 * day
+	// A public certificate that lives longer than longLived is probably renewed by hand, which takes longer.
+	longLived, warnOfLongLived = 100 * day, 28 * day
+	shortLived                 = 40 * day
 	// warnOfApplication leaves time to find an administrator of the tenant.
 	warnOfApplication = 30 * day
 )
@@ -35,6 +39,8 @@ const (
 // Certificate is what a node found in the files of one certificate.
 type Certificate struct {
 	Object, Use, File string
+	// Subject names an authority among the certificates of File.
+	Subject string
 	// Err says why the files cannot be used. The other facts are missing then.
 	Err          string
 	Begins, Ends time.Time
@@ -60,6 +66,10 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 	for _, c := range certs {
 		f := Finding{Code: CertExpired, Result: Fail, Object: c.Object, Cure: c.renewal(), Paste: c.Issue}
 		what := strings.TrimSpace("The certificate " + c.File)
+		if c.Subject != "" {
+			// Only a warning, because the other side may have another path to a root, or not need this one.
+			what, f.Code, f.Result = fmt.Sprintf("The certificate of the authority %q in %s", c.Subject, c.File), CertExpiring, Warn
+		}
 		switch fault := phrase.FaultOf(c.Err); {
 		case fault == phrase.FaultOwnWithdrawn:
 			f = withdrawnCertificate(c.Object, c.Err)
@@ -80,7 +90,7 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 			continue
 		case now.After(c.Ends):
 			f.Text = fmt.Sprintf("%s expired on %s.", what, date(c.Ends))
-		case now.Before(c.Begins):
+		case now.Before(c.Begins) && c.Subject == "":
 			f.Text, f.Cure = fmt.Sprintf("%s is not valid before %s.", what, date(c.Begins)), "Check the host's clock. "+f.Cure
 		case c.Ends.Sub(now) < c.warning():
 			f.Code, f.Result, f.Text = CertExpiring, Warn, fmt.Sprintf("%s expires on %s.", what, date(c.Ends))
@@ -120,10 +130,14 @@ func (c Certificate) warning() time.Duration {
 		return verify.WarnOfAuthority
 	case c.Use == UseApplication:
 		return warnOfApplication
+	case c.Use == UseTrusted || c.Use == UseChain:
+		return min(warnOfApplication, life/4)
 	case c.Use != UsePublic:
 		return verify.WarnAhead(c.Renewal, c.Ends)
 	case life <= shortLived:
 		return life / 4
+	case life > longLived:
+		return warnOfLongLived
 	}
 	return warnOfPublic
 }
@@ -135,6 +149,10 @@ func (c Certificate) renewal() string {
 	switch c.Use {
 	case verify.UseAuthority:
 		return instruction(verify.CertificateAdvice(phrase.FaultCAExpired))
+	case UseChain:
+		return "Get the present chain from the issuer of your certificate, and replace the old one in the file. No restart is needed."
+	case UseTrusted:
+		return "Add the authority's new certificate to the file, and remove the old one when no server needs it. No restart is needed."
 	case UseApplication:
 		return "Make a new certificate, upload it to the application at the provider, and then copy it and its key over the old files. No restart is needed."
 	case verify.UseNode:

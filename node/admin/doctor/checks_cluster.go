@@ -145,7 +145,7 @@ var clusterChecks = []Check{
 		Explanation: "A connector leads from one routing group to another, and none leads back. Replies and bounces need another route, " +
 			"and the check fails if there is none."},
 	{Code: LinkDown, Area: Cluster, Limit: LongestLimit, Causes: []string{SmartHostRecovered, NodeSilent, PortClosed, NodeRefusesMail,
-		NodeTakesNoMail, CertExpired, PasswordFile,
+		NodeTakesNoMail, CertExpired, PasswordFile, SecretExpired,
 		SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, LMTP}, Passed: "Every link is up.",
 		Explanation: "A bridgehead cannot send over a connector. Mail takes another route if there is one. The bridgehead keeps " +
 			"trying, and puts the link back into service by itself."},
@@ -174,7 +174,8 @@ var clusterChecks = []Check{
 	{Code: MailFrozen, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No queue with mail is frozen.",
 		Explanation: "An administrator or a mail rule has frozen mail. Mail in a queue that is frozen as a whole keeps ageing, and bounces " +
 			"when it expires. A message that is frozen individually or held by a rule does not expire. The finding says which case applies."},
-	{Code: ProviderHold, Area: Cluster, Limit: localLimit, Cheap: true, Causes: []string{SmartHostRecovered, SmartHostName, SmartHost, SmartHostLogin},
+	{Code: ProviderHold, Area: Cluster, Limit: localLimit, Cheap: true,
+		Causes: []string{SmartHostRecovered, SecretExpired, SmartHostName, SmartHost, SmartHostLogin},
 		Passed: "No mail is held for an account at a provider.",
 		Explanation: "A smart host refuses mail because of your account or its quota, or it refuses one message after another. " +
 			"The mail is held instead of bounced. The check " +

@@ -16,6 +16,8 @@ const (
 	CertNotForClients = "cert-not-for-clients"
 	ACMEFailing       = "acme-failing"
 	PasswordFile      = "password-file"
+	SecretExpired     = "secret-expired"
+	SecretExpiring    = "secret-expiring"
 	EtcdKeyShared     = "etcd-key-shared"
 	PortTaken         = "port-taken"
 	PortClosed        = "port-closed"
@@ -46,8 +48,8 @@ var hostChecks = []Check{
 		Explanation: "A certificate, its key or a CA file is missing, cannot be read by the node's user, or does not match the other " +
 			"files. A running node keeps the certificate that it read earlier, but cannot use the files after a restart."},
 	{Code: CertExpired, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, CertExpired}, Passed: "No certificate has expired.",
-		Explanation: "A certificate of a node, of the cluster's CA, of etcd, of a virtual server or of a connector has expired or is not valid yet. " +
-			"New connections that verify it fail. A renewed certificate takes effect without a restart."},
+		Explanation: "A certificate of a node, of the cluster's CA, of etcd, of a virtual server, of a connector or of the console has expired " +
+			"or is not valid yet. New connections that verify it fail. A renewed certificate takes effect without a restart."},
 	{Code: CertWithdrawn, Area: Host, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "The node's certificate is not withdrawn.",
 		Explanation: "An administrator has [withdrawn](../certificates.md#how-do-i-withdraw-a-certificate) the node's certificate, or the " +
 			"authority that signed it. Other nodes and etcd refuse the node. Its mail for other nodes waits."},
@@ -56,11 +58,9 @@ var hostChecks = []Check{
 			"server has certificates of its own and none of them covers its host name, because mail programs and senders that use " +
 			"MTA-STS refuse such a certificate."},
 	{Code: CertExpiring, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, CertExpiring}, Passed: "No certificate expires soon.",
-		Explanation: "A certificate expires soon. The warning comes 90 days ahead for a CA, 30 days ahead for a node, " +
-			"etcd or an OAuth application, and 14 days " +
-			"ahead for a virtual server or a connector, by when an ACME client should have renewed it. For a certificate that is valid for a week at " +
-			"most, the warning comes in the last quarter of that time. A certificate that renews itself is never warned of before the " +
-			"last third of its life."},
+		Explanation: "A certificate expires soon. The warning comes [weeks ahead](../certificates.md#when-does-doctor-warn), but not while a " +
+			"certificate can still be expected to renew itself. The check also warns of an authority in a certificate's chain or in the " +
+			"`caFile` for an LDAP or ACME server, and it keeps warning after such an authority has expired."},
 	{Code: CertNotForClients, Area: Host, Limit: localLimit, Passed: "The certificates of connectors are good for client authentication.",
 		Explanation: "The [client certificate](../providers.md#how-do-i-present-a-client-certificate) of a connector lacks the extended key usage " +
 			"for client authentication, as those of Let's Encrypt do. The node presents it anyway, but a smart host may refuse it."},
@@ -73,6 +73,12 @@ var hostChecks = []Check{
 		Explanation: "The password file for a smart host or an LDAP directory is missing, unreadable or empty on a server that needs it. " +
 			"The check warns of a file with several lines, or with spaces or invisible characters around the password. " +
 			"It also reads the secrets and keys for OAuth."},
+	{Code: SecretExpired, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong}, Passed: "No secret is past its noted end.",
+		Explanation: "The day in `credentials.expires` is over, so the smart host or the LDAP directory probably refuses the password or the " +
+			"OAuth secret. If you have already replaced the secret, [note its new end](../providers.md#how-am-i-reminded-before-a-secret-expires)."},
+	{Code: SecretExpiring, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong}, Passed: "No secret expires within 30 days.",
+		Explanation: "The day in `credentials.expires` is at most 30 days away. Postroad cannot ask a provider when a secret ends, so it " +
+			"knows only the dates that you have noted."},
 	{Code: EtcdKeyShared, Area: Host, Limit: localLimit, Passed: "The node cannot read the key of a member of etcd.",
 		Explanation: "The node's user can read `etcd.key`, so a compromised node could act as the member of etcd on its host. The member " +
 			"has not been restarted since it got a user of its own, or the key was installed for the group `postroad`. The check is skipped " +

@@ -123,7 +123,8 @@ var worldChecks = []Check{
 		Passed: "The smart hosts meet the TLS settings.",
 		Explanation: "Each smart host must meet the `tls` setting of its connector or virtual server. " +
 			"A smart host with credentials must offer TLS in any case."},
-	{Code: SmartHostLogin, Area: World, Limit: answerLimit, Causes: []string{PasswordFile, SmartHostLogin}, Passed: "No smart host refuses its credentials.",
+	{Code: SmartHostLogin, Area: World, Limit: answerLimit, Causes: []string{PasswordFile, SecretExpired, SmartHostLogin},
+		Passed: "No smart host refuses its credentials.",
 		Explanation: "Each bridgehead signs in once, at the first smart host that answers. To keep the account from being locked, " +
 			"a refused password is not tried again for five minutes, unless the password file or the connector changes. " +
 			"With [OAuth](../providers.md#what-if-the-sign-in-fails), the check requests a new token, " +
@@ -181,13 +182,13 @@ var storeChecks = []Check{
 			"Under systemd, a folder outside the data folder must also be listed in `ReadWritePaths`."},
 	{Code: DovecotAuth, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{DovecotAuth}, Passed: "Dovecot's authentication sockets answer.",
 		Explanation: "The node connects to each `authentication.dovecotSocket` and checks that Dovecot offers PLAIN. It tries no password."},
-	{Code: LDAP, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PasswordFile, Resolver},
+	{Code: LDAP, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PasswordFile, SecretExpired, Resolver},
 		Passed: "The LDAP servers answer and accept the credentials.",
 		Explanation: "The node that reads an LDAP source connects to each of its servers, signs in at the first that answers, " +
 			"and looks for the search bases. " +
 			"A refused password is not tried again for five minutes, unless the password file or the source changes. Paused sources are left out. " +
 			"The check also warns if the last import is held, or if etcd takes its changes only from an administrator."},
-	{Code: LDAPAuth, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PasswordFile, Resolver, LDAP},
+	{Code: LDAPAuth, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PasswordFile, SecretExpired, Resolver, LDAP},
 		Passed: "The LDAP directories that check passwords answer, and have users.",
 		Explanation: "Each node with `authentication.ldap` on a virtual server connects to the servers of that source, " +
 			"signs in with the source's credentials, " +

@@ -35,6 +35,8 @@ type Host struct {
 	Name, Organization, Data string
 	TLS                      trust.Files
 	EtcdTLS                  *trust.Files
+	// Console has the certificate and the key of the console, if it runs with its own.
+	Console trust.Files
 	// Record is nil unless the node runs.
 	Record    *trustsync.Follower
 	Endpoints []string
@@ -48,9 +50,15 @@ func (h Host) Exams(conf *directory.Configuration) []Exam {
 		{[]string{doctor.EtcdKeyShared}, h.memberKey},
 		{[]string{doctor.CertUnreadable, doctor.CertExpired, doctor.CertWithdrawn, doctor.CertWrongName, doctor.CertExpiring},
 			func(context.Context) []doctor.Finding {
-				return doctor.Certificates(slices.Concat(h.identity(conf), h.etcdCertificates(), h.publicCertificates(conf), h.signInCertificates(conf)),
-					UserName(), time.Now())
+				return doctor.Certificates(slices.Concat(h.identity(conf), h.etcdCertificates(), h.publicCertificates(conf), h.signInCertificates(conf),
+					h.consoleCertificates(), h.trustedAuthorities(conf)), UserName(), time.Now())
 			}},
+		{[]string{doctor.SecretExpired, doctor.SecretExpiring}, func(context.Context) []doctor.Finding {
+			if conf == nil {
+				return skipAll([]string{doctor.SecretExpired, doctor.SecretExpiring}, "The configuration in etcd is not known.")
+			}
+			return doctor.Secrets(h.secrets(conf), time.Now())
+		}},
 		{[]string{doctor.PasswordFile}, func(context.Context) []doctor.Finding {
 			if conf == nil {
 				return []doctor.Finding{doctor.Skipped(doctor.PasswordFile, "The configuration in etcd is not known.")}
@@ -182,24 +190,19 @@ func (h Host) publicCertificates(conf *directory.Configuration) (all []doctor.Ce
 		var names []string
 		for _, p := range pairs {
 			c := doctor.Certificate{Object: "VirtualServer/" + v.Name, Use: doctor.UsePublic, File: p.GetCertificateFile()}
-			if leaf, err := leafOf(p); err != nil {
+			if pair, err := tls.LoadX509KeyPair(c.File, p.GetKeyFile()); err != nil {
 				c.Err, covered = fmt.Sprintf("certificate %s with key %s: %v", c.File, p.GetKeyFile(), err), true // its names are not known
+				all = append(all, c)
 			} else {
-				c.Begins, c.Ends = leaf.NotBefore, leaf.NotAfter
-				covered, names = covered || leaf.VerifyHostname(fqdn) == nil, append(names, leaf.DNSNames...)
+				covered, names = covered || pair.Leaf.VerifyHostname(fqdn) == nil, append(names, pair.Leaf.DNSNames...)
+				all = append(all, withChain(c, &pair)...)
 			}
-			all = append(all, c)
 		}
 		if len(pairs) > 0 && !covered {
 			all[first].WrongName, all[first].WantedName = cmp.Or(strings.Join(names, ", "), "no host name"), fqdn
 		}
 	}
 	return all
-}
-
-func leafOf(p *directoryv1.CertificateFiles) (*x509.Certificate, error) {
-	pair, err := tls.LoadX509KeyPair(p.GetCertificateFile(), p.GetKeyFile())
-	return pair.Leaf, err
 }
 
 // passwords reads the password files that this server needs.
@@ -217,11 +220,27 @@ func (h Host) passwords(conf *directory.Configuration) (all []doctor.Password) {
 		p.Empty, p.Doubt = password == "", doubt
 		all = append(all, p)
 	}
-	h.eachAccount(conf, read)
+	h.eachCredentials(conf, read)
+	return all
+}
+
+// eachCredentials visits the credentials for mail hosts and for LDAP directories. They may be nil.
+func (h Host) eachCredentials(conf *directory.Configuration, visit func(object string, _ *directoryv1.OutboundCredentials)) {
+	h.eachAccount(conf, visit)
+	for _, s := range h.sourcesInUse(conf) {
+		visit("DirectorySource/"+s.Name, s.Spec.GetCredentials())
+	}
+}
+
+// sourcesInUse returns the LDAP directories to which this server connects.
+func (h Host) sourcesInUse(conf *directory.Configuration) (all []directory.Entry[*directoryv1.DirectorySource]) {
+	if conf == nil {
+		return nil
+	}
 	for _, s := range conf.DirectorySources() {
 		mayRead := slices.Contains(s.Spec.GetServers(), h.Name) || conf.SourceReader(s.Spec, func(directory.Server) bool { return true }) == h.Name
 		if mayRead && !s.Spec.GetPasswordsOnly() || checksPasswordsAt(conf.VirtualServersOf(h.Name), s) {
-			read("DirectorySource/"+s.Name, s.Spec.GetCredentials())
+			all = append(all, s)
 		}
 	}
 	return all

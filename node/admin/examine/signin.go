@@ -58,10 +58,10 @@ func (h Host) signInCertificates(conf *directory.Configuration) (all []doctor.Ce
 			cert := doctor.Certificate{Object: "SMTPConnector/" + c.Name, Use: doctor.UsePublic, File: files.GetCertificateFile()}
 			if pair, err := signin.KeyPair(cert.File, files.GetKeyFile()); err != nil {
 				cert.Err = err.Error()
+				all = append(all, cert)
 			} else {
-				cert.Begins, cert.Ends = pair.Leaf.NotBefore, pair.Leaf.NotAfter
+				all = append(all, withChain(cert, pair)...)
 			}
-			all = append(all, cert)
 		}
 	}
 	h.eachAccount(conf, func(object string, c *directoryv1.OutboundCredentials) {

@@ -1,0 +1,57 @@
+package signin
+
+import (
+	"fmt"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/deploy/e2e/harness"
+	"github.com/postroad/postroad/deploy/standin"
+)
+
+// listenAsSystemd returns the last thing that a process has said to its service manager.
+func listenAsSystemd(t *testing.T) func() string {
+	const address = "@signin" // abstract, so it is within the test's network namespace
+	conn, err := net.ListenPacket("unixgram", address)
+	harness.Must(t, err)
+	t.Cleanup(func() { conn.Close() })
+	t.Setenv("NOTIFY_SOCKET", address)
+	var last atomic.Value
+	last.Store("")
+	go func() {
+		for b := make([]byte, 4096); ; {
+			n, _, err := conn.ReadFrom(b)
+			if err != nil {
+				return
+			}
+			last.Store(string(b[:n]))
+		}
+	}()
+	return func() string { return last.Load().(string) }
+}
+
+func TestExpiredSecretShowsInEveryStatus(t *testing.T) {
+	authority, tokens := standin.NewAuthority(t), new(standin.Tokens)
+	l := harness.Listen(t, "127.0.0.1:0")
+	tokens.Serve(t, l, authority)
+	tokens.Refuse(standin.SecretExpired)
+	t.Setenv("HTTPS_PROXY", proxyTo(t, l.Addr().String()))
+	t.Setenv("SSL_CERT_FILE", authority.File)
+	unitStatus := listenAsSystemd(t)
+	certificateFile, keyFile := standin.Files(t, authority.Issue("relay.office.test"))
+	port, secretFile := harness.Ports(t, 1), harness.TempFile(t, "the old secret\n")
+	c := harness.Up(t, fmt.Sprintf(organization, port, certificateFile, keyFile, port, secretFile)+
+		"    expires: "+time.Now().AddDate(0, 0, 10).Format(time.DateOnly)+"\n  preset: microsoft365-submission\n")
+	says := func(code int, parts ...string) {
+		t.Helper()
+		harness.Eventually(t, time.Minute, func() error { return c.Ctl("status").Says(code, parts...) })
+	}
+	says(0, "All is well.", "WARN  secret-expiring  SMTPConnector/token")
+
+	harness.Must(t, c.Send("relay", mailbox, "held", "a scan", "known@token.test"))
+	says(1, "FAIL  provider-hold  SMTPConnector/token", "All mail is held")
+	harness.Must(t, c.Ctl("status", "-o", "json").Says(1, `"level": "bad"`, `"code": "provider-hold"`, `"messages": "1"`))
+	harness.Shows(t, 2*time.Minute, unitStatus, "STATUS=FAIL provider-hold SMTPConnector/token", "the client secret has expired")
+}
