@@ -28,7 +28,7 @@ func latestChannels(r *request) func() channelList {
 		for _, c := range results {
 			when := "-"
 			if c.GetAttemptedUnixMs() != 0 {
-				when = roughSpan(r.now.Sub(time.UnixMilli(c.GetAttemptedUnixMs()))) + " ago"
+				when = view.RoughSpan(r.now.Sub(time.UnixMilli(c.GetAttemptedUnixMs()))) + " ago"
 			}
 			list.Table.Rows = append(list.Table.Rows, row{Cells: []cell{{Text: c.GetChannel()}, {Text: c.GetType()},
 				{Text: c.GetNode(), Link: nodeLink(c.GetNode())}, {Text: view.ChannelOutcome(c), Level: levels[c.GetOutcome()]}, {Text: when}}})

@@ -57,7 +57,7 @@ func (c ClusterFacts) issuer(now time.Time) (found []Finding) {
 	case !slices.Contains(servers, known.GetIssuer()):
 		f.Text = fmt.Sprintf("The issuer %s is no longer a Server, so no certificate is renewed.", known.GetIssuer())
 	case ends.Sub(now) < verify.WarnOfAuthority:
-		f = Finding{Code: CertExpiring, Result: Warn, Object: server(known.GetIssuer()), DependsOn: []string{ClusterCA},
+		f = Finding{Code: CertExpiring, Result: Warn, Object: server(known.GetIssuer()), DependsOn: []string{ClusterCA}, Ends: ends,
 			Text: fmt.Sprintf("The host authority expires on %s, and all certificates of nodes and etcd members stop working then.", date(ends)),
 			Cure: instruction(verify.CertificateAdvice(phrase.FaultCAExpired))}
 	default:

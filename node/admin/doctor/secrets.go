@@ -19,7 +19,7 @@ func Secrets(secrets []Secret, now time.Time) (found []Finding) {
 		return []Finding{Skipped(SecretExpired, "No credentials have the field expires."), Skipped(SecretExpiring, "No credentials have the field expires.")}
 	}
 	for _, s := range secrets {
-		f := Finding{Code: SecretExpiring, Result: Warn, Object: s.Object,
+		f := Finding{Code: SecretExpiring, Result: Warn, Object: s.Object, Ends: s.LastDay,
 			Cure: "Get a new secret, write it into the same file on each server that signs in, and set credentials.expires to its end. No restart is needed."}
 		verb := "expires"
 		switch {

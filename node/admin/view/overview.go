@@ -113,7 +113,11 @@ func Status(o Overview, findings []*doctorv1.Finding) string {
 			continue
 		}
 		if causes++; causes <= mostFindings {
-			text += shortened(strings.TrimPrefix(f.GetResult().String(), "RESULT_")+"  "+findingTitle(f)) + firstLines(2, findingIndent, f.GetText())
+			head := strings.TrimPrefix(f.GetResult().String(), "RESULT_") + "  "
+			if f.GetSilence() != nil {
+				head += "(silenced)  "
+			}
+			text += shortened(head+findingTitle(f)) + firstLines(2, findingIndent, f.GetText())
 		}
 	}
 	if causes > mostFindings {

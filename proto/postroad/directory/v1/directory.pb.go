@@ -7945,8 +7945,12 @@ type OutboundCredentials struct {
 	// The file that contains the password. It must exist on each server that makes the connection.
 	// It is required unless oauth is set.
 	// Default: none. Range: an absolute path. Example: /etc/postroad/relay.password.
-	PasswordFile  string `protobuf:"bytes,2,opt,name=password_file,json=passwordFile,proto3" json:"password_file,omitempty"`
-	Oauth         *OAuth `protobuf:"bytes,3,opt,name=oauth,proto3" json:"oauth,omitempty"`
+	PasswordFile string `protobuf:"bytes,2,opt,name=password_file,json=passwordFile,proto3" json:"password_file,omitempty"`
+	Oauth        *OAuth `protobuf:"bytes,3,opt,name=oauth,proto3" json:"oauth,omitempty"`
+	// The date on which the password or the OAuth secret expires. `postroadctl doctor` warns 30 days
+	// ahead, and fails after that day (UTC). The date is only a reminder: Postroad still signs in.
+	// Default: none. Example: "2028-06-30".
+	Expires       string `protobuf:"bytes,4,opt,name=expires,proto3" json:"expires,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8000,6 +8004,13 @@ func (x *OutboundCredentials) GetOauth() *OAuth {
 		return x.Oauth
 	}
 	return nil
+}
+
+func (x *OutboundCredentials) GetExpires() string {
+	if x != nil {
+		return x.Expires
+	}
+	return ""
 }
 
 // Signs in to a smart host with an OAuth 2.0 token instead of a password (XOAUTH2 or OAUTHBEARER).
@@ -11071,11 +11082,12 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x0evirtual_server\x18\b \x01(\tR\rvirtualServer\":\n" +
 	"\x0eConnectedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
-	"\x04cost\x18\x02 \x01(\x05R\x04cost\"\x82\x01\n" +
+	"\x04cost\x18\x02 \x01(\x05R\x04cost\"\x9c\x01\n" +
 	"\x13OutboundCredentials\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12#\n" +
 	"\rpassword_file\x18\x02 \x01(\tR\fpasswordFile\x122\n" +
-	"\x05oauth\x18\x03 \x01(\v2\x1c.postroad.directory.v1.OAuthR\x05oauth\"\x88\x02\n" +
+	"\x05oauth\x18\x03 \x01(\v2\x1c.postroad.directory.v1.OAuthR\x05oauth\x12\x18\n" +
+	"\aexpires\x18\x04 \x01(\tR\aexpires\"\x88\x02\n" +
 	"\x05OAuth\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x1f\n" +
