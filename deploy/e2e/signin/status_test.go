@@ -3,6 +3,7 @@ package signin
 import (
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -41,8 +42,12 @@ func TestExpiredSecretShowsInEveryStatus(t *testing.T) {
 	t.Setenv("SSL_CERT_FILE", authority.File)
 	unitStatus := listenAsSystemd(t)
 	certificateFile, keyFile := standin.Files(t, authority.Issue("relay.office.test"))
-	port, secretFile := harness.Ports(t, 1), harness.TempFile(t, "the old secret\n")
-	c := harness.Up(t, fmt.Sprintf(organization, port, certificateFile, keyFile, port, secretFile)+
+	provider, smtp := standin.Microsoft365Submission(), harness.Listen(t, "127.0.0.1:0")
+	provider.Host, provider.Tokens = "localhost", tokens
+	provider.Serve(t, smtp, authority)
+	port, secretFile := smtp.Addr().(*net.TCPAddr).Port, harness.TempFile(t, "the old secret\n")
+	c := harness.Up(t, fmt.Sprintf(strings.ReplaceAll(organization, "[127.0.0.1]", "[localhost]"),
+		port, certificateFile, keyFile, port, secretFile)+
 		"    expires: "+time.Now().AddDate(0, 0, 10).Format(time.DateOnly)+"\n  preset: microsoft365-submission\n")
 	says := func(code int, parts ...string) {
 		t.Helper()
