@@ -23,6 +23,14 @@ func TestValidate(t *testing.T) {
 		"negative time":       {"kind: Organization\nname: example\nspec: {linkState: {antiEntropy: -1s}}", "linkState.antiEntropy: must be longer than 0"},
 		"negative size":       {"kind: Organization\nname: example\nspec: {maxMessageSize: -5}", "maxMessageSize: is -5, must not be negative"},
 
+		"channel without type": {"kind: Channel\nname: x\nspec: {urlFile: /a}", "Channel/x: type: is missing"},
+		"channel without file": {"kind: Channel\nname: x\nspec: {type: slack}", "urlFile: is missing"},
+		"URL in place of file": {"kind: Channel\nname: x\nspec: {type: ntfy, urlFile: 'https://a.example/b'}", "urlFile: must be the absolute path"},
+		"chat with addresses":  {"kind: Channel\nname: x\nspec: {type: teams, urlFile: /a, to: [a@example.test]}", "type: is teams, which has no addresses"},
+		"mail to nobody":       {"kind: Channel\nname: x\nspec: {type: mail}", "to: has 0 addresses"},
+		"mail to two in one":   {"kind: Channel\nname: x\nspec: {type: mail, to: ['a@b.test, c@d.test']}", "to[0]: is"},
+		"channel of no server": {"kind: Channel\nname: x\nspec: {type: heartbeat, urlFile: /a, servers: [rome-1]}", "Server/rome-1 does not exist"},
+
 		"server in no group":      {"kind: Server\nname: x\nspec: {fqdn: x.example.test}", "Server/x: routingGroup: is missing"},
 		"server in missing group": {"kind: Server\nname: x\nspec: {fqdn: x.example.test, routingGroup: rome}", "Server/x: routingGroup: RoutingGroup/rome does not exist; create it or correct the name"},
 		"server without fqdn":     {"kind: Server\nname: x\nspec: {routingGroup: paris}", "Server/x: fqdn: is missing"},

@@ -42,6 +42,8 @@ func (h *Host) completeChannel(ctx context.Context, terminal *bufio.Scanner, a *
 	switch needsURL := a.Channel != "" && a.Channel != channelMail; {
 	case a.ChannelURLFile != "" && !needsURL:
 		return errors.New("--channel-url-file: also give --channel with slack, teams, ntfy, webhook or heartbeat")
+	case strings.Contains(a.ChannelURLFile, "://"):
+		return errors.New("--channel-url-file: the flag names a file, because every user of the host can read a command line; write the URL into a file")
 	case a.ChannelURLFile != "":
 		text, err := post.ReadSecret(a.ChannelURLFile)
 		if err == nil {

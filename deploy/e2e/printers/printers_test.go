@@ -113,7 +113,7 @@ func (p provider) takes(t *testing.T, recipient string) (mail.Header, string) {
 // One relay takes the providers in turn, because each connector replaces the one before it.
 func TestGuide(t *testing.T) {
 	guide, s := readGuide(t), newSite(t)
-	providers := startProviders(t, s)
+	providers, teams := startProviders(t, s), s.listen(t, teamsHost, "443")
 	s.network.Start()
 	setUp, rule := guide["1. Set the host up"].commands, guide["3. Give the devices one sender"].yaml
 	check, scan := guide["4. Apply and check"].commands, guide["5. Send a scan"].commands
@@ -157,6 +157,7 @@ func TestGuide(t *testing.T) {
 		t.Errorf("Amazon SES got the signatures %q", header["Dkim-Signature"])
 	}
 	harness.Has(t, s.run(t, "postroadctl route explain ada@example.com --sender "+scanner+" --client 10.2.0.40").Stdout, "5.7.1", "relay.only")
+	followChannelStep(t, s, guide["6. Be told of trouble"], teams, providers[len(providers)-1])
 	// The file that init has written can be applied again without undoing the connector.
 	s.run(t, "postroadctl diff -f /etc/postroad/organization.yaml").OK(t)
 }

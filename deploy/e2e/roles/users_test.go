@@ -283,7 +283,7 @@ func leastRole(m protoreflect.MethodDescriptor) trust.Role {
 		"TrackingService": "Find Follow Search", "TopService": "Top", "TrustService": "List", "Health": "Check List Watch",
 		"ServerReflection": "ServerReflectionInfo",
 	}
-	operators := map[string]string{"QueueService": "Act Outbound Retry Quarantine Dequeue", "ProbeService": "Matrix Dialogue Send"}
+	operators := map[string]string{"QueueService": "Act Outbound Retry Quarantine Dequeue", "ProbeService": "Matrix Dialogue Send", "ChannelService": "TestChannels"}
 	viewers["NoticeService"], operators["NoticeService"] = "ListSilences", "Silence"
 	switch {
 	case slices.Contains(strings.Fields(viewers[service]), name):

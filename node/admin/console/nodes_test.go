@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/cluster/trust"
+	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -40,6 +41,14 @@ func TestNodesShowEveryTrouble(t *testing.T) {
 	r.await(trust.RoleOperator, "/nodes/site-02-1", "97 % used", "keeps copies for this node").lacks("/drain").isInert()
 	r.await(trust.RoleAdmin, "/nodes/site-01-1", "site-01-1 did not answer", "/nodes/site-01-1/drain").isInert()
 	r.get(trust.RoleViewer, "/nodes/nowhere").is(http.StatusNotFound)
+}
+
+func TestNodesShowTheChannels(t *testing.T) {
+	f := nodesFake(3).set(channelv1.ChannelService_ListChannels_FullMethodName, &channelv1.ListChannelsResponse{Results: []*channelv1.ChannelResult{
+		{Channel: "chat", Type: "teams", Node: "site-00-1", Outcome: channelv1.Outcome_OUTCOME_ACCEPTED, AttemptedUnixMs: time.Now().Add(-5 * time.Hour).UnixMilli()},
+		{Channel: "chat", Type: "teams", Node: "site-02-1", Outcome: channelv1.Outcome_OUTCOME_FAILED, Reason: hostile, Cure: "create the file"},
+	}})
+	newRig(t, f).await(trust.RoleViewer, "/nodes", `good">accepted`, " h ago", `bad">failed`, "chat on site-02-1", "create the file").isInert()
 }
 
 func TestNodesAreFilteredAndSorted(t *testing.T) {

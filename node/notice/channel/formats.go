@@ -53,17 +53,26 @@ func slack(m message) []byte {
 	return encode(object{"text": escaped, "mrkdwn": false, "unfurl_links": false, "unfurl_media": false, "blocks": blocks})
 }
 
-var slackMention = regexp.MustCompile(`<([!@#])`)
+// ntfy shows a body as plain text, unless a header asks for Markdown.
+func ntfy(m message) []byte { return []byte(m.plain()) }
 
-// unbracket breaks the form of a mention, for the services that take Slack's format and parse more than Slack does.
-// It keeps the length, on which the limit of a section depends.
-func unbracket(text string) string { return slackMention.ReplaceAllString(text, "($1") }
+// markup is the start of Slack's mentions and labelled links, and of the mentions of Teams.
+var markup = regexp.MustCompile(`(?i)<([!@#]|at(tag)?\b|[^<>\s]*\|)`)
 
-// teams uses only TextRun, which renders no Markdown. A mention would need an entry in msteams.entities.
+// unbracket is a second guard, for a service that reads markup where it should not. It keeps the length,
+// on which the limit of a section depends.
+func unbracket(text string) string {
+	for markup.MatchString(text) { // a replacement can complete the markup around it
+		text = markup.ReplaceAllString(text, "($1")
+	}
+	return text
+}
+
+// teams uses only TextRun, which renders no Markdown. The card has no msteams.entities, which mentions need.
 func teams(m message) []byte {
 	var body []object
 	add := func(text, spacing string, style object) {
-		style["type"], style["text"] = "TextRun", text
+		style["type"], style["text"] = "TextRun", unbracket(text)
 		body = append(body, object{"type": "RichTextBlock", "spacing": spacing, "inlines": []object{style}})
 	}
 	for _, n := range m.Notices {

@@ -122,7 +122,7 @@ func (s *Sender) send(ctx context.Context, ch directory.Channel, m message) erro
 	case directoryv1.ChannelType_CHANNEL_TYPE_WEBHOOK:
 		return s.post(ctx, ch, asJSON, encode(m))
 	case directoryv1.ChannelType_CHANNEL_TYPE_NTFY:
-		return s.post(ctx, ch, ntfyHeader(m), fit(m, maxNtfy, func(m message) []byte { return []byte(m.plain()) }))
+		return s.post(ctx, ch, ntfyHeader(m), fit(m, maxNtfy, ntfy))
 	}
 	return &post.Error{Text: "this node cannot send notices to a channel of the type " + directory.ChannelTypeName(ch.Spec), Cure: "upgrade the node"}
 }

@@ -1,0 +1,48 @@
+package printers
+
+import (
+	"crypto/tls"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"github.com/postroad/postroad/deploy/e2e/harness"
+)
+
+const teamsHost = "flow.teams.example"
+
+// followChannelStep ends the guide, and then adds a channel of the type mail through the provider.
+func followChannelStep(t *testing.T, s *site, step section, teams net.Listener, p provider) {
+	var cards atomic.Value
+	cards.Store("")
+	l := tls.NewListener(teams, &tls.Config{Certificates: []tls.Certificate{s.authority.Issue(teamsHost)}})
+	defer l.Close()
+	go func() {
+		_ = http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			cards.Store(cards.Load().(string) + r.URL.RequestURI() + string(body))
+			w.WriteHeader(http.StatusAccepted)
+		}))
+	}()
+	const doctor = "postroadctl doctor --check no-channel,channel"
+	harness.Has(t, s.run(t, doctor).OK(t).Stdout, "WARN  no-channel")
+
+	s.write(t, "/chat.url", "https://"+teamsHost+"/invoke?sig=hush\r\n")
+	s.write(t, "/channel.yaml", step.yaml)
+	var last harness.Result
+	for _, line := range step.commands {
+		last = s.run(t, line).OK(t)
+	}
+	harness.Has(t, last.Stdout, "accepted", "Check in Teams")
+	harness.Has(t, cards.Load().(string), "/invoke?sig=hush", "AdaptiveCard", "This is a test")
+	harness.Has(t, s.run(t, doctor).OK(t).Stdout, "0 warnings")
+
+	// The notice signs in at the provider, and gets the one sender that the provider accepts.
+	s.write(t, "/channel.yaml", "{kind: Channel, name: oncall, spec: {type: mail, to: [oncall@partner.example]}}")
+	s.run(t, "postroadctl apply -f channel.yaml").OK(t)
+	s.run(t, "postroadctl notify test oncall").OK(t)
+	header, _ := p.takes(t, "oncall@partner.example")
+	harness.Has(t, header.Get("Subject"), "TEST channel Channel/oncall")
+}
