@@ -52,7 +52,7 @@ func (s *Sender) ways(ch directory.Channel) ([]Way, error) {
 	var random [10]byte
 	rand.Read(random[:])
 	id := mail.NewID(now, random)
-	e := &mail.Envelope{ID: id, Origin: id, Received: now, Created: now, From: from, Local: true, Hops: 1}
+	e := &mail.Envelope{ID: id, Origin: id, Received: now, Created: now, From: from, Local: true, Trusted: true, Hops: 1}
 	for _, text := range ch.Spec.GetTo() {
 		if to, err := mail.ParseAddress(text); err == nil { // validation has refused the others
 			e.Recipients = append(e.Recipients, mail.Recipient{Address: to, Notify: mail.NotifyNever})
