@@ -49,6 +49,7 @@ func (v view) Status() *nodev1.StatusResponse {
 		BackPressure: level.String(), Pressure: v.pressures(), Queued: v.spool.Stats().Messages, Pid: int32(os.Getpid()),
 	}
 	v.losses(s)
+	s.Webhooks = v.stages.Webhooks.Status()
 	s.SmtpAddress = nodeListener(v.stages.Servers.Addresses(), v.self.Spec)
 	for _, b := range v.node.Boot() {
 		s.Boot = append(s.Boot, &nodev1.BootEvent{Name: b.Name, AfterMs: b.After.Milliseconds()})

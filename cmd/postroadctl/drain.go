@@ -232,7 +232,7 @@ func (p *progress) gaveUp(last *verify.Backlog, err error) error {
 	if err != nil {
 		return failed(err)
 	}
-	if last == nil || last.Left == 0 {
+	if last == nil || last.Left+last.Events == 0 {
 		return &failure{fmt.Errorf("after %v it is not known whether %s is empty: a node does not answer", p.timeout, p.drain.GetName()), exitUnavailable}
 	}
 	return &failure{fmt.Errorf("after %v %s", p.timeout, view.DrainLeftover(last)), exitPartial}

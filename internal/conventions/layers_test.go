@@ -86,6 +86,7 @@ var rules = []rule{
 	{pkg: "node/observe/pressure"},
 	{pkg: "node/observe/probe", imports: []string{"node/mail", "proto/", "store/directory"}},
 	{pkg: "node/observe/top", imports: []string{"node/mail", "proto/", "store/safefile"}},
+	{pkg: "node/observe/webhook", imports: []string{"filter", "node/border/post", "node/mail", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},
 
 	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/border/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
@@ -149,7 +150,7 @@ var rules = []rule{
 	{pkg: "node/admin/view", imports: []string{"filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/export", "internal/syntax"}, not: impure},
 
 	// pipeline connects the stages, and node starts and stops everything.
-	{pkg: "node/pipeline", imports: []string{"filter", "linkstate", "node/border/", "node/categorize", "node/cluster/", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
+	{pkg: "node/pipeline", imports: []string{"filter", "linkstate", "node/border/", "node/categorize", "node/cluster/", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},
 	{pkg: "node", imports: []string{"internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},

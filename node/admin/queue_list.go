@@ -51,11 +51,17 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 	if resp, done, err := forward(ctx, q.s, "node", req.GetNode(), q.s.peers.timeout, ask); done {
 		return resp, err
 	}
-	resp := &queuev1.ListResponse{Queues: q.node.Queues(), SecondCopies: map[string]*nodev1.SecondCopyStatus{}}
+	resp := &queuev1.ListResponse{Queues: q.node.Queues(), SecondCopies: map[string]*nodev1.SecondCopyStatus{}, WebhookEvents: map[string]int64{}}
 	if after == "" {
 		resp.Freezes = q.node.Freezes()
+		self := q.s.cfg.Node.Status()
 		if s := q.s.cfg.Node.SecondCopy(); verify.UsesCopies(s) {
-			resp.SecondCopies[q.s.cfg.Node.Status().GetName()] = s
+			resp.SecondCopies[self.GetName()] = s
+		}
+		for _, w := range self.GetWebhooks() {
+			if w.GetBacklog() > 0 {
+				resp.WebhookEvents[self.GetName()] += w.GetBacklog()
+			}
 		}
 	}
 	resp.Queues = slices.DeleteFunc(resp.Queues, func(q *queuev1.Queue) bool { return !f.Match(listed{q}) })
@@ -67,6 +73,7 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 			resp.Queues = append(resp.Queues, a.GetQueues()...)
 			resp.Freezes = append(resp.Freezes, a.GetFreezes()...)
 			maps.Copy(resp.SecondCopies, a.GetSecondCopies())
+			maps.Copy(resp.WebhookEvents, a.GetWebhookEvents())
 			more = more || a.GetNextPageToken() != ""
 		}
 	}

@@ -24,6 +24,7 @@ func (p *Pipeline) configured(conf *directory.Configuration) {
 	p.Links.SetMembers(members, timings, addresses)
 	p.drained.log(conf, p.Logger.Named("routing"))
 	p.Links.SetDrain(ownDrain(conf, self))
+	p.Webhooks.Configure(conf)
 	p.Rules.applyRules(conf, p.Queues)
 	p.Queues.SetSenders(sendersOf(conf, p.Self.Name))
 	p.Copies.Configure(conf)

@@ -18,6 +18,7 @@ import (
 	"github.com/postroad/postroad/node/border/acme"
 	"github.com/postroad/postroad/node/border/authenticate"
 	"github.com/postroad/postroad/node/border/milter"
+	"github.com/postroad/postroad/node/border/post"
 	"github.com/postroad/postroad/node/border/signin"
 	"github.com/postroad/postroad/node/border/vouch"
 	"github.com/postroad/postroad/node/categorize"
@@ -35,6 +36,7 @@ import (
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/probe"
 	"github.com/postroad/postroad/node/observe/track"
+	"github.com/postroad/postroad/node/observe/webhook"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/outbound/departure"
 	"github.com/postroad/postroad/node/outbound/failed"
@@ -115,6 +117,9 @@ type Pipeline struct {
 	signer    *vouch.Signer
 	departure *departure.Rules
 
+	Webhooks      *webhook.Set
+	webhookClient *post.Client
+
 	providers providers.Usage
 	Sizes     *sizes.Limits
 
@@ -142,6 +147,7 @@ func New(c Config) (*Pipeline, error) {
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.tokens = signin.NewTokens(nil, c.Logger.Named("deliver"))
 	p.wireCopies()
+	p.wireWebhooks()
 	if err := p.wireLinks(); err != nil {
 		return nil, errors.Join(err, p.Copies.Close())
 	}
@@ -225,7 +231,7 @@ func (p *Pipeline) wireIn() (err error) {
 		NewBatch:    func() vserver.Batch { return p.submit.NewBatch() },
 		SenderDNS:   func(v mail.GUID) (authenticate.Resolver, error) { return p.DNS.ForSenders(v) },
 		Milters:     p.milters.Set,
-		Discarded:   p.events.discarded,
+		Discarded:   p.discarded,
 		Refused:     p.events.record,
 		Top:         c.Top,
 		Precheck:    func(e *mail.Envelope, size int64) vserver.Forecast { return p.precheck.Begin(e, size) },
@@ -323,6 +329,7 @@ func (p *Pipeline) wireQueues() {
 		VirtualServer: p.Rules.virtualServer,
 		SizeLimits:    p.Table.SizeLimits,
 		Events:        p.events.record,
+		Webhooks:      p.Webhooks,
 		Links:         p.linkResult,
 		Silent:        p.silent,
 		Retry:         senders.Default.Retry,
@@ -381,6 +388,7 @@ func (p *Pipeline) register(metrics ...prometheus.Collector) {
 // Close ends what New opened; nothing of the pipeline runs any more.
 func (p *Pipeline) Close() error {
 	p.tokens.Close()
+	p.webhookClient.Close()
 	return errors.Join(p.Table.Close(), p.Copies.Close())
 }
 
@@ -428,6 +436,7 @@ func (p *Pipeline) RunQueues(ctx context.Context) error {
 	saving.Go(func() { p.Proofs.Run(ctx) })
 	saving.Go(func() { p.Failed.Run(ctx) })
 	saving.Go(func() { p.Prober.Run(ctx) })
+	saving.Go(func() { p.Webhooks.Run(ctx) })
 	saving.Go(func() { p.milters.Set.Run(ctx) })
 	err := p.Queues.Run(ctx)
 	saving.Wait()

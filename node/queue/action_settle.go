@@ -190,6 +190,7 @@ func (se *settler) perform(e schedule.Effect) {
 		o.settled(Result{Err: fmt.Errorf("the report to the sender cannot be written: %w", err)})
 		return
 	}
+	s.commit.Notes = se.c.actionNotes(w.msg.env, o, w.targets)
 	s.done = func(err error) {
 		o.settled(Result{Err: err, Recipients: len(w.mine), Octets: w.msg.env.Size, Unreported: o.Verb == VerbDelete &&
 			o.Report && unreported(w.msg.env, w.targets, s.commit.Reports)})

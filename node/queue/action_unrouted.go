@@ -242,10 +242,9 @@ func (a *actionRun) endUnrouted(m unroutedMessage, o *Action) (gone, silent bool
 	line := spool.Deleted
 	e := eventOf(m.env, mail.EventFail, "ADMIN", a.c.Now())
 	e.Status, e.Detail = o.Status.String(), "deleted before it was routed"
-	targets := make([]mail.Target, len(m.env.Recipients))
+	targets := unresolved(m.env.Recipients)
 	outcomes := make([]mail.Outcome, len(targets))
 	for i, rcpt := range m.env.Recipients {
-		targets[i] = mail.Target{Address: rcpt.Address, Original: rcpt.Original, Recipient: i, Notify: rcpt.Notify}
 		outcomes[i] = mail.Delete(o.Status, deletedText(o))
 		e.Recipients = append(e.Recipients, rcpt.Address.String())
 	}
@@ -259,12 +258,17 @@ func (a *actionRun) endUnrouted(m unroutedMessage, o *Action) (gone, silent bool
 	} else {
 		e.Detail += ", no report"
 	}
-	switch err = a.c.Store.End(spool.ID(m.id), line, nil, nil, reports...); {
+	var notes []spool.Note
+	if a.c.heard(m.env) {
+		notes = append(a.c.acceptedNotes(m.env), a.c.actionNotes(m.env, o, targets)...)
+	}
+	switch err = a.c.Store.End(spool.ID(m.id), line, nil, notes, reports...); {
 	case errors.Is(err, spool.ErrNotFound):
 		return true, false, nil
 	case err != nil:
 		return false, false, err
 	}
+	a.c.written(notes)
 	e.Detail = o.words(e.Detail)
 	a.c.Events(e)
 	a.controlRecord.routed(m.id)

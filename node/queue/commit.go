@@ -203,6 +203,7 @@ func (cm *committer) refused(s *settled, err error) {
 // committed updates the scheduler, and publishes events and reports, after a commit.
 func (cm *committer) committed(batch []*settled, finished []bool) {
 	for i, s := range batch {
+		cm.c.written(s.commit.Notes) // before the queue looks empty, or a drain could end too early
 		if i < len(finished) && finished[i] {
 			cm.cache.remove(s.ref.ID)
 			cm.quarantine.failedReads.forget(s.ref.ID)

@@ -89,7 +89,8 @@ type Plan struct {
 	// Sender holds the facts about the sender that the restrictions of connectors test.
 	Sender mail.Sender
 
-	diverted []diversion // the targets that rules discard or send to another address
+	diverted []diversion  // the targets that rules discard or send to another address
+	notes    []spool.Note // the events for webhooks
 }
 
 // Failure is a recipient that cannot be delivered to.
@@ -157,6 +158,8 @@ type Config struct {
 	SizeLimits func() []int64
 	// Events receives every tracking event. It may be nil, and must not block.
 	Events func(mail.Event)
+	// Webhooks gets the delivery events. It may be nil.
+	Webhooks Webhooks
 	// Links is told whether each connection to a node or smart host was opened or failed. It must not block.
 	Links func(hop mail.Hop, ok bool, reason string)
 	// Silent is told of nodes that do not reply on an open connection. It must not block.

@@ -27,6 +27,7 @@
 //   - dispatcher calls the scheduler and performs its effects (dispatcher.go, connection.go).
 //   - settler turns outcomes, expirations and actions into results (outcome.go, action_settle.go, suspect.go).
 //   - committer writes the results (commit.go).
+//   - webhooks.go turns results into delivery events, which are written with them.
 //   - quarantine sets aside messages that are unreadable or cause crashes (quarantine.go, crash.go).
 //   - ruleSet has the mail rules (rules.go), and controlRecord the control record (control.go, pending.go, unrouted.go).
 //   - reader lists, searches and forecasts (list.go, search.go, forecast.go).

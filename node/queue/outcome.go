@@ -308,7 +308,7 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 		s.requeue(left, cmp.Or(p.held.Due, now.Add(se.dispatcher.retryPolicy(hop).Interval(attempts)).UnixMilli()))
 	}
 	s.commit.Ends = ends(outcomes[p.from:p.to], hop)
-	s.events = events(d, p, outcomes, hop)
+	s.events, s.commit.Notes = events(d, p, outcomes, hop), se.c.outcomeNotes(d, p, outcomes, hop)
 	return se.handOver(se.freezeSuspects(s, d, p, outcomes, now), d, p, hop, now)
 }
 
@@ -363,6 +363,7 @@ func (se *settler) overdue(e schedule.Effect) {
 		}
 		s.commit.Ends = ends(outcomes, e.Hop)
 		s.events = events(d, d.parts[0], tracked(e, outcomes, now), e.Hop)
+		s.commit.Notes = se.c.outcomeNotes(d, d.parts[0], tracked(schedule.Effect{}, outcomes, now), e.Hop) // without the administrator's note
 	} else {
 		// The entry keeps its position and its attempts. Only the notice is recorded.
 		t := e.Ref.Again(e.Ref.Attempts, plan)

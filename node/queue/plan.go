@@ -74,8 +74,9 @@ func (pl *planner) plan(it item, p Plan) error {
 		}
 		reports = append(reports, in)
 	}
+	p.notes = pl.c.planNotes(it.env, &p, targets, groups)
 	if len(targets) == 0 {
-		if err = pl.c.Store.End(spool.ID(it.id), spool.Merged, p.postings(it.env, 0), nil, reports...); err == nil {
+		if err = pl.c.Store.End(spool.ID(it.id), spool.Merged, p.postings(it.env, 0), p.notes, reports...); err == nil {
 			pl.announce(it.env, p)
 		}
 	} else {
@@ -270,7 +271,7 @@ func (pl *planner) enqueue(it item, p Plan, targets []mail.Target, groups []grou
 		entries[i] = spool.Entry{Queue: g.name, Due: due, Tag: refs[i].Tag}
 	}
 	hops, reserved, hot := pl.reserve(it, groups)
-	err := pl.c.Store.Plan(spool.ID(it.id), codec.EncodePlan(targets), entries, p.postings(it.env, len(targets)), nil, reports...)
+	err := pl.c.Store.Plan(spool.ID(it.id), codec.EncodePlan(targets), entries, p.postings(it.env, len(targets)), p.notes, reports...)
 	if err == nil {
 		if hot {
 			pl.cache.put(it.id, &message{it.env, targets})
@@ -339,8 +340,9 @@ func (pl *planner) announceRoutes(env *mail.Envelope, targets []mail.Target, gro
 	}
 }
 
-// announce publishes the tracking events of the categorizer, and of failed and diverted recipients.
+// announce publishes the tracking events of the categorizer, and of failed and diverted recipients, and the events for webhooks.
 func (pl *planner) announce(env *mail.Envelope, p Plan) {
+	pl.c.written(p.notes)
 	for _, e := range p.Events {
 		pl.c.Events(e)
 	}

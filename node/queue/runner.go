@@ -12,6 +12,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue/schedule"
+	"github.com/postroad/postroad/store/spool"
 )
 
 // Runner performs what the scheduler decides. Its methods may be called from
@@ -21,8 +22,9 @@ type Runner struct {
 	log   *zap.Logger
 	cache *cache
 
-	recovered chan struct{}               // closed when the scheduler knows the queues of the spool
-	owner     atomic.Pointer[ownerOrders] // caches the control record that Inherit decoded last
+	recovered chan struct{}                   // closed when the scheduler knows the queues of the spool
+	owner     atomic.Pointer[ownerOrders]     // caches the control record that Inherit decoded last
+	noted     map[waitingQueue]spool.Position // how far NoteWaiting has come in each queue
 
 	*intake
 	*dispatcher

@@ -61,6 +61,7 @@ type Configuration struct {
 	mailRules      set[*directoryv1.MailRule]
 	sources        set[*directoryv1.DirectorySource]
 	dkimKeys       set[*directoryv1.DKIMKey]
+	webhooks       set[*directoryv1.Webhook]
 	srs            *directoryv1.SRS
 	channels       set[*directoryv1.Channel]
 
@@ -98,7 +99,7 @@ func NewConfiguration(revision int64, objs []*Object) (*Configuration, error) {
 	}
 	for _, s := range []interface{ index() error }{
 		&c.groups, &c.servers, &c.virtualServers, &c.rgcs, &c.smtpConnectors, &c.foreign,
-		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules, &c.sources, &c.dkimKeys, &c.mailRules, &c.channels,
+		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules, &c.sources, &c.dkimKeys, &c.mailRules, &c.channels, &c.webhooks,
 	} {
 		if err := s.index(); err != nil {
 			return nil, err
@@ -161,6 +162,8 @@ func (c *Configuration) add(o *Object, guids map[GUID]Key) error {
 		c.dkimKeys.add(guid, o, o.GetDkimKey())
 	case *directoryv1.Object_Srs:
 		c.srs = o.GetSrs()
+	case *directoryv1.Object_Webhook:
+		c.webhooks.add(guid, o, o.GetWebhook())
 	case *directoryv1.Object_Channel:
 		c.channels.add(guid, o, o.GetChannel())
 	}

@@ -38,6 +38,7 @@ const (
 	KindDKIMKey               = "DKIMKey"
 	KindSRS                   = "SRS"
 	KindChannel               = "Channel"
+	KindWebhook               = "Webhook"
 )
 
 // Kinds lists all kinds in the order of the schema, in which each kind mostly

@@ -142,6 +142,7 @@ func (c *checker) configuration() {
 	each(c, KindDirectorySource, (*Object).GetDirectorySource, c.source)
 	each(c, KindDKIMKey, (*Object).GetDkimKey, c.dkimKey)
 	each(c, KindSRS, (*Object).GetSrs, c.srs)
+	each(c, KindWebhook, (*Object).GetWebhook, c.webhook)
 	each(c, KindChannel, (*Object).GetChannel, c.channel)
 	c.dkimRecords()
 	c.serverAddresses()

@@ -30,6 +30,7 @@ func Queues(ctx context.Context, conn grpc.ClientConnInterface, req *queuev1.Lis
 		out.Queues = append(out.Queues, m.GetQueues()...)
 		out.Freezes = append(out.Freezes, m.GetFreezes()...)
 		out.SecondCopies = joined(out.SecondCopies, m.GetSecondCopies())
+		out.WebhookEvents = joined(out.WebhookEvents, m.GetWebhookEvents())
 		out.Missing = joined(out.Missing, m.GetMissing())
 		out.NextPageToken = m.GetNextPageToken()
 		if ask.PageToken = out.NextPageToken; ask.PageToken == "" || limit > 0 && len(out.GetQueues()) >= limit {

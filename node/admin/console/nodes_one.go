@@ -24,6 +24,7 @@ type nodePage struct {
 	// Progress says what still keeps a drained node from being empty.
 	Progress                       state
 	Pressure, Certificates, Copies table
+	Webhooks                       table
 }
 
 type nodeFact struct {
@@ -57,6 +58,7 @@ func loadNode(r *request) (*content, error) {
 		p.Facts = append(p.Facts, nodeFact{heading(f.name), f.cell(n, r.now)})
 	}
 	p.Pressure, p.Certificates, p.Copies = pressureTable(n), certificateTable(n, r.now), secondCopyTable(n.GetSecondCopy())
+	p.Webhooks = webhookTable(n.GetWebhooks())
 	if p.Drained {
 		p.Progress = drainProgress(r, name)
 	}
@@ -73,7 +75,7 @@ func drainProgress(r *request, name string) state {
 		return state{idle, left.absence()}
 	case b.Empty():
 		return state{good, strings.Join(append([]string{"The node is drained and empty"}, b.Copies...), "; ") + "."}
-	case b.Left == 0:
+	case b.Left == 0 && b.Events == 0:
 		return state{warning, "The node does not answer, so it is not known whether it is empty."}
 	default:
 		return state{warning, view.DrainLeftover(b)}
@@ -113,6 +115,14 @@ func certificateTable(n *nodev1.StatusResponse, now time.Time) table {
 		t.Notes = []string{"The node's certificate is renewed automatically by " + issuer + "."}
 	}
 	return t
+}
+
+func webhookTable(all []*nodev1.WebhookStatus) table {
+	v := view.NewTable("WEBHOOK", "BACKLOG", "SENT", "DROPPED", "LAST ERROR")
+	for _, w := range all {
+		v.Add(w.GetName(), thousands(w.GetBacklog()), thousands(w.GetSent()), thousands(w.GetDropped()), view.Dash(w.GetLastError()))
+	}
+	return plainTable(v)
 }
 
 func secondCopyTable(s *nodev1.SecondCopyStatus) table {

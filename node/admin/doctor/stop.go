@@ -38,7 +38,7 @@ type StopFacts struct {
 
 // Judge says what stopping the node would do. The node may be stopped if no finding is a failure.
 func (s StopFacts) Judge() []*doctorv1.Finding {
-	found := slices.Concat(s.etcd(), s.routes(), s.copies(), s.mail())
+	found := slices.Concat(s.etcd(), s.routes(), s.copies(), s.mail(), s.events())
 	if s.Mailboxes > 0 {
 		found = append(found, Finding{Code: StopMailboxes, Result: Warn, Object: server(s.Node),
 			Text: fmt.Sprintf("The node is the home server of %s. Mail for this server waits on other nodes until it runs again.",

@@ -39,6 +39,7 @@ func (n *Node) ownExams() []Exam {
 		known(n.failedMail, doctor.MailFailed, doctor.FailedMailNotKept),
 		{[]string{doctor.Badmail}, n.badmail},
 		known(n.channels, doctor.NoChannel, doctor.ChannelFails),
+		known(n.webhooks, doctor.WebhookUnusable, doctor.WebhookFailing, doctor.WebhookDropped),
 		known(n.holds, doctor.ProviderHold),
 		known(n.queues, doctor.MailStalled, doctor.MailFrozen, doctor.MailQuarantined, doctor.OutboundDisabled),
 	}

@@ -138,6 +138,9 @@ func (x *explainer) message(m categorize.Message, out *topologyv1.ExplainRespons
 	}
 	effects, lines := x.rules.describe(journals)
 	out.Journals, out.Category = append(out.Journals, effects...), append(out.Category, lines...)
+	if !x.past {
+		out.Category = append(out.Category, x.rules.webhooks(m)...)
+	}
 	for _, f := range m.Failed {
 		out.Routes = append(out.Routes, failed(f.Address.String(), f.Outcome))
 	}

@@ -21,10 +21,12 @@ type Backlog struct {
 	// Copies describes the second copies that a drained server keeps. Left includes the copies
 	// that must leave the server.
 	Copies []string
+	// Events is the number of events that a drained server still has for webhooks.
+	Events int64
 }
 
 // Empty reports whether the drain is known to be complete.
-func (b *Backlog) Empty() bool { return b.Left == 0 && len(b.Silent) == 0 }
+func (b *Backlog) Empty() bool { return b.Left == 0 && b.Events == 0 && len(b.Silent) == 0 }
 
 // BacklogOf picks the mail that concerns a drain from the queues of all nodes.
 func BacklogOf(d *topologyv1.DrainResponse, m *queuev1.ListResponse, at time.Time) *Backlog {
@@ -41,6 +43,7 @@ func BacklogOf(d *topologyv1.DrainResponse, m *queuev1.ListResponse, at time.Tim
 	}
 	if d.GetKind() == "Server" {
 		b.addCopies(d.GetName(), m.GetSecondCopies())
+		b.Events = m.GetWebhookEvents()[d.GetName()]
 	}
 	for _, n := range d.GetNodes() {
 		if why, ok := m.GetMissing()[n]; ok {

@@ -45,6 +45,9 @@ func DrainProgress(name string, first, b *verify.Backlog) string {
 		lines = append(lines, fmt.Sprintf("%6d  %s, %s", q.GetMessages(), q.GetNode(), queueObstacle(q)))
 	}
 	lines = append(lines, b.Copies...)
+	if b.Events > 0 {
+		lines = append(lines, eventsLeft(b))
+	}
 	for _, n := range sortedKeys(b.Silent) {
 		lines = append(lines, fmt.Sprintf("no answer from %s: %s", n, b.Silent[n]))
 	}
@@ -53,11 +56,18 @@ func DrainProgress(name string, first, b *verify.Backlog) string {
 
 // DrainLeftover counts the mail that is left, and says what the largest queue waits for.
 func DrainLeftover(b *verify.Backlog) string {
+	if b.Left == 0 && b.Events > 0 {
+		return eventsLeft(b)
+	}
 	why := strings.Join(b.Copies, "; ")
 	if len(b.Queues) > 0 {
 		why = queueObstacle(slices.MaxFunc(b.Queues, func(x, y *queuev1.Queue) int { return cmp.Compare(x.GetMessages(), y.GetMessages()) }))
 	}
 	return syntax.CountOf(b.Left, "message is", "messages are") + " left: " + why
+}
+
+func eventsLeft(b *verify.Backlog) string {
+	return syntax.CountOf(b.Events, "event waits", "events wait") + " for a webhook; `postroadctl doctor` says whether its receiver fails"
 }
 
 func queueObstacle(q *queuev1.Queue) string {

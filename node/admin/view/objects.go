@@ -59,6 +59,8 @@ func ObjectSummary(o *directoryv1.Object) string {
 			return s.Srs.GetDomain() + ", disabled"
 		}
 		return s.Srs.GetDomain()
+	case *directoryv1.Object_Webhook:
+		return s.Webhook.GetUrl() + s.Webhook.GetUrlFile() + clause(", for ", s.Webhook.GetFilter())
 	case *directoryv1.Object_Channel:
 		c := s.Channel
 		return directory.ChannelTypeName(c) + clause(" to ", Few(c.GetTo())) + clause(", URL in ", c.GetUrlFile()) + clause(", from ", Few(c.GetServers()))

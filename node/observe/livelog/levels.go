@@ -63,6 +63,7 @@ func Parts() []Part {
 		{"spool", "the database of queued mail"},
 		{"top", "the counts for postroadctl top"},
 		{"tracking", "the steps of each message"},
+		{"webhook", "events for webhooks"},
 	}
 }
 

@@ -313,5 +313,6 @@ func (s *session) final(f *flight, r *reply) mail.Outcome {
 	gateway := s.lmtp && s.peer.hop.ConnectorName != ""
 	o.Relayed = o.Result == mail.Delivered && (gateway || !s.lmtp && !s.peer.ext.dsn)
 	o.Traced = o.Result == mail.Delivered && f.d.plan.traced
+	o.ToNode, o.ToScanner = o.Result == mail.Delivered && s.peer.node, o.Result == mail.Delivered && s.peer.outside() && !s.peer.leaves()
 	return o
 }

@@ -1446,7 +1446,9 @@ type StatusResponse struct {
 	// The certificates by which the node and its peers know each other. Older nodes leave them out.
 	Certificates []*CertificateInUse `protobuf:"bytes,150,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	// The state of the automatic renewal of the node's certificate. Older nodes leave it out.
-	Renewal       *v1.Renewal `protobuf:"bytes,160,opt,name=renewal,proto3" json:"renewal,omitempty"`
+	Renewal *v1.Renewal `protobuf:"bytes,160,opt,name=renewal,proto3" json:"renewal,omitempty"`
+	// The state of each webhook on this node. Older nodes leave it out.
+	Webhooks      []*WebhookStatus `protobuf:"bytes,190,rep,name=webhooks,proto3" json:"webhooks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1670,6 +1672,140 @@ func (x *StatusResponse) GetRenewal() *v1.Renewal {
 	return nil
 }
 
+func (x *StatusResponse) GetWebhooks() []*WebhookStatus {
+	if x != nil {
+		return x.Webhooks
+	}
+	return nil
+}
+
+// WebhookStatus describes the events that one node has for a Webhook.
+type WebhookStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the Webhook object.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The number of events that wait.
+	Backlog int64 `protobuf:"varint,2,opt,name=backlog,proto3" json:"backlog,omitempty"`
+	// The time of the oldest event that waits, in milliseconds since 1970, or 0.
+	OldestUnixMs int64 `protobuf:"varint,3,opt,name=oldest_unix_ms,json=oldestUnixMs,proto3" json:"oldest_unix_ms,omitempty"`
+	// The time since which the receiver has taken no event, in milliseconds since 1970, or 0.
+	FailingSinceUnixMs int64 `protobuf:"varint,4,opt,name=failing_since_unix_ms,json=failingSinceUnixMs,proto3" json:"failing_since_unix_ms,omitempty"`
+	// The last error of a request. It is empty once no event waits.
+	LastError string `protobuf:"bytes,5,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	// What to do about that error.
+	Cure string `protobuf:"bytes,6,opt,name=cure,proto3" json:"cure,omitempty"`
+	// The number of events that the receiver has taken since the node started.
+	Sent int64 `protobuf:"varint,7,opt,name=sent,proto3" json:"sent,omitempty"`
+	// The number of requests that have failed since the node started.
+	FailedRequests int64 `protobuf:"varint,8,opt,name=failed_requests,json=failedRequests,proto3" json:"failed_requests,omitempty"`
+	// The number of events that were dropped since the Webhook was created.
+	Dropped int64 `protobuf:"varint,9,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	// The time when the last event was dropped, in milliseconds since 1970, or 0.
+	LastDropUnixMs int64 `protobuf:"varint,10,opt,name=last_drop_unix_ms,json=lastDropUnixMs,proto3" json:"last_drop_unix_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *WebhookStatus) Reset() {
+	*x = WebhookStatus{}
+	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WebhookStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WebhookStatus) ProtoMessage() {}
+
+func (x *WebhookStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WebhookStatus.ProtoReflect.Descriptor instead.
+func (*WebhookStatus) Descriptor() ([]byte, []int) {
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *WebhookStatus) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *WebhookStatus) GetBacklog() int64 {
+	if x != nil {
+		return x.Backlog
+	}
+	return 0
+}
+
+func (x *WebhookStatus) GetOldestUnixMs() int64 {
+	if x != nil {
+		return x.OldestUnixMs
+	}
+	return 0
+}
+
+func (x *WebhookStatus) GetFailingSinceUnixMs() int64 {
+	if x != nil {
+		return x.FailingSinceUnixMs
+	}
+	return 0
+}
+
+func (x *WebhookStatus) GetLastError() string {
+	if x != nil {
+		return x.LastError
+	}
+	return ""
+}
+
+func (x *WebhookStatus) GetCure() string {
+	if x != nil {
+		return x.Cure
+	}
+	return ""
+}
+
+func (x *WebhookStatus) GetSent() int64 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
+func (x *WebhookStatus) GetFailedRequests() int64 {
+	if x != nil {
+		return x.FailedRequests
+	}
+	return 0
+}
+
+func (x *WebhookStatus) GetDropped() int64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return 0
+}
+
+func (x *WebhookStatus) GetLastDropUnixMs() int64 {
+	if x != nil {
+		return x.LastDropUnixMs
+	}
+	return 0
+}
+
 // CertificateInUse is a certificate that a node has read from a file.
 type CertificateInUse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1688,7 +1824,7 @@ type CertificateInUse struct {
 
 func (x *CertificateInUse) Reset() {
 	*x = CertificateInUse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1700,7 +1836,7 @@ func (x *CertificateInUse) String() string {
 func (*CertificateInUse) ProtoMessage() {}
 
 func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1713,7 +1849,7 @@ func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateInUse.ProtoReflect.Descriptor instead.
 func (*CertificateInUse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CertificateInUse) GetUse() string {
@@ -1761,7 +1897,7 @@ type LostSpool struct {
 
 func (x *LostSpool) Reset() {
 	*x = LostSpool{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +1909,7 @@ func (x *LostSpool) String() string {
 func (*LostSpool) ProtoMessage() {}
 
 func (x *LostSpool) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +1922,7 @@ func (x *LostSpool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostSpool.ProtoReflect.Descriptor instead.
 func (*LostSpool) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LostSpool) GetSpool() []byte {
@@ -1855,7 +1991,7 @@ type SecondCopyStatus struct {
 
 func (x *SecondCopyStatus) Reset() {
 	*x = SecondCopyStatus{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +2003,7 @@ func (x *SecondCopyStatus) String() string {
 func (*SecondCopyStatus) ProtoMessage() {}
 
 func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +2016,7 @@ func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondCopyStatus.ProtoReflect.Descriptor instead.
 func (*SecondCopyStatus) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SecondCopyStatus) GetMode() string {
@@ -1991,7 +2127,7 @@ type Keeper struct {
 
 func (x *Keeper) Reset() {
 	*x = Keeper{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2003,7 +2139,7 @@ func (x *Keeper) String() string {
 func (*Keeper) ProtoMessage() {}
 
 func (x *Keeper) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2016,7 +2152,7 @@ func (x *Keeper) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keeper.ProtoReflect.Descriptor instead.
 func (*Keeper) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Keeper) GetNode() string {
@@ -2070,7 +2206,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2082,7 +2218,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2095,7 +2231,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Owner) GetNode() string {
@@ -2164,7 +2300,7 @@ type Taken struct {
 
 func (x *Taken) Reset() {
 	*x = Taken{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2312,7 @@ func (x *Taken) String() string {
 func (*Taken) ProtoMessage() {}
 
 func (x *Taken) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2325,7 @@ func (x *Taken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Taken.ProtoReflect.Descriptor instead.
 func (*Taken) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Taken) GetSpool() []byte {
@@ -2235,7 +2371,7 @@ type ClosedMailPort struct {
 
 func (x *ClosedMailPort) Reset() {
 	*x = ClosedMailPort{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2383,7 @@ func (x *ClosedMailPort) String() string {
 func (*ClosedMailPort) ProtoMessage() {}
 
 func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2396,7 @@ func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedMailPort.ProtoReflect.Descriptor instead.
 func (*ClosedMailPort) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ClosedMailPort) GetNode() string {
@@ -2304,7 +2440,7 @@ type Pressure struct {
 
 func (x *Pressure) Reset() {
 	*x = Pressure{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2452,7 @@ func (x *Pressure) String() string {
 func (*Pressure) ProtoMessage() {}
 
 func (x *Pressure) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2465,7 @@ func (x *Pressure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pressure.ProtoReflect.Descriptor instead.
 func (*Pressure) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Pressure) GetResource() string {
@@ -2380,7 +2516,7 @@ type BootEvent struct {
 
 func (x *BootEvent) Reset() {
 	*x = BootEvent{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2528,7 @@ func (x *BootEvent) String() string {
 func (*BootEvent) ProtoMessage() {}
 
 func (x *BootEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +2541,7 @@ func (x *BootEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootEvent.ProtoReflect.Descriptor instead.
 func (*BootEvent) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BootEvent) GetName() string {
@@ -2431,7 +2567,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2443,7 +2579,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2456,7 +2592,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 // NodesResponse is the answer of the call Nodes.
@@ -2474,7 +2610,7 @@ type NodesResponse struct {
 
 func (x *NodesResponse) Reset() {
 	*x = NodesResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2486,7 +2622,7 @@ func (x *NodesResponse) String() string {
 func (*NodesResponse) ProtoMessage() {}
 
 func (x *NodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2499,7 +2635,7 @@ func (x *NodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesResponse.ProtoReflect.Descriptor instead.
 func (*NodesResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *NodesResponse) GetNodes() []*StatusResponse {
@@ -2656,7 +2792,7 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x12\n" +
 	"\x04tlsa\x18\x03 \x01(\tR\x04tlsa\x12\x12\n" +
 	"\x04acme\x18\x04 \x01(\bR\x04acme\"\x0f\n" +
-	"\rStatusRequest\"\xf8\b\n" +
+	"\rStatusRequest\"\xb6\t\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04guid\x18\x02 \x01(\tR\x04guid\x12\x14\n" +
@@ -2687,7 +2823,21 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"lostSpools\x12&\n" +
 	"\x0fspools_given_up\x18z \x03(\fR\rspoolsGivenUp\x12G\n" +
 	"\fcertificates\x18\x96\x01 \x03(\v2\".postroad.node.v1.CertificateInUseR\fcertificates\x129\n" +
-	"\arenewal\x18\xa0\x01 \x01(\v2\x1e.postroad.directory.v1.RenewalR\arenewal\"v\n" +
+	"\arenewal\x18\xa0\x01 \x01(\v2\x1e.postroad.directory.v1.RenewalR\arenewal\x12<\n" +
+	"\bwebhooks\x18\xbe\x01 \x03(\v2\x1f.postroad.node.v1.WebhookStatusR\bwebhooks\"\xcb\x02\n" +
+	"\rWebhookStatus\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\abacklog\x18\x02 \x01(\x03R\abacklog\x12$\n" +
+	"\x0eoldest_unix_ms\x18\x03 \x01(\x03R\foldestUnixMs\x121\n" +
+	"\x15failing_since_unix_ms\x18\x04 \x01(\x03R\x12failingSinceUnixMs\x12\x1d\n" +
+	"\n" +
+	"last_error\x18\x05 \x01(\tR\tlastError\x12\x12\n" +
+	"\x04cure\x18\x06 \x01(\tR\x04cure\x12\x12\n" +
+	"\x04sent\x18\a \x01(\x03R\x04sent\x12'\n" +
+	"\x0ffailed_requests\x18\b \x01(\x03R\x0efailedRequests\x12\x18\n" +
+	"\adropped\x18\t \x01(\x03R\adropped\x12)\n" +
+	"\x11last_drop_unix_ms\x18\n" +
+	" \x01(\x03R\x0elastDropUnixMs\"v\n" +
 	"\x10CertificateInUse\x12\x10\n" +
 	"\x03use\x18\x01 \x01(\tR\x03use\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12&\n" +
@@ -2780,7 +2930,7 @@ func file_postroad_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_postroad_node_v1_node_proto_rawDescData
 }
 
-var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_postroad_node_v1_node_proto_goTypes = []any{
 	(*Passport)(nil),           // 0: postroad.node.v1.Passport
 	(*RestartRequest)(nil),     // 1: postroad.node.v1.RestartRequest
@@ -2799,73 +2949,75 @@ var file_postroad_node_v1_node_proto_goTypes = []any{
 	(*Certificate)(nil),        // 14: postroad.node.v1.Certificate
 	(*StatusRequest)(nil),      // 15: postroad.node.v1.StatusRequest
 	(*StatusResponse)(nil),     // 16: postroad.node.v1.StatusResponse
-	(*CertificateInUse)(nil),   // 17: postroad.node.v1.CertificateInUse
-	(*LostSpool)(nil),          // 18: postroad.node.v1.LostSpool
-	(*SecondCopyStatus)(nil),   // 19: postroad.node.v1.SecondCopyStatus
-	(*Keeper)(nil),             // 20: postroad.node.v1.Keeper
-	(*Owner)(nil),              // 21: postroad.node.v1.Owner
-	(*Taken)(nil),              // 22: postroad.node.v1.Taken
-	(*ClosedMailPort)(nil),     // 23: postroad.node.v1.ClosedMailPort
-	(*Pressure)(nil),           // 24: postroad.node.v1.Pressure
-	(*BootEvent)(nil),          // 25: postroad.node.v1.BootEvent
-	(*NodesRequest)(nil),       // 26: postroad.node.v1.NodesRequest
-	(*NodesResponse)(nil),      // 27: postroad.node.v1.NodesResponse
-	nil,                        // 28: postroad.node.v1.TakeOverResponse.TakenOverEntry
-	nil,                        // 29: postroad.node.v1.TakeOverResponse.MissingEntry
-	nil,                        // 30: postroad.node.v1.TakeOverResponse.EarlierEntry
-	nil,                        // 31: postroad.node.v1.LedgerResponse.MissingEntry
-	nil,                        // 32: postroad.node.v1.ObjectsResponse.MissingEntry
-	nil,                        // 33: postroad.node.v1.LostSpool.TakenOverEntry
-	nil,                        // 34: postroad.node.v1.NodesResponse.MissingEntry
-	(*v1.Renewal)(nil),         // 35: postroad.directory.v1.Renewal
-	(*v1.Member)(nil),          // 36: postroad.directory.v1.Member
+	(*WebhookStatus)(nil),      // 17: postroad.node.v1.WebhookStatus
+	(*CertificateInUse)(nil),   // 18: postroad.node.v1.CertificateInUse
+	(*LostSpool)(nil),          // 19: postroad.node.v1.LostSpool
+	(*SecondCopyStatus)(nil),   // 20: postroad.node.v1.SecondCopyStatus
+	(*Keeper)(nil),             // 21: postroad.node.v1.Keeper
+	(*Owner)(nil),              // 22: postroad.node.v1.Owner
+	(*Taken)(nil),              // 23: postroad.node.v1.Taken
+	(*ClosedMailPort)(nil),     // 24: postroad.node.v1.ClosedMailPort
+	(*Pressure)(nil),           // 25: postroad.node.v1.Pressure
+	(*BootEvent)(nil),          // 26: postroad.node.v1.BootEvent
+	(*NodesRequest)(nil),       // 27: postroad.node.v1.NodesRequest
+	(*NodesResponse)(nil),      // 28: postroad.node.v1.NodesResponse
+	nil,                        // 29: postroad.node.v1.TakeOverResponse.TakenOverEntry
+	nil,                        // 30: postroad.node.v1.TakeOverResponse.MissingEntry
+	nil,                        // 31: postroad.node.v1.TakeOverResponse.EarlierEntry
+	nil,                        // 32: postroad.node.v1.LedgerResponse.MissingEntry
+	nil,                        // 33: postroad.node.v1.ObjectsResponse.MissingEntry
+	nil,                        // 34: postroad.node.v1.LostSpool.TakenOverEntry
+	nil,                        // 35: postroad.node.v1.NodesResponse.MissingEntry
+	(*v1.Renewal)(nil),         // 36: postroad.directory.v1.Renewal
+	(*v1.Member)(nil),          // 37: postroad.directory.v1.Member
 }
 var file_postroad_node_v1_node_proto_depIdxs = []int32{
-	28, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
-	29, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
-	30, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
+	29, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
+	30, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
+	31, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
 	9,  // 3: postroad.node.v1.LedgerResponse.nodes:type_name -> postroad.node.v1.NodeLedger
-	31, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
+	32, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
 	10, // 5: postroad.node.v1.NodeLedger.lines:type_name -> postroad.node.v1.LedgerLine
 	10, // 6: postroad.node.v1.NodeLedger.queued:type_name -> postroad.node.v1.LedgerLine
 	10, // 7: postroad.node.v1.NodeLedger.held:type_name -> postroad.node.v1.LedgerLine
-	18, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
+	19, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
 	13, // 9: postroad.node.v1.ObjectsResponse.objects:type_name -> postroad.node.v1.ObjectStatus
-	32, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
+	33, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
 	14, // 11: postroad.node.v1.ObjectStatus.certificates:type_name -> postroad.node.v1.Certificate
-	25, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
-	24, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
-	23, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
-	19, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
-	18, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
-	17, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
-	35, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
-	33, // 19: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
-	20, // 20: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
-	21, // 21: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
-	22, // 22: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
-	16, // 23: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
-	34, // 24: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
-	36, // 25: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
-	15, // 26: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
-	26, // 27: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
-	11, // 28: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
-	7,  // 29: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
-	5,  // 30: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
-	3,  // 31: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
-	1,  // 32: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
-	16, // 33: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
-	27, // 34: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
-	12, // 35: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
-	8,  // 36: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
-	6,  // 37: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
-	4,  // 38: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
-	2,  // 39: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
-	33, // [33:40] is the sub-list for method output_type
-	26, // [26:33] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	26, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
+	25, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
+	24, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
+	20, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
+	19, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
+	18, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
+	36, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
+	17, // 19: postroad.node.v1.StatusResponse.webhooks:type_name -> postroad.node.v1.WebhookStatus
+	34, // 20: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
+	21, // 21: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
+	22, // 22: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
+	23, // 23: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
+	16, // 24: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
+	35, // 25: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
+	37, // 26: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
+	15, // 27: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
+	27, // 28: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
+	11, // 29: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
+	7,  // 30: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
+	5,  // 31: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
+	3,  // 32: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
+	1,  // 33: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
+	16, // 34: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
+	28, // 35: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
+	12, // 36: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
+	8,  // 37: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
+	6,  // 38: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
+	4,  // 39: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
+	2,  // 40: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
+	34, // [34:41] is the sub-list for method output_type
+	27, // [27:34] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_postroad_node_v1_node_proto_init() }
@@ -2879,7 +3031,7 @@ func file_postroad_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_node_v1_node_proto_rawDesc), len(file_postroad_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1409,7 +1409,10 @@ type ListResponse struct {
 	// The standing freezes of the nodes that answered. Only the first page has them.
 	Freezes []*StandingFreeze `protobuf:"bytes,4,rep,name=freezes,proto3" json:"freezes,omitempty"`
 	// The state of second copies on each node that makes or keeps them. Only the first page has it.
-	SecondCopies  map[string]*v1.SecondCopyStatus `protobuf:"bytes,120,rep,name=second_copies,json=secondCopies,proto3" json:"second_copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	SecondCopies map[string]*v1.SecondCopyStatus `protobuf:"bytes,120,rep,name=second_copies,json=secondCopies,proto3" json:"second_copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The number of events that wait for webhooks, on each node that has some. Only the first page
+	// has it.
+	WebhookEvents map[string]int64 `protobuf:"bytes,190,rep,name=webhook_events,json=webhookEvents,proto3" json:"webhook_events,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1475,6 +1478,13 @@ func (x *ListResponse) GetFreezes() []*StandingFreeze {
 func (x *ListResponse) GetSecondCopies() map[string]*v1.SecondCopyStatus {
 	if x != nil {
 		return x.SecondCopies
+	}
+	return nil
+}
+
+func (x *ListResponse) GetWebhookEvents() map[string]int64 {
+	if x != nil {
+		return x.WebhookEvents
 	}
 	return nil
 }
@@ -3549,19 +3559,23 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\"\xe6\x03\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\"\x84\x05\n" +
 	"\fListResponse\x120\n" +
 	"\x06queues\x18\x01 \x03(\v2\x18.postroad.queue.v1.QueueR\x06queues\x12F\n" +
 	"\amissing\x18\x02 \x03(\v2,.postroad.queue.v1.ListResponse.MissingEntryR\amissing\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12;\n" +
 	"\afreezes\x18\x04 \x03(\v2!.postroad.queue.v1.StandingFreezeR\afreezes\x12V\n" +
-	"\rsecond_copies\x18x \x03(\v21.postroad.queue.v1.ListResponse.SecondCopiesEntryR\fsecondCopies\x1a:\n" +
+	"\rsecond_copies\x18x \x03(\v21.postroad.queue.v1.ListResponse.SecondCopiesEntryR\fsecondCopies\x12Z\n" +
+	"\x0ewebhook_events\x18\xbe\x01 \x03(\v22.postroad.queue.v1.ListResponse.WebhookEventsEntryR\rwebhookEvents\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ac\n" +
 	"\x11SecondCopiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x128\n" +
-	"\x05value\x18\x02 \x01(\v2\".postroad.node.v1.SecondCopyStatusR\x05value:\x028\x01\"\xa5\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\".postroad.node.v1.SecondCopyStatusR\x05value:\x028\x01\x1a@\n" +
+	"\x12WebhookEventsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa5\x01\n" +
 	"\x0fMessagesRequest\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12\x16\n" +
@@ -3788,7 +3802,7 @@ func file_postroad_queue_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_queue_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	(State)(0),                  // 0: postroad.queue.v1.State
 	(Action)(0),                 // 1: postroad.queue.v1.Action
@@ -3830,16 +3844,17 @@ var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	nil,                         // 37: postroad.queue.v1.QuarantineResponse.FailedEntry
 	nil,                         // 38: postroad.queue.v1.ListResponse.MissingEntry
 	nil,                         // 39: postroad.queue.v1.ListResponse.SecondCopiesEntry
-	nil,                         // 40: postroad.queue.v1.MessagesResponse.MissingEntry
-	nil,                         // 41: postroad.queue.v1.ShapeResponse.MissingEntry
-	nil,                         // 42: postroad.queue.v1.RetryResponse.MissingEntry
-	nil,                         // 43: postroad.queue.v1.RetryResponse.LinksOfEntry
-	nil,                         // 44: postroad.queue.v1.ShowResponse.MissingEntry
-	nil,                         // 45: postroad.queue.v1.ActResponse.MissingEntry
-	nil,                         // 46: postroad.queue.v1.ActResult.RefusedEntry
-	nil,                         // 47: postroad.queue.v1.ActResult.StaysEntry
-	nil,                         // 48: postroad.queue.v1.OutboundResponse.MissingEntry
-	(*v1.SecondCopyStatus)(nil), // 49: postroad.node.v1.SecondCopyStatus
+	nil,                         // 40: postroad.queue.v1.ListResponse.WebhookEventsEntry
+	nil,                         // 41: postroad.queue.v1.MessagesResponse.MissingEntry
+	nil,                         // 42: postroad.queue.v1.ShapeResponse.MissingEntry
+	nil,                         // 43: postroad.queue.v1.RetryResponse.MissingEntry
+	nil,                         // 44: postroad.queue.v1.RetryResponse.LinksOfEntry
+	nil,                         // 45: postroad.queue.v1.ShowResponse.MissingEntry
+	nil,                         // 46: postroad.queue.v1.ActResponse.MissingEntry
+	nil,                         // 47: postroad.queue.v1.ActResult.RefusedEntry
+	nil,                         // 48: postroad.queue.v1.ActResult.StaysEntry
+	nil,                         // 49: postroad.queue.v1.OutboundResponse.MissingEntry
+	(*v1.SecondCopyStatus)(nil), // 50: postroad.node.v1.SecondCopyStatus
 }
 var file_postroad_queue_v1_queue_proto_depIdxs = []int32{
 	0,  // 0: postroad.queue.v1.Queue.state:type_name -> postroad.queue.v1.State
@@ -3851,55 +3866,56 @@ var file_postroad_queue_v1_queue_proto_depIdxs = []int32{
 	38, // 6: postroad.queue.v1.ListResponse.missing:type_name -> postroad.queue.v1.ListResponse.MissingEntry
 	5,  // 7: postroad.queue.v1.ListResponse.freezes:type_name -> postroad.queue.v1.StandingFreeze
 	39, // 8: postroad.queue.v1.ListResponse.second_copies:type_name -> postroad.queue.v1.ListResponse.SecondCopiesEntry
-	6,  // 9: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
-	40, // 10: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
-	18, // 11: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
-	18, // 12: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
-	41, // 13: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
-	42, // 14: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
-	43, // 15: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
-	28, // 16: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
-	44, // 17: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
-	23, // 18: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
-	6,  // 19: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
-	29, // 20: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
-	30, // 21: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
-	1,  // 22: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
-	4,  // 23: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
-	33, // 24: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
-	45, // 25: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
-	46, // 26: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
-	47, // 27: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
-	36, // 28: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
-	48, // 29: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
-	49, // 30: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
-	12, // 31: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
-	14, // 32: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
-	16, // 33: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
-	19, // 34: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
-	21, // 35: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
-	24, // 36: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
-	26, // 37: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
-	10, // 38: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
-	7,  // 39: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
-	31, // 40: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
-	34, // 41: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
-	13, // 42: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
-	15, // 43: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
-	17, // 44: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
-	20, // 45: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
-	22, // 46: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
-	25, // 47: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
-	27, // 48: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
-	11, // 49: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
-	8,  // 50: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
-	32, // 51: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
-	35, // 52: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
-	42, // [42:53] is the sub-list for method output_type
-	31, // [31:42] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	40, // 9: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
+	6,  // 10: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
+	41, // 11: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
+	18, // 12: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
+	18, // 13: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
+	42, // 14: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
+	43, // 15: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
+	44, // 16: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
+	28, // 17: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
+	45, // 18: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
+	23, // 19: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
+	6,  // 20: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
+	29, // 21: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
+	30, // 22: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
+	1,  // 23: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
+	4,  // 24: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
+	33, // 25: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
+	46, // 26: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
+	47, // 27: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
+	48, // 28: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
+	36, // 29: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
+	49, // 30: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
+	50, // 31: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
+	12, // 32: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
+	14, // 33: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
+	16, // 34: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
+	19, // 35: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
+	21, // 36: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
+	24, // 37: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
+	26, // 38: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
+	10, // 39: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
+	7,  // 40: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
+	31, // 41: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
+	34, // 42: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
+	13, // 43: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
+	15, // 44: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
+	17, // 45: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
+	20, // 46: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
+	22, // 47: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
+	25, // 48: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
+	27, // 49: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
+	11, // 50: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
+	8,  // 51: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
+	32, // 52: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
+	35, // 53: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
+	43, // [43:54] is the sub-list for method output_type
+	32, // [32:43] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_postroad_queue_v1_queue_proto_init() }
@@ -3913,7 +3929,7 @@ func file_postroad_queue_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_queue_v1_queue_proto_rawDesc), len(file_postroad_queue_v1_queue_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   47,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

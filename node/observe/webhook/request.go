@@ -1,0 +1,88 @@
+package webhook
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/postroad/postroad/node/border/post"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// minSecret is the least length of a key that Standard Webhooks allows, in octets.
+const minSecret = 24
+
+// readKeys returns the keys that can be read, and an error for the others. During a rotation, one missing file must not stop the events.
+func readKeys(files []string) (keys [][]byte, err error) {
+	for _, file := range files {
+		text, failed := post.ReadSecret(file)
+		encoded, marked := strings.CutPrefix(text, "whsec_")
+		key, invalid := base64.StdEncoding.DecodeString(encoded)
+		switch {
+		case failed != nil:
+			err = failed
+		case !marked || invalid != nil || len(key) < minSecret:
+			err = &post.Error{Text: fmt.Sprintf("%s does not hold whsec_ and at least %d bytes in base64", file, minSecret),
+				Cure: `make a secret with echo "whsec_$(openssl rand -base64 32)", and give it to the receiver too`}
+		default:
+			keys = append(keys, key)
+		}
+	}
+	if len(files) == 0 {
+		err = &post.Error{Text: "the webhook has no secret", Cure: "name a file in secretFiles"}
+	}
+	return keys, err
+}
+
+func readURL(spec *directoryv1.Webhook) (*url.URL, error) {
+	if spec.GetUrlFile() != "" {
+		return post.ReadURL(spec.GetUrlFile())
+	}
+	if u, ok := post.ParseURL(spec.GetUrl()); ok {
+		return u, nil
+	}
+	return nil, &post.Error{Text: "the URL is not valid", Cure: "correct the field url"}
+}
+
+// signed returns the header of one attempt.
+func signed(keys [][]byte, id string, at time.Time, body []byte) http.Header {
+	timestamp := strconv.FormatInt(at.Unix(), 10)
+	signatures := make([]string, len(keys))
+	for i, key := range keys {
+		mac := hmac.New(sha256.New, key)
+		fmt.Fprintf(mac, "%s.%s.%s", id, timestamp, body)
+		signatures[i] = "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+	}
+	return http.Header{
+		"Content-Type": {"application/json"}, "Webhook-Id": {id}, "Webhook-Timestamp": {timestamp}, "Webhook-Signature": {strings.Join(signatures, " ")},
+	}
+}
+
+// request makes one attempt. It reads the files each time, so that a change needs no restart.
+func (c *Config) request(ctx context.Context, spec *directoryv1.Webhook, id string, body []byte) error {
+	to, err := readURL(spec)
+	if err != nil {
+		return err
+	}
+	keys, err := readKeys(spec.GetSecretFiles())
+	if len(keys) == 0 {
+		return err
+	}
+	return c.Post(ctx, to, signed(keys, id, time.Now(), body), body)
+}
+
+// failureOf returns an error in the form that has a cure, or nil.
+func failureOf(err error) *post.Error {
+	if e, ok := errors.AsType[*post.Error](err); ok || err == nil {
+		return e
+	}
+	return &post.Error{Text: err.Error(), Cure: "correct that; no restart is needed"}
+}

@@ -1,0 +1,117 @@
+package queue
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/store/spool"
+)
+
+// fakeWebhooks keeps the events whose notes were written.
+type fakeWebhooks struct {
+	off     bool
+	mu      sync.Mutex
+	written []string
+}
+
+func (w *fakeWebhooks) Active() bool { return !w.off }
+
+func (w *fakeWebhooks) Notes(e mail.DeliveryEvent, _ filter.Record) []spool.Note {
+	return []spool.Note{{Key: fmt.Sprintf("%s %s %s", e.Type, e.Recipient, e.Outcome.Status), Value: []byte{1}}}
+}
+
+func (w *fakeWebhooks) Write(notes []spool.Note) error { w.Written(notes); return nil }
+
+func (w *fakeWebhooks) Written(notes []spool.Note) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, n := range notes {
+		w.written = append(w.written, n.Key)
+	}
+}
+
+func (w *fakeWebhooks) take() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	list := slices.Sorted(slices.Values(w.written))
+	w.written = nil
+	return list
+}
+
+func TestDeliveryEventsOfOutcomes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, w := newRig(), &fakeWebhooks{}
+		g.agent.answer = func(_ mail.Hop, tr *mail.Transaction, to mail.Target) mail.Outcome {
+			o := delivered
+			if o.ToNode = to.Address.Local == "node"; to.Address.Local == "full" && tr.Attempt == 1 {
+				return mail.FromReply(mail.Reply{Code: 452, Status: mail.Status{Class: 4, Subject: 2, Detail: 2}}, "mx")
+			}
+			return o
+		}
+		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
+		g.send(1, "b@x", "nobody@x", "full@x", "node@x")
+		pass(10 * time.Minute)
+		equal(t, "events", w.take(), []string{"accepted b@x ", "accepted full@x ", "accepted nobody@x ", "accepted node@x ",
+			"bounced nobody@x 5.1.1", "deferred full@x 4.2.2", "delivered b@x 2.0.0", "delivered full@x 2.0.0"})
+	})
+}
+
+func TestMailWithoutAConnectionIsDeferredOnceAndExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, w := newRig(), &fakeWebhooks{}
+		g.agent.dial = func(mail.Hop) error { return errAway }
+		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
+		g.send(1, "b@x")
+		for range 200 {
+			if pass(7 * time.Second); g.NoteWaiting(t.Context()) != nil {
+				t.Fatal("NoteWaiting has failed")
+			}
+		}
+		equal(t, "while it waits", w.take(), []string{"accepted b@x ", "deferred b@x 4.4.1"})
+		pass(5 * time.Hour)
+		equal(t, "at its end", w.take(), []string{"bounced b@x 4.4.7"})
+	})
+}
+
+func TestOnlyTheFirstNodeTellsOfAnAcceptance(t *testing.T) {
+	c := &Config{Webhooks: &fakeWebhooks{}, Now: time.Now}
+	for name, test := range map[string]struct {
+		change func(*mail.Envelope)
+		want   int
+	}{
+		"from a client":             {func(*mail.Envelope) {}, 1},
+		"from a node":               {func(e *mail.Envelope) { e.ID, e.FromNode = mail.ID{9}, mail.GUID{1} }, 0},
+		"from a scanner":            {func(e *mail.Envelope) { e.Scanned = true }, 0},
+		"sent again":                {func(e *mail.Envelope) { e.ID = mail.ID{9} }, 0},
+		"a probe":                   {func(e *mail.Envelope) { e.System, e.From = true, mail.ProbeFrom() }, 0},
+		"taken over without a plan": {func(e *mail.Envelope) { e.ID, e.TakenOver = mail.ID{9}, true }, 1},
+		"taken over with a plan": {func(e *mail.Envelope) {
+			e.ID, e.TakenOver, e.Inherited = mail.ID{9}, true, &mail.Progress{Planned: true}
+		}, 0},
+	} {
+		env := envelope(1, "b@x")
+		test.change(env)
+		if got := c.planNotes(env, &Plan{}, nil, nil); len(got) != test.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestNoAllocationsWithoutAWebhook(t *testing.T) {
+	c, env := &Config{Webhooks: &fakeWebhooks{off: true}}, envelope(1, "b@x")
+	d, outcomes, p, o := &delivery{}, []mail.Outcome{delivered}, &Plan{Failed: make([]Failure, 1)}, &Action{Verb: VerbDelete}
+	d.Envelope, d.Targets = env, make([]mail.Target, 1)
+	if n := testing.AllocsPerRun(100, func() {
+		c.written(c.planNotes(env, p, d.Targets, nil))
+		c.written(c.outcomeNotes(d, part{to: 1}, outcomes, mail.Hop{}))
+		c.written(c.actionNotes(env, o, d.Targets))
+	}); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
