@@ -28,7 +28,7 @@ func notifyTest(c *cli) *cobra.Command {
 		Short: "Send a test message to each channel",
 		Long: `Send a test message to each channel, or to the named one, and call each heartbeat. Every node that
 may send to a channel tries it, so the channel gets one message from each. With --node, only that
-node tries.
+node tries. With Webhook/NAME in place of a channel, the nodes send a test event to that webhook.
 
 "accepted" means that the service has taken the message. Teams and mail hosts can still drop it
 afterwards, so look whether it has arrived.

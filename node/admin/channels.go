@@ -41,6 +41,9 @@ func (c *channelService) ListChannels(ctx context.Context, req *channelv1.ListCh
 
 // TestChannels has this node try the channels, and on request all nodes.
 func (c *channelService) TestChannels(ctx context.Context, req *channelv1.TestChannelsRequest) (*channelv1.TestChannelsResponse, error) {
+	if name := directory.TrimKind(directory.KindWebhook, req.GetName()); name != req.GetName() {
+		return c.testWebhook(ctx, name, req.GetAllNodes())
+	}
 	name := directory.TrimKind(directory.KindChannel, req.GetName())
 	if name != "" && !c.exists(name) {
 		return nil, status.Errorf(codes.NotFound, "no Channel is called %q; `postroadctl get Channel` lists them", name)

@@ -97,10 +97,12 @@ type Config struct {
 	Probes    Probes
 	Examiner  Examiner
 	Channels  Channels
-	Notices   Notices
-	Trust     Trust
-	Recovery  Recovery
-	Logger    *zap.Logger
+	// TestWebhook sends a test event to the Webhook of that name.
+	TestWebhook func(ctx context.Context, name string) []*channelv1.ChannelResult
+	Notices     Notices
+	Trust       Trust
+	Recovery    Recovery
+	Logger      *zap.Logger
 }
 
 // Server is the API of one node.

@@ -12,7 +12,6 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	netsmtp "net/smtp"
 	"os"
 	"slices"
 	"strings"
@@ -21,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
 	standard "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	within = 2 * time.Minute
+	within = time.Minute
 	secret = "whsec_c2VjcmV0IG9mIHRoZSBzaG9wLCBmb3IgdGVzdHMgb25seQ=="
 	sender = "shop@example.test"
 )
@@ -137,7 +137,15 @@ func start(t *testing.T) *world {
 }
 
 func (w *world) send(id string, to ...string) error {
-	return netsmtp.SendMail(w.paris, netsmtp.PlainAuth("", "shop", "secret-of-the-shop", "127.0.0.1"), sender, to, []byte(harness.Letter(sender, to[0], id, "text")))
+	c, err := smtp.Dial(w.paris)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := c.Auth(sasl.NewPlainClient("", "shop", "secret-of-the-shop")); err != nil {
+		return err
+	}
+	return c.SendMail(sender, to, strings.NewReader(harness.Letter(sender, to[0], id, "text")))
 }
 
 // hears waits until the events of a message are exactly these, and returns the ID that all of them have.
@@ -176,7 +184,7 @@ func (w *world) act(t *testing.T, verb, messageID string, flags ...string) {
 		}
 		return nil
 	})
-	w.Ctl(append([]string{"message", verb, "--yes", id}, flags...)...).OK(t)
+	w.Ctl(append([]string{"message", verb, "--yes", "--all-nodes", id}, flags...)...).OK(t)
 }
 
 func TestWebhooks(t *testing.T) {
@@ -207,19 +215,23 @@ func TestWebhooks(t *testing.T) {
 		harness.Must(t, w.Ctl("doctor", "--check", "webhook-unusable").Says(1, "Webhook/shop", "does not exist"))
 		harness.Must(t, os.Rename(w.secretFile+".away", w.secretFile))
 		w.Ctl("doctor", "--check", "webhook-unusable").OK(t)
+		w.Ctl("notify", "test", "Webhook/shop").OK(t)
+		if tests := w.of(""); len(tests) != 3 || tests[0].Type != "webhook.test" {
+			t.Errorf("the three nodes have sent %v", tests)
+		}
 	})
 	t.Run("no connection", func(t *testing.T) {
 		w.hears(t, "waits@shop", "accepted a@down.test", "deferred a@down.test network")
 	})
 	t.Run("killed under load", w.killed)
 	t.Run("taken over", func(t *testing.T) {
-		harness.Shows(t, within, w.Prints("node", "list", "-o", "json"), `"connected": true`)
 		harness.Must(t, w.send("audit-2@shop", "a@outside.test"))
-		w.hears(t, "audit-2@shop", "accepted a@outside.test", "held a@outside.test")
+		id := w.hears(t, "audit-2@shop", "accepted a@outside.test", "held a@outside.test")
+		harness.Shows(t, within, w.Metrics("paris"), "postroad_second_copy_copied_messages 1\n", "postroad_second_copy_missing_messages 0\n")
 		w.Kill("paris")
 		w.Await(within, "node", "takeover", "paris", "--yes")
 		w.act(t, "thaw", "audit-2@shop")
-		harness.Eventually(t, within, func() error { return harness.Contains(fmt.Sprint(w.of("audit-2@shop")), "message.delivered") })
+		harness.Shows(t, within, func() string { return fmt.Sprint(w.of("audit-2@shop")) }, "message.delivered {"+id)
 	})
 }
 

@@ -120,7 +120,7 @@ func certificateTable(n *nodev1.StatusResponse, now time.Time) table {
 func webhookTable(all []*nodev1.WebhookStatus) table {
 	v := view.NewTable("WEBHOOK", "BACKLOG", "SENT", "DROPPED", "LAST ERROR")
 	for _, w := range all {
-		v.Add(w.GetName(), thousands(w.GetBacklog()), thousands(w.GetSent()), thousands(w.GetDropped()), view.Dash(w.GetLastError()))
+		v.Add(w.GetName(), view.Thousands(w.GetBacklog()), view.Thousands(w.GetSent()), view.Thousands(w.GetDropped()), view.Dash(w.GetLastError()))
 	}
 	return plainTable(v)
 }

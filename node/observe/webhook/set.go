@@ -17,6 +17,7 @@ import (
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
+	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -226,13 +227,20 @@ func (s *Set) purge(ctx context.Context) (err error) {
 }
 
 // Test sends a test event to a webhook, past its backlog. If the receiver takes it, the backlog is tried again at once.
-func (s *Set) Test(ctx context.Context, w directory.Webhook) error {
-	err := s.c.request(ctx, w.Spec, "evt_test_"+rand.Text(), encode("webhook.test", time.Now(), data{Server: s.c.Server}))
-	if err != nil {
-		return failureOf(err)
+func (s *Set) Test(ctx context.Context, name string) (results []*channelv1.ChannelResult) {
+	for _, h := range s.all() {
+		w := h.settings.Load()
+		if w.Name != name {
+			continue
+		}
+		r := &channelv1.ChannelResult{Channel: directory.KindWebhook + "/" + name, Type: "events", Node: s.c.Server, AttemptedUnixMs: time.Now().UnixMilli()}
+		if why := failureOf(s.c.request(ctx, w.Spec, "evt_test_"+rand.Text(), encode("webhook.test", time.Now(), data{Server: s.c.Server}))); why != nil {
+			r.Outcome, r.Reason, r.Cure = channelv1.Outcome_OUTCOME_FAILED, why.Text, why.Cure
+		} else {
+			r.Outcome = channelv1.Outcome_OUTCOME_ACCEPTED
+			h.retryNow()
+		}
+		results = append(results, r)
 	}
-	if h := s.senderOf(notePrefix + string(w.GUID[:])); h != nil {
-		h.retryNow()
-	}
-	return nil
+	return results
 }

@@ -184,7 +184,8 @@ func (x *ListChannelsResponse) GetMissing() map[string]string {
 // TestChannelsRequest selects the channels and the nodes.
 type TestChannelsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only this channel is tried. Without a name, all channels are tried.
+	// Only this channel is tried. Without a name, all channels are tried. "Webhook/NAME" sends a test
+	// event to that Webhook instead.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The node has the other nodes try too.
 	AllNodes      bool `protobuf:"varint,2,opt,name=all_nodes,json=allNodes,proto3" json:"all_nodes,omitempty"`

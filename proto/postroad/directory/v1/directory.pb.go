@@ -1516,6 +1516,71 @@ func (MailRuleAction) EnumDescriptor() ([]byte, []int) {
 	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
+// What has happened to a recipient of a message.
+type WebhookEvent int32
+
+const (
+	// No type is set.
+	WebhookEvent_WEBHOOK_EVENT_UNSPECIFIED WebhookEvent = 0
+	// The message has entered the organisation.
+	WebhookEvent_WEBHOOK_EVENT_ACCEPTED WebhookEvent = 1
+	// The message could not be delivered for now, and will be tried again.
+	WebhookEvent_WEBHOOK_EVENT_DEFERRED WebhookEvent = 2
+	// The message is in a mailbox, or a host outside the organisation has taken it.
+	WebhookEvent_WEBHOOK_EVENT_DELIVERED WebhookEvent = 3
+	// The message was refused, has expired or was deleted.
+	WebhookEvent_WEBHOOK_EVENT_BOUNCED WebhookEvent = 4
+	// A rule, a filter or an administrator has stopped the message.
+	WebhookEvent_WEBHOOK_EVENT_HELD WebhookEvent = 5
+)
+
+// Enum value maps for WebhookEvent.
+var (
+	WebhookEvent_name = map[int32]string{
+		0: "WEBHOOK_EVENT_UNSPECIFIED",
+		1: "WEBHOOK_EVENT_ACCEPTED",
+		2: "WEBHOOK_EVENT_DEFERRED",
+		3: "WEBHOOK_EVENT_DELIVERED",
+		4: "WEBHOOK_EVENT_BOUNCED",
+		5: "WEBHOOK_EVENT_HELD",
+	}
+	WebhookEvent_value = map[string]int32{
+		"WEBHOOK_EVENT_UNSPECIFIED": 0,
+		"WEBHOOK_EVENT_ACCEPTED":    1,
+		"WEBHOOK_EVENT_DEFERRED":    2,
+		"WEBHOOK_EVENT_DELIVERED":   3,
+		"WEBHOOK_EVENT_BOUNCED":     4,
+		"WEBHOOK_EVENT_HELD":        5,
+	}
+)
+
+func (x WebhookEvent) Enum() *WebhookEvent {
+	p := new(WebhookEvent)
+	*p = x
+	return p
+}
+
+func (x WebhookEvent) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (WebhookEvent) Descriptor() protoreflect.EnumDescriptor {
+	return file_postroad_directory_v1_directory_proto_enumTypes[26].Descriptor()
+}
+
+func (WebhookEvent) Type() protoreflect.EnumType {
+	return &file_postroad_directory_v1_directory_proto_enumTypes[26]
+}
+
+func (x WebhookEvent) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use WebhookEvent.Descriptor instead.
+func (WebhookEvent) EnumDescriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{26}
+}
+
 // The fields that every object has.
 type Metadata struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1741,6 +1806,7 @@ type Object struct {
 	//	*Object_DkimKey
 	//	*Object_Srs
 	//	*Object_Channel
+	//	*Object_Webhook
 	Spec          isObject_Spec `protobuf_oneof:"spec"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1952,6 +2018,15 @@ func (x *Object) GetChannel() *Channel {
 	return nil
 }
 
+func (x *Object) GetWebhook() *Webhook {
+	if x != nil {
+		if x, ok := x.Spec.(*Object_Webhook); ok {
+			return x.Webhook
+		}
+	}
+	return nil
+}
+
 type isObject_Spec interface {
 	isObject_Spec()
 }
@@ -2028,6 +2103,10 @@ type Object_Channel struct {
 	Channel *Channel `protobuf:"bytes,27,opt,name=channel,proto3,oneof"`
 }
 
+type Object_Webhook struct {
+	Webhook *Webhook `protobuf:"bytes,29,opt,name=webhook,proto3,oneof"`
+}
+
 func (*Object_Organization) isObject_Spec() {}
 
 func (*Object_RoutingGroup) isObject_Spec() {}
@@ -2063,6 +2142,8 @@ func (*Object_DkimKey) isObject_Spec() {}
 func (*Object_Srs) isObject_Spec() {}
 
 func (*Object_Channel) isObject_Spec() {}
+
+func (*Object_Webhook) isObject_Spec() {}
 
 // The settings that apply to all servers of the organisation. There is exactly one Organization.
 // Example: {postmaster: postmaster@example.test, maxMessageSize: 50MiB}.
@@ -10260,6 +10341,98 @@ func (x *HeaderEdit) GetValue() string {
 	return ""
 }
 
+// A program that is told by HTTP what becomes of mail. Requests are signed as the Standard Webhooks
+// specification says, and each event arrives at least once.
+// Example: {url: "https://shop.example.test/hooks/mail", secretFiles: [/etc/postroad/shop.secret]}.
+type Webhook struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The URL that gets one POST request for each event. Everybody who may read the configuration
+	// sees it, so a URL with a password or a query belongs into urlFile.
+	// Default: none. Example: https://shop.example.test/hooks/mail.
+	Url string `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
+	// The file that holds the URL, in place of url. Each server needs the file.
+	// Default: none. Example: /etc/postroad/shop.url.
+	UrlFile string `protobuf:"bytes,2,opt,name=url_file,json=urlFile,proto3" json:"url_file,omitempty"`
+	// The files that hold the signing secrets, each "whsec_" and at least 24 bytes in base64. Each
+	// server needs the files. Requests are signed with all of them, so that a secret can be replaced.
+	// Required. Range: 1 to 4 files. Example: [/etc/postroad/shop.secret].
+	SecretFiles []string `protobuf:"bytes,3,rep,name=secret_files,json=secretFiles,proto3" json:"secret_files,omitempty"`
+	// A condition that selects the mail, with the fields account, sender, recipient, message-id,
+	// submitter, virtualserver, client, authentication, priority and size.
+	// Default: all mail. Example: account = shop.
+	Filter string `protobuf:"bytes,4,opt,name=filter,proto3" json:"filter,omitempty"`
+	// The types of events that are sent.
+	// Default: all types. Example: [delivered, bounced].
+	Events        []WebhookEvent `protobuf:"varint,5,rep,packed,name=events,proto3,enum=postroad.directory.v1.WebhookEvent" json:"events,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Webhook) Reset() {
+	*x = Webhook{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Webhook) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Webhook) ProtoMessage() {}
+
+func (x *Webhook) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
+func (*Webhook) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *Webhook) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *Webhook) GetUrlFile() string {
+	if x != nil {
+		return x.UrlFile
+	}
+	return ""
+}
+
+func (x *Webhook) GetSecretFiles() []string {
+	if x != nil {
+		return x.SecretFiles
+	}
+	return nil
+}
+
+func (x *Webhook) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
+func (x *Webhook) GetEvents() []WebhookEvent {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
 // An LDAP directory, such as Active Directory, from which recipients are imported and kept up to
 // date.
 // Example: {urls: ["ldaps://dc1.corp.example"], bases: ["DC=corp,DC=example"]}.
@@ -10332,7 +10505,7 @@ type DirectorySource struct {
 
 func (x *DirectorySource) Reset() {
 	*x = DirectorySource{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10344,7 +10517,7 @@ func (x *DirectorySource) String() string {
 func (*DirectorySource) ProtoMessage() {}
 
 func (x *DirectorySource) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10357,7 +10530,7 @@ func (x *DirectorySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySource.ProtoReflect.Descriptor instead.
 func (*DirectorySource) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DirectorySource) GetUrls() []string {
@@ -10504,7 +10677,7 @@ type HomeServerRule struct {
 
 func (x *HomeServerRule) Reset() {
 	*x = HomeServerRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10516,7 +10689,7 @@ func (x *HomeServerRule) String() string {
 func (*HomeServerRule) ProtoMessage() {}
 
 func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10529,7 +10702,7 @@ func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeServerRule.ProtoReflect.Descriptor instead.
 func (*HomeServerRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *HomeServerRule) GetFilter() string {
@@ -10566,8 +10739,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x0e\n" +
 	"\x02dn\x18\x03 \x01(\tR\x02dn\x12\x16\n" +
 	"\x06edited\x18\x04 \x03(\tR\x06edited\x12\x18\n" +
-	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xe9\n" +
-	"\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xa5\v\n" +
 	"\x06Object\x12;\n" +
 	"\bmetadata\x18\x01 \x01(\v2\x1f.postroad.directory.v1.MetadataR\bmetadata\x12I\n" +
 	"\forganization\x18\n" +
@@ -10588,7 +10760,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x10directory_source\x18\x18 \x01(\v2&.postroad.directory.v1.DirectorySourceH\x00R\x0fdirectorySource\x12;\n" +
 	"\bdkim_key\x18\x19 \x01(\v2\x1e.postroad.directory.v1.DKIMKeyH\x00R\adkimKey\x12.\n" +
 	"\x03srs\x18\x1a \x01(\v2\x1a.postroad.directory.v1.SRSH\x00R\x03srs\x12:\n" +
-	"\achannel\x18\x1b \x01(\v2\x1e.postroad.directory.v1.ChannelH\x00R\achannelB\x06\n" +
+	"\achannel\x18\x1b \x01(\v2\x1e.postroad.directory.v1.ChannelH\x00R\achannel\x12:\n" +
+	"\awebhook\x18\x1d \x01(\v2\x1e.postroad.directory.v1.WebhookH\x00R\awebhookB\x06\n" +
 	"\x04spec\"\x92\x06\n" +
 	"\fOrganization\x12\x1e\n" +
 	"\n" +
@@ -11264,7 +11437,13 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\areplace\x18\x02 \x01(\tR\areplace\x12\x16\n" +
 	"\x06remove\x18\x03 \x01(\tR\x06remove\x12\x18\n" +
 	"\apattern\x18\x04 \x01(\tR\apattern\x12\x14\n" +
-	"\x05value\x18\x05 \x01(\tR\x05value\"\xd5\x05\n" +
+	"\x05value\x18\x05 \x01(\tR\x05value\"\xae\x01\n" +
+	"\aWebhook\x12\x10\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x19\n" +
+	"\burl_file\x18\x02 \x01(\tR\aurlFile\x12!\n" +
+	"\fsecret_files\x18\x03 \x03(\tR\vsecretFiles\x12\x16\n" +
+	"\x06filter\x18\x04 \x01(\tR\x06filter\x12;\n" +
+	"\x06events\x18\x05 \x03(\x0e2#.postroad.directory.v1.WebhookEventR\x06events\"\xd5\x05\n" +
 	"\x0fDirectorySource\x12\x12\n" +
 	"\x04urls\x18\x01 \x03(\tR\x04urls\x12\x17\n" +
 	"\aca_file\x18\x02 \x01(\tR\x06caFile\x12\x1c\n" +
@@ -11421,7 +11600,14 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x18MAIL_RULE_ACTION_JOURNAL\x10\x04\x12\x1c\n" +
 	"\x18MAIL_RULE_ACTION_DISCARD\x10\x05\x12\x1b\n" +
 	"\x17MAIL_RULE_ACTION_REFUSE\x10\x06\x12\x1c\n" +
-	"\x18MAIL_RULE_ACTION_REWRITE\x10\aBFZDgithub.com/postroad/postroad/proto/postroad/directory/v1;directoryv1b\x06proto3"
+	"\x18MAIL_RULE_ACTION_REWRITE\x10\a*\xb5\x01\n" +
+	"\fWebhookEvent\x12\x1d\n" +
+	"\x19WEBHOOK_EVENT_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16WEBHOOK_EVENT_ACCEPTED\x10\x01\x12\x1a\n" +
+	"\x16WEBHOOK_EVENT_DEFERRED\x10\x02\x12\x1b\n" +
+	"\x17WEBHOOK_EVENT_DELIVERED\x10\x03\x12\x19\n" +
+	"\x15WEBHOOK_EVENT_BOUNCED\x10\x04\x12\x16\n" +
+	"\x12WEBHOOK_EVENT_HELD\x10\x05BFZDgithub.com/postroad/postroad/proto/postroad/directory/v1;directoryv1b\x06proto3"
 
 var (
 	file_postroad_directory_v1_directory_proto_rawDescOnce sync.Once
@@ -11435,8 +11621,8 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 	return file_postroad_directory_v1_directory_proto_rawDescData
 }
 
-var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 84)
+var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 27)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(Security)(0),                   // 0: postroad.directory.v1.Security
 	(SecondCopyMode)(0),             // 1: postroad.directory.v1.SecondCopyMode
@@ -11464,291 +11650,295 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(ChannelType)(0),                // 23: postroad.directory.v1.ChannelType
 	(RewriteStage)(0),               // 24: postroad.directory.v1.RewriteStage
 	(MailRuleAction)(0),             // 25: postroad.directory.v1.MailRuleAction
-	(*Metadata)(nil),                // 26: postroad.directory.v1.Metadata
-	(*Provenance)(nil),              // 27: postroad.directory.v1.Provenance
-	(*Object)(nil),                  // 28: postroad.directory.v1.Object
-	(*Organization)(nil),            // 29: postroad.directory.v1.Organization
-	(*FailedMail)(nil),              // 30: postroad.directory.v1.FailedMail
-	(*Tracking)(nil),                // 31: postroad.directory.v1.Tracking
-	(*SecondCopy)(nil),              // 32: postroad.directory.v1.SecondCopy
-	(*ReportLimits)(nil),            // 33: postroad.directory.v1.ReportLimits
-	(*LinkStateTimings)(nil),        // 34: postroad.directory.v1.LinkStateTimings
-	(*RoutingGroup)(nil),            // 35: postroad.directory.v1.RoutingGroup
-	(*BackPressure)(nil),            // 36: postroad.directory.v1.BackPressure
-	(*Server)(nil),                  // 37: postroad.directory.v1.Server
-	(*LocalSender)(nil),             // 38: postroad.directory.v1.LocalSender
-	(*ServerOutbound)(nil),          // 39: postroad.directory.v1.ServerOutbound
-	(*DrainNote)(nil),               // 40: postroad.directory.v1.DrainNote
-	(*LocalDelivery)(nil),           // 41: postroad.directory.v1.LocalDelivery
-	(*Maildir)(nil),                 // 42: postroad.directory.v1.Maildir
-	(*LMTP)(nil),                    // 43: postroad.directory.v1.LMTP
-	(*VirtualServer)(nil),           // 44: postroad.directory.v1.VirtualServer
-	(*OldDevices)(nil),              // 45: postroad.directory.v1.OldDevices
-	(*RateLimit)(nil),               // 46: postroad.directory.v1.RateLimit
-	(*ConnectionControl)(nil),       // 47: postroad.directory.v1.ConnectionControl
-	(*ProtocolPolicy)(nil),          // 48: postroad.directory.v1.ProtocolPolicy
-	(*SenderPolicy)(nil),            // 49: postroad.directory.v1.SenderPolicy
-	(*SenderAuthentication)(nil),    // 50: postroad.directory.v1.SenderAuthentication
-	(*RecipientFilter)(nil),         // 51: postroad.directory.v1.RecipientFilter
-	(*FilterUse)(nil),               // 52: postroad.directory.v1.FilterUse
-	(*BlockLists)(nil),              // 53: postroad.directory.v1.BlockLists
-	(*BlockList)(nil),               // 54: postroad.directory.v1.BlockList
-	(*Milter)(nil),                  // 55: postroad.directory.v1.Milter
-	(*MilterTimeouts)(nil),          // 56: postroad.directory.v1.MilterTimeouts
-	(*ProtocolLog)(nil),             // 57: postroad.directory.v1.ProtocolLog
-	(*DisplayNames)(nil),            // 58: postroad.directory.v1.DisplayNames
-	(*ServerTLS)(nil),               // 59: postroad.directory.v1.ServerTLS
-	(*ACME)(nil),                    // 60: postroad.directory.v1.ACME
-	(*DNSUpdate)(nil),               // 61: postroad.directory.v1.DNSUpdate
-	(*CertificateFiles)(nil),        // 62: postroad.directory.v1.CertificateFiles
-	(*ServerAuthentication)(nil),    // 63: postroad.directory.v1.ServerAuthentication
-	(*LDAPAuthentication)(nil),      // 64: postroad.directory.v1.LDAPAuthentication
-	(*RelayPolicy)(nil),             // 65: postroad.directory.v1.RelayPolicy
-	(*InboundLimits)(nil),           // 66: postroad.directory.v1.InboundLimits
-	(*RetryClock)(nil),              // 67: postroad.directory.v1.RetryClock
-	(*PriorityTimes)(nil),           // 68: postroad.directory.v1.PriorityTimes
-	(*Outbound)(nil),                // 69: postroad.directory.v1.Outbound
-	(*OutboundTimeouts)(nil),        // 70: postroad.directory.v1.OutboundTimeouts
-	(*SiteLimits)(nil),              // 71: postroad.directory.v1.SiteLimits
-	(*Detection)(nil),               // 72: postroad.directory.v1.Detection
-	(*Damping)(nil),                 // 73: postroad.directory.v1.Damping
-	(*Restrictions)(nil),            // 74: postroad.directory.v1.Restrictions
-	(*BridgeheadWeight)(nil),        // 75: postroad.directory.v1.BridgeheadWeight
-	(*BridgeheadVirtualServer)(nil), // 76: postroad.directory.v1.BridgeheadVirtualServer
-	(*RoutingGroupConnector)(nil),   // 77: postroad.directory.v1.RoutingGroupConnector
-	(*AddressSpace)(nil),            // 78: postroad.directory.v1.AddressSpace
-	(*SMTPConnector)(nil),           // 79: postroad.directory.v1.SMTPConnector
-	(*ClientCertificate)(nil),       // 80: postroad.directory.v1.ClientCertificate
-	(*ConnectorLimits)(nil),         // 81: postroad.directory.v1.ConnectorLimits
-	(*SmartHostWeight)(nil),         // 82: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 83: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 84: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 85: postroad.directory.v1.OutboundCredentials
-	(*OAuth)(nil),                   // 86: postroad.directory.v1.OAuth
-	(*ForeignConnector)(nil),        // 87: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 88: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 89: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 90: postroad.directory.v1.Recipient
-	(*Person)(nil),                  // 91: postroad.directory.v1.Person
-	(*RecipientRestrictions)(nil),   // 92: postroad.directory.v1.RecipientRestrictions
-	(*Mailbox)(nil),                 // 93: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 94: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 95: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 96: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 97: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 98: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 99: postroad.directory.v1.Account
-	(*ScramKeys)(nil),               // 100: postroad.directory.v1.ScramKeys
-	(*DKIMKey)(nil),                 // 101: postroad.directory.v1.DKIMKey
-	(*SRS)(nil),                     // 102: postroad.directory.v1.SRS
-	(*Channel)(nil),                 // 103: postroad.directory.v1.Channel
-	(*Schedule)(nil),                // 104: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 105: postroad.directory.v1.MailRule
-	(*AddressRewrite)(nil),          // 106: postroad.directory.v1.AddressRewrite
-	(*HeaderEdit)(nil),              // 107: postroad.directory.v1.HeaderEdit
-	(*DirectorySource)(nil),         // 108: postroad.directory.v1.DirectorySource
-	(*HomeServerRule)(nil),          // 109: postroad.directory.v1.HomeServerRule
-	(*durationpb.Duration)(nil),     // 110: google.protobuf.Duration
+	(WebhookEvent)(0),               // 26: postroad.directory.v1.WebhookEvent
+	(*Metadata)(nil),                // 27: postroad.directory.v1.Metadata
+	(*Provenance)(nil),              // 28: postroad.directory.v1.Provenance
+	(*Object)(nil),                  // 29: postroad.directory.v1.Object
+	(*Organization)(nil),            // 30: postroad.directory.v1.Organization
+	(*FailedMail)(nil),              // 31: postroad.directory.v1.FailedMail
+	(*Tracking)(nil),                // 32: postroad.directory.v1.Tracking
+	(*SecondCopy)(nil),              // 33: postroad.directory.v1.SecondCopy
+	(*ReportLimits)(nil),            // 34: postroad.directory.v1.ReportLimits
+	(*LinkStateTimings)(nil),        // 35: postroad.directory.v1.LinkStateTimings
+	(*RoutingGroup)(nil),            // 36: postroad.directory.v1.RoutingGroup
+	(*BackPressure)(nil),            // 37: postroad.directory.v1.BackPressure
+	(*Server)(nil),                  // 38: postroad.directory.v1.Server
+	(*LocalSender)(nil),             // 39: postroad.directory.v1.LocalSender
+	(*ServerOutbound)(nil),          // 40: postroad.directory.v1.ServerOutbound
+	(*DrainNote)(nil),               // 41: postroad.directory.v1.DrainNote
+	(*LocalDelivery)(nil),           // 42: postroad.directory.v1.LocalDelivery
+	(*Maildir)(nil),                 // 43: postroad.directory.v1.Maildir
+	(*LMTP)(nil),                    // 44: postroad.directory.v1.LMTP
+	(*VirtualServer)(nil),           // 45: postroad.directory.v1.VirtualServer
+	(*OldDevices)(nil),              // 46: postroad.directory.v1.OldDevices
+	(*RateLimit)(nil),               // 47: postroad.directory.v1.RateLimit
+	(*ConnectionControl)(nil),       // 48: postroad.directory.v1.ConnectionControl
+	(*ProtocolPolicy)(nil),          // 49: postroad.directory.v1.ProtocolPolicy
+	(*SenderPolicy)(nil),            // 50: postroad.directory.v1.SenderPolicy
+	(*SenderAuthentication)(nil),    // 51: postroad.directory.v1.SenderAuthentication
+	(*RecipientFilter)(nil),         // 52: postroad.directory.v1.RecipientFilter
+	(*FilterUse)(nil),               // 53: postroad.directory.v1.FilterUse
+	(*BlockLists)(nil),              // 54: postroad.directory.v1.BlockLists
+	(*BlockList)(nil),               // 55: postroad.directory.v1.BlockList
+	(*Milter)(nil),                  // 56: postroad.directory.v1.Milter
+	(*MilterTimeouts)(nil),          // 57: postroad.directory.v1.MilterTimeouts
+	(*ProtocolLog)(nil),             // 58: postroad.directory.v1.ProtocolLog
+	(*DisplayNames)(nil),            // 59: postroad.directory.v1.DisplayNames
+	(*ServerTLS)(nil),               // 60: postroad.directory.v1.ServerTLS
+	(*ACME)(nil),                    // 61: postroad.directory.v1.ACME
+	(*DNSUpdate)(nil),               // 62: postroad.directory.v1.DNSUpdate
+	(*CertificateFiles)(nil),        // 63: postroad.directory.v1.CertificateFiles
+	(*ServerAuthentication)(nil),    // 64: postroad.directory.v1.ServerAuthentication
+	(*LDAPAuthentication)(nil),      // 65: postroad.directory.v1.LDAPAuthentication
+	(*RelayPolicy)(nil),             // 66: postroad.directory.v1.RelayPolicy
+	(*InboundLimits)(nil),           // 67: postroad.directory.v1.InboundLimits
+	(*RetryClock)(nil),              // 68: postroad.directory.v1.RetryClock
+	(*PriorityTimes)(nil),           // 69: postroad.directory.v1.PriorityTimes
+	(*Outbound)(nil),                // 70: postroad.directory.v1.Outbound
+	(*OutboundTimeouts)(nil),        // 71: postroad.directory.v1.OutboundTimeouts
+	(*SiteLimits)(nil),              // 72: postroad.directory.v1.SiteLimits
+	(*Detection)(nil),               // 73: postroad.directory.v1.Detection
+	(*Damping)(nil),                 // 74: postroad.directory.v1.Damping
+	(*Restrictions)(nil),            // 75: postroad.directory.v1.Restrictions
+	(*BridgeheadWeight)(nil),        // 76: postroad.directory.v1.BridgeheadWeight
+	(*BridgeheadVirtualServer)(nil), // 77: postroad.directory.v1.BridgeheadVirtualServer
+	(*RoutingGroupConnector)(nil),   // 78: postroad.directory.v1.RoutingGroupConnector
+	(*AddressSpace)(nil),            // 79: postroad.directory.v1.AddressSpace
+	(*SMTPConnector)(nil),           // 80: postroad.directory.v1.SMTPConnector
+	(*ClientCertificate)(nil),       // 81: postroad.directory.v1.ClientCertificate
+	(*ConnectorLimits)(nil),         // 82: postroad.directory.v1.ConnectorLimits
+	(*SmartHostWeight)(nil),         // 83: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 84: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 85: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 86: postroad.directory.v1.OutboundCredentials
+	(*OAuth)(nil),                   // 87: postroad.directory.v1.OAuth
+	(*ForeignConnector)(nil),        // 88: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 89: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 90: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 91: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 92: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 93: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 94: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 95: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 96: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 97: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 98: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 99: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 100: postroad.directory.v1.Account
+	(*ScramKeys)(nil),               // 101: postroad.directory.v1.ScramKeys
+	(*DKIMKey)(nil),                 // 102: postroad.directory.v1.DKIMKey
+	(*SRS)(nil),                     // 103: postroad.directory.v1.SRS
+	(*Channel)(nil),                 // 104: postroad.directory.v1.Channel
+	(*Schedule)(nil),                // 105: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 106: postroad.directory.v1.MailRule
+	(*AddressRewrite)(nil),          // 107: postroad.directory.v1.AddressRewrite
+	(*HeaderEdit)(nil),              // 108: postroad.directory.v1.HeaderEdit
+	(*Webhook)(nil),                 // 109: postroad.directory.v1.Webhook
+	(*DirectorySource)(nil),         // 110: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 111: postroad.directory.v1.HomeServerRule
+	(*durationpb.Duration)(nil),     // 112: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
-	27,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
-	26,  // 1: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
-	29,  // 2: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
-	35,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
-	37,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
-	44,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
-	77,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
-	79,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	87,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	88,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	90,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	97,  // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	98,  // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	99,  // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	104, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	105, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	108, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
-	101, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
-	102, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
-	103, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
-	34,  // 20: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
-	33,  // 21: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
-	32,  // 22: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	110, // 23: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
-	31,  // 24: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
-	0,   // 25: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
-	110, // 26: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
-	30,  // 27: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
-	110, // 28: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
-	110, // 29: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
-	1,   // 30: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
-	110, // 31: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
-	110, // 32: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	110, // 33: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	110, // 34: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	110, // 35: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	110, // 36: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
-	32,  // 37: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	41,  // 38: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
-	2,   // 39: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
-	39,  // 40: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
-	36,  // 41: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
-	40,  // 42: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
-	38,  // 43: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
-	42,  // 44: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
-	43,  // 45: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	59,  // 46: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	63,  // 47: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	65,  // 48: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	66,  // 49: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	67,  // 50: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	69,  // 51: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
-	5,   // 52: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
-	6,   // 53: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	47,  // 54: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	48,  // 55: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	49,  // 56: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	50,  // 57: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
-	51,  // 58: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	52,  // 59: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	53,  // 60: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	57,  // 61: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	58,  // 62: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	55,  // 63: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
-	32,  // 64: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	45,  // 65: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
-	46,  // 66: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
-	3,   // 67: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	110, // 68: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	4,   // 69: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
-	7,   // 70: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	7,   // 71: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	110, // 72: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	110, // 73: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	8,   // 74: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	110, // 75: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	110, // 76: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	54,  // 77: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	110, // 78: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	56,  // 79: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	9,   // 80: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	110, // 81: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	110, // 82: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	110, // 83: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	10,  // 84: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	62,  // 85: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	60,  // 86: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	61,  // 87: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	64,  // 88: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	11,  // 89: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	110, // 90: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	110, // 91: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	110, // 92: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	110, // 93: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	110, // 94: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	110, // 95: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	110, // 96: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	110, // 97: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	110, // 98: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	110, // 99: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	110, // 100: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	110, // 101: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	110, // 102: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	110, // 103: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	68,  // 104: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	68,  // 105: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	110, // 106: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	110, // 107: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	110, // 108: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	12,  // 109: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	70,  // 110: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	71,  // 111: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	85,  // 112: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	110, // 113: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	110, // 114: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	110, // 115: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	110, // 116: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	110, // 117: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	110, // 118: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	110, // 119: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	110, // 120: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	110, // 121: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	73,  // 122: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	110, // 123: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	110, // 124: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	110, // 125: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	74,  // 126: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	72,  // 127: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	14,  // 128: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 129: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	40,  // 130: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 131: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	75,  // 132: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	76,  // 133: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	15,  // 134: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	78,  // 135: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	16,  // 136: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	84,  // 137: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	74,  // 138: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	72,  // 139: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	14,  // 140: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	17,  // 141: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	12,  // 142: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	85,  // 143: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 144: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	40,  // 145: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 146: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	75,  // 147: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	76,  // 148: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	83,  // 149: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	55,  // 150: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	19,  // 151: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	82,  // 152: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	18,  // 153: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	80,  // 154: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	81,  // 155: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	20,  // 156: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	85,  // 157: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	110, // 158: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	86,  // 159: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	78,  // 160: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	16,  // 161: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	43,  // 162: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	74,  // 163: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	72,  // 164: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 165: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	40,  // 166: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 167: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	75,  // 168: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	76,  // 169: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	55,  // 170: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	14,  // 171: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	17,  // 172: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	89,  // 173: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	93,  // 174: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	95,  // 175: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	96,  // 176: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	91,  // 177: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	92,  // 178: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	94,  // 179: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	21,  // 180: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	100, // 181: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	22,  // 182: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	23,  // 183: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	25,  // 184: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	24,  // 185: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	106, // 186: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	107, // 187: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	85,  // 188: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	109, // 189: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	110, // 190: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	110, // 191: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	110, // 192: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	193, // [193:193] is the sub-list for method output_type
-	193, // [193:193] is the sub-list for method input_type
-	193, // [193:193] is the sub-list for extension type_name
-	193, // [193:193] is the sub-list for extension extendee
-	0,   // [0:193] is the sub-list for field type_name
+	28,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
+	27,  // 1: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
+	30,  // 2: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
+	36,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
+	38,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
+	45,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
+	78,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
+	80,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
+	88,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	89,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	91,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	98,  // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	99,  // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	100, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	105, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	106, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	110, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	102, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
+	103, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
+	104, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
+	109, // 20: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
+	35,  // 21: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
+	34,  // 22: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
+	33,  // 23: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	112, // 24: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
+	32,  // 25: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
+	0,   // 26: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
+	112, // 27: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
+	31,  // 28: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
+	112, // 29: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
+	112, // 30: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
+	1,   // 31: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
+	112, // 32: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
+	112, // 33: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	112, // 34: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	112, // 35: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	112, // 36: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	112, // 37: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	33,  // 38: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	42,  // 39: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
+	2,   // 40: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
+	40,  // 41: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
+	37,  // 42: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
+	41,  // 43: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
+	39,  // 44: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
+	43,  // 45: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
+	44,  // 46: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
+	60,  // 47: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	64,  // 48: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	66,  // 49: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	67,  // 50: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	68,  // 51: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	70,  // 52: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	5,   // 53: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
+	6,   // 54: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
+	48,  // 55: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	49,  // 56: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	50,  // 57: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	51,  // 58: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
+	52,  // 59: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	53,  // 60: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	54,  // 61: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	58,  // 62: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	59,  // 63: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	56,  // 64: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	33,  // 65: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	46,  // 66: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
+	47,  // 67: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
+	3,   // 68: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
+	112, // 69: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	4,   // 70: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
+	7,   // 71: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	7,   // 72: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	112, // 73: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	112, // 74: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	8,   // 75: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
+	112, // 76: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	112, // 77: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	55,  // 78: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	112, // 79: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	57,  // 80: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	9,   // 81: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	112, // 82: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	112, // 83: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	112, // 84: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	10,  // 85: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	63,  // 86: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	61,  // 87: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	62,  // 88: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	65,  // 89: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	11,  // 90: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	112, // 91: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	112, // 92: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	112, // 93: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	112, // 94: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	112, // 95: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	112, // 96: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	112, // 97: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	112, // 98: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	112, // 99: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	112, // 100: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	112, // 101: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	112, // 102: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	112, // 103: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	112, // 104: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	69,  // 105: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	69,  // 106: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	112, // 107: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	112, // 108: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	112, // 109: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	12,  // 110: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	71,  // 111: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	72,  // 112: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	86,  // 113: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	112, // 114: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	112, // 115: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	112, // 116: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	112, // 117: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	112, // 118: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	112, // 119: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	112, // 120: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	112, // 121: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	112, // 122: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	74,  // 123: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	112, // 124: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	112, // 125: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	112, // 126: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	75,  // 127: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	73,  // 128: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	14,  // 129: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 130: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	41,  // 131: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	13,  // 132: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	76,  // 133: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	77,  // 134: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	15,  // 135: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	79,  // 136: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	16,  // 137: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	85,  // 138: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	75,  // 139: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	73,  // 140: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	14,  // 141: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	17,  // 142: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	12,  // 143: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	86,  // 144: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 145: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	41,  // 146: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	13,  // 147: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	76,  // 148: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	77,  // 149: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	84,  // 150: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	56,  // 151: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	19,  // 152: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	83,  // 153: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	18,  // 154: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	81,  // 155: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	82,  // 156: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	20,  // 157: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	86,  // 158: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	112, // 159: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	87,  // 160: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	79,  // 161: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	16,  // 162: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	44,  // 163: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	75,  // 164: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	73,  // 165: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 166: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	41,  // 167: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	13,  // 168: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	76,  // 169: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	77,  // 170: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	56,  // 171: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	14,  // 172: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	17,  // 173: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	90,  // 174: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	94,  // 175: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	96,  // 176: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	97,  // 177: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	92,  // 178: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	93,  // 179: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	95,  // 180: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	21,  // 181: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	101, // 182: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	22,  // 183: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	23,  // 184: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	25,  // 185: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	24,  // 186: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	107, // 187: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	108, // 188: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	26,  // 189: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	86,  // 190: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	111, // 191: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	112, // 192: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	112, // 193: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	112, // 194: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	195, // [195:195] is the sub-list for method output_type
+	195, // [195:195] is the sub-list for method input_type
+	195, // [195:195] is the sub-list for extension type_name
+	195, // [195:195] is the sub-list for extension extendee
+	0,   // [0:195] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -11775,6 +11965,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*Object_DkimKey)(nil),
 		(*Object_Srs)(nil),
 		(*Object_Channel)(nil),
+		(*Object_Webhook)(nil),
 	}
 	file_postroad_directory_v1_directory_proto_msgTypes[4].OneofWrappers = []any{}
 	file_postroad_directory_v1_directory_proto_msgTypes[15].OneofWrappers = []any{
@@ -11796,8 +11987,8 @@ func file_postroad_directory_v1_directory_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
-			NumEnums:      26,
-			NumMessages:   84,
+			NumEnums:      27,
+			NumMessages:   85,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
