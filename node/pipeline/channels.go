@@ -62,6 +62,7 @@ func (m noticeMailer) hop(to mail.Destination, class mail.Class, visited []mail.
 		if home, ok := m.p.Table.Node(to.Server, mail.GUID{}); ok {
 			return home
 		}
+		return mail.Hop{Kind: mail.HopUnreachable, Reason: "the server of the mailbox is down"}
 	}
 	return hop
 }

@@ -63,7 +63,7 @@ func (s *Sender) ways(ch directory.Channel) ([]Way, error) {
 		return nil, &post.Error{Text: line(err.Error(), 300), Cure: "correct the field to of the Channel"}
 	}
 	for _, w := range ways {
-		if w.Hop.Kind != mail.HopNode || w.Targets[0].Destination.Inside() {
+		if w.Hop.Kind != mail.HopNode || w.Targets[0].Destination.Place == mail.PlaceServer {
 			continue
 		}
 		err := &post.Error{
