@@ -18,7 +18,7 @@ const (
 	speed = 5
 	// hold is how long a failure must last at that speed before it is told.
 	hold     = 40 * time.Second / speed
-	patience = 3 * time.Minute
+	patience = 2 * time.Minute
 )
 
 func TestMain(m *testing.M) {
@@ -96,7 +96,7 @@ func TestSenderDiesTogetherWithEtcd(t *testing.T) {
 	other := nodes[(slices.Index(nodes, s.sender)+1)%len(nodes)]
 	etcd := s.Endpoints().Etcd.PID
 	command := strings.Split(strings.TrimSuffix(harness.ReadFile(t, fmt.Sprintf("/proc/%d/cmdline", etcd)), "\x00"), "\x00")
-	s.Kill(s.sender)
+	s.Terminate(s.Node(s.sender).PID) // `postroad up` would start a killed node again
 	s.Terminate(etcd)
 	for _, id := range []string{"one@example.org", "two@example.org"} {
 		harness.Must(t, s.Send(other, "pat@example.org", id, "Hello", s.sender+"@example.test"))
