@@ -160,6 +160,9 @@ func (c Config) ports(conf *directory.Configuration) (all []examine.Port) {
 		for _, binding := range directory.Bindings(v.Spec) {
 			all = append(all, examine.Port{Object: "VirtualServer/" + v.Name, Setting: "bindings of the virtual server", Address: binding})
 		}
+		for _, binding := range v.Spec.GetApi().GetBindings() {
+			all = append(all, examine.Port{Object: "VirtualServer/" + v.Name, Setting: "api.bindings of the virtual server", Address: binding})
+		}
 	}
 	return all
 }

@@ -277,6 +277,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 	if err != nil {
 		return err
 	}
+	pipe.FollowOrigin = a.FollowOrigin
 	p.add("smtp", func() { n.closeServers(pipe) })
 	p.port(func() { n.closeServers(pipe) })
 	if err := pipe.Servers.Start(); err != nil {

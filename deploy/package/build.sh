@@ -27,6 +27,7 @@ export VERSION ARCH SOURCE_DATE_EPOCH
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 install -t "$stage" "$PROGRAMS/postroad" "$PROGRAMS/postroadctl"
+install -m 644 -t "$stage" node/inbound/httpd/openapi.yaml
 ln -s "$root/deploy" "$stage/deploy"
 deploy/package/manual.sh "$stage/doc"
 install -m 644 deploy/debian/copyright "$stage/doc"

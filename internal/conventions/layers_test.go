@@ -53,7 +53,8 @@ var rules = []rule{
 	// The stages, in the order in which a message meets them. smtpd and vserver are one stage:
 	// the protocol, and the rules for it.
 	{pkg: "node/inbound/smtpd", imports: []string{"node/mail", "node/mail/dialog"}},
-	{pkg: "node/inbound/vserver", imports: []string{"filter", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
+	{pkg: "node/inbound/httpd", imports: []string{"node/inbound/smtpd", "node/mail", "node/mail/header", "proto/"}},
+	{pkg: "node/inbound/vserver", imports: []string{"filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/pickup", imports: []string{"node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
@@ -209,7 +210,7 @@ var rules = []rule{
 // owners are the only packages that may use gRPC, etcd and Pebble. The etcd client's
 // errors are gRPC's, and so are its redial settings.
 var owners = map[string][]string{
-	"google.golang.org/grpc": {"store/etcd/", "node/cluster/changes", "node/cluster/cutoff", "node/cluster/gossip", "node/cluster/member", "node/cluster/trust/trusttest", "node/secondcopy", "node/admin", "node/admin/client", "node/admin/console", "cmd/postroadctl/", "cmd/postroad/", "proto/"},
+	"google.golang.org/grpc": {"store/etcd/", "node/cluster/changes", "node/cluster/cutoff", "node/cluster/gossip", "node/cluster/member", "node/cluster/trust/trusttest", "node/secondcopy", "node/inbound/httpd", "node/admin", "node/admin/client", "node/admin/console", "cmd/postroadctl/", "cmd/postroad/", "proto/"},
 	"go.etcd.io/etcd":        {"store/etcd/", "node/cluster/member"},
 	"go.etcd.io/etcd/server": {"node/cluster/member"},
 	"github.com/cockroachdb": {"store/spool/", "store/catalog", "deploy/bench"},

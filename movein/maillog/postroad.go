@@ -186,7 +186,7 @@ func (p *postroad) event(event *trackingv1.Event) {
 		e.own = true
 	case trackingv1.EventKind_EVENT_KIND_RECEIVE:
 		switch m, ok := messageOf(event); {
-		case !ok || event.GetSource() != "SMTP":
+		case !ok || !slices.Contains([]string{"SMTP", "HTTP", "GRPC"}, event.GetSource()):
 			e.own = e.own || event.GetQueueId() == key
 		case !e.began:
 			m.Results = e.Results

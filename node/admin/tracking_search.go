@@ -147,10 +147,7 @@ func (q *inquiry) summary(req *trackingv1.SearchRequest) (*trackingv1.SearchResp
 		}
 		events = ordered(append(events, whole...))
 	}
-	nodes := []string{q.s.cfg.Node.Status().GetName()}
-	for _, p := range q.s.cfg.Node.Peers() {
-		nodes = append(nodes, p.Name)
-	}
+	nodes := q.s.nodeNames()
 	return &trackingv1.SearchResponse{Messages: verify.Summaries(events, nodes), Limited: limited || more, Missing: q.missing, Incomplete: q.incomplete}, nil
 }
 

@@ -148,6 +148,9 @@ type Envelope struct {
 	// UserID is the number of the host's user who left it in a folder; "" for other mail. It is
 	// not stored and does not travel: the Received field and tracking keep it.
 	UserID string
+	// API is "HTTP" or "GRPC" if an application has submitted it that way. It is not stored and does
+	// not travel: the Received field and tracking keep it.
+	API string
 	// Subject is set only if the organisation records subjects. It is not stored and does not travel.
 	Subject string
 	// Trusted: the client that brought it into the organisation may relay, by where it is.

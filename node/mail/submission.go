@@ -35,4 +35,13 @@ type Submission struct {
 	// removed (RFC 5322 section 3.6.3). So are Return-Path and Content-Length, which belong to a mailbox
 	// and would name a sender that a rule hides. With Complete, a missing From field is added.
 	Original bool
+	// Notes are stored in the same batch as the message. Such a message must not be split.
+	Notes []SpoolNote
+}
+
+// SpoolNote is a record of the spool that outlives the message with which it was written. A note
+// without a value removes the record.
+type SpoolNote struct {
+	Key   string
+	Value []byte
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/gossip"
 	"github.com/postroad/postroad/node/cluster/mailports"
 	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/inbound/localsenders"
 	"github.com/postroad/postroad/node/inbound/pickup"
 	"github.com/postroad/postroad/node/inbound/submit"
@@ -125,6 +126,9 @@ type Pipeline struct {
 
 	// Inbound and Outbound hear the SMTP dialogues.
 	Inbound, Outbound dialog.Tap
+
+	// FollowOrigin tells applications of their mail. It must be set before the virtual servers start.
+	FollowOrigin httpd.Follow
 
 	Prober    *probe.Prober
 	Channels  *channel.Sender
@@ -228,6 +232,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Self:        p.member.guid(),
 		Directory:   c.Catalog,
 		Submitter:   p.submit,
+		API:         p.newAPI(),
 		NewBatch:    func() vserver.Batch { return p.submit.NewBatch() },
 		SenderDNS:   func(v mail.GUID) (authenticate.Resolver, error) { return p.DNS.ForSenders(v) },
 		Milters:     p.milters.Set,

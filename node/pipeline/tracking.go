@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -93,7 +94,7 @@ func (v *events) received(e *mail.Envelope) {
 	}
 	taker, _ := v.config().VirtualServerByGUID(e.VirtualServer)
 	v.record(mail.Event{
-		At: e.Received, Kind: mail.EventReceive, Source: "SMTP", ID: e.ID, Origin: e.Origin, MessageID: e.MessageID,
+		At: e.Received, Kind: mail.EventReceive, Source: cmp.Or(e.API, "SMTP"), ID: e.ID, Origin: e.Origin, MessageID: e.MessageID,
 		Sender: e.From.String(), Recipients: addresses(e.Recipients), Peer: peer, Size: e.Size, Detail: e.Authentication,
 		Tally:   e.Tally(e.Arrival()),
 		Account: e.Account, Subject: e.Subject, VirtualServer: taker.Name,

@@ -75,6 +75,7 @@ func (c *checker) bindings() {
 	}
 	for _, o := range c.byKind[KindServer] {
 		c.nodesDeliver(KeyOf(o).Name, byServer[KeyOf(o).Name])
+		c.apiPorts(byServer[KeyOf(o).Name])
 	}
 }
 

@@ -45,6 +45,11 @@ func TestValidate(t *testing.T) {
 		"less than no connection": {"kind: Server\nname: x\nspec: {routingGroup: paris, fqdn: x.example.test, outbound: {maxConnections: -1}}", "Server/x: outbound.maxConnections: is -1, must not be negative; leave it out for the default"},
 		"LMTP path":               {"kind: Server\nname: x\nspec: {routingGroup: paris, fqdn: x.example.test, localDelivery: {lmtp: {address: 'unix:run/x'}}}", "localDelivery.lmtp.address: is \"unix:run/x\", must have an absolute path"},
 
+		"API at a URL":          {"kind: VirtualServer\nname: x\nspec: {server: paris-1, bindings: [':2599'], api: {bindings: ['https://x']}}", "api.bindings[0]: is"},
+		"API on an SMTP port":   {"kind: VirtualServer\nname: x\nspec: {server: paris-1, bindings: [':2599'], api: {bindings: ['127.0.0.1:2599']}}", "api.bindings[0]: 127.0.0.1:2599 is taken by VirtualServer/x"},
+		"API twice on a port":   {"kind: VirtualServer\nname: x\nspec: {server: paris-1, bindings: [':2599'], api: {bindings: [':8587', '127.0.0.1:8587']}}", "api.bindings[1]: 127.0.0.1:8587 is taken"},
+		"API without passwords": {"kind: VirtualServer\nname: x\nspec: {server: paris-1, bindings: [':2599'], api: {bindings: [':8587']}, authentication: {noBasic: true}}", "api: needs passwords"},
+
 		"rate limit for nobody":    {"kind: VirtualServer\nname: x\nspec: {server: paris-1, bindings: [':2599'], rateLimits: [{messages: 1}]}", "rateLimits[0].per: is missing"},
 		"rate limit of nothing":    {"kind: VirtualServer\nname: x\nspec: {server: paris-1, bindings: [':2599'], rateLimits: [{per: client}]}", "rateLimits[0]: limits nothing"},
 		"rate limit for a month":   {"kind: VirtualServer\nname: x\nspec: {server: paris-1, bindings: [':2599'], rateLimits: [{per: client, messages: 1, period: 720h}]}", "must be 1s to 168h"},

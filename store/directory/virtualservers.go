@@ -27,6 +27,7 @@ func (c *checker) inbound(v *directoryv1.VirtualServer) {
 	c.connectionControl(v.GetConnectionControl())
 	c.protocol(v.GetProtocol())
 	c.lmtpPort(v)
+	c.api(v)
 	c.networks("senderPolicy.ownDomainsFrom", v.GetSenderPolicy().GetOwnDomainsFrom())
 	c.recipientFilter(v.GetRecipientFilter())
 	c.senderAuthentication(v.GetSenderAuthentication())

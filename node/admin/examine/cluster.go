@@ -57,7 +57,7 @@ func (n *Node) Mailboxes(server string) (int, error) { return n.Stages.Catalog.M
 func (n *Node) bindings() (found []doctor.Finding) {
 	for _, f := range n.Stages.Servers.Faults() {
 		if f.Binding != "" {
-			found = append(found, doctor.CannotListen("VirtualServer/"+f.VirtualServer, "bindings of the virtual server", f.Binding, f.Err.Error()))
+			found = append(found, doctor.CannotListen("VirtualServer/"+f.VirtualServer, f.Field()+" of the virtual server", f.Binding, f.Err.Error()))
 		}
 	}
 	return found

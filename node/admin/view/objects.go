@@ -34,6 +34,9 @@ func ObjectSummary(o *directoryv1.Object) string {
 		if len(v.GetClients()) > 0 {
 			text = strings.TrimSuffix(text, ", ") + ", for " + clientWords(v.GetClients())
 		}
+		if api := v.GetApi().GetBindings(); len(api) > 0 {
+			text = strings.TrimSuffix(text, ", ") + ", API on " + strings.Join(api, " ")
+		}
 		return text
 	case *directoryv1.Object_RoutingGroupConnector:
 		r := s.RoutingGroupConnector

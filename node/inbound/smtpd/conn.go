@@ -33,6 +33,7 @@ type Conn struct {
 	began      beginning
 	mayXClient bool
 	turned     context.Context // of ServeTurned; nil: the client opened the connection
+	request    *Request        // nil: the client speaks SMTP
 
 	in    input
 	out   []byte
@@ -125,6 +126,9 @@ func (c *Conn) Abort() {
 // Protocol is the keyword for the "with" clause of the Received field (RFC 3848,
 // RFC 6531 section 4.3).
 func (c *Conn) Protocol(utf8 bool) string {
+	if c.request != nil {
+		return c.request.Protocol
+	}
 	if !c.esmtp {
 		return "SMTP"
 	}

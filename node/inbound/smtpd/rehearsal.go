@@ -54,12 +54,20 @@ func (h *Rehearsal) Rcpt(to string) *Refusal {
 func (h *Rehearsal) refusalOf(r reply) *Refusal {
 	err := h.c.refusedBy
 	h.c.refusedBy = nil
+	if out := r.refusal(); out != nil {
+		return &Refusal{*out, err}
+	}
+	return nil
+}
+
+// refusal is nil for a reply that accepts.
+func (r reply) refusal() *mail.Reply {
 	if r.code < 400 {
 		return nil
 	}
-	out := mail.Reply{Code: r.code, Lines: []string{r.text}}
+	out := &mail.Reply{Code: r.code, Lines: []string{r.text}}
 	if r.enh[0] > 0 {
 		out.Status = mail.Status{Class: uint16(r.enh[0]), Subject: uint16(r.enh[1]), Detail: uint16(r.enh[2])}
 	}
-	return &Refusal{out, err}
+	return out
 }

@@ -66,7 +66,8 @@ func New(c Config) *Submitter {
 // returns a *[Refusal], or whatever error content gave; then nothing was
 // accepted.
 func (t *Submitter) Submit(s *mail.Submission, content io.Reader) error {
-	if ready, waiting := t.divide(s.Envelope.Recipients); len(ready) > 0 && len(waiting) > 0 {
+	// An application follows its message by one ID, so that message is never split.
+	if ready, waiting := t.divide(s.Envelope.Recipients); len(ready) > 0 && len(waiting) > 0 && s.Envelope.API == "" {
 		return t.split(s, content, ready, waiting)
 	}
 	in, err := t.Prepare(s, content)
@@ -130,7 +131,11 @@ func (t *Submitter) Prepare(s *mail.Submission, content io.Reader) (spool.Incomi
 		return spool.Incoming{}, err
 	}
 	whole = true
-	return incoming(s.Envelope, body), nil
+	in := incoming(s.Envelope, body)
+	for _, n := range s.Notes {
+		in.Notes = append(in.Notes, spool.Note(n))
+	}
+	return in, nil
 }
 
 // Copy is Prepare for a message that is here already and goes on under another envelope, too. Its

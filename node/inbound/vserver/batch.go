@@ -1,6 +1,7 @@
 package vserver
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/postroad/postroad/node/mail"
@@ -18,6 +19,10 @@ type Batch interface {
 // submit stores a message, or holds it for Commit if it is from a node: only nodes pipeline whole
 // transactions. A protocol log would record the 250 before it is certain.
 func (s *session) submit(sub *mail.Submission, content io.Reader) (err error) {
+	if q := s.conn.Request(); q != nil {
+		sub.ID = cmp.Or(sub.ID, newID())
+		sub.Notes = q.Notes(sub.ID)
+	}
 	if !s.client.node || s.v.deps.NewBatch == nil || s.v.protocol.Load() != nil {
 		return s.v.deps.Submitter.Submit(sub, content)
 	}

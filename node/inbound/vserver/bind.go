@@ -108,7 +108,8 @@ func (s *Set) resolveTies(plans []*plan) {
 					continue
 				}
 				if tie, ok := directory.TieOf(p.settings.Spec, other.settings.Spec); ok {
-					s.faults = append(s.faults, &Fault{p.v.name, tie.Binding, fmt.Errorf("virtual server %s still listens there", other.v.name)})
+					err := fmt.Errorf("virtual server %s still listens there", other.v.name)
+					s.faults = append(s.faults, &Fault{VirtualServer: p.v.name, Binding: tie.Binding, Err: err})
 					p.giveUp()
 					again = true
 				}
@@ -169,7 +170,7 @@ func (s *Set) socketFor(v *virtual, binding string) *socket {
 
 func (s *Set) noteFaults(p *plan, failed map[place]error) {
 	for _, b := range p.bindings() {
-		if f := (&Fault{p.v.name, b, failed[placeOf(p.v, b)]}); f.Err != nil && !slices.ContainsFunc(s.faults, f.same) {
+		if f := (&Fault{VirtualServer: p.v.name, Binding: b, Err: failed[placeOf(p.v, b)]}); f.Err != nil && !slices.ContainsFunc(s.faults, f.same) {
 			s.faults = append(s.faults, f)
 		}
 	}

@@ -13,16 +13,15 @@ import (
 // Strangers answers what a virtual server allows a client that does not sign in and has no host
 // name. It applies the rules that sessions apply.
 type Strangers struct {
-	rules   *rules
-	clients []netip.Prefix
-	conf    *directory.Configuration
-	routed  []mail.Address
+	rules  *rules
+	conf   *directory.Configuration
+	routed []mail.Address
 }
 
 // StrangersAt reads the rules of a virtual server.
 func StrangersAt(v directory.VirtualServer, conf *directory.Configuration) Strangers {
 	r := newRules(v, conf)
-	return Strangers{r, parseNetworks(directory.ClientNetworks(v.Spec)), conf, routedAddresses(conf, r.relay.anyTo)}
+	return Strangers{r, conf, routedAddresses(conf, r.relay.anyTo)}
 }
 
 // routedAddresses has each form of sender-specified routing, at one domain of each kind: ours alone,
@@ -50,7 +49,7 @@ func (s Strangers) MaySend(ip netip.Addr) bool {
 			return false
 		}
 	}
-	return (!s.rules.listed || inNetworks(s.clients, ip)) && !s.rules.authRequired && s.rules.admission.admit(client{ip: ip}) == nil
+	return (!s.rules.listed || inNetworks(s.rules.clients, ip)) && !s.rules.authRequired && s.rules.admission.admit(client{ip: ip}) == nil
 }
 
 // MayRelay says whether the client at an address may send to a domain that is not ours.

@@ -12,6 +12,7 @@ import (
 	"github.com/postroad/postroad/node/border/authenticate"
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -56,6 +57,8 @@ type Deps struct {
 	Submitter Submitter
 	// NewBatch begins a batch for the mail of another node. nil: each message is stored alone.
 	NewBatch func() Batch
+	// API serves the api.bindings of all virtual servers; nil: they are ignored.
+	API *httpd.Service
 	// Precheck begins the forecast for a transaction. size is what the client has declared, 0
 	// if nothing. nil: nothing is foreseen.
 	Precheck func(e *mail.Envelope, size int64) Forecast

@@ -25,6 +25,7 @@ func (s *session) envelope(sender mail.Address, o *smtp.MailOptions) *mail.Envel
 		EnvelopeID: o.EnvelopeID,
 		ClientName: s.conn.Hostname(),
 		Account:    s.client.account,
+		API:        apiOf(s.conn),
 		FromNode:   s.node,
 		Trusted:    s.trusted && !s.client.node && !s.conn.Turned(),
 

@@ -84,7 +84,7 @@ func (s *session) trackDropped(why string) {
 
 func (v *virtual) refusal(c *smtpd.Conn, command string) mail.Event {
 	e := mail.Event{
-		Kind: mail.EventRefuse, Source: "SMTP", Command: command, VirtualServer: v.name,
+		Kind: mail.EventRefuse, Source: cmp.Or(apiOf(c), "SMTP"), Command: command, VirtualServer: v.name,
 		Peer: peerOf(c, c.Hostname()), Account: accountOf(c),
 	}
 	if a := addrPort(c.RemoteAddr()).Addr(); a.IsValid() {

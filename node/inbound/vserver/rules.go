@@ -34,8 +34,9 @@ type rules struct {
 	reverse  bool // look up each client's name
 	strict   bool // the organisation is
 
-	listed bool // it serves only the clients in a list
-	old    *directoryv1.OldDevices
+	listed  bool // it serves only the clients in a list
+	clients []netip.Prefix
+	old     *directoryv1.OldDevices
 
 	admission  admission
 	senderAuth senderAuthentication
@@ -82,6 +83,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		reverse:        v.Spec.GetReverseLookup(),
 		strict:         conf.Strict(),
 		listed:         len(v.Spec.GetClients()) > 0,
+		clients:        parseNetworks(directory.ClientNetworks(v.Spec)),
 		old:            v.Spec.GetOldDevices(),
 		admission:      newAdmission(v.Spec),
 		senderAuth:     newSenderAuthentication(v.Spec.GetSenderAuthentication(), conf),

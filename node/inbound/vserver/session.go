@@ -435,6 +435,9 @@ func (s *session) nameOf(a mail.Address) string {
 
 // DataReply has the wording of Exchange 2000, with the ID under which this node tracks the message.
 func (s *session) DataReply() (smtp.EnhancedCode, string) {
+	if q := s.conn.Request(); q != nil {
+		q.ID = s.env.ID
+	}
 	id := s.env.MessageID
 	if id == "" {
 		id = s.env.ID.String() + "@" + s.rules().fqdn

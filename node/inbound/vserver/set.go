@@ -48,7 +48,16 @@ type Set struct {
 type Fault struct {
 	VirtualServer string
 	Binding       string // "" if the fault is not of one binding
+	API           bool   // the binding is one of api.bindings
 	Err           error
+}
+
+// Field names the setting that has the binding.
+func (f *Fault) Field() string {
+	if f.API {
+		return "api.bindings"
+	}
+	return "bindings"
 }
 
 // Error names the virtual server and the binding.
@@ -56,7 +65,7 @@ func (f *Fault) Error() string {
 	if f.Binding == "" {
 		return fmt.Sprintf("virtual server %s: %v", f.VirtualServer, f.Err)
 	}
-	return fmt.Sprintf("virtual server %s: cannot listen on %s: %v; free the port or change bindings", f.VirtualServer, f.Binding, f.Err)
+	return fmt.Sprintf("virtual server %s: cannot listen on %s: %v; free the port or change %s", f.VirtualServer, f.Binding, f.Err, f.Field())
 }
 
 // Unwrap gives the cause.
@@ -122,6 +131,7 @@ func (s *Set) Update() {
 			prepared[p]()
 		}
 	}
+	s.bindAPI()
 	s.share(all, conf) // only now, so that the first client of a socket finds the rules that belong there
 	for _, f := range s.faults {
 		if !slices.ContainsFunc(before, f.same) {
@@ -145,6 +155,7 @@ func (s *Set) remove(wanted []directory.VirtualServer) {
 			continue
 		}
 		v.listenOn(nil)
+		s.closeAPI(v, nil)
 		delete(s.running, guid)
 		s.leaving = append(s.leaving, v)
 		s.wg.Go(func() {
@@ -299,6 +310,9 @@ func (s *Set) Shutdown(ctx context.Context) error {
 			l.Leave()
 		}
 		s.closeSocket(at)
+	}
+	for _, v := range list {
+		s.closeAPI(v, nil)
 	}
 	s.mu.Unlock()
 	s.stop()

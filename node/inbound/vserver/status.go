@@ -26,7 +26,7 @@ type Status struct {
 	Reason string // why it is not as the object says; "" if it is
 	Since  time.Time
 
-	Addresses   []string // "address:port" in use
+	Addresses   []string // "address:port" in use, with "https://" before those of the API
 	Connections int
 }
 
@@ -47,6 +47,9 @@ func (s *Set) Status() []Status {
 			}
 			for b, k := range v.listeners {
 				list[i].Addresses = append(list[i].Addresses, k.addressOf(b).String())
+			}
+			for _, l := range v.api {
+				list[i].Addresses = append(list[i].Addresses, "https://"+l.Addr().String())
 			}
 			slices.Sort(list[i].Addresses)
 			list[i].Connections = v.engine.Connections()

@@ -43,6 +43,9 @@ type virtual struct {
 	logFault  error                          // why there is no protocol log
 	logSaid   string                         // what the status says of one that cannot be written
 
+	api            map[string]*apiListener // by binding
+	apiCertificate atomic.Pointer[func(*tls.ClientHelloInfo) (*tls.Certificate, error)]
+
 	protocol atomic.Pointer[w3clog.Log]
 	logged   w3clog.Config // of protocol
 	outbound atomic.Pointer[outboundLog]
@@ -86,6 +89,9 @@ func (v *virtual) prepare(e directory.VirtualServer, conf *directory.Configurati
 		acme = conf.ACMENames(e.Spec)
 	}
 	c.TLS, c.AuthGuard = v.tlsConfig(certs, acme), v.guard
+	if c.TLS == nil && len(e.Spec.GetApi().GetBindings()) > 0 {
+		return nil, errors.New("api: needs TLS, but this node has no certificate; write tls.certificateFile and tls.keyFile")
+	}
 	if c.Old, err = v.oldDevices(r.old, r.fqdn, certs, acme); err != nil {
 		return nil, err
 	}
@@ -98,6 +104,7 @@ func (v *virtual) prepare(e directory.VirtualServer, conf *directory.Configurati
 			v.certs, v.certFault = certs, nil
 		}
 		v.acme = acme
+		v.apiCertificate.Store(new(v.certificateFor(certs, acme)))
 		v.startTLS = c.TLS != nil && !r.implicitTLS && c.Without&smtpd.ExtSTARTTLS == 0
 		v.applied = e
 		// Rules hold for open connections from their next command on, what the engine
@@ -173,6 +180,8 @@ func (v *virtual) Greet(c *smtpd.Conn) (err error) {
 		err = paused()
 	case r.noIntegrated && v.deps.drained() && !c.Turned(): // where nodes may come in, only MAIL tells who is none
 		err = drained()
+	case c.Request() != nil && r.listed && !inNetworks(r.clients, c.ClientIP()): // for SMTP, the socket has seen to this
+		err = notListed()
 	case !c.Turned(): // whom this side called may speak
 		err = r.admission.admit(v.clientOf(c))
 	}

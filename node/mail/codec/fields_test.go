@@ -12,6 +12,7 @@ import (
 
 // notStored lists the fields of the envelope that the spool does not keep, and why.
 var notStored = map[string]string{
+	"API":       "the Received field and tracking keep it",
 	"UserID":    "the Received field and tracking keep it",
 	"Split":     "only the event of acceptance needs it",
 	"Subject":   "tracking keeps it",
@@ -39,6 +40,7 @@ var local = map[string]string{
 	"VirtualServer": "describes this connection; Entry has that of the first node",
 	"ClientName":    "describes this connection",
 	"FromNode":      "describes this connection",
+	"API":           "is about the way into this node",
 	"UserID":        "means a user of this host",
 	"Split":         "only the event of acceptance needs it",
 	"Screened":      "refuse rules apply only on the node at which mail enters",

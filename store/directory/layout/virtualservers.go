@@ -115,6 +115,10 @@ func portable(e *Edit, name string, from *directoryv1.VirtualServer) *directoryv
 	}
 	v := proto.CloneOf(from)
 	v.Bindings, v.Fqdn, v.DefaultSender, v.State = nil, "", false, directoryv1.RunState_RUN_STATE_UNSPECIFIED
+	if v.Api != nil {
+		v.Api = nil
+		e.notef("%s takes no mail by HTTP until you write its api.bindings.", name)
+	}
 	if v.Filtering != nil {
 		v.Filtering.UnfilteredBindings = nil
 	}

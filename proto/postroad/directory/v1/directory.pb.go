@@ -3501,9 +3501,10 @@ type VirtualServer struct {
 	// these clients may also relay, unless relay lists networks or domains.
 	// Default: all clients that no other virtual server on the binding lists. Example:
 	// [10.20.4.0/24, 10.20.8.10-10.20.8.19].
-	Clients       []string     `protobuf:"bytes,200,rep,name=clients,proto3" json:"clients,omitempty"`
-	OldDevices    *OldDevices  `protobuf:"bytes,201,opt,name=old_devices,json=oldDevices,proto3" json:"old_devices,omitempty"`
-	RateLimits    []*RateLimit `protobuf:"bytes,202,rep,name=rate_limits,json=rateLimits,proto3" json:"rate_limits,omitempty"`
+	Clients       []string       `protobuf:"bytes,200,rep,name=clients,proto3" json:"clients,omitempty"`
+	OldDevices    *OldDevices    `protobuf:"bytes,201,opt,name=old_devices,json=oldDevices,proto3" json:"old_devices,omitempty"`
+	RateLimits    []*RateLimit   `protobuf:"bytes,202,rep,name=rate_limits,json=rateLimits,proto3" json:"rate_limits,omitempty"`
+	Api           *SubmissionAPI `protobuf:"bytes,210,opt,name=api,proto3" json:"api,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3783,6 +3784,62 @@ func (x *VirtualServer) GetRateLimits() []*RateLimit {
 	return nil
 }
 
+func (x *VirtualServer) GetApi() *SubmissionAPI {
+	if x != nil {
+		return x.Api
+	}
+	return nil
+}
+
+// Lets applications send mail by HTTPS and gRPC. They sign in as they would by SMTP, and meet the
+// same rules, limits and filters of the virtual server.
+type SubmissionAPI struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The addresses to listen on: "address:port", or ":port" for all addresses of the host. Each
+	// speaks only TLS, with the certificate of the virtual server, and cannot be shared.
+	// Default: none; the API is off. Example: [":8587"].
+	Bindings      []string `protobuf:"bytes,1,rep,name=bindings,proto3" json:"bindings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SubmissionAPI) Reset() {
+	*x = SubmissionAPI{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SubmissionAPI) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SubmissionAPI) ProtoMessage() {}
+
+func (x *SubmissionAPI) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SubmissionAPI.ProtoReflect.Descriptor instead.
+func (*SubmissionAPI) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *SubmissionAPI) GetBindings() []string {
+	if x != nil {
+		return x.Bindings
+	}
+	return nil
+}
+
 // Allows what old printers and scanners need. These settings apply to this virtual server only.
 // `postroadctl top` shows the devices that use them. With this group, even an empty one, clients may
 // also leave out EHLO, and put a display name or a second pair of brackets around an address.
@@ -3805,7 +3862,7 @@ type OldDevices struct {
 
 func (x *OldDevices) Reset() {
 	*x = OldDevices{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3817,7 +3874,7 @@ func (x *OldDevices) String() string {
 func (*OldDevices) ProtoMessage() {}
 
 func (x *OldDevices) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[19]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3830,7 +3887,7 @@ func (x *OldDevices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldDevices.ProtoReflect.Descriptor instead.
 func (*OldDevices) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{19}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *OldDevices) GetTls() bool {
@@ -3887,7 +3944,7 @@ type RateLimit struct {
 
 func (x *RateLimit) Reset() {
 	*x = RateLimit{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +3956,7 @@ func (x *RateLimit) String() string {
 func (*RateLimit) ProtoMessage() {}
 
 func (x *RateLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[20]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +3969,7 @@ func (x *RateLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RateLimit.ProtoReflect.Descriptor instead.
 func (*RateLimit) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{20}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RateLimit) GetPer() RateLimitKey {
@@ -3991,7 +4048,7 @@ type ConnectionControl struct {
 
 func (x *ConnectionControl) Reset() {
 	*x = ConnectionControl{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4003,7 +4060,7 @@ func (x *ConnectionControl) String() string {
 func (*ConnectionControl) ProtoMessage() {}
 
 func (x *ConnectionControl) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[21]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4016,7 +4073,7 @@ func (x *ConnectionControl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectionControl.ProtoReflect.Descriptor instead.
 func (*ConnectionControl) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{21}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ConnectionControl) GetOnly() bool {
@@ -4084,7 +4141,7 @@ type ProtocolPolicy struct {
 
 func (x *ProtocolPolicy) Reset() {
 	*x = ProtocolPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4096,7 +4153,7 @@ func (x *ProtocolPolicy) String() string {
 func (*ProtocolPolicy) ProtoMessage() {}
 
 func (x *ProtocolPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[22]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4109,7 +4166,7 @@ func (x *ProtocolPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProtocolPolicy.ProtoReflect.Descriptor instead.
 func (*ProtocolPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{22}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ProtocolPolicy) GetStrictPaths() bool {
@@ -4216,7 +4273,7 @@ type SenderPolicy struct {
 
 func (x *SenderPolicy) Reset() {
 	*x = SenderPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4285,7 @@ func (x *SenderPolicy) String() string {
 func (*SenderPolicy) ProtoMessage() {}
 
 func (x *SenderPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[23]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4298,7 @@ func (x *SenderPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderPolicy.ProtoReflect.Descriptor instead.
 func (*SenderPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SenderPolicy) GetRefuseOwnDomains() bool {
@@ -4301,7 +4358,7 @@ type SenderAuthentication struct {
 
 func (x *SenderAuthentication) Reset() {
 	*x = SenderAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4313,7 +4370,7 @@ func (x *SenderAuthentication) String() string {
 func (*SenderAuthentication) ProtoMessage() {}
 
 func (x *SenderAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[24]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4326,7 +4383,7 @@ func (x *SenderAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderAuthentication.ProtoReflect.Descriptor instead.
 func (*SenderAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{24}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SenderAuthentication) GetOnFailure() SenderFailure {
@@ -4370,7 +4427,7 @@ type RecipientFilter struct {
 
 func (x *RecipientFilter) Reset() {
 	*x = RecipientFilter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4382,7 +4439,7 @@ func (x *RecipientFilter) String() string {
 func (*RecipientFilter) ProtoMessage() {}
 
 func (x *RecipientFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[25]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4395,7 +4452,7 @@ func (x *RecipientFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientFilter.ProtoReflect.Descriptor instead.
 func (*RecipientFilter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{25}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RecipientFilter) GetAcceptUnknown() bool {
@@ -4437,7 +4494,7 @@ type FilterUse struct {
 
 func (x *FilterUse) Reset() {
 	*x = FilterUse{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4506,7 @@ func (x *FilterUse) String() string {
 func (*FilterUse) ProtoMessage() {}
 
 func (x *FilterUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[26]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4519,7 @@ func (x *FilterUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterUse.ProtoReflect.Descriptor instead.
 func (*FilterUse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{26}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FilterUse) GetDisabled() bool {
@@ -4508,7 +4565,7 @@ type BlockLists struct {
 
 func (x *BlockLists) Reset() {
 	*x = BlockLists{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4577,7 @@ func (x *BlockLists) String() string {
 func (*BlockLists) ProtoMessage() {}
 
 func (x *BlockLists) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[27]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4590,7 @@ func (x *BlockLists) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockLists.ProtoReflect.Descriptor instead.
 func (*BlockLists) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{27}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BlockLists) GetLists() []*BlockList {
@@ -4587,7 +4644,7 @@ type BlockList struct {
 
 func (x *BlockList) Reset() {
 	*x = BlockList{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4599,7 +4656,7 @@ func (x *BlockList) String() string {
 func (*BlockList) ProtoMessage() {}
 
 func (x *BlockList) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[28]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4612,7 +4669,7 @@ func (x *BlockList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockList.ProtoReflect.Descriptor instead.
 func (*BlockList) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{28}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BlockList) GetZone() string {
@@ -4663,7 +4720,7 @@ type Milter struct {
 
 func (x *Milter) Reset() {
 	*x = Milter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +4732,7 @@ func (x *Milter) String() string {
 func (*Milter) ProtoMessage() {}
 
 func (x *Milter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[29]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +4745,7 @@ func (x *Milter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Milter.ProtoReflect.Descriptor instead.
 func (*Milter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{29}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Milter) GetName() string {
@@ -4738,7 +4795,7 @@ type MilterTimeouts struct {
 
 func (x *MilterTimeouts) Reset() {
 	*x = MilterTimeouts{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4750,7 +4807,7 @@ func (x *MilterTimeouts) String() string {
 func (*MilterTimeouts) ProtoMessage() {}
 
 func (x *MilterTimeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4763,7 +4820,7 @@ func (x *MilterTimeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MilterTimeouts.ProtoReflect.Descriptor instead.
 func (*MilterTimeouts) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MilterTimeouts) GetConnect() *durationpb.Duration {
@@ -4820,7 +4877,7 @@ type ProtocolLog struct {
 
 func (x *ProtocolLog) Reset() {
 	*x = ProtocolLog{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4832,7 +4889,7 @@ func (x *ProtocolLog) String() string {
 func (*ProtocolLog) ProtoMessage() {}
 
 func (x *ProtocolLog) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4845,7 +4902,7 @@ func (x *ProtocolLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProtocolLog.ProtoReflect.Descriptor instead.
 func (*ProtocolLog) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ProtocolLog) GetEnabled() bool {
@@ -4917,7 +4974,7 @@ type DisplayNames struct {
 
 func (x *DisplayNames) Reset() {
 	*x = DisplayNames{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4929,7 +4986,7 @@ func (x *DisplayNames) String() string {
 func (*DisplayNames) ProtoMessage() {}
 
 func (x *DisplayNames) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4942,7 +4999,7 @@ func (x *DisplayNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisplayNames.ProtoReflect.Descriptor instead.
 func (*DisplayNames) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DisplayNames) GetFrom() bool {
@@ -4996,7 +5053,7 @@ type ServerTLS struct {
 
 func (x *ServerTLS) Reset() {
 	*x = ServerTLS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5008,7 +5065,7 @@ func (x *ServerTLS) String() string {
 func (*ServerTLS) ProtoMessage() {}
 
 func (x *ServerTLS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5021,7 +5078,7 @@ func (x *ServerTLS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerTLS.ProtoReflect.Descriptor instead.
 func (*ServerTLS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ServerTLS) GetCertificateFile() string {
@@ -5102,7 +5159,7 @@ type ACME struct {
 
 func (x *ACME) Reset() {
 	*x = ACME{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5114,7 +5171,7 @@ func (x *ACME) String() string {
 func (*ACME) ProtoMessage() {}
 
 func (x *ACME) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5127,7 +5184,7 @@ func (x *ACME) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ACME.ProtoReflect.Descriptor instead.
 func (*ACME) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ACME) GetAgreeToTerms() bool {
@@ -5207,7 +5264,7 @@ type DNSUpdate struct {
 
 func (x *DNSUpdate) Reset() {
 	*x = DNSUpdate{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5219,7 +5276,7 @@ func (x *DNSUpdate) String() string {
 func (*DNSUpdate) ProtoMessage() {}
 
 func (x *DNSUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5232,7 +5289,7 @@ func (x *DNSUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DNSUpdate.ProtoReflect.Descriptor instead.
 func (*DNSUpdate) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DNSUpdate) GetTsigKeyFile() string {
@@ -5273,7 +5330,7 @@ type CertificateFiles struct {
 
 func (x *CertificateFiles) Reset() {
 	*x = CertificateFiles{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5285,7 +5342,7 @@ func (x *CertificateFiles) String() string {
 func (*CertificateFiles) ProtoMessage() {}
 
 func (x *CertificateFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5298,7 +5355,7 @@ func (x *CertificateFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFiles.ProtoReflect.Descriptor instead.
 func (*CertificateFiles) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CertificateFiles) GetCertificateFile() string {
@@ -5345,7 +5402,7 @@ type ServerAuthentication struct {
 
 func (x *ServerAuthentication) Reset() {
 	*x = ServerAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5357,7 +5414,7 @@ func (x *ServerAuthentication) String() string {
 func (*ServerAuthentication) ProtoMessage() {}
 
 func (x *ServerAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5370,7 +5427,7 @@ func (x *ServerAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAuthentication.ProtoReflect.Descriptor instead.
 func (*ServerAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ServerAuthentication) GetRequired() bool {
@@ -5439,7 +5496,7 @@ type LDAPAuthentication struct {
 
 func (x *LDAPAuthentication) Reset() {
 	*x = LDAPAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5451,7 +5508,7 @@ func (x *LDAPAuthentication) String() string {
 func (*LDAPAuthentication) ProtoMessage() {}
 
 func (x *LDAPAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5464,7 +5521,7 @@ func (x *LDAPAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LDAPAuthentication.ProtoReflect.Descriptor instead.
 func (*LDAPAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *LDAPAuthentication) GetSource() string {
@@ -5513,7 +5570,7 @@ type RelayPolicy struct {
 
 func (x *RelayPolicy) Reset() {
 	*x = RelayPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5525,7 +5582,7 @@ func (x *RelayPolicy) String() string {
 func (*RelayPolicy) ProtoMessage() {}
 
 func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5538,7 +5595,7 @@ func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayPolicy.ProtoReflect.Descriptor instead.
 func (*RelayPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{39}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RelayPolicy) GetNetworks() []string {
@@ -5667,7 +5724,7 @@ type InboundLimits struct {
 
 func (x *InboundLimits) Reset() {
 	*x = InboundLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5679,7 +5736,7 @@ func (x *InboundLimits) String() string {
 func (*InboundLimits) ProtoMessage() {}
 
 func (x *InboundLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5692,7 +5749,7 @@ func (x *InboundLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundLimits.ProtoReflect.Descriptor instead.
 func (*InboundLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{40}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *InboundLimits) GetMaxMessageSize() int64 {
@@ -5878,7 +5935,7 @@ type RetryClock struct {
 
 func (x *RetryClock) Reset() {
 	*x = RetryClock{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5890,7 +5947,7 @@ func (x *RetryClock) String() string {
 func (*RetryClock) ProtoMessage() {}
 
 func (x *RetryClock) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5903,7 +5960,7 @@ func (x *RetryClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryClock.ProtoReflect.Descriptor instead.
 func (*RetryClock) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RetryClock) GetFirst() *durationpb.Duration {
@@ -5998,7 +6055,7 @@ type PriorityTimes struct {
 
 func (x *PriorityTimes) Reset() {
 	*x = PriorityTimes{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6010,7 +6067,7 @@ func (x *PriorityTimes) String() string {
 func (*PriorityTimes) ProtoMessage() {}
 
 func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6023,7 +6080,7 @@ func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PriorityTimes.ProtoReflect.Descriptor instead.
 func (*PriorityTimes) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PriorityTimes) GetDelayNotice() *durationpb.Duration {
@@ -6111,7 +6168,7 @@ type Outbound struct {
 
 func (x *Outbound) Reset() {
 	*x = Outbound{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6123,7 +6180,7 @@ func (x *Outbound) String() string {
 func (*Outbound) ProtoMessage() {}
 
 func (x *Outbound) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6136,7 +6193,7 @@ func (x *Outbound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outbound.ProtoReflect.Descriptor instead.
 func (*Outbound) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Outbound) GetMaxConnections() int32 {
@@ -6318,7 +6375,7 @@ type OutboundTimeouts struct {
 
 func (x *OutboundTimeouts) Reset() {
 	*x = OutboundTimeouts{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6330,7 +6387,7 @@ func (x *OutboundTimeouts) String() string {
 func (*OutboundTimeouts) ProtoMessage() {}
 
 func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6343,7 +6400,7 @@ func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundTimeouts.ProtoReflect.Descriptor instead.
 func (*OutboundTimeouts) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *OutboundTimeouts) GetConnect() *durationpb.Duration {
@@ -6422,7 +6479,7 @@ type SiteLimits struct {
 
 func (x *SiteLimits) Reset() {
 	*x = SiteLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6434,7 +6491,7 @@ func (x *SiteLimits) String() string {
 func (*SiteLimits) ProtoMessage() {}
 
 func (x *SiteLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6447,7 +6504,7 @@ func (x *SiteLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteLimits.ProtoReflect.Descriptor instead.
 func (*SiteLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SiteLimits) GetMx() string {
@@ -6507,7 +6564,7 @@ type Detection struct {
 
 func (x *Detection) Reset() {
 	*x = Detection{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6519,7 +6576,7 @@ func (x *Detection) String() string {
 func (*Detection) ProtoMessage() {}
 
 func (x *Detection) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6532,7 +6589,7 @@ func (x *Detection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detection.ProtoReflect.Descriptor instead.
 func (*Detection) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Detection) GetGlitchRetries() int32 {
@@ -6605,7 +6662,7 @@ type Damping struct {
 
 func (x *Damping) Reset() {
 	*x = Damping{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6617,7 +6674,7 @@ func (x *Damping) String() string {
 func (*Damping) ProtoMessage() {}
 
 func (x *Damping) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6630,7 +6687,7 @@ func (x *Damping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damping.ProtoReflect.Descriptor instead.
 func (*Damping) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Damping) GetDisabled() bool {
@@ -6706,7 +6763,7 @@ type Restrictions struct {
 
 func (x *Restrictions) Reset() {
 	*x = Restrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6718,7 +6775,7 @@ func (x *Restrictions) String() string {
 func (*Restrictions) ProtoMessage() {}
 
 func (x *Restrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6731,7 +6788,7 @@ func (x *Restrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restrictions.ProtoReflect.Descriptor instead.
 func (*Restrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Restrictions) GetMaxMessageSize() int64 {
@@ -6791,7 +6848,7 @@ type BridgeheadWeight struct {
 
 func (x *BridgeheadWeight) Reset() {
 	*x = BridgeheadWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6803,7 +6860,7 @@ func (x *BridgeheadWeight) String() string {
 func (*BridgeheadWeight) ProtoMessage() {}
 
 func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6816,7 +6873,7 @@ func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadWeight.ProtoReflect.Descriptor instead.
 func (*BridgeheadWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *BridgeheadWeight) GetServer() string {
@@ -6849,7 +6906,7 @@ type BridgeheadVirtualServer struct {
 
 func (x *BridgeheadVirtualServer) Reset() {
 	*x = BridgeheadVirtualServer{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6861,7 +6918,7 @@ func (x *BridgeheadVirtualServer) String() string {
 func (*BridgeheadVirtualServer) ProtoMessage() {}
 
 func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6874,7 +6931,7 @@ func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadVirtualServer.ProtoReflect.Descriptor instead.
 func (*BridgeheadVirtualServer) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *BridgeheadVirtualServer) GetServer() string {
@@ -6957,7 +7014,7 @@ type RoutingGroupConnector struct {
 
 func (x *RoutingGroupConnector) Reset() {
 	*x = RoutingGroupConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6969,7 +7026,7 @@ func (x *RoutingGroupConnector) String() string {
 func (*RoutingGroupConnector) ProtoMessage() {}
 
 func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6982,7 +7039,7 @@ func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingGroupConnector.ProtoReflect.Descriptor instead.
 func (*RoutingGroupConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RoutingGroupConnector) GetSourceGroup() string {
@@ -7144,7 +7201,7 @@ type AddressSpace struct {
 
 func (x *AddressSpace) Reset() {
 	*x = AddressSpace{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7156,7 +7213,7 @@ func (x *AddressSpace) String() string {
 func (*AddressSpace) ProtoMessage() {}
 
 func (x *AddressSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7169,7 +7226,7 @@ func (x *AddressSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressSpace.ProtoReflect.Descriptor instead.
 func (*AddressSpace) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AddressSpace) GetType() string {
@@ -7320,7 +7377,7 @@ type SMTPConnector struct {
 
 func (x *SMTPConnector) Reset() {
 	*x = SMTPConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7332,7 +7389,7 @@ func (x *SMTPConnector) String() string {
 func (*SMTPConnector) ProtoMessage() {}
 
 func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7345,7 +7402,7 @@ func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SMTPConnector.ProtoReflect.Descriptor instead.
 func (*SMTPConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SMTPConnector) GetRoutingGroup() string {
@@ -7647,7 +7704,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7659,7 +7716,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7672,7 +7729,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ClientCertificate) GetCertificateFile() string {
@@ -7721,7 +7778,7 @@ type ConnectorLimits struct {
 
 func (x *ConnectorLimits) Reset() {
 	*x = ConnectorLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7733,7 +7790,7 @@ func (x *ConnectorLimits) String() string {
 func (*ConnectorLimits) ProtoMessage() {}
 
 func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7746,7 +7803,7 @@ func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorLimits.ProtoReflect.Descriptor instead.
 func (*ConnectorLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ConnectorLimits) GetMaxConnections() int32 {
@@ -7799,7 +7856,7 @@ type SmartHostWeight struct {
 
 func (x *SmartHostWeight) Reset() {
 	*x = SmartHostWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7811,7 +7868,7 @@ func (x *SmartHostWeight) String() string {
 func (*SmartHostWeight) ProtoMessage() {}
 
 func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7824,7 +7881,7 @@ func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmartHostWeight.ProtoReflect.Descriptor instead.
 func (*SmartHostWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SmartHostWeight) GetHost() string {
@@ -7875,7 +7932,7 @@ type Dequeue struct {
 
 func (x *Dequeue) Reset() {
 	*x = Dequeue{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7887,7 +7944,7 @@ func (x *Dequeue) String() string {
 func (*Dequeue) ProtoMessage() {}
 
 func (x *Dequeue) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7900,7 +7957,7 @@ func (x *Dequeue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dequeue.ProtoReflect.Descriptor instead.
 func (*Dequeue) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Dequeue) GetMethod() DequeueMethod {
@@ -7974,7 +8031,7 @@ type ConnectedGroup struct {
 
 func (x *ConnectedGroup) Reset() {
 	*x = ConnectedGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7986,7 +8043,7 @@ func (x *ConnectedGroup) String() string {
 func (*ConnectedGroup) ProtoMessage() {}
 
 func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7999,7 +8056,7 @@ func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectedGroup.ProtoReflect.Descriptor instead.
 func (*ConnectedGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ConnectedGroup) GetGroup() string {
@@ -8038,7 +8095,7 @@ type OutboundCredentials struct {
 
 func (x *OutboundCredentials) Reset() {
 	*x = OutboundCredentials{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8050,7 +8107,7 @@ func (x *OutboundCredentials) String() string {
 func (*OutboundCredentials) ProtoMessage() {}
 
 func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8063,7 +8120,7 @@ func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundCredentials.ProtoReflect.Descriptor instead.
 func (*OutboundCredentials) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *OutboundCredentials) GetUser() string {
@@ -8130,7 +8187,7 @@ type OAuth struct {
 
 func (x *OAuth) Reset() {
 	*x = OAuth{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8142,7 +8199,7 @@ func (x *OAuth) String() string {
 func (*OAuth) ProtoMessage() {}
 
 func (x *OAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8155,7 +8212,7 @@ func (x *OAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OAuth.ProtoReflect.Descriptor instead.
 func (*OAuth) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *OAuth) GetTenant() string {
@@ -8282,7 +8339,7 @@ type ForeignConnector struct {
 
 func (x *ForeignConnector) Reset() {
 	*x = ForeignConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8294,7 +8351,7 @@ func (x *ForeignConnector) String() string {
 func (*ForeignConnector) ProtoMessage() {}
 
 func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8307,7 +8364,7 @@ func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForeignConnector.ProtoReflect.Descriptor instead.
 func (*ForeignConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ForeignConnector) GetRoutingGroup() string {
@@ -8527,7 +8584,7 @@ type RecipientPolicy struct {
 
 func (x *RecipientPolicy) Reset() {
 	*x = RecipientPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8539,7 +8596,7 @@ func (x *RecipientPolicy) String() string {
 func (*RecipientPolicy) ProtoMessage() {}
 
 func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8552,7 +8609,7 @@ func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientPolicy.ProtoReflect.Descriptor instead.
 func (*RecipientPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RecipientPolicy) GetDomains() []*PolicyDomain {
@@ -8626,7 +8683,7 @@ type PolicyDomain struct {
 
 func (x *PolicyDomain) Reset() {
 	*x = PolicyDomain{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8638,7 +8695,7 @@ func (x *PolicyDomain) String() string {
 func (*PolicyDomain) ProtoMessage() {}
 
 func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8651,7 +8708,7 @@ func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyDomain.ProtoReflect.Descriptor instead.
 func (*PolicyDomain) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PolicyDomain) GetDomain() string {
@@ -8704,7 +8761,7 @@ type Recipient struct {
 
 func (x *Recipient) Reset() {
 	*x = Recipient{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8716,7 +8773,7 @@ func (x *Recipient) String() string {
 func (*Recipient) ProtoMessage() {}
 
 func (x *Recipient) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8729,7 +8786,7 @@ func (x *Recipient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recipient.ProtoReflect.Descriptor instead.
 func (*Recipient) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Recipient) GetAddresses() []string {
@@ -8866,7 +8923,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8878,7 +8935,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8891,7 +8948,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Person) GetGivenName() string {
@@ -8988,7 +9045,7 @@ type RecipientRestrictions struct {
 
 func (x *RecipientRestrictions) Reset() {
 	*x = RecipientRestrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9000,7 +9057,7 @@ func (x *RecipientRestrictions) String() string {
 func (*RecipientRestrictions) ProtoMessage() {}
 
 func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9013,7 +9070,7 @@ func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientRestrictions.ProtoReflect.Descriptor instead.
 func (*RecipientRestrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RecipientRestrictions) GetAuthenticatedSendersOnly() bool {
@@ -9076,7 +9133,7 @@ type Mailbox struct {
 
 func (x *Mailbox) Reset() {
 	*x = Mailbox{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9088,7 +9145,7 @@ func (x *Mailbox) String() string {
 func (*Mailbox) ProtoMessage() {}
 
 func (x *Mailbox) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9101,7 +9158,7 @@ func (x *Mailbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mailbox.ProtoReflect.Descriptor instead.
 func (*Mailbox) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Mailbox) GetHomeServer() string {
@@ -9149,7 +9206,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9161,7 +9218,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9174,7 +9231,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Quota) GetSize() int64 {
@@ -9213,7 +9270,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9225,7 +9282,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9238,7 +9295,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Contact) GetTargetAddress() string {
@@ -9285,7 +9342,7 @@ type DistributionGroup struct {
 
 func (x *DistributionGroup) Reset() {
 	*x = DistributionGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9297,7 +9354,7 @@ func (x *DistributionGroup) String() string {
 func (*DistributionGroup) ProtoMessage() {}
 
 func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9310,7 +9367,7 @@ func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DistributionGroup.ProtoReflect.Descriptor instead.
 func (*DistributionGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DistributionGroup) GetMembers() []string {
@@ -9363,7 +9420,7 @@ type MessageFilter struct {
 
 func (x *MessageFilter) Reset() {
 	*x = MessageFilter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9375,7 +9432,7 @@ func (x *MessageFilter) String() string {
 func (*MessageFilter) ProtoMessage() {}
 
 func (x *MessageFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9388,7 +9445,7 @@ func (x *MessageFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFilter.ProtoReflect.Descriptor instead.
 func (*MessageFilter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *MessageFilter) GetSenders() []string {
@@ -9437,7 +9494,7 @@ type MessageFormat struct {
 
 func (x *MessageFormat) Reset() {
 	*x = MessageFormat{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9449,7 +9506,7 @@ func (x *MessageFormat) String() string {
 func (*MessageFormat) ProtoMessage() {}
 
 func (x *MessageFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9462,7 +9519,7 @@ func (x *MessageFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFormat.ProtoReflect.Descriptor instead.
 func (*MessageFormat) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *MessageFormat) GetDomain() string {
@@ -9509,7 +9566,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9521,7 +9578,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9534,7 +9591,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Account) GetPassword() string {
@@ -9595,7 +9652,7 @@ type ScramKeys struct {
 
 func (x *ScramKeys) Reset() {
 	*x = ScramKeys{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9607,7 +9664,7 @@ func (x *ScramKeys) String() string {
 func (*ScramKeys) ProtoMessage() {}
 
 func (x *ScramKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9620,7 +9677,7 @@ func (x *ScramKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramKeys.ProtoReflect.Descriptor instead.
 func (*ScramKeys) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ScramKeys) GetSalt() []byte {
@@ -9687,7 +9744,7 @@ type DKIMKey struct {
 
 func (x *DKIMKey) Reset() {
 	*x = DKIMKey{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9699,7 +9756,7 @@ func (x *DKIMKey) String() string {
 func (*DKIMKey) ProtoMessage() {}
 
 func (x *DKIMKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9712,7 +9769,7 @@ func (x *DKIMKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DKIMKey.ProtoReflect.Descriptor instead.
 func (*DKIMKey) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DKIMKey) GetDomain() string {
@@ -9793,7 +9850,7 @@ type SRS struct {
 
 func (x *SRS) Reset() {
 	*x = SRS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9805,7 +9862,7 @@ func (x *SRS) String() string {
 func (*SRS) ProtoMessage() {}
 
 func (x *SRS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9818,7 +9875,7 @@ func (x *SRS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SRS.ProtoReflect.Descriptor instead.
 func (*SRS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SRS) GetDomain() string {
@@ -9876,7 +9933,7 @@ type Channel struct {
 
 func (x *Channel) Reset() {
 	*x = Channel{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9888,7 +9945,7 @@ func (x *Channel) String() string {
 func (*Channel) ProtoMessage() {}
 
 func (x *Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9901,7 +9958,7 @@ func (x *Channel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Channel.ProtoReflect.Descriptor instead.
 func (*Channel) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Channel) GetType() ChannelType {
@@ -9957,7 +10014,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9969,7 +10026,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9982,7 +10039,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Schedule) GetTimeZone() string {
@@ -10051,7 +10108,7 @@ type MailRule struct {
 
 func (x *MailRule) Reset() {
 	*x = MailRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10063,7 +10120,7 @@ func (x *MailRule) String() string {
 func (*MailRule) ProtoMessage() {}
 
 func (x *MailRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10076,7 +10133,7 @@ func (x *MailRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailRule.ProtoReflect.Descriptor instead.
 func (*MailRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *MailRule) GetMatch() string {
@@ -10194,7 +10251,7 @@ type AddressRewrite struct {
 
 func (x *AddressRewrite) Reset() {
 	*x = AddressRewrite{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10206,7 +10263,7 @@ func (x *AddressRewrite) String() string {
 func (*AddressRewrite) ProtoMessage() {}
 
 func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10219,7 +10276,7 @@ func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRewrite.ProtoReflect.Descriptor instead.
 func (*AddressRewrite) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *AddressRewrite) GetAddress() string {
@@ -10278,7 +10335,7 @@ type HeaderEdit struct {
 
 func (x *HeaderEdit) Reset() {
 	*x = HeaderEdit{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10290,7 +10347,7 @@ func (x *HeaderEdit) String() string {
 func (*HeaderEdit) ProtoMessage() {}
 
 func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10303,7 +10360,7 @@ func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderEdit.ProtoReflect.Descriptor instead.
 func (*HeaderEdit) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *HeaderEdit) GetAdd() string {
@@ -10370,7 +10427,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10382,7 +10439,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10395,7 +10452,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Webhook) GetUrl() string {
@@ -10505,7 +10562,7 @@ type DirectorySource struct {
 
 func (x *DirectorySource) Reset() {
 	*x = DirectorySource{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10517,7 +10574,7 @@ func (x *DirectorySource) String() string {
 func (*DirectorySource) ProtoMessage() {}
 
 func (x *DirectorySource) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10530,7 +10587,7 @@ func (x *DirectorySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySource.ProtoReflect.Descriptor instead.
 func (*DirectorySource) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DirectorySource) GetUrls() []string {
@@ -10677,7 +10734,7 @@ type HomeServerRule struct {
 
 func (x *HomeServerRule) Reset() {
 	*x = HomeServerRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10689,7 +10746,7 @@ func (x *HomeServerRule) String() string {
 func (*HomeServerRule) ProtoMessage() {}
 
 func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10702,7 +10759,7 @@ func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeServerRule.ProtoReflect.Descriptor instead.
 func (*HomeServerRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *HomeServerRule) GetFilter() string {
@@ -10861,7 +10918,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\aMaildir\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\" \n" +
 	"\x04LMTP\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\"\xff\x0e\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\"\xb8\x0f\n" +
 	"\rVirtualServer\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x1a\n" +
 	"\bbindings\x18\x02 \x03(\tR\bbindings\x12\x12\n" +
@@ -10903,7 +10960,10 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vold_devices\x18\xc9\x01 \x01(\v2!.postroad.directory.v1.OldDevicesR\n" +
 	"oldDevices\x12B\n" +
 	"\vrate_limits\x18\xca\x01 \x03(\v2 .postroad.directory.v1.RateLimitR\n" +
-	"rateLimits\"k\n" +
+	"rateLimits\x127\n" +
+	"\x03api\x18\xd2\x01 \x01(\v2$.postroad.directory.v1.SubmissionAPIR\x03api\"+\n" +
+	"\rSubmissionAPI\x12\x1a\n" +
+	"\bbindings\x18\x01 \x03(\tR\bbindings\"k\n" +
 	"\n" +
 	"OldDevices\x12\x10\n" +
 	"\x03tls\x18\x01 \x01(\bR\x03tls\x12#\n" +
@@ -11622,7 +11682,7 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 27)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(Security)(0),                   // 0: postroad.directory.v1.Security
 	(SecondCopyMode)(0),             // 1: postroad.directory.v1.SecondCopyMode
@@ -11670,73 +11730,74 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(*Maildir)(nil),                 // 43: postroad.directory.v1.Maildir
 	(*LMTP)(nil),                    // 44: postroad.directory.v1.LMTP
 	(*VirtualServer)(nil),           // 45: postroad.directory.v1.VirtualServer
-	(*OldDevices)(nil),              // 46: postroad.directory.v1.OldDevices
-	(*RateLimit)(nil),               // 47: postroad.directory.v1.RateLimit
-	(*ConnectionControl)(nil),       // 48: postroad.directory.v1.ConnectionControl
-	(*ProtocolPolicy)(nil),          // 49: postroad.directory.v1.ProtocolPolicy
-	(*SenderPolicy)(nil),            // 50: postroad.directory.v1.SenderPolicy
-	(*SenderAuthentication)(nil),    // 51: postroad.directory.v1.SenderAuthentication
-	(*RecipientFilter)(nil),         // 52: postroad.directory.v1.RecipientFilter
-	(*FilterUse)(nil),               // 53: postroad.directory.v1.FilterUse
-	(*BlockLists)(nil),              // 54: postroad.directory.v1.BlockLists
-	(*BlockList)(nil),               // 55: postroad.directory.v1.BlockList
-	(*Milter)(nil),                  // 56: postroad.directory.v1.Milter
-	(*MilterTimeouts)(nil),          // 57: postroad.directory.v1.MilterTimeouts
-	(*ProtocolLog)(nil),             // 58: postroad.directory.v1.ProtocolLog
-	(*DisplayNames)(nil),            // 59: postroad.directory.v1.DisplayNames
-	(*ServerTLS)(nil),               // 60: postroad.directory.v1.ServerTLS
-	(*ACME)(nil),                    // 61: postroad.directory.v1.ACME
-	(*DNSUpdate)(nil),               // 62: postroad.directory.v1.DNSUpdate
-	(*CertificateFiles)(nil),        // 63: postroad.directory.v1.CertificateFiles
-	(*ServerAuthentication)(nil),    // 64: postroad.directory.v1.ServerAuthentication
-	(*LDAPAuthentication)(nil),      // 65: postroad.directory.v1.LDAPAuthentication
-	(*RelayPolicy)(nil),             // 66: postroad.directory.v1.RelayPolicy
-	(*InboundLimits)(nil),           // 67: postroad.directory.v1.InboundLimits
-	(*RetryClock)(nil),              // 68: postroad.directory.v1.RetryClock
-	(*PriorityTimes)(nil),           // 69: postroad.directory.v1.PriorityTimes
-	(*Outbound)(nil),                // 70: postroad.directory.v1.Outbound
-	(*OutboundTimeouts)(nil),        // 71: postroad.directory.v1.OutboundTimeouts
-	(*SiteLimits)(nil),              // 72: postroad.directory.v1.SiteLimits
-	(*Detection)(nil),               // 73: postroad.directory.v1.Detection
-	(*Damping)(nil),                 // 74: postroad.directory.v1.Damping
-	(*Restrictions)(nil),            // 75: postroad.directory.v1.Restrictions
-	(*BridgeheadWeight)(nil),        // 76: postroad.directory.v1.BridgeheadWeight
-	(*BridgeheadVirtualServer)(nil), // 77: postroad.directory.v1.BridgeheadVirtualServer
-	(*RoutingGroupConnector)(nil),   // 78: postroad.directory.v1.RoutingGroupConnector
-	(*AddressSpace)(nil),            // 79: postroad.directory.v1.AddressSpace
-	(*SMTPConnector)(nil),           // 80: postroad.directory.v1.SMTPConnector
-	(*ClientCertificate)(nil),       // 81: postroad.directory.v1.ClientCertificate
-	(*ConnectorLimits)(nil),         // 82: postroad.directory.v1.ConnectorLimits
-	(*SmartHostWeight)(nil),         // 83: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 84: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 85: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 86: postroad.directory.v1.OutboundCredentials
-	(*OAuth)(nil),                   // 87: postroad.directory.v1.OAuth
-	(*ForeignConnector)(nil),        // 88: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 89: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 90: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 91: postroad.directory.v1.Recipient
-	(*Person)(nil),                  // 92: postroad.directory.v1.Person
-	(*RecipientRestrictions)(nil),   // 93: postroad.directory.v1.RecipientRestrictions
-	(*Mailbox)(nil),                 // 94: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 95: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 96: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 97: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 98: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 99: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 100: postroad.directory.v1.Account
-	(*ScramKeys)(nil),               // 101: postroad.directory.v1.ScramKeys
-	(*DKIMKey)(nil),                 // 102: postroad.directory.v1.DKIMKey
-	(*SRS)(nil),                     // 103: postroad.directory.v1.SRS
-	(*Channel)(nil),                 // 104: postroad.directory.v1.Channel
-	(*Schedule)(nil),                // 105: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 106: postroad.directory.v1.MailRule
-	(*AddressRewrite)(nil),          // 107: postroad.directory.v1.AddressRewrite
-	(*HeaderEdit)(nil),              // 108: postroad.directory.v1.HeaderEdit
-	(*Webhook)(nil),                 // 109: postroad.directory.v1.Webhook
-	(*DirectorySource)(nil),         // 110: postroad.directory.v1.DirectorySource
-	(*HomeServerRule)(nil),          // 111: postroad.directory.v1.HomeServerRule
-	(*durationpb.Duration)(nil),     // 112: google.protobuf.Duration
+	(*SubmissionAPI)(nil),           // 46: postroad.directory.v1.SubmissionAPI
+	(*OldDevices)(nil),              // 47: postroad.directory.v1.OldDevices
+	(*RateLimit)(nil),               // 48: postroad.directory.v1.RateLimit
+	(*ConnectionControl)(nil),       // 49: postroad.directory.v1.ConnectionControl
+	(*ProtocolPolicy)(nil),          // 50: postroad.directory.v1.ProtocolPolicy
+	(*SenderPolicy)(nil),            // 51: postroad.directory.v1.SenderPolicy
+	(*SenderAuthentication)(nil),    // 52: postroad.directory.v1.SenderAuthentication
+	(*RecipientFilter)(nil),         // 53: postroad.directory.v1.RecipientFilter
+	(*FilterUse)(nil),               // 54: postroad.directory.v1.FilterUse
+	(*BlockLists)(nil),              // 55: postroad.directory.v1.BlockLists
+	(*BlockList)(nil),               // 56: postroad.directory.v1.BlockList
+	(*Milter)(nil),                  // 57: postroad.directory.v1.Milter
+	(*MilterTimeouts)(nil),          // 58: postroad.directory.v1.MilterTimeouts
+	(*ProtocolLog)(nil),             // 59: postroad.directory.v1.ProtocolLog
+	(*DisplayNames)(nil),            // 60: postroad.directory.v1.DisplayNames
+	(*ServerTLS)(nil),               // 61: postroad.directory.v1.ServerTLS
+	(*ACME)(nil),                    // 62: postroad.directory.v1.ACME
+	(*DNSUpdate)(nil),               // 63: postroad.directory.v1.DNSUpdate
+	(*CertificateFiles)(nil),        // 64: postroad.directory.v1.CertificateFiles
+	(*ServerAuthentication)(nil),    // 65: postroad.directory.v1.ServerAuthentication
+	(*LDAPAuthentication)(nil),      // 66: postroad.directory.v1.LDAPAuthentication
+	(*RelayPolicy)(nil),             // 67: postroad.directory.v1.RelayPolicy
+	(*InboundLimits)(nil),           // 68: postroad.directory.v1.InboundLimits
+	(*RetryClock)(nil),              // 69: postroad.directory.v1.RetryClock
+	(*PriorityTimes)(nil),           // 70: postroad.directory.v1.PriorityTimes
+	(*Outbound)(nil),                // 71: postroad.directory.v1.Outbound
+	(*OutboundTimeouts)(nil),        // 72: postroad.directory.v1.OutboundTimeouts
+	(*SiteLimits)(nil),              // 73: postroad.directory.v1.SiteLimits
+	(*Detection)(nil),               // 74: postroad.directory.v1.Detection
+	(*Damping)(nil),                 // 75: postroad.directory.v1.Damping
+	(*Restrictions)(nil),            // 76: postroad.directory.v1.Restrictions
+	(*BridgeheadWeight)(nil),        // 77: postroad.directory.v1.BridgeheadWeight
+	(*BridgeheadVirtualServer)(nil), // 78: postroad.directory.v1.BridgeheadVirtualServer
+	(*RoutingGroupConnector)(nil),   // 79: postroad.directory.v1.RoutingGroupConnector
+	(*AddressSpace)(nil),            // 80: postroad.directory.v1.AddressSpace
+	(*SMTPConnector)(nil),           // 81: postroad.directory.v1.SMTPConnector
+	(*ClientCertificate)(nil),       // 82: postroad.directory.v1.ClientCertificate
+	(*ConnectorLimits)(nil),         // 83: postroad.directory.v1.ConnectorLimits
+	(*SmartHostWeight)(nil),         // 84: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 85: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 86: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 87: postroad.directory.v1.OutboundCredentials
+	(*OAuth)(nil),                   // 88: postroad.directory.v1.OAuth
+	(*ForeignConnector)(nil),        // 89: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 90: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 91: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 92: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 93: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 94: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 95: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 96: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 97: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 98: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 99: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 100: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 101: postroad.directory.v1.Account
+	(*ScramKeys)(nil),               // 102: postroad.directory.v1.ScramKeys
+	(*DKIMKey)(nil),                 // 103: postroad.directory.v1.DKIMKey
+	(*SRS)(nil),                     // 104: postroad.directory.v1.SRS
+	(*Channel)(nil),                 // 105: postroad.directory.v1.Channel
+	(*Schedule)(nil),                // 106: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 107: postroad.directory.v1.MailRule
+	(*AddressRewrite)(nil),          // 108: postroad.directory.v1.AddressRewrite
+	(*HeaderEdit)(nil),              // 109: postroad.directory.v1.HeaderEdit
+	(*Webhook)(nil),                 // 110: postroad.directory.v1.Webhook
+	(*DirectorySource)(nil),         // 111: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 112: postroad.directory.v1.HomeServerRule
+	(*durationpb.Duration)(nil),     // 113: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	28,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
@@ -11745,38 +11806,38 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	36,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
 	38,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
 	45,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
-	78,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
-	80,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	88,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	89,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	91,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	98,  // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	99,  // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	100, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	105, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	106, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	110, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
-	102, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
-	103, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
-	104, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
-	109, // 20: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
+	79,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
+	81,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
+	89,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	90,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	92,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	99,  // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	100, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	101, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	106, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	107, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	111, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	103, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
+	104, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
+	105, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
+	110, // 20: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
 	35,  // 21: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
 	34,  // 22: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
 	33,  // 23: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	112, // 24: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
+	113, // 24: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
 	32,  // 25: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
 	0,   // 26: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
-	112, // 27: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
+	113, // 27: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
 	31,  // 28: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
-	112, // 29: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
-	112, // 30: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
+	113, // 29: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
+	113, // 30: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
 	1,   // 31: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
-	112, // 32: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
-	112, // 33: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	112, // 34: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	112, // 35: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	112, // 36: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	112, // 37: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	113, // 32: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
+	113, // 33: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	113, // 34: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	113, // 35: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	113, // 36: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	113, // 37: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
 	33,  // 38: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
 	42,  // 39: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
 	2,   // 40: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
@@ -11786,159 +11847,160 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	39,  // 44: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
 	43,  // 45: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
 	44,  // 46: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	60,  // 47: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	64,  // 48: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	66,  // 49: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	67,  // 50: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	68,  // 51: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	70,  // 52: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	61,  // 47: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	65,  // 48: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	67,  // 49: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	68,  // 50: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	69,  // 51: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	71,  // 52: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
 	5,   // 53: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
 	6,   // 54: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	48,  // 55: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	49,  // 56: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	50,  // 57: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	51,  // 58: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
-	52,  // 59: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	53,  // 60: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	54,  // 61: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	58,  // 62: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	59,  // 63: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	56,  // 64: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	49,  // 55: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	50,  // 56: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	51,  // 57: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	52,  // 58: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
+	53,  // 59: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	54,  // 60: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	55,  // 61: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	59,  // 62: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	60,  // 63: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	57,  // 64: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
 	33,  // 65: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	46,  // 66: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
-	47,  // 67: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
-	3,   // 68: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	112, // 69: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	4,   // 70: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
-	7,   // 71: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	7,   // 72: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	112, // 73: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	112, // 74: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	8,   // 75: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	112, // 76: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	112, // 77: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	55,  // 78: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	112, // 79: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	57,  // 80: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	9,   // 81: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	112, // 82: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	112, // 83: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	112, // 84: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	10,  // 85: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	63,  // 86: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	61,  // 87: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	62,  // 88: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	65,  // 89: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	11,  // 90: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	112, // 91: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	112, // 92: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	112, // 93: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	112, // 94: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	112, // 95: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	112, // 96: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	112, // 97: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	112, // 98: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	112, // 99: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	112, // 100: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	112, // 101: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	112, // 102: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	112, // 103: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	112, // 104: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	69,  // 105: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	69,  // 106: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	112, // 107: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	112, // 108: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	112, // 109: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	12,  // 110: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	71,  // 111: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	72,  // 112: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	86,  // 113: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	112, // 114: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	112, // 115: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	112, // 116: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	112, // 117: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	112, // 118: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	112, // 119: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	112, // 120: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	112, // 121: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	112, // 122: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	74,  // 123: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	112, // 124: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	112, // 125: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	112, // 126: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	75,  // 127: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	73,  // 128: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	14,  // 129: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 130: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	41,  // 131: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 132: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	76,  // 133: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	77,  // 134: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	15,  // 135: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	79,  // 136: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	16,  // 137: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	85,  // 138: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	75,  // 139: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	73,  // 140: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	14,  // 141: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	17,  // 142: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	12,  // 143: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	86,  // 144: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 145: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	41,  // 146: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 147: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	76,  // 148: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	77,  // 149: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	84,  // 150: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	56,  // 151: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	19,  // 152: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	83,  // 153: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	18,  // 154: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	81,  // 155: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	82,  // 156: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	20,  // 157: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	86,  // 158: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	112, // 159: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	87,  // 160: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	79,  // 161: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	16,  // 162: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	44,  // 163: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	75,  // 164: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	73,  // 165: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 166: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	41,  // 167: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 168: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	76,  // 169: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	77,  // 170: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	56,  // 171: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	14,  // 172: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	17,  // 173: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	90,  // 174: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	94,  // 175: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	96,  // 176: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	97,  // 177: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	92,  // 178: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	93,  // 179: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	95,  // 180: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	21,  // 181: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	101, // 182: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	22,  // 183: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	23,  // 184: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	25,  // 185: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	24,  // 186: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	107, // 187: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	108, // 188: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	26,  // 189: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	86,  // 190: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	111, // 191: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	112, // 192: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	112, // 193: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	112, // 194: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	195, // [195:195] is the sub-list for method output_type
-	195, // [195:195] is the sub-list for method input_type
-	195, // [195:195] is the sub-list for extension type_name
-	195, // [195:195] is the sub-list for extension extendee
-	0,   // [0:195] is the sub-list for field type_name
+	47,  // 66: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
+	48,  // 67: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
+	46,  // 68: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
+	3,   // 69: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
+	113, // 70: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	4,   // 71: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
+	7,   // 72: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	7,   // 73: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	113, // 74: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	113, // 75: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	8,   // 76: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
+	113, // 77: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	113, // 78: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	56,  // 79: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	113, // 80: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	58,  // 81: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	9,   // 82: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	113, // 83: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	113, // 84: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	113, // 85: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	10,  // 86: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	64,  // 87: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	62,  // 88: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	63,  // 89: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	66,  // 90: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	11,  // 91: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	113, // 92: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	113, // 93: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	113, // 94: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	113, // 95: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	113, // 96: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	113, // 97: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	113, // 98: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	113, // 99: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	113, // 100: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	113, // 101: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	113, // 102: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	113, // 103: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	113, // 104: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	113, // 105: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	70,  // 106: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	70,  // 107: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	113, // 108: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	113, // 109: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	113, // 110: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	12,  // 111: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	72,  // 112: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	73,  // 113: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	87,  // 114: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	113, // 115: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	113, // 116: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	113, // 117: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	113, // 118: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	113, // 119: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	113, // 120: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	113, // 121: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	113, // 122: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	113, // 123: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	75,  // 124: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	113, // 125: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	113, // 126: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	113, // 127: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	76,  // 128: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	74,  // 129: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	14,  // 130: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 131: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	41,  // 132: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	13,  // 133: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	77,  // 134: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	78,  // 135: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	15,  // 136: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	80,  // 137: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	16,  // 138: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	86,  // 139: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	76,  // 140: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	74,  // 141: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	14,  // 142: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	17,  // 143: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	12,  // 144: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	87,  // 145: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 146: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	41,  // 147: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	13,  // 148: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	77,  // 149: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	78,  // 150: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	85,  // 151: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	57,  // 152: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	19,  // 153: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	84,  // 154: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	18,  // 155: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	82,  // 156: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	83,  // 157: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	20,  // 158: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	87,  // 159: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	113, // 160: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	88,  // 161: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	80,  // 162: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	16,  // 163: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	44,  // 164: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	76,  // 165: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	74,  // 166: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 167: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	41,  // 168: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	13,  // 169: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	77,  // 170: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	78,  // 171: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	57,  // 172: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	14,  // 173: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	17,  // 174: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	91,  // 175: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	95,  // 176: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	97,  // 177: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	98,  // 178: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	93,  // 179: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	94,  // 180: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	96,  // 181: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	21,  // 182: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	102, // 183: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	22,  // 184: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	23,  // 185: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	25,  // 186: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	24,  // 187: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	108, // 188: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	109, // 189: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	26,  // 190: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	87,  // 191: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	112, // 192: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	113, // 193: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	113, // 194: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	113, // 195: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	196, // [196:196] is the sub-list for method output_type
+	196, // [196:196] is the sub-list for method input_type
+	196, // [196:196] is the sub-list for extension type_name
+	196, // [196:196] is the sub-list for extension extendee
+	0,   // [0:196] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -11972,12 +12034,12 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*LocalDelivery_Maildir)(nil),
 		(*LocalDelivery_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[46].OneofWrappers = []any{}
-	file_postroad_directory_v1_directory_proto_msgTypes[61].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[47].OneofWrappers = []any{}
+	file_postroad_directory_v1_directory_proto_msgTypes[62].OneofWrappers = []any{
 		(*ForeignConnector_DropDirectory)(nil),
 		(*ForeignConnector_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[64].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[65].OneofWrappers = []any{
 		(*Recipient_Mailbox)(nil),
 		(*Recipient_Contact)(nil),
 		(*Recipient_Group)(nil),
@@ -11988,7 +12050,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      27,
-			NumMessages:   85,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -216,7 +216,8 @@ type Event struct {
 	// What happened to the message.
 	Kind EventKind `protobuf:"varint,3,opt,name=kind,proto3,enum=postroad.tracking.v1.EventKind" json:"kind,omitempty"`
 	// The part of the node that recorded it, such as "SMTP", "CATEGORIZER", "ROUTING", "QUEUE",
-	// "DSN", "ADMIN", "JOURNAL", "MILTER", "KEEPER" or "OWNER".
+	// "DSN", "ADMIN", "JOURNAL", "MILTER", "KEEPER" or "OWNER". Mail that an application has
+	// submitted has "HTTP" or "GRPC" in place of "SMTP".
 	Source string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	// The ID of the message on this node.
 	QueueId string `protobuf:"bytes,5,opt,name=queue_id,json=queueId,proto3" json:"queue_id,omitempty"`

@@ -1,0 +1,163 @@
+package httpd
+
+import (
+	"bytes"
+	"cmp"
+	_ "embed" // for openapi.yaml
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
+)
+
+//go:embed openapi.yaml
+var openAPI string
+
+const byteOrderMark = "\xef\xbb\xbf"
+
+// handler serves one port.
+func (s *Service) handler(b Binding) http.Handler {
+	signedIn := func(status int, serve func(*call, *http.Request) (proto.Message, *failure)) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			c, f := s.signIn(b, r, "HTTP")
+			if f != nil {
+				writeFailure(w, f)
+				return
+			}
+			answer, f := func() (proto.Message, *failure) {
+				defer c.end() // A client that reads slowly must not hold the session.
+				return serve(c, r)
+			}()
+			if f != nil {
+				writeFailure(w, f)
+				return
+			}
+			writeJSON(w, status, answer)
+		}
+	}
+	mux := http.NewServeMux()
+	mux.Handle("POST /v1/messages", signedIn(http.StatusAccepted, (*call).post))
+	mux.Handle("GET /v1/messages/{id}", signedIn(http.StatusOK, func(c *call, r *http.Request) (proto.Message, *failure) {
+		return c.state(r.Context(), r.PathValue("id"))
+	}))
+	mux.HandleFunc("GET /v1/openapi.yaml", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/yaml")
+		io.WriteString(w, openAPI)
+	})
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		writeFailure(w, failf(http.StatusNotFound, reasonNotFound, "This API has POST /v1/messages, GET /v1/messages/ID and GET /v1/openapi.yaml"))
+	})
+	rpc := s.grpcHandler(b)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
+			rpc(w, r)
+		} else {
+			mux.ServeHTTP(w, r)
+		}
+	})
+}
+
+func (c *call) post(r *http.Request) (proto.Message, *failure) {
+	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	if kind != "application/json" && kind != "message/rfc822" {
+		return nil, failf(http.StatusUnsupportedMediaType, reasonInvalid, "Content-Type: is %q, must be application/json or message/rfc822", kind)
+	}
+	if r.ContentLength > maxBody {
+		return nil, tooLarge()
+	}
+	content, err := io.ReadAll(c.body)
+	if err != nil {
+		return nil, cmp.Or(c.body.refused(), unavailable("The body did not arrive in full; try again"))
+	}
+	var req *submissionv1.SendRequest
+	switch {
+	case kind == "message/rfc822":
+		req, err = parseRaw(content, r.URL.RawQuery)
+	case r.URL.RawQuery != "":
+		err = errors.New("query: is only for message/rfc822; write the addresses into the JSON")
+	case commas(content) >= maxItems:
+		return nil, tooManyItems()
+	default:
+		req, err = parseJSON(content)
+	}
+	if err != nil {
+		return nil, invalid(err)
+	}
+	return c.send(r.Context(), req)
+}
+
+func parseJSON(content []byte) (*submissionv1.SendRequest, error) {
+	req := &submissionv1.SendRequest{}
+	if err := protojson.Unmarshal(bytes.TrimPrefix(content, []byte(byteOrderMark)), req); err != nil {
+		return nil, fmt.Errorf("body: is not the JSON that /v1/openapi.yaml describes: %w", err)
+	}
+	return req, nil
+}
+
+// parseRaw refuses a query that it does not understand, because the mail would otherwise go to the
+// recipients in the header.
+func parseRaw(content []byte, query string) (*submissionv1.SendRequest, error) {
+	// A plus is common in addresses, and a blank is not.
+	values, err := url.ParseQuery(strings.ReplaceAll(query, "+", "%2B"))
+	if err != nil {
+		return nil, fmt.Errorf("query: %w", err)
+	}
+	for name, given := range values {
+		if name != "to" && (name != "from" || len(given) > 1) {
+			return nil, fmt.Errorf("query: has %q, but may have only from, once, and to", name)
+		}
+	}
+	if len(content) == 0 {
+		return nil, errors.New("body: is empty; send the message with its header")
+	}
+	return &submissionv1.SendRequest{Raw: content, From: values.Get("from"), To: values["to"]}, nil
+}
+
+// commas counts the commas outside the strings of JSON, which tells the number of values before they take memory.
+func commas(text []byte) (n int) {
+	quoted := false
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case '\\':
+			i++
+		case '"':
+			quoted = !quoted
+		case ',':
+			if !quoted {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func writeFailure(w http.ResponseWriter, f *failure) {
+	if f.status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Basic realm="Postroad", charset="UTF-8"`)
+	}
+	writeJSON(w, f.status, f.details)
+}
+
+func writeJSON(w http.ResponseWriter, status int, m proto.Message) {
+	text, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(status)
+	var line bytes.Buffer
+	json.Compact(&line, text) // protojson varies its blanks from build to build.
+	w.Write(append(line.Bytes(), '\n'))
+}
