@@ -25,7 +25,6 @@ func TestNotices(t *testing.T) {
 		"cluster": clusterBreakages, "peers": peerBreakages,
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			s := healthy(t)
 			channel := s.addChannel()
 			for _, b := range list {
@@ -57,6 +56,11 @@ func (s *site) addChannel() *harness.Notices {
 	return channel
 }
 
+// news leaves out the warnings that every installation by hand has.
+func news(channel *harness.Notices) []harness.Notice {
+	return slices.DeleteFunc(channel.All(), func(n harness.Notice) bool { return slices.Contains(byHand, n.Code) })
+}
+
 // standing returns the notices whose end has not been told.
 func standing(all []harness.Notice) (open []harness.Notice) {
 	for _, n := range all {
@@ -71,18 +75,18 @@ func (b breakage) isTold(s *site, channel *harness.Notices) {
 	// A trouble that the table repeats counts as flapping, so its end may take an hour.
 	within := *patience + 80*time.Minute/time.Duration(*noticeSpeed)
 	allOver := func() error {
-		if open := standing(channel.All()); len(open) > 0 {
+		if open := standing(news(channel)); len(open) > 0 {
 			return fmt.Errorf("not ended: %+v", open)
 		}
 		return nil
 	}
 	harness.Eventually(s.t, within, allOver)
-	before := len(channel.All())
+	before := len(news(channel))
 	b.harm(s)
 	// A change of the configuration makes the daily checks run.
 	s.pipe(fmt.Sprintf("{kind: Schedule, name: unused, spec: {open: ['Mon 00:00-%02d:00']}}", 1+before%23), "apply", "-f", "-", "--timeout", "2s")
 	harness.Eventually(s.t, within, func() error {
-		if len(channel.All()) == before {
+		if len(news(channel)) == before {
 			return fmt.Errorf("no notice of %s", b.code)
 		}
 		return nil
@@ -90,10 +94,11 @@ func (b breakage) isTold(s *site, channel *harness.Notices) {
 	s.repair()
 	harness.Eventually(s.t, within, allOver)
 	s.well()
-	got, sides := channel.All()[before:], 1
+	got, sides := news(channel)[before:], 1
 	if b.code == "network-partition" {
 		sides = 2
 	}
+	s.t.Logf("told: %+v", got)
 	began := slices.DeleteFunc(slices.Clone(got), func(n harness.Notice) bool { return n.Ended })
 	if len(began) > sides || slices.ContainsFunc(got, func(n harness.Notice) bool { return n.Code != b.code || !strings.EqualFold("RESULT_"+n.Result, b.result) }) ||
 		sides == 1 && !strings.Contains(began[0].Object+" "+began[0].Text, b.about) {
