@@ -74,5 +74,5 @@ func TestGuide(t *testing.T) {
 
 	send(steps[6])
 	s.outside.Wait(pat, "By gRPC")
-	harness.Has(t, s.Ctl("doctor").Stdout, "!VirtualServer/applications")
+	harness.Has(t, s.Ctl("doctor").Stdout, "Checked 2 nodes", "!VirtualServer/applications", "!badmail")
 }

@@ -35,13 +35,13 @@ const organization = `
 ---
 {kind: Server, name: edge, spec: {routingGroup: office, fqdn: edge.example.com}}
 ---
-{kind: VirtualServer, name: mail, spec: {server: mail, outbound: {dnsServers: ["%[1]s"]}}}
+{kind: VirtualServer, name: mail, spec: {server: mail, authentication: {noBasic: true}, outbound: {dnsServers: ["%[1]s"]}}}
 ---
 {kind: VirtualServer, name: edge, spec: {server: edge, outbound: {dnsServers: ["%[1]s"]}}}
 ---
 {kind: SMTPConnector, name: internet, spec: {routingGroup: office, localBridgeheads: [edge], addressSpaces: ["SMTP:*"], smartHosts: ["%[2]s"]}}
 ---
-{kind: Recipient, name: ada, spec: {addresses: [ada@example.com, info@example.com], mailbox: {homeServer: edge}}}
+{kind: Recipient, name: ada, spec: {addresses: [ada@example.com, info@example.com, shop@example.com], mailbox: {homeServer: edge}}}
 `
 
 const (
