@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -116,6 +117,7 @@ type world struct {
 	*harness.Cluster
 	*receiver
 	secretFile, paris string
+	pid               int // of paris, once it has been started again
 }
 
 func start(t *testing.T) *world {
@@ -131,7 +133,7 @@ func start(t *testing.T) *world {
 		}
 		return nil
 	})
-	w.Cluster = harness.Up(t, fmt.Sprintf(organization, outside.Host, harness.Ports(t, 1), server.URL+"/mail", w.secretFile))
+	w.Cluster = harness.Up(t, fmt.Sprintf(organization, outside.Host, harness.Ports(t, 1), server.URL+"/mail", w.secretFile), "--no-restart")
 	w.paris = w.Node("paris").SMTP
 	return w
 }
@@ -174,7 +176,7 @@ func (w *world) hears(t *testing.T, messageID string, want ...string) (id string
 	return id
 }
 
-func (w *world) act(t *testing.T, verb, messageID string, flags ...string) {
+func (w *world) act(t *testing.T, node, verb, messageID string, flags ...string) {
 	t.Helper()
 	var id string
 	harness.Eventually(t, within, func() error {
@@ -184,7 +186,7 @@ func (w *world) act(t *testing.T, verb, messageID string, flags ...string) {
 		}
 		return nil
 	})
-	w.Ctl(append([]string{"message", verb, "--yes", "--all-nodes", id}, flags...)...).OK(t)
+	w.Ctl(append([]string{"message", verb, "--yes", "--node", node, id}, flags...)...).OK(t)
 }
 
 func TestWebhooks(t *testing.T) {
@@ -206,7 +208,7 @@ func TestWebhooks(t *testing.T) {
 	t.Run("held and deleted", func(t *testing.T) {
 		harness.Must(t, w.send("audit-1@shop", "a@outside.test"))
 		w.hears(t, "audit-1@shop", "accepted a@outside.test", "held a@outside.test")
-		w.act(t, "delete", "audit-1@shop", "--no-ndr", "--reason", "test")
+		w.act(t, "paris", "delete", "audit-1@shop", "--no-ndr", "--reason", "test")
 		w.hears(t, "audit-1@shop", "accepted a@outside.test", "held a@outside.test", "bounced a@outside.test deleted")
 	})
 	t.Run("what administrators see", func(t *testing.T) {
@@ -223,14 +225,14 @@ func TestWebhooks(t *testing.T) {
 	t.Run("no connection", func(t *testing.T) {
 		w.hears(t, "waits@shop", "accepted a@down.test", "deferred a@down.test network")
 	})
-	t.Run("killed under load", w.killed)
+	w.killed(t) // not a subtest, whose end would stop the nodes that it starts
 	t.Run("taken over", func(t *testing.T) {
 		harness.Must(t, w.send("audit-2@shop", "a@outside.test"))
 		id := w.hears(t, "audit-2@shop", "accepted a@outside.test", "held a@outside.test")
 		harness.Shows(t, within, w.Metrics("paris"), "postroad_second_copy_copied_messages 1\n", "postroad_second_copy_missing_messages 0\n")
-		w.Kill("paris")
+		w.Signal(w.pid, syscall.SIGKILL)
 		w.Await(within, "node", "takeover", "paris", "--yes")
-		w.act(t, "thaw", "audit-2@shop")
+		w.act(t, "lyon", "thaw", "audit-2@shop")
 		harness.Shows(t, within, func() string { return fmt.Sprint(w.of("audit-2@shop")) }, "message.delivered {"+id)
 	})
 }
@@ -269,7 +271,7 @@ func (w *world) killed(t *testing.T) {
 		w.away.Store(i == 1)
 		more()
 		w.Kill(node)
-		w.StartNode(node)
+		w.pid = w.StartNodeWith(harness.Binary(t, "postroad"), node)
 	}
 	more()
 	enough.Store(true)

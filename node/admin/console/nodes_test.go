@@ -25,6 +25,7 @@ func nodesFake(sites int) *fake {
 		if i == 2 {
 			n.Version, n.BackPressure, n.Pressure = hostile, "high", []*nodev1.Pressure{{Resource: "memory", Level: "high", Value: 97}}
 			n.Certificates[0].ExpiresUnixMs = time.Now().Add(9*24*time.Hour + time.Hour).UnixMilli()
+			n.Webhooks = []*nodev1.WebhookStatus{{Name: "shop", Backlog: 4711, LastError: hostile}}
 			n.SecondCopy = &nodev1.SecondCopyStatus{Mode: "require", Problem: hostile, Keepers: []*nodev1.Keeper{{Node: "site-01-1", Problem: hostile}}}
 		}
 		if i != 1 {
@@ -38,7 +39,7 @@ func TestNodesShowEveryTrouble(t *testing.T) {
 	r := newRig(t, nodesFake(60))
 	r.await(trust.RoleViewer, "/nodes", "site-01-1 did not answer", `warning">no answer`, `bad">high (memory)`, `warning">9 days left`, "require, no keeper", "1 of 2", "59 of 60", "site-59-1").
 		lacks("/drain").isInert()
-	r.await(trust.RoleOperator, "/nodes/site-02-1", "97 % used", "keeps copies for this node").lacks("/drain").isInert()
+	r.await(trust.RoleOperator, "/nodes/site-02-1", "97 % used", "keeps copies for this node", "Webhooks", "4,711").lacks("/drain").isInert()
 	r.await(trust.RoleAdmin, "/nodes/site-01-1", "site-01-1 did not answer", "/nodes/site-01-1/drain").isInert()
 	r.get(trust.RoleViewer, "/nodes/nowhere").is(http.StatusNotFound)
 }

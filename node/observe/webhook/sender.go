@@ -66,12 +66,12 @@ func newSender(c *Config, w directory.Webhook) *sender {
 		return prefix == s.prefix
 	})
 	if s.savedDrops = s.dropped; s.unreadable != nil {
-		c.Logger.Error("webhook_backlog_failed", s.name(), zap.Error(s.unreadable))
+		c.Logger.Error("webhook_backlog_failed", s.webhookField(), zap.Error(s.unreadable))
 	}
 	return s
 }
 
-func (s *sender) name() zap.Field { return zap.String("webhook", s.settings.Load().Name) }
+func (s *sender) webhookField() zap.Field { return zap.String("webhook", s.settings.Load().Name) }
 
 func (s *sender) locked(f func()) {
 	s.mu.Lock()
@@ -110,7 +110,7 @@ func (s *sender) drop(reason string) {
 	pace.Wake(s.unsaved)
 	if s.lastDrop.Sub(s.loggedDrop) >= logEvery {
 		s.loggedDrop = s.lastDrop
-		s.c.Logger.Error("webhook_events_dropped", s.name(), zap.String("reason", reason), zap.Int64("dropped", s.dropped))
+		s.c.Logger.Error("webhook_events_dropped", s.webhookField(), zap.String("reason", reason), zap.Int64("dropped", s.dropped))
 	}
 }
 
@@ -165,7 +165,7 @@ func (s *sender) succeeded(e entry) {
 	s.finish(e)
 	if s.toldFailure {
 		s.toldFailure = false
-		s.c.Logger.Info("webhook_recovered", s.name(), zap.Int("backlog", s.backlog.len()))
+		s.c.Logger.Info("webhook_recovered", s.webhookField(), zap.Int("backlog", s.backlog.len()))
 	}
 }
 
@@ -177,7 +177,7 @@ func (s *sender) retry(e entry, why *post.Error) {
 		s.drop("the receiver has refused an event for three days: " + why.Text)
 	} else if !s.toldFailure && now.Sub(s.loggedAt) >= logEvery {
 		s.toldFailure, s.loggedAt = true, now
-		s.c.Logger.Warn("webhook_failed", s.name(), zap.String("id", e.key.id()), zap.String("error", why.Text), zap.String("cure", why.Cure))
+		s.c.Logger.Warn("webhook_failed", s.webhookField(), zap.String("id", e.key.id()), zap.String("error", why.Text), zap.String("cure", why.Cure))
 	}
 }
 
@@ -196,7 +196,7 @@ func (s *sender) save() {
 	}
 	s.mu.Unlock()
 	if err := s.c.Spool.SetNotes(notes...); err != nil {
-		s.c.Logger.Error("webhook_backlog_failed", s.name(), zap.Error(err)) // the next finished event tries again
+		s.c.Logger.Error("webhook_backlog_failed", s.webhookField(), zap.Error(err)) // the next finished event tries again
 		return
 	}
 	s.locked(func() { s.finished, s.savedDrops = slices.Delete(s.finished, 0, finished), dropped })
