@@ -24,21 +24,27 @@ func (n *Notifier) claim(ctx context.Context) {
 	conf, now := n.cfg.Directory(), time.Now()
 	n.mu.Lock()
 	hangs := !n.surveying.IsZero() && now.Sub(n.surveying) > hangsAfter
-	claims := len(conf.Channels()) > 0 && takesPart(conf, n.cfg.Server) && !hangs && n.lease.Claims(now)
-	if !claims {
+	asks := len(conf.Channels()) > 0 && takesPart(conf, n.cfg.Server) && !hangs && n.lease.Asks(now)
+	if !asks {
 		n.lease.Resign()
 		n.followLease()
 	}
+	was := n.lease.Sending()
 	n.mu.Unlock()
-	if !claims {
+	if !asks {
 		return
 	}
-	senders, _ := n.spread(ctx, true)
+	senders, _ := n.spread(ctx, was)
+	if ctx.Err() != nil {
+		return
+	}
 	n.mu.Lock()
-	defer n.mu.Unlock()
-	if ctx.Err() == nil {
-		n.lease.Answered(senders, time.Now())
-		n.followLease()
+	n.lease.Answered(senders, time.Now())
+	n.followLease()
+	elected := !was && n.lease.Sending()
+	n.mu.Unlock()
+	if elected {
+		n.spread(ctx, true) // at once, so that the other nodes need not ask
 	}
 }
 

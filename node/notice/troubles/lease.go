@@ -12,9 +12,9 @@ const (
 	claimLasts = 3 * ClaimEvery
 )
 
-// Lease says whether this node is the sender. A node claims that role when it has heard no claim for
-// a while, so each side of a partition gets a sender, and a node that restarts takes nothing back.
-// Of two nodes that claim, the first by name wins.
+// Lease says whether this node is the sender. A node takes that role when neither it nor any node that
+// it reaches has heard a claim for a while. So each side of a partition gets a sender, and a node that
+// restarts or that the sender cannot reach takes nothing away. Of two senders, the first by name wins.
 type Lease struct {
 	self    string
 	lasts   time.Duration
@@ -45,8 +45,9 @@ func (l *Lease) Sender(now time.Time) string {
 	return slices.Min(names)
 }
 
-// Claims says whether this node should send a claim to the others now.
-func (l *Lease) Claims(now time.Time) bool {
+// Asks says whether this node should call the others now: with a claim if it is the sender, and
+// otherwise to learn whether they know of one.
+func (l *Lease) Asks(now time.Time) bool {
 	return l.sending || l.Sender(now) == "" && now.Sub(l.began) >= l.lasts
 }
 
@@ -55,10 +56,11 @@ func (l *Lease) Heard(node string, now time.Time) {
 	l.heard[node], l.sending = now, l.sending && l.self < node
 }
 
-// Answered takes the senders that the other nodes have named in their answers to a claim. So two
-// nodes that reach only a third still agree.
+// Answered takes the senders that the other nodes have named in their answers. So two nodes that
+// reach only a third still agree.
 func (l *Lease) Answered(senders []string, now time.Time) {
-	l.sending = !slices.ContainsFunc(append(senders, l.Sender(now)), func(s string) bool { return s != "" && s < l.self })
+	wins := func(other string) bool { return other != "" && other != l.self && (!l.sending || other < l.self) }
+	l.sending = !slices.ContainsFunc(append(senders, l.Sender(now)), wins)
 }
 
 // Resign leaves the role to the others.

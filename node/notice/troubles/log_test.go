@@ -85,7 +85,7 @@ func TestEndedSilenceDoesNotReturnAndIsForgotten(t *testing.T) {
 	}
 }
 
-// Nodes a and c reach only b. Node c must not become a second sender, but must follow a when that dies.
+// Nodes a and c reach only b. Node a must leave the role to c, which can tell that a is out of reach, until c dies.
 func TestLeaseThroughAThirdNode(t *testing.T) {
 	a, b, c := NewLease("a", 1, epoch), NewLease("b", 1, epoch), NewLease("c", 1, epoch)
 	now := epoch
@@ -93,17 +93,19 @@ func TestLeaseThroughAThirdNode(t *testing.T) {
 		for range 6 {
 			now = now.Add(ClaimEvery)
 			for _, l := range claimants {
-				if l.Claims(now) {
-					b.Heard(l.self, now)
+				if l.Asks(now) {
 					l.Answered([]string{b.Sender(now)}, now)
+				}
+				if l.Sending() {
+					b.Heard(l.self, now)
 				}
 			}
 		}
 	}
-	if run(c, a); !a.Sending() || c.Sending() || b.Claims(now) {
+	if run(c, a); a.Sending() || !c.Sending() || b.Asks(now) {
 		t.Errorf("a sends: %v; c sends: %v", a.Sending(), c.Sending())
 	}
-	if run(c); !c.Sending() {
-		t.Error("nobody follows a")
+	if run(a); !a.Sending() {
+		t.Error("nobody follows c")
 	}
 }

@@ -238,7 +238,7 @@ func (x *ListSilencesResponse) GetSilences() []*v1.Silence {
 // ShareRequest compares or merges two logs.
 type ShareRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The caller sends the notices, or wants to.
+	// The caller is the node that sends the notices.
 	Claim bool `protobuf:"varint,1,opt,name=claim,proto3" json:"claim,omitempty"`
 	// This is the hash of the caller's log.
 	Digest []byte `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
