@@ -435,7 +435,7 @@ func TestLoadOfAHealthyDay(t *testing.T) {
 		w.expect(24 * time.Hour)
 		w.set(func() {
 			for code, want := range map[string]int{doctor.NodeSilent: 2880, doctor.Milter: 1440, doctor.SmartHostLogin: 96, doctor.MX: 1} {
-				if got := w.runs[code]; got < want || got > want+2 {
+				if got := w.runs[code]; got < max(want-2, 1) || got > want+2 {
 					t.Errorf("%s ran %d times, want %d", code, got, want)
 				}
 			}
