@@ -100,7 +100,9 @@ func (b breakage) isTold(s *site, channel *harness.Notices) {
 	}
 	s.t.Logf("told: %+v", got)
 	began := slices.DeleteFunc(slices.Clone(got), func(n harness.Notice) bool { return n.Ended })
-	if len(began) > sides || slices.ContainsFunc(got, func(n harness.Notice) bool { return n.Code != b.code || !strings.EqualFold("RESULT_"+n.Result, b.result) }) ||
+	if len(began) > sides || slices.ContainsFunc(got, func(n harness.Notice) bool {
+		return n.Code != b.code || !strings.EqualFold("RESULT_"+n.Result, b.result)
+	}) ||
 		sides == 1 && !strings.Contains(began[0].Object+" "+began[0].Text, b.about) {
 		s.t.Errorf("want %s about %q and its end, got %+v", b.code, b.about, got)
 	}
