@@ -16,11 +16,12 @@ func Waiting(cause *doctorv1.Finding, affects []string, queues []*queuev1.Queue,
 	names, objects := dependenciesOf(m), append([]string{cause.GetObject()}, affects...)
 	check, _ := Lookup(cause.GetCode())
 	for _, q := range queues {
-		if q.GetLastError() == "" && (q.GetState() == queuev1.State_STATE_ACTIVE || q.GetWaitingFor() == "") {
-			continue
-		}
 		here := slices.Contains(cause.GetNodes(), q.GetNode())
 		needs := []string{"queue " + cmp.Or(q.GetDestination(), q.GetId())}
+		moves := q.GetLastError() == "" && (q.GetState() == queuev1.State_STATE_ACTIVE || q.GetWaitingFor() == "")
+		if moves && !slices.Contains(objects, needs[0]) { // a queue can stall with its connection open
+			continue
+		}
 		if slices.Contains([]string{MailStalled, MailFrozen, MailQuarantined}, cause.GetCode()) && !here {
 			continue // another node's queue of that name has its own finding
 		}

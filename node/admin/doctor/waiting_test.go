@@ -20,11 +20,12 @@ func TestWaiting(t *testing.T) {
 		{Node: "a", Destination: "example.net", Connector: "out", Messages: 1000, State: queuev1.State_STATE_ACTIVE},
 	}
 	for want, f := range map[int64]*doctorv1.Finding{
-		1:   {Code: PortClosed, Result: Fail, Object: "Server/b", Nodes: []string{"a"}},
-		110: {Code: SmartHostLogin, Result: Fail, Object: "SMTPConnector/out"},
-		100: {Code: MailStalled, Result: Warn, Object: "queue example.org", Nodes: []string{"b"}},
-		11:  {Code: DiskFull, Result: Fail, Object: "/var", Nodes: []string{"a"}},
-		0:   {Code: CertExpiring, Result: Warn, Object: "SMTPConnector/out"},
+		1:    {Code: PortClosed, Result: Fail, Object: "Server/b", Nodes: []string{"a"}},
+		110:  {Code: SmartHostLogin, Result: Fail, Object: "SMTPConnector/out"},
+		100:  {Code: MailStalled, Result: Warn, Object: "queue example.org", Nodes: []string{"b"}},
+		1000: {Code: MailStalled, Result: Fail, Object: "queue example.net", Nodes: []string{"a"}},
+		11:   {Code: DiskFull, Result: Fail, Object: "/var", Nodes: []string{"a"}},
+		0:    {Code: CertExpiring, Result: Warn, Object: "SMTPConnector/out"},
 	} {
 		if got := Waiting(f, nil, queues, m); got != want {
 			t.Errorf("%s: %d messages, want %d", f.GetCode(), got, want)
