@@ -140,7 +140,7 @@ var clusterBreakages = []breakage{
 			s.order("oslo-1", "virtualserver pause oslo-1-smtp", "virtualserver start oslo-1-smtp")
 		}, cure: pasteCommands},
 	{name: "the connector back is missing", result: fail, code: "link-one-way", about: "paris-oslo",
-		harm: func(s *site) { s.delete("RoutingGroupConnector", "oslo-paris") }, cure: pasteObjects},
+		harm: func(s *site) { s.delete("RoutingGroupConnector", "oslo-paris") }, cure: pasteCommands},
 	{name: "no connector leads to the Internet", result: fail, code: "no-way-out", about: "paris",
 		harm: func(s *site) { s.delete("SMTPConnector", "internet") }},
 	{name: "a node stays drained", result: warn, code: "drained", about: "oslo-1",

@@ -138,6 +138,7 @@ func pasteCommands(s *site, f finding) {
 func pasteFields(s *site, f finding) {
 	s.t.Helper()
 	kind, name, _ := strings.Cut(f.Object, "/")
+	harness.Has(s.t, f.Cure, "`postroadctl edit "+kind+" "+name+"`")
 	var object, fields map[string]any
 	harness.Must(s.t, yaml.Unmarshal([]byte(s.ctl("get", kind, name, "-o", "yaml").OK(s.t).Stdout), &object))
 	harness.Must(s.t, yaml.Unmarshal([]byte(f.Paste), &fields))
@@ -145,12 +146,6 @@ func pasteFields(s *site, f finding) {
 	text, err := yaml.Marshal(object)
 	harness.Must(s.t, err)
 	s.pipe(string(text), "apply", "-f", "-").OK(s.t)
-}
-
-// pasteObjects applies the YAML of a cure.
-func pasteObjects(s *site, f finding) {
-	s.t.Helper()
-	s.pipe(f.Paste, "apply", "-f", "-").OK(s.t)
 }
 
 // lookThenRepair is for a cure whose command only shows where the fault is.

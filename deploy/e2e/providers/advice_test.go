@@ -64,9 +64,9 @@ func TestPrinterOutsideTheRelayNetworks(t *testing.T) {
 		t.Errorf("doctor prescribes the rule that exists: %s", said)
 	}
 	var paste string
-	harness.Must(t, json.Unmarshal(regexp.MustCompile(`"\{kind: MailRule.*\}"`).Find([]byte(c.Ctl("doctor", "--check", "provider-hold", "-o",
+	harness.Must(t, json.Unmarshal(regexp.MustCompile(`"printf .*apply -f -"`).Find([]byte(c.Ctl("doctor", "--check", "provider-hold", "-o",
 		"json").Stdout)), &paste))
-	c.Apply(paste).OK(t)
+	harness.Command(t, "", "sh", "-c", strings.Replace(paste, "postroadctl", harness.Binary(t, "postroadctl")+" --data "+c.Data, 1)).OK(t)
 	shows(t, c, "route explain "+colleague+" --client 127.0.0.7 --sender "+printer, "rule untrusted-127-0-0-7")
 	c.Ctl("queue", "retry").OK(t)
 	accepts(t, provider, 1)

@@ -143,7 +143,8 @@ func offerWayBack(found []Finding, k *topologyv1.Connector) {
 		return
 	}
 	from, to := k.GetTargetGroup(), k.GetSourceGroup()
-	found[i].Paste = fmt.Sprintf("kind: RoutingGroupConnector\nname: %s-%s\nspec: {sourceGroup: %[1]q, targetGroup: %[2]q, cost: %d}", from, to, k.GetCost())
+	found[i].Paste = applyCommand(fmt.Sprintf("{kind: RoutingGroupConnector, name: %s-%s, spec: {sourceGroup: %[1]q, targetGroup: %[2]q, cost: %d}}",
+		from, to, k.GetCost()))
 	for j, f := range found {
 		if f.Code == GroupCutOff && f.Object == "RoutingGroup/"+from && slices.Contains(f.DependsOn, "RoutingGroup/"+to) {
 			found[i].Result, found[j].DependsOn = Fail, append(f.DependsOn, connector(k))

@@ -52,8 +52,9 @@ func JudgeRewriting(rules []RewriteRule) (found []Finding) {
 			warn(fmt.Sprintf("Mail leaves as %s, but Postroad's bounces leave over connector %s with the null sender, which the provider may refuse.",
 				r.Mailbox, r.Connector),
 				"Apply this rule, which also rewrites bounces and delay notices.",
-				fmt.Sprintf("{kind: MailRule, name: reports, spec: {match: connector = %s and submitter = system, action: rewrite, addresses: [{to: %q}]}}",
-					r.Connector, r.Mailbox))
+				applyCommand(fmt.Sprintf("{kind: MailRule, name: reports-%s, spec: {match: connector = %[1]s and submitter = system, "+
+					"action: rewrite, addresses: [{to: %q}]}}",
+					r.Connector, r.Mailbox)))
 		}
 	}
 	return Shortened(found)

@@ -77,7 +77,7 @@ func JudgeLocalSender(server, user, address string) []Finding {
 	object := directory.KindServer + "/" + server
 	return []Finding{{Code: LocalSender, Result: Warn, Object: object,
 		Text:  fmt.Sprintf("The local user %s wrote the sender address %s, and the node replaced it with the user's own.", user, address),
-		Cure:  "If the user may send from that address, add this to the spec of " + object + ", and apply it.",
+		Cure:  "You can allow the user to send from that address. " + addToSpec(object),
 		Paste: fmt.Sprintf("localSenders: [{user: %q, sendAs: [%q]}]", user, address)}}
 }
 
@@ -109,7 +109,8 @@ func JudgePasswords(conf *directory.Configuration, guessed bool) []Finding {
 	}
 	return []Finding{{Code: WeakPassword, Result: Warn, Object: directory.KindOrganization + "/" + conf.Organization().Name,
 		Text: "An account has a password that is easy to guess, and whoever guesses it can send mail in your name.",
-		Cure: "Run `postroadctl apply --dry-run` on the files that set passwords, which names the account. Then " + directory.WeakPasswordCure + "."}}
+		Cure: "For each account whose password a person has chosen, run `postroadctl edit Account NAME` and " + directory.WeakPasswordCure + ". " +
+			"If you keep the passwords in files, `postroadctl apply --dry-run` on those files names the account."}}
 }
 
 // JudgeDKIMKeys judges the checks DKIMKeyHolder and DKIMRotation by a node's own configuration.

@@ -119,7 +119,7 @@ func (l layout) secondBridgehead(host string, connectors []string) (cure, paste 
 	group := l.group[host]
 	var lines []string
 	second, ok := l.beside(host)
-	cure = fmt.Sprintf("Make %s a bridgehead too, and change localBridgeheads or remoteBridgeheads in any file that you apply:", second)
+	cure = fmt.Sprintf("Make %s a bridgehead too:", second)
 	if !ok {
 		cure = fmt.Sprintf("Add a second host to %s, here called %s, and run the printed `postroad join` on it:", group, second)
 		lines = append(lines, fmt.Sprintf("postroadctl node add %s --group %s", shellWord(second), shellWord(group)))

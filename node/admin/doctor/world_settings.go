@@ -56,8 +56,6 @@ func JudgeSettings(conf *directory.Configuration, self directory.Server, listene
 	return found
 }
 
-func addToSpec(object string) string { return "Add this to the spec of " + object + ", and apply it." }
-
 func undecidedOnCopies(conf *directory.Configuration, self directory.Server) bool {
 	group, _ := conf.Group(self.Spec.GetRoutingGroup())
 	sets := []*directoryv1.SecondCopy{conf.Organization().Spec.GetSecondCopy(), group.Spec.GetSecondCopy()}
@@ -73,7 +71,7 @@ func (l Listener) judgeRelay(conf *directory.Configuration) (found []Finding) {
 	if l.OpenRelay {
 		f := Finding{Code: OpenRelay, Result: failIf(l.exposed()), Object: l.Object(),
 			Text:  "Any client that reaches this virtual server may send mail to any domain. Spammers find an open relay within hours.",
-			Cure:  "Replace the relay block of " + l.Object() + " with one that lists only your own networks, and apply it.",
+			Cure:  "Run " + editCommand(l.Object()) + ", and replace the relay block with one that lists only your own networks.",
 			Paste: "relay: {networks: [127.0.0.1]}"}
 		for _, c := range conf.SMTPConnectors() {
 			if c.Spec.GetAllowRelay() && !c.Spec.GetDisabled() && slices.ContainsFunc(c.Spec.GetAddressSpaces(), isWideSpace) {
