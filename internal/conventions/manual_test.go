@@ -115,11 +115,26 @@ func checkLinks(t *testing.T, all map[string]string) {
 	}
 }
 
+var hereDocument = regexp.MustCompile(`(?s)apply -f - <<'?EOF'?\n(.*?\n)EOF\n`)
+
+// The file that init leaves is out of date after the first change, so applying it would undo that change.
+func TestNoPageAppliesTheFileOfInit(t *testing.T) {
+	stale := regexp.MustCompile(`(apply|diff) +-f /etc/postroad/organization.yaml|your\s+organisation\s+file`)
+	for page, text := range pages(t) {
+		if found := stale.FindString(text); found != "" && page != "docs/containers.md" {
+			t.Errorf("%s says %q; use `postroadctl edit`, as in docs/concepts.md", page, found)
+		}
+	}
+}
+
 // Objects in examples have fields that there are.
 func TestExamplesAreObjects(t *testing.T) {
 	n := 0
 	for page, text := range pages(t) {
 		for _, block := range fence.FindAllStringSubmatch(text, -1) {
+			if input := hereDocument.FindStringSubmatch(block[2]); input != nil {
+				block[1], block[2] = "yaml", input[1]
+			}
 			if block[1] != "yaml" || !strings.HasPrefix(block[2], "kind:") {
 				continue
 			}

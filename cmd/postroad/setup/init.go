@@ -174,13 +174,14 @@ func (h *Host) advise(ctx context.Context, a Answers) error {
 		h.say("- /usr/share/doc/postroad/printers.md has the steps for Microsoft 365, Google and Amazon SES, and for your devices.")
 	}
 	if a.Type == TypeRelay && a.RelayNetworks == "" {
-		h.say("- No device may relay yet. List your networks under relay.networks in %s, and apply that file.", h.etc(organizationFile))
+		h.say("- No device may relay yet. Run 'postroadctl edit VirtualServer mx', and list your networks under relay.networks.")
 	}
 	if a.ACME != "" {
 		h.say("- The public certificate arrives when %s is in DNS and the authority can reach port 80. 'postroadctl doctor' shows the state of the order.",
 			a.Hostname)
 	}
 	h.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", h.etc("ca"))
+	h.say("- To change a setting, run 'postroadctl edit KIND NAME'. %s only records the first configuration.", h.etc(organizationFile))
 	h.say("- To add a host, run 'postroadctl node add NAME --group GROUP'.")
 	h.tryChannel(ctx, a)
 	return nil

@@ -35,10 +35,10 @@ func (a Answers) organization(path string) ([]byte, error) {
 	var text bytes.Buffer
 	err = t.Execute(&text, struct {
 		Answers
-		File, ChannelFile string
-		Relay             bool
-		Roles             []string // the addresses that RFC 2142 expects of a domain
-	}{a, path, filepath.Join(filepath.Dir(path), channelFile), a.Type == TypeRelay, slices.DeleteFunc([]string{"postmaster", "abuse"}, func(r string) bool { return r == a.Admin })})
+		ChannelFile string
+		Relay       bool
+		Roles       []string // the addresses that RFC 2142 expects of a domain
+	}{a, filepath.Join(filepath.Dir(path), channelFile), a.Type == TypeRelay, slices.DeleteFunc([]string{"postmaster", "abuse"}, func(r string) bool { return r == a.Admin })})
 	return text.Bytes(), err
 }
 

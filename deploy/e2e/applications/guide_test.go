@@ -13,7 +13,7 @@ import (
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
 
-// TestGuide runs the YAML and the commands of docs/applications.md in their order, with this
+// TestGuide runs the commands of docs/applications.md in their order, with this
 // machine's addresses and folders in place of the reader's.
 func TestGuide(t *testing.T) {
 	t.Parallel()
@@ -29,10 +29,6 @@ func TestGuide(t *testing.T) {
 		"postroadctl ", harness.Binary(t, "postroadctl")+" --data "+s.Data+" ", "grpcurl ", harness.Binary(t, "tools/grpcurl")+" ",
 	)
 	guide := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/applications.md"))
-	files := regexp.MustCompile("(?s)Save this as `(.*?)`.*?```yaml\n(.*?)```").FindAllStringSubmatch(guide, -1)
-	for _, f := range files {
-		harness.WriteFile(t, filepath.Join(folder, f[1]), local.Replace(f[2]))
-	}
 	var steps []string
 	for _, b := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(guide, -1) {
 		steps = append(steps, local.Replace(b[1]))

@@ -30,7 +30,6 @@ func followChannelStep(t *testing.T, s *site, step section, teams net.Listener, 
 	harness.Has(t, s.run(t, doctor).OK(t).Stdout, "WARN  no-channel")
 
 	s.write(t, "/chat.url", "https://"+teamsHost+"/invoke?sig=hush\r\n")
-	s.write(t, "/channel.yaml", step.yaml)
 	var last harness.Result
 	for _, line := range step.commands {
 		last = s.run(t, line).OK(t)
@@ -40,8 +39,7 @@ func followChannelStep(t *testing.T, s *site, step section, teams net.Listener, 
 	harness.Has(t, s.run(t, doctor).OK(t).Stdout, "0 warnings")
 
 	// The notice signs in at the provider, and gets the one sender that the provider accepts.
-	s.write(t, "/channel.yaml", "{kind: Channel, name: oncall, spec: {type: mail, to: [oncall@partner.example]}}")
-	s.run(t, "postroadctl apply -f channel.yaml").OK(t)
+	s.run(t, "postroadctl apply -f - <<'EOF'\n{kind: Channel, name: oncall, spec: {type: mail, to: [oncall@partner.example]}}\nEOF").OK(t)
 	s.run(t, "postroadctl notify test oncall").OK(t)
 	header, _ := p.takes(t, "oncall@partner.example")
 	harness.Has(t, header.Get("Subject"), "TEST channel Channel/oncall")

@@ -33,13 +33,14 @@ type section struct {
 
 func readGuide(t *testing.T) map[string]section {
 	guide, block := map[string]section{}, regexp.MustCompile("(?s)```(sh|yaml)\n(.*?)```")
+	command := regexp.MustCompile(`.*<<'EOF'\n(?s:.*?)\nEOF|.+`)
 	for _, text := range regexp.MustCompile(`(?m)^#+ `).Split(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/printers.md")), -1) {
 		var s section
 		for _, b := range block.FindAllStringSubmatch(text, -1) {
 			if b[1] == "yaml" {
 				s.yaml += b[2]
 			} else {
-				s.commands = slices.AppendSeq(s.commands, strings.Lines(strings.ReplaceAll(b[2], "\\\n", "")))
+				s.commands = append(s.commands, command.FindAllString(strings.ReplaceAll(b[2], "\\\n", ""), -1)...)
 			}
 		}
 		heading, _, _ := strings.Cut(text, "\n")
@@ -120,7 +121,6 @@ func TestGuide(t *testing.T) {
 
 	harness.Has(t, s.start(t, setUp[0]), "printers.md")
 	harness.Has(t, s.run(t, "postroadctl get Organization example -o yaml").OK(t).Stdout, "security: strict")
-	s.write(t, "/sender.yaml", rule)
 	// Mail that comes before the connector waits for it.
 	s.run(t, strings.Replace(scan[0], pat, early, 1)).OK(t)
 
@@ -131,8 +131,8 @@ func TestGuide(t *testing.T) {
 			if n, lines := len(setUp)+len(commands), strings.Count(own.yaml+rule, "\n"); n > 5 || lines > 20 {
 				t.Errorf("the guide needs %d commands and %d lines of YAML, and promises 5 and 20", n, lines)
 			}
-			s.write(t, "/provider.yaml", own.yaml)
 			for _, line := range commands {
+				line = strings.NewReplacer("CONNECTOR\n", own.yaml, "RULE\n", rule).Replace(line)
 				if r := s.run(t, line).OK(t); strings.HasPrefix(line, "postroadctl doctor") {
 					// Other warnings, such as those of a full disk, depend on the machine.
 					if needless := regexp.MustCompile(`WARN +(internal-certificate|dkim|spf|smart-host|rewriting|connector)`); needless.MatchString(r.Stdout) {
@@ -158,6 +158,12 @@ func TestGuide(t *testing.T) {
 	}
 	harness.Has(t, s.run(t, "postroadctl route explain ada@example.com --sender "+scanner+" --client 10.2.0.40").Stdout, "5.7.1", "relay.only")
 	followChannelStep(t, s, guide["6. Be told of trouble"], teams, providers[len(providers)-1])
-	// The file that init has written can be applied again without undoing the connector.
+	// Scripts apply the file that init has written, and that must not undo the connector.
 	s.run(t, "postroadctl diff -f /etc/postroad/organization.yaml").OK(t)
+
+	harness.InstallEditor(t, s.root, "  relay: {only: true, networks: [10.1.0.0/16, 10.2.0.40]}\n")
+	harness.Has(t, s.run(t, "postroadctl edit VirtualServer mx").OK(t).Stderr, "!file")
+	harness.Shows(t, time.Minute, func() string {
+		return s.run(t, "postroadctl route explain "+pat+" --sender "+scanner+" --client 10.2.0.40").Stdout
+	}, providers[len(providers)-1].Host, "!5.7.1")
 }

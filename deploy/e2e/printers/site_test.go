@@ -83,10 +83,12 @@ func (s *site) write(t *testing.T, path, text string) {
 	harness.Must(t, errors.Join(os.MkdirAll(filepath.Dir(s.root+path), 0o755), os.WriteFile(s.root+path, []byte(text), 0o644)))
 }
 
-// command prepares a line that root types on the relay.
+// command prepares a line that root types on the relay, with its here-document.
 func (s *site) command(line string) *exec.Cmd {
+	line, input, _ := strings.Cut(line, "<<'EOF'\n")
 	words := strings.Fields(line)
-	return &exec.Cmd{Path: "/usr/bin/" + words[0], Args: words, Env: []string{"HOME=/root"}, Dir: "/", SysProcAttr: &syscall.SysProcAttr{Chroot: s.root}}
+	return &exec.Cmd{Path: "/usr/bin/" + words[0], Args: words, Env: []string{"HOME=/root", harness.Editor}, Dir: "/",
+		Stdin: strings.NewReader(strings.TrimSuffix(input, "EOF")), SysProcAttr: &syscall.SysProcAttr{Chroot: s.root}}
 }
 
 // start runs `postroad init` in the foreground until the test ends, and returns what it has printed.

@@ -69,7 +69,12 @@ func TestInternetHost(t *testing.T) {
 	if r := h.run("postroadctl get Organization example -o yaml").OK(t); !strings.Contains(r.Stdout, "security: strict") {
 		t.Errorf("the organisation is not strict:\n%s", r.Stdout)
 	}
-	h.run("sudo postroadctl diff -f /etc/postroad/organization.yaml").OK(t)
+	// The file is only a record, but scripts that change and apply it keep working.
+	const record = "/etc/postroad/organization.yaml"
+	harness.Has(t, p.out.String(), "postroadctl edit KIND NAME", record+" only records")
+	h.run("sudo postroadctl diff -f " + record).OK(t)
+	h.write(record, strings.Replace(h.read(record), "50MiB", "60MiB", 1))
+	harness.Has(t, h.run("sudo postroadctl apply -f "+record).OK(t).Stdout, "Organization/example changed")
 	h.callsByGrpcurl()
 
 	harness.Must(t, outside.send(h, "pat@partner.test", "postmaster@example.test", "from-outside@partner.test"))
