@@ -24,7 +24,7 @@ func (d *directoryService) applyContext(ctx context.Context, req *directoryv1.Ap
 		return nil, err
 	}
 	author := ctx.Value(directory.AuthorKey{}).(directory.Author)
-	author.FilesID = req.GetFilesId()
+	author.Apply = req
 	return context.WithValue(ctx, directory.AuthorKey{}, author), nil
 }
 

@@ -29,7 +29,7 @@ func TestApplyRecordsItsFiles(t *testing.T) {
 	if _, err := c.Apply(t.Context(), &directoryv1.ApplyRequest{FilesId: "a"}); err != nil {
 		t.Fatal(err)
 	}
-	if got := r.directory.author.FilesID; got != "a" {
+	if got := r.directory.author.Apply.GetFilesId(); got != "a" {
 		t.Errorf("the directory got the files ID %q, want a", got)
 	}
 	_, err := c.Apply(t.Context(), &directoryv1.ApplyRequest{FilesId: strings.Repeat("a", 65)})

@@ -1,11 +1,13 @@
 package directory
 
+import directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
 // Author is who changes the directory, why, and by what command: the directory keeps it
 // with the change. It travels as the value of AuthorKey in the context of the change.
 type Author struct {
 	Who, Reason, Command string
-	// FilesID identifies the files that are applied. It is empty for all other changes.
-	FilesID string
+	// Apply says which files are applied, and how. It is nil for all other changes. Its objects are not used.
+	Apply *directoryv1.ApplyRequest
 }
 
 // AuthorKey is the key of an Author in a context.

@@ -69,8 +69,8 @@ func (d *Directory) describe(ctx context.Context, r *record, p *plan) error {
 	}
 	a, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
 	e := &directoryv1.LogEntry{Time: time.Now().UTC().Format(time.RFC3339), Who: a.Who, Reason: a.Reason, Command: a.Command}
-	if a.FilesID != "" {
-		e.FilesId = &a.FilesID
+	if id := a.Apply.GetFilesId(); id != "" {
+		e.FilesId = &id
 	}
 	changes := r.all(p.changes)
 	for _, ch := range changes {

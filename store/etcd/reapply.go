@@ -24,7 +24,7 @@ type ownEdits struct {
 func (e *ownEdits) merge(ctx context.Context, want, current *directoryv1.Object) (directory.Change, error) {
 	change, conflict := directory.Merge(want, current)
 	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
-	if !errors.Is(conflict, directory.ErrConflict) || author.FilesID == "" {
+	if !errors.Is(conflict, directory.ErrConflict) || author.Apply.GetFilesId() == "" {
 		return change, conflict
 	}
 	read, revision := want.GetMetadata().GetRevision(), current.GetMetadata().GetRevision()
@@ -52,7 +52,7 @@ func (e *ownEdits) load(ctx context.Context, author directory.Author, revision i
 		return err
 	}
 	e.replaced[revision] = map[directory.Key]int64{}
-	if entry.GetWho() == author.Who && entry.GetFilesId() == author.FilesID {
+	if entry.GetWho() == author.Who && entry.GetFilesId() == author.Apply.GetFilesId() {
 		for _, ch := range changes {
 			e.replaced[revision][ch.Key()] = ch.Before.GetMetadata().GetRevision()
 		}

@@ -15,7 +15,7 @@ import (
 func TestFileIsEditedAndAppliedAgain(t *testing.T) {
 	d := newDirectory(t)
 	apply(t, d, loadThreeSites(t)...)
-	alice := directory.Author{Who: "alice", FilesID: "a"}
+	alice := directory.Author{Who: "alice", Apply: &directoryv1.ApplyRequest{FilesId: "a"}}
 	for name, c := range map[string]struct {
 		earlier []directory.Author
 		last    directory.Author
@@ -23,8 +23,8 @@ func TestFileIsEditedAndAppliedAgain(t *testing.T) {
 	}{
 		"second edit":                {[]directory.Author{alice}, alice, nil},
 		"fourth edit":                {[]directory.Author{alice, alice, alice}, alice, nil},
-		"another administrator":      {[]directory.Author{{Who: "bruno", FilesID: "a"}}, alice, directory.ErrConflict},
-		"same login, another file":   {[]directory.Author{{Who: "alice", FilesID: "b"}}, alice, directory.ErrConflict},
+		"another administrator":      {[]directory.Author{{Who: "bruno", Apply: &directoryv1.ApplyRequest{FilesId: "a"}}}, alice, directory.ErrConflict},
+		"same login, another file":   {[]directory.Author{{Who: "alice", Apply: &directoryv1.ApplyRequest{FilesId: "b"}}}, alice, directory.ErrConflict},
 		"standard input":             {[]directory.Author{{Who: "alice"}}, directory.Author{Who: "alice"}, directory.ErrConflict},
 		"another change since":       {[]directory.Author{alice, {Who: "bruno"}}, alice, directory.ErrConflict},
 		"another change in between":  {[]directory.Author{alice, {Who: "bruno"}, alice}, alice, directory.ErrConflict},

@@ -43,13 +43,16 @@ func Apply(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInter
 	return d.Apply(ctx, req) // a node of an earlier version
 }
 
-// applyInParts sends the objects over a stream. Each part repeats the other fields of the request.
+// applyInParts sends the objects over a stream. Each part repeats the other fields of the request, except the files.
 func applyInParts[Q, A any](ctx context.Context, timeout time.Duration, open func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[Q, A], error),
 	req *directoryv1.ApplyRequest, wrap func(*directoryv1.ApplyRequest) *Q, unwrap func(*A) *directoryv1.ApplyResponse,
 ) (*directoryv1.ApplyResponse, error) {
-	sum := &directoryv1.ApplyResponse{}
+	sum, files := &directoryv1.ApplyResponse{}, req.GetFiles()
 	return sum, exchange(ctx, timeout, open, nil, req.GetObjects(), func(part []*directoryv1.Object) *Q {
-		return wrap(&directoryv1.ApplyRequest{Objects: part, DryRun: req.GetDryRun(), Reason: req.GetReason(), FilesId: req.GetFilesId()})
+		next := &directoryv1.ApplyRequest{Objects: part, DryRun: req.GetDryRun(), Reason: req.GetReason(), FilesId: req.GetFilesId(),
+			Files: files, Overwrite: req.GetOverwrite(), SeenRevision: req.GetSeenRevision(), Edited: req.GetEdited(), Detach: req.GetDetach()}
+		files = nil // a member of etcd joins the lists of all parts
+		return wrap(next)
 	}, func(m *A) { addPart(sum, unwrap(m)) })
 }
 

@@ -99,7 +99,7 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 	if err != nil {
 		return nil, err
 	}
-	author := directory.Author{Who: p.GetWho(), Reason: p.GetReason(), Command: p.GetCommand(), FilesID: applyOf(asks.Request).GetFilesId()}
+	author := directory.Author{Who: p.GetWho(), Reason: p.GetReason(), Command: p.GetCommand(), Apply: applyOf(asks.Request)}
 	if asks.Permit == nil && asks.Guarded != "" {
 		author.Who = asks.Node // a duty must not pass for an administrator's change
 	}

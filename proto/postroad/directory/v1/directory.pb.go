@@ -2192,8 +2192,13 @@ type Organization struct {
 	// Default: 90d. Range: 10s or more. Example: 30d.
 	CertificateLifetime *durationpb.Duration `protobuf:"bytes,151,opt,name=certificate_lifetime,json=certificateLifetime,proto3" json:"certificate_lifetime,omitempty"`
 	FailedMail          *FailedMail          `protobuf:"bytes,247,opt,name=failed_mail,json=failedMail,proto3" json:"failed_mail,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Protects changes that were made in the console, with a command or from another file. With true,
+	// `postroadctl apply` refuses a file that would take such a change back, unless it gets
+	// `--overwrite`. `postroad init` sets it to true. Apply keeps the value if a file omits it.
+	// Default: apply only warns. Example: true.
+	ProtectChanges *bool `protobuf:"varint,260,opt,name=protect_changes,json=protectChanges,proto3,oneof" json:"protect_changes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Organization) Reset() {
@@ -2322,6 +2327,13 @@ func (x *Organization) GetFailedMail() *FailedMail {
 		return x.FailedMail
 	}
 	return nil
+}
+
+func (x *Organization) GetProtectChanges() bool {
+	if x != nil && x.ProtectChanges != nil {
+		return *x.ProtectChanges
+	}
+	return false
 }
 
 // A server can keep the mail that has failed or expired on it, so that `postroadctl message resend`
@@ -10819,7 +10831,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x03srs\x18\x1a \x01(\v2\x1a.postroad.directory.v1.SRSH\x00R\x03srs\x12:\n" +
 	"\achannel\x18\x1b \x01(\v2\x1e.postroad.directory.v1.ChannelH\x00R\achannel\x12:\n" +
 	"\awebhook\x18\x1d \x01(\v2\x1e.postroad.directory.v1.WebhookH\x00R\awebhookB\x06\n" +
-	"\x04spec\"\x92\x06\n" +
+	"\x04spec\"\xd5\x06\n" +
 	"\fOrganization\x12\x1e\n" +
 	"\n" +
 	"postmaster\x18\x01 \x01(\tR\n" +
@@ -10841,7 +10853,9 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\bsecurity\x18\x96\x01 \x01(\x0e2\x1f.postroad.directory.v1.SecurityR\bsecurity\x12M\n" +
 	"\x14certificate_lifetime\x18\x97\x01 \x01(\v2\x19.google.protobuf.DurationR\x13certificateLifetime\x12C\n" +
 	"\vfailed_mail\x18\xf7\x01 \x01(\v2!.postroad.directory.v1.FailedMailR\n" +
-	"failedMail\"\x8c\x01\n" +
+	"failedMail\x12-\n" +
+	"\x0fprotect_changes\x18\x84\x02 \x01(\bH\x00R\x0eprotectChanges\x88\x01\x01B\x12\n" +
+	"\x10_protect_changes\"\x8c\x01\n" +
 	"\n" +
 	"FailedMail\x12\x17\n" +
 	"\x04keep\x18\x01 \x01(\bH\x00R\x04keep\x88\x01\x01\x122\n" +
@@ -12029,6 +12043,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*Object_Channel)(nil),
 		(*Object_Webhook)(nil),
 	}
+	file_postroad_directory_v1_directory_proto_msgTypes[3].OneofWrappers = []any{}
 	file_postroad_directory_v1_directory_proto_msgTypes[4].OneofWrappers = []any{}
 	file_postroad_directory_v1_directory_proto_msgTypes[15].OneofWrappers = []any{
 		(*LocalDelivery_Maildir)(nil),

@@ -2115,8 +2115,8 @@ func (x *ListResponse) GetTotals() map[string]int32 {
 // ApplyAllRequest is the request of the call ApplyAll.
 type ApplyAllRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Some of the objects. All parts together are one request. The fields dry_run, reason and
-	// files_id count only in the first part.
+	// Some of the objects. All parts together are one request. All fields but objects count only in
+	// the first part.
 	Part          *ApplyRequest `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2647,9 +2647,21 @@ type ApplyRequest struct {
 	// The reason, for the log of changes, in at most 200 bytes.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Identifies the files that the objects were read from, in at most 64 bytes. It may be empty.
-	// An outdated revision is accepted if the caller made every later change of the object, and
-	// made it with the same files_id. A file can therefore be edited and applied repeatedly.
-	FilesId       string `protobuf:"bytes,4,opt,name=files_id,json=filesId,proto3" json:"files_id,omitempty"`
+	// Changes that were made with the same files_id are no conflict. A file can therefore be edited
+	// and applied repeatedly.
+	FilesId string `protobuf:"bytes,4,opt,name=files_id,json=filesId,proto3" json:"files_id,omitempty"`
+	// The files that the objects were read from, in the order of the objects. Only the first part of
+	// a request may have them.
+	Files []*File `protobuf:"bytes,5,rep,name=files,proto3" json:"files,omitempty"`
+	// True to apply the objects even if that takes back later changes.
+	Overwrite bool `protobuf:"varint,6,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
+	// Changes up to this revision may be taken back. It is the revision of a dry run whose conflicts
+	// a person has accepted.
+	SeenRevision int64 `protobuf:"varint,7,opt,name=seen_revision,json=seenRevision,proto3" json:"seen_revision,omitempty"`
+	// True if the objects were just read and changed, or are new, as in the console.
+	Edited bool `protobuf:"varint,8,opt,name=edited,proto3" json:"edited,omitempty"`
+	// True to forget which files the objects come from, even mounted ones.
+	Detach        bool `protobuf:"varint,9,opt,name=detach,proto3" json:"detach,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2712,6 +2724,216 @@ func (x *ApplyRequest) GetFilesId() string {
 	return ""
 }
 
+func (x *ApplyRequest) GetFiles() []*File {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *ApplyRequest) GetOverwrite() bool {
+	if x != nil {
+		return x.Overwrite
+	}
+	return false
+}
+
+func (x *ApplyRequest) GetSeenRevision() int64 {
+	if x != nil {
+		return x.SeenRevision
+	}
+	return 0
+}
+
+func (x *ApplyRequest) GetEdited() bool {
+	if x != nil {
+		return x.Edited
+	}
+	return false
+}
+
+func (x *ApplyRequest) GetDetach() bool {
+	if x != nil {
+		return x.Detach
+	}
+	return false
+}
+
+// File is a file that objects are applied from.
+type File struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path below the root of a git checkout, or else "host:path", in at most 1024 bytes. Standard
+	// input and pipes have the name "-".
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The number of consecutive objects of the request that come from this file.
+	Objects int32 `protobuf:"varint,2,opt,name=objects,proto3" json:"objects,omitempty"`
+	// True if the file is the only truth for its objects, as the mounted file of a container is.
+	// Other changes of these objects are then refused.
+	Mounted bool `protobuf:"varint,3,opt,name=mounted,proto3" json:"mounted,omitempty"`
+	// The git commit that is checked out, if it is known.
+	Commit string `protobuf:"bytes,4,opt,name=commit,proto3" json:"commit,omitempty"`
+	// The time of that commit, in seconds since 1970.
+	CommitUnix int64 `protobuf:"varint,5,opt,name=commit_unix,json=commitUnix,proto3" json:"commit_unix,omitempty"`
+	// True if the file differs from that commit.
+	Uncommitted   bool `protobuf:"varint,6,opt,name=uncommitted,proto3" json:"uncommitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *File) Reset() {
+	*x = File{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *File) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*File) ProtoMessage() {}
+
+func (x *File) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use File.ProtoReflect.Descriptor instead.
+func (*File) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *File) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *File) GetObjects() int32 {
+	if x != nil {
+		return x.Objects
+	}
+	return 0
+}
+
+func (x *File) GetMounted() bool {
+	if x != nil {
+		return x.Mounted
+	}
+	return false
+}
+
+func (x *File) GetCommit() string {
+	if x != nil {
+		return x.Commit
+	}
+	return ""
+}
+
+func (x *File) GetCommitUnix() int64 {
+	if x != nil {
+		return x.CommitUnix
+	}
+	return 0
+}
+
+func (x *File) GetUncommitted() bool {
+	if x != nil {
+		return x.Uncommitted
+	}
+	return false
+}
+
+// Conflict is an earlier change that an apply takes back.
+type Conflict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path of the field, with the entry if it is a list. It is empty for the whole object.
+	Field string `protobuf:"bytes,1,opt,name=field,proto3" json:"field,omitempty"`
+	// What the earlier change did: "set", "added", "removed", "created" or "deleted".
+	Action string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
+	// Who made the earlier change. It is empty if that is not known.
+	Who string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	// The time of the earlier change, in the format of RFC 3339.
+	Time string `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	// The file or the kind of command by which it was made.
+	How           string `protobuf:"bytes,5,opt,name=how,proto3" json:"how,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Conflict) Reset() {
+	*x = Conflict{}
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Conflict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Conflict) ProtoMessage() {}
+
+func (x *Conflict) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
+func (*Conflict) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *Conflict) GetField() string {
+	if x != nil {
+		return x.Field
+	}
+	return ""
+}
+
+func (x *Conflict) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *Conflict) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+func (x *Conflict) GetTime() string {
+	if x != nil {
+		return x.Time
+	}
+	return ""
+}
+
+func (x *Conflict) GetHow() string {
+	if x != nil {
+		return x.How
+	}
+	return ""
+}
+
 // ApplyResponse says what happened to each object.
 type ApplyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2727,7 +2949,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2739,7 +2961,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2752,7 +2974,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{40}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ApplyResponse) GetChanges() []*Change {
@@ -2784,14 +3006,16 @@ type Change struct {
 	// The object before the change. It is missing if the object was created.
 	Before *Object `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
 	// The object after the change. It is missing if the object was deleted.
-	After         *Object `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	After *Object `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	// The earlier changes that this one takes back.
+	Conflicts     []*Conflict `protobuf:"bytes,4,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2803,7 +3027,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2816,7 +3040,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{41}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Change) GetAction() Action {
@@ -2840,6 +3064,13 @@ func (x *Change) GetAfter() *Object {
 	return nil
 }
 
+func (x *Change) GetConflicts() []*Conflict {
+	if x != nil {
+		return x.Conflicts
+	}
+	return nil
+}
+
 // GetRequest is the request of the call Get.
 type GetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2853,7 +3084,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +3096,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +3109,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{42}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetRequest) GetKind() string {
@@ -2905,14 +3136,16 @@ type GetResponse struct {
 	// True if etcd did not answer, so that the objects come from the node's own copy.
 	FromCatalog bool `protobuf:"varint,3,opt,name=from_catalog,json=fromCatalog,proto3" json:"from_catalog,omitempty"`
 	// The time since etcd last confirmed the node's copy of the configuration, in milliseconds.
-	CatalogAgeMs  int64 `protobuf:"varint,4,opt,name=catalog_age_ms,json=catalogAgeMs,proto3" json:"catalog_age_ms,omitempty"`
+	CatalogAgeMs int64 `protobuf:"varint,4,opt,name=catalog_age_ms,json=catalogAgeMs,proto3" json:"catalog_age_ms,omitempty"`
+	// The file that the object comes from, if one object was asked for by name and etcd answers.
+	File          *File `protobuf:"bytes,5,opt,name=file,proto3" json:"file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +3157,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +3170,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{43}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *GetResponse) GetObjects() []*Object {
@@ -2968,6 +3201,13 @@ func (x *GetResponse) GetCatalogAgeMs() int64 {
 	return 0
 }
 
+func (x *GetResponse) GetFile() *File {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
 // DeleteRequest is the request of the call Delete.
 type DeleteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2987,7 +3227,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2999,7 +3239,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3012,7 +3252,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{44}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DeleteRequest) GetKind() string {
@@ -3065,7 +3305,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3077,7 +3317,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_service_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3090,7 +3330,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{45}
+	return file_postroad_directory_v1_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DeleteResponse) GetChange() *Change {
@@ -3291,29 +3531,50 @@ const file_postroad_directory_v1_service_proto_rawDesc = "" +
 	"\rAcceptRequest\"D\n" +
 	"\x0eAcceptResponse\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x03R\brevision\"\x93\x01\n" +
+	"\brevision\x18\x02 \x01(\x03R\brevision\"\xb9\x02\n" +
 	"\fApplyRequest\x127\n" +
 	"\aobjects\x18\x01 \x03(\v2\x1d.postroad.directory.v1.ObjectR\aobjects\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x19\n" +
-	"\bfiles_id\x18\x04 \x01(\tR\afilesId\"\x80\x01\n" +
+	"\bfiles_id\x18\x04 \x01(\tR\afilesId\x121\n" +
+	"\x05files\x18\x05 \x03(\v2\x1b.postroad.directory.v1.FileR\x05files\x12\x1c\n" +
+	"\toverwrite\x18\x06 \x01(\bR\toverwrite\x12#\n" +
+	"\rseen_revision\x18\a \x01(\x03R\fseenRevision\x12\x16\n" +
+	"\x06edited\x18\b \x01(\bR\x06edited\x12\x16\n" +
+	"\x06detach\x18\t \x01(\bR\x06detach\"\xa9\x01\n" +
+	"\x04File\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aobjects\x18\x02 \x01(\x05R\aobjects\x12\x18\n" +
+	"\amounted\x18\x03 \x01(\bR\amounted\x12\x16\n" +
+	"\x06commit\x18\x04 \x01(\tR\x06commit\x12\x1f\n" +
+	"\vcommit_unix\x18\x05 \x01(\x03R\n" +
+	"commitUnix\x12 \n" +
+	"\vuncommitted\x18\x06 \x01(\bR\vuncommitted\"p\n" +
+	"\bConflict\x12\x14\n" +
+	"\x05field\x18\x01 \x01(\tR\x05field\x12\x16\n" +
+	"\x06action\x18\x02 \x01(\tR\x06action\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\tR\x04time\x12\x10\n" +
+	"\x03how\x18\x05 \x01(\tR\x03how\"\x80\x01\n" +
 	"\rApplyResponse\x127\n" +
 	"\achanges\x18\x01 \x03(\v2\x1d.postroad.directory.v1.ChangeR\achanges\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xab\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xea\x01\n" +
 	"\x06Change\x125\n" +
 	"\x06action\x18\x01 \x01(\x0e2\x1d.postroad.directory.v1.ActionR\x06action\x125\n" +
 	"\x06before\x18\x02 \x01(\v2\x1d.postroad.directory.v1.ObjectR\x06before\x123\n" +
-	"\x05after\x18\x03 \x01(\v2\x1d.postroad.directory.v1.ObjectR\x05after\"4\n" +
+	"\x05after\x18\x03 \x01(\v2\x1d.postroad.directory.v1.ObjectR\x05after\x12=\n" +
+	"\tconflicts\x18\x04 \x03(\v2\x1f.postroad.directory.v1.ConflictR\tconflicts\"4\n" +
 	"\n" +
 	"GetRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\xab\x01\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\xdc\x01\n" +
 	"\vGetResponse\x127\n" +
 	"\aobjects\x18\x01 \x03(\v2\x1d.postroad.directory.v1.ObjectR\aobjects\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
 	"\ffrom_catalog\x18\x03 \x01(\bR\vfromCatalog\x12$\n" +
-	"\x0ecatalog_age_ms\x18\x04 \x01(\x03R\fcatalogAgeMs\"\x84\x01\n" +
+	"\x0ecatalog_age_ms\x18\x04 \x01(\x03R\fcatalogAgeMs\x12/\n" +
+	"\x04file\x18\x05 \x01(\v2\x1b.postroad.directory.v1.FileR\x04file\"\x84\x01\n" +
 	"\rDeleteRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -3364,7 +3625,7 @@ func file_postroad_directory_v1_service_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_postroad_directory_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_postroad_directory_v1_service_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_postroad_directory_v1_service_proto_goTypes = []any{
 	(Action)(0),                        // 0: postroad.directory.v1.Action
 	(*ApplyLabelledRequest)(nil),       // 1: postroad.directory.v1.ApplyLabelledRequest
@@ -3407,99 +3668,104 @@ var file_postroad_directory_v1_service_proto_goTypes = []any{
 	(*AcceptRequest)(nil),              // 38: postroad.directory.v1.AcceptRequest
 	(*AcceptResponse)(nil),             // 39: postroad.directory.v1.AcceptResponse
 	(*ApplyRequest)(nil),               // 40: postroad.directory.v1.ApplyRequest
-	(*ApplyResponse)(nil),              // 41: postroad.directory.v1.ApplyResponse
-	(*Change)(nil),                     // 42: postroad.directory.v1.Change
-	(*GetRequest)(nil),                 // 43: postroad.directory.v1.GetRequest
-	(*GetResponse)(nil),                // 44: postroad.directory.v1.GetResponse
-	(*DeleteRequest)(nil),              // 45: postroad.directory.v1.DeleteRequest
-	(*DeleteResponse)(nil),             // 46: postroad.directory.v1.DeleteResponse
-	nil,                                // 47: postroad.directory.v1.ListResponse.TotalsEntry
-	(*HomeServerRule)(nil),             // 48: postroad.directory.v1.HomeServerRule
-	(*Recipient)(nil),                  // 49: postroad.directory.v1.Recipient
-	(*Contact)(nil),                    // 50: postroad.directory.v1.Contact
-	(*Backups)(nil),                    // 51: postroad.directory.v1.Backups
-	(*Object)(nil),                     // 52: postroad.directory.v1.Object
+	(*File)(nil),                       // 41: postroad.directory.v1.File
+	(*Conflict)(nil),                   // 42: postroad.directory.v1.Conflict
+	(*ApplyResponse)(nil),              // 43: postroad.directory.v1.ApplyResponse
+	(*Change)(nil),                     // 44: postroad.directory.v1.Change
+	(*GetRequest)(nil),                 // 45: postroad.directory.v1.GetRequest
+	(*GetResponse)(nil),                // 46: postroad.directory.v1.GetResponse
+	(*DeleteRequest)(nil),              // 47: postroad.directory.v1.DeleteRequest
+	(*DeleteResponse)(nil),             // 48: postroad.directory.v1.DeleteResponse
+	nil,                                // 49: postroad.directory.v1.ListResponse.TotalsEntry
+	(*HomeServerRule)(nil),             // 50: postroad.directory.v1.HomeServerRule
+	(*Recipient)(nil),                  // 51: postroad.directory.v1.Recipient
+	(*Contact)(nil),                    // 52: postroad.directory.v1.Contact
+	(*Backups)(nil),                    // 53: postroad.directory.v1.Backups
+	(*Object)(nil),                     // 54: postroad.directory.v1.Object
 }
 var file_postroad_directory_v1_service_proto_depIdxs = []int32{
 	40, // 0: postroad.directory.v1.ApplyLabelledRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	41, // 1: postroad.directory.v1.ApplyLabelledResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	43, // 1: postroad.directory.v1.ApplyLabelledResponse.part:type_name -> postroad.directory.v1.ApplyResponse
 	4,  // 2: postroad.directory.v1.ImportRequest.entries:type_name -> postroad.directory.v1.ImportEntry
-	48, // 3: postroad.directory.v1.ImportRequest.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	49, // 4: postroad.directory.v1.ImportEntry.recipient:type_name -> postroad.directory.v1.Recipient
-	50, // 5: postroad.directory.v1.ImportEntry.elsewhere:type_name -> postroad.directory.v1.Contact
-	41, // 6: postroad.directory.v1.ImportResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	50, // 3: postroad.directory.v1.ImportRequest.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	51, // 4: postroad.directory.v1.ImportEntry.recipient:type_name -> postroad.directory.v1.Recipient
+	52, // 5: postroad.directory.v1.ImportEntry.elsewhere:type_name -> postroad.directory.v1.Contact
+	43, // 6: postroad.directory.v1.ImportResponse.part:type_name -> postroad.directory.v1.ApplyResponse
 	6,  // 7: postroad.directory.v1.ImportResponse.notes:type_name -> postroad.directory.v1.ImportNote
 	7,  // 8: postroad.directory.v1.ImportResponse.hold:type_name -> postroad.directory.v1.ImportHold
 	9,  // 9: postroad.directory.v1.Member.renewal:type_name -> postroad.directory.v1.Renewal
-	51, // 10: postroad.directory.v1.Member.backups:type_name -> postroad.directory.v1.Backups
+	53, // 10: postroad.directory.v1.Member.backups:type_name -> postroad.directory.v1.Backups
 	8,  // 11: postroad.directory.v1.RemoveMemberResponse.removed:type_name -> postroad.directory.v1.Member
 	40, // 12: postroad.directory.v1.ApplyProvisionallyRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	41, // 13: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	43, // 13: postroad.directory.v1.ApplyProvisionallyResponse.part:type_name -> postroad.directory.v1.ApplyResponse
 	20, // 14: postroad.directory.v1.ConfirmResponse.confirmed:type_name -> postroad.directory.v1.Unconfirmed
 	27, // 15: postroad.directory.v1.LoggedResponse.entry:type_name -> postroad.directory.v1.LogEntry
-	42, // 16: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
-	41, // 17: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	44, // 16: postroad.directory.v1.LoggedResponse.changes:type_name -> postroad.directory.v1.Change
+	43, // 17: postroad.directory.v1.UndoResponse.part:type_name -> postroad.directory.v1.ApplyResponse
 	27, // 18: postroad.directory.v1.LogResponse.entries:type_name -> postroad.directory.v1.LogEntry
 	20, // 19: postroad.directory.v1.LogResponse.unconfirmed:type_name -> postroad.directory.v1.Unconfirmed
-	43, // 20: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
+	45, // 20: postroad.directory.v1.ListRequest.get:type_name -> postroad.directory.v1.GetRequest
 	29, // 21: postroad.directory.v1.ListRequest.page:type_name -> postroad.directory.v1.Page
-	44, // 22: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
-	47, // 23: postroad.directory.v1.ListResponse.totals:type_name -> postroad.directory.v1.ListResponse.TotalsEntry
+	46, // 22: postroad.directory.v1.ListResponse.part:type_name -> postroad.directory.v1.GetResponse
+	49, // 23: postroad.directory.v1.ListResponse.totals:type_name -> postroad.directory.v1.ListResponse.TotalsEntry
 	40, // 24: postroad.directory.v1.ApplyAllRequest.part:type_name -> postroad.directory.v1.ApplyRequest
-	41, // 25: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	43, // 25: postroad.directory.v1.ApplyAllResponse.part:type_name -> postroad.directory.v1.ApplyResponse
 	34, // 26: postroad.directory.v1.BackupResponse.origin:type_name -> postroad.directory.v1.BackupOrigin
-	52, // 27: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
+	54, // 27: postroad.directory.v1.BackupResponse.objects:type_name -> postroad.directory.v1.Object
 	34, // 28: postroad.directory.v1.RestoreRequest.origin:type_name -> postroad.directory.v1.BackupOrigin
-	52, // 29: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
-	41, // 30: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
-	52, // 31: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
-	42, // 32: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
-	0,  // 33: postroad.directory.v1.Change.action:type_name -> postroad.directory.v1.Action
-	52, // 34: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
-	52, // 35: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
-	52, // 36: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
-	42, // 37: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
-	40, // 38: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
-	43, // 39: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
-	45, // 40: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
-	38, // 41: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
-	28, // 42: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
-	31, // 43: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
-	33, // 44: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
-	36, // 45: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
-	12, // 46: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
-	14, // 47: postroad.directory.v1.DirectoryService.UseMembers:input_type -> postroad.directory.v1.UseMembersRequest
-	10, // 48: postroad.directory.v1.DirectoryService.RestartMember:input_type -> postroad.directory.v1.RestartMemberRequest
-	25, // 49: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
-	21, // 50: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
-	23, // 51: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
-	16, // 52: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
-	18, // 53: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
-	1,  // 54: postroad.directory.v1.DirectoryService.ApplyLabelled:input_type -> postroad.directory.v1.ApplyLabelledRequest
-	3,  // 55: postroad.directory.v1.DirectoryService.Import:input_type -> postroad.directory.v1.ImportRequest
-	41, // 56: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
-	44, // 57: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
-	46, // 58: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
-	39, // 59: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
-	30, // 60: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
-	32, // 61: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
-	35, // 62: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
-	37, // 63: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
-	13, // 64: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
-	15, // 65: postroad.directory.v1.DirectoryService.UseMembers:output_type -> postroad.directory.v1.UseMembersResponse
-	11, // 66: postroad.directory.v1.DirectoryService.RestartMember:output_type -> postroad.directory.v1.RestartMemberResponse
-	26, // 67: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
-	22, // 68: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
-	24, // 69: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
-	17, // 70: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
-	19, // 71: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
-	2,  // 72: postroad.directory.v1.DirectoryService.ApplyLabelled:output_type -> postroad.directory.v1.ApplyLabelledResponse
-	5,  // 73: postroad.directory.v1.DirectoryService.Import:output_type -> postroad.directory.v1.ImportResponse
-	56, // [56:74] is the sub-list for method output_type
-	38, // [38:56] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	54, // 29: postroad.directory.v1.RestoreRequest.objects:type_name -> postroad.directory.v1.Object
+	43, // 30: postroad.directory.v1.RestoreResponse.part:type_name -> postroad.directory.v1.ApplyResponse
+	54, // 31: postroad.directory.v1.ApplyRequest.objects:type_name -> postroad.directory.v1.Object
+	41, // 32: postroad.directory.v1.ApplyRequest.files:type_name -> postroad.directory.v1.File
+	44, // 33: postroad.directory.v1.ApplyResponse.changes:type_name -> postroad.directory.v1.Change
+	0,  // 34: postroad.directory.v1.Change.action:type_name -> postroad.directory.v1.Action
+	54, // 35: postroad.directory.v1.Change.before:type_name -> postroad.directory.v1.Object
+	54, // 36: postroad.directory.v1.Change.after:type_name -> postroad.directory.v1.Object
+	42, // 37: postroad.directory.v1.Change.conflicts:type_name -> postroad.directory.v1.Conflict
+	54, // 38: postroad.directory.v1.GetResponse.objects:type_name -> postroad.directory.v1.Object
+	41, // 39: postroad.directory.v1.GetResponse.file:type_name -> postroad.directory.v1.File
+	44, // 40: postroad.directory.v1.DeleteResponse.change:type_name -> postroad.directory.v1.Change
+	40, // 41: postroad.directory.v1.DirectoryService.Apply:input_type -> postroad.directory.v1.ApplyRequest
+	45, // 42: postroad.directory.v1.DirectoryService.Get:input_type -> postroad.directory.v1.GetRequest
+	47, // 43: postroad.directory.v1.DirectoryService.Delete:input_type -> postroad.directory.v1.DeleteRequest
+	38, // 44: postroad.directory.v1.DirectoryService.Accept:input_type -> postroad.directory.v1.AcceptRequest
+	28, // 45: postroad.directory.v1.DirectoryService.List:input_type -> postroad.directory.v1.ListRequest
+	31, // 46: postroad.directory.v1.DirectoryService.ApplyAll:input_type -> postroad.directory.v1.ApplyAllRequest
+	33, // 47: postroad.directory.v1.DirectoryService.Backup:input_type -> postroad.directory.v1.BackupRequest
+	36, // 48: postroad.directory.v1.DirectoryService.Restore:input_type -> postroad.directory.v1.RestoreRequest
+	12, // 49: postroad.directory.v1.DirectoryService.RemoveMember:input_type -> postroad.directory.v1.RemoveMemberRequest
+	14, // 50: postroad.directory.v1.DirectoryService.UseMembers:input_type -> postroad.directory.v1.UseMembersRequest
+	10, // 51: postroad.directory.v1.DirectoryService.RestartMember:input_type -> postroad.directory.v1.RestartMemberRequest
+	25, // 52: postroad.directory.v1.DirectoryService.Log:input_type -> postroad.directory.v1.LogRequest
+	21, // 53: postroad.directory.v1.DirectoryService.Logged:input_type -> postroad.directory.v1.LoggedRequest
+	23, // 54: postroad.directory.v1.DirectoryService.Undo:input_type -> postroad.directory.v1.UndoRequest
+	16, // 55: postroad.directory.v1.DirectoryService.ApplyProvisionally:input_type -> postroad.directory.v1.ApplyProvisionallyRequest
+	18, // 56: postroad.directory.v1.DirectoryService.Confirm:input_type -> postroad.directory.v1.ConfirmRequest
+	1,  // 57: postroad.directory.v1.DirectoryService.ApplyLabelled:input_type -> postroad.directory.v1.ApplyLabelledRequest
+	3,  // 58: postroad.directory.v1.DirectoryService.Import:input_type -> postroad.directory.v1.ImportRequest
+	43, // 59: postroad.directory.v1.DirectoryService.Apply:output_type -> postroad.directory.v1.ApplyResponse
+	46, // 60: postroad.directory.v1.DirectoryService.Get:output_type -> postroad.directory.v1.GetResponse
+	48, // 61: postroad.directory.v1.DirectoryService.Delete:output_type -> postroad.directory.v1.DeleteResponse
+	39, // 62: postroad.directory.v1.DirectoryService.Accept:output_type -> postroad.directory.v1.AcceptResponse
+	30, // 63: postroad.directory.v1.DirectoryService.List:output_type -> postroad.directory.v1.ListResponse
+	32, // 64: postroad.directory.v1.DirectoryService.ApplyAll:output_type -> postroad.directory.v1.ApplyAllResponse
+	35, // 65: postroad.directory.v1.DirectoryService.Backup:output_type -> postroad.directory.v1.BackupResponse
+	37, // 66: postroad.directory.v1.DirectoryService.Restore:output_type -> postroad.directory.v1.RestoreResponse
+	13, // 67: postroad.directory.v1.DirectoryService.RemoveMember:output_type -> postroad.directory.v1.RemoveMemberResponse
+	15, // 68: postroad.directory.v1.DirectoryService.UseMembers:output_type -> postroad.directory.v1.UseMembersResponse
+	11, // 69: postroad.directory.v1.DirectoryService.RestartMember:output_type -> postroad.directory.v1.RestartMemberResponse
+	26, // 70: postroad.directory.v1.DirectoryService.Log:output_type -> postroad.directory.v1.LogResponse
+	22, // 71: postroad.directory.v1.DirectoryService.Logged:output_type -> postroad.directory.v1.LoggedResponse
+	24, // 72: postroad.directory.v1.DirectoryService.Undo:output_type -> postroad.directory.v1.UndoResponse
+	17, // 73: postroad.directory.v1.DirectoryService.ApplyProvisionally:output_type -> postroad.directory.v1.ApplyProvisionallyResponse
+	19, // 74: postroad.directory.v1.DirectoryService.Confirm:output_type -> postroad.directory.v1.ConfirmResponse
+	2,  // 75: postroad.directory.v1.DirectoryService.ApplyLabelled:output_type -> postroad.directory.v1.ApplyLabelledResponse
+	5,  // 76: postroad.directory.v1.DirectoryService.Import:output_type -> postroad.directory.v1.ImportResponse
+	59, // [59:77] is the sub-list for method output_type
+	41, // [41:59] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_service_proto_init() }
@@ -3516,7 +3782,7 @@ func file_postroad_directory_v1_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_service_proto_rawDesc), len(file_postroad_directory_v1_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   47,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
