@@ -28,7 +28,8 @@ func applyCommand(c *cli) *cobra.Command {
 	var files []string
 	var label labelling
 	var confirm time.Duration
-	req := &directoryv1.ApplyRequest{}
+	var dryRun, overwrite bool
+	var reason string
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
 		Short: "Create or change objects of the configuration from files",
@@ -37,8 +38,12 @@ all such files below it) or - for standard input. All objects are written in one
 one is refused, nothing changes. Objects that are not in the files are left alone.
 
 An object in a file replaces the whole stored object, so a field that the file leaves out
-returns to its default. If an object in a file carries a revision, it is applied only if nobody
-else has changed the object since that revision.
+returns to its default.
+
+A file may be older than a change that was made in the console, with a command or from another
+file. If the file would undo such a change, the command names the field, who changed it and when.
+At a terminal it then asks. In a script it refuses if the Organization has 'protectChanges: true'
+or the object in the file has a revision, and otherwise only warns. --overwrite undoes the change.
 
 Thousands of mailboxes and contacts are written in several transactions. If one of them fails,
 apply the file again.
@@ -51,11 +56,14 @@ after five minutes unless you run 'postroadctl directory confirm' first. It does
 change has cut off your own access.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: c.run(func(_ context.Context, more []string) error {
-			var err error
-			if req.Objects, _, err = document.DecodeFiles(append(files, more...), c.cmd.InOrStdin()); err != nil {
+			req, err := document.ApplyRequest(append(files, more...), c.cmd.InOrStdin())
+			if err != nil {
 				return withRefusals(c, err, label)
 			}
-			req.FilesId = document.FilesID(append(files, more...))
+			req.DryRun, req.Overwrite, req.Reason = dryRun, overwrite, reason
+			if err := c.askToOverwrite(c.cmd.Context(), req, label); err != nil {
+				return err
+			}
 			var resp *directoryv1.ApplyResponse
 			if confirm != 0 && !req.GetDryRun() {
 				resp, err = c.applyProvisionally(c.cmd.Context(), req, confirm)
@@ -83,8 +91,9 @@ change has cut off your own access.`,
 		}),
 	}
 	filesFlag(cmd, &files)
-	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "change nothing; list the objects that would change and the effect on mail")
-	reasonFlag(cmd, &req.Reason)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "change nothing; list the objects that would change and the effect on mail")
+	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "apply the files even if that undoes later changes")
+	reasonFlag(cmd, &reason)
 	cmd.Flags().Var(syntax.Time(&confirm), "confirm", "undo the change after this time unless you run 'directory confirm'")
 	label.flags(cmd)
 	cmd.MarkFlagsMutuallyExclusive("confirm", "label")
@@ -99,7 +108,7 @@ func withRefusals(c *cli, err error, label labelling) error {
 	if !ok {
 		return err
 	}
-	_, refusal := c.apply(c.cmd.Context(), &directoryv1.ApplyRequest{Objects: m.Guessed, DryRun: true}, label)
+	_, refusal := c.apply(c.cmd.Context(), &directoryv1.ApplyRequest{Objects: m.Guessed, DryRun: true, Overwrite: true}, label)
 	if status.Code(refusal) != codes.InvalidArgument {
 		return err
 	}
@@ -224,7 +233,8 @@ func diffCommand(c *cli) *cobra.Command {
 		Use:   "diff -f FILE",
 		Short: "Show what 'apply' would change",
 		Long: `Show what 'apply' would change, object by object. The command also shows which routes would
-change and how much mail took them in the last 24 hours, as 'topology whatif' does.
+change and how much mail took them in the last 24 hours, as 'topology whatif' does. A warning
+names each later change that the files would undo, who made it and when.
 
 With --replay, the mail in the message tracking of the last week is put to the present and to the
 changed configuration. The report says which of it would be refused, accepted or sent elsewhere.
@@ -239,12 +249,12 @@ form as the output of 'topology whatif -o json', or is null if no change concern
 			if !replays && c.cmd.Flags().Changed("since") {
 				return &failure{errors.New("--since counts only with --replay"), exitUsage}
 			}
-			objs, _, err := document.DecodeFiles(append(files, more...), c.cmd.InOrStdin())
+			req, err := document.ApplyRequest(append(files, more...), c.cmd.InOrStdin())
 			if err != nil {
 				return &failure{withRefusals(c, err, label), exitUsage}
 			}
-			resp, err := c.apply(c.cmd.Context(),
-				&directoryv1.ApplyRequest{Objects: objs, DryRun: true, FilesId: document.FilesID(append(files, more...))}, label)
+			req.DryRun, req.Overwrite = true, true
+			resp, err := c.apply(c.cmd.Context(), req, label)
 			if err != nil {
 				return err
 			}

@@ -114,7 +114,7 @@ func (d *drill) configure(ctx context.Context) (revision int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	req := &directoryv1.ApplyRequest{Reason: drillReason}
+	req := &directoryv1.ApplyRequest{Reason: drillReason, Edited: true}
 	var organization, group, taker *directoryv1.SecondCopy
 	for _, o := range all.GetObjects() {
 		switch g, v := o.GetRoutingGroup(), o.GetVirtualServer(); {

@@ -26,9 +26,11 @@ type objectEdit struct {
 	c       *cli
 	reason  string
 	dryRun  bool
+	detach  bool
 	confirm time.Duration
 
 	original *directoryv1.Object // as it was read, without its secrets
+	file     *directoryv1.File   // that it comes from, or nil
 	draft    *draft
 }
 
@@ -45,6 +47,10 @@ If the object is not valid, or somebody else has changed it meanwhile, the edito
 the reason at the top. To give up, leave the file as it is or empty it. Changes that were not
 applied stay in a file, whose path is printed.
 
+If the object comes from a file, the command warns you, because the file then lacks your change.
+An object from a container's mounted file is changed in that file. When the file is no longer in
+use, --detach makes Postroad forget it.
+
 Password hashes, private DKIM keys and SRS secrets are not shown, and stay as they are.`,
 		Example: "  postroadctl edit Server oslo-1\n  EDITOR=nano postroadctl edit Organization",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -57,6 +63,8 @@ Password hashes, private DKIM keys and SRS secrets are not shown, and stay as th
 	}
 	cmd.Flags().BoolVar(&e.dryRun, "dry-run", false, "change nothing; show the change and its effect on mail, and keep the edited file")
 	cmd.Flags().Var(syntax.Time(&e.confirm), "confirm", "undo the change after this time unless you run 'directory confirm'")
+	cmd.Flags().BoolVar(&e.detach, "detach", false, "first forget the file that the object comes from, even a mounted one")
+	cmd.MarkFlagsMutuallyExclusive("detach", "dry-run")
 	reasonFlag(cmd, &e.reason)
 	return cmd
 }
@@ -71,6 +79,9 @@ func (e *objectEdit) run(ctx context.Context, args []string) error {
 	}
 	// A user who may not change anything should learn that before typing.
 	if _, err := e.apply(ctx, e.original, true); status.Code(err) == codes.PermissionDenied {
+		return err
+	}
+	if err := e.heedFile(ctx); err != nil {
 		return err
 	}
 	var text bytes.Buffer
@@ -88,6 +99,26 @@ func (e *objectEdit) run(ctx context.Context, args []string) error {
 	return err
 }
 
+// heedFile says that the object comes from a file, or with --detach ends that.
+func (e *objectEdit) heedFile(ctx context.Context) error {
+	key := directory.KeyOf(e.original)
+	switch {
+	case e.file == nil:
+	case e.detach:
+		req := &directoryv1.ApplyRequest{Objects: []*directoryv1.Object{e.original}, Edited: true, Detach: true}
+		if _, err := client.Apply(ctx, e.c.timeout, e.c.conn, req); err != nil {
+			return err
+		}
+		fmt.Fprintf(e.c.stderr, "%s no longer comes from %s.\n", key, e.file.GetName())
+		e.file = nil
+	case !view.MayEdit(key.Kind, e.file):
+		return &failure{directory.Mounted(key, e.file), exitConflict}
+	default:
+		e.c.warn([]string{view.ComesFrom(key.Kind, e.file)})
+	}
+	return nil
+}
+
 // fetch reads the object from etcd. An empty name stands for the only object of the kind.
 func (e *objectEdit) fetch(ctx context.Context, kind, name string) (*directoryv1.Object, error) {
 	resp, err := client.Get(ctx, e.c.timeout, e.c.conn, &directoryv1.GetRequest{Kind: kind, Name: name})
@@ -101,6 +132,10 @@ func (e *objectEdit) fetch(ctx context.Context, kind, name string) (*directoryv1
 	case n > 1:
 		return nil, &failure{fmt.Errorf("edit needs NAME, because there are %d objects of the kind %s; 'postroadctl get %[2]s' lists them", n, kind), exitUsage}
 	}
+	if name == "" { // only an answer to a name has the file
+		return e.fetch(ctx, kind, resp.GetObjects()[0].GetMetadata().GetName())
+	}
+	e.file = resp.GetFile()
 	return resp.GetObjects()[0], nil
 }
 
@@ -109,6 +144,9 @@ func (e *objectEdit) untilValid(ctx context.Context) (applied bool, err error) {
 	var last error // why the editor opens again
 	notes := fmt.Sprintf("Edit %s and save the file. To give up, leave it as it is or empty it.\n'postroadctl explain %s' describes the fields.",
 		directory.KeyOf(e.original), directory.KindOf(e.original))
+	if e.file != nil {
+		notes += "\n\n" + view.ComesFrom(directory.KindOf(e.original), e.file)
+	}
 	for {
 		changed, err := e.draft.edit(e.c.cmd, notes)
 		if err != nil {
@@ -163,7 +201,7 @@ func (e *objectEdit) decode() (*directoryv1.Object, error) {
 }
 
 func (e *objectEdit) apply(ctx context.Context, o *directoryv1.Object, dryRun bool) (*directoryv1.ApplyResponse, error) {
-	req := &directoryv1.ApplyRequest{Objects: []*directoryv1.Object{o}, DryRun: dryRun, Reason: e.reason}
+	req := &directoryv1.ApplyRequest{Objects: []*directoryv1.Object{o}, DryRun: dryRun, Reason: e.reason, Edited: true}
 	if e.confirm != 0 && !dryRun {
 		return e.c.applyProvisionally(ctx, req, e.confirm)
 	}

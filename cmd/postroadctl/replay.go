@@ -149,7 +149,7 @@ func (c *cli) replayedConfiguration(ctx context.Context, r *replaying) (*replay.
 	case c.conn != nil:
 		if all, answering, err = c.wholeConfiguration(ctx); err == nil && len(written) > 0 {
 			var dry *directoryv1.ApplyResponse
-			dry, err = client.Apply(ctx, c.timeout, c.conn, &directoryv1.ApplyRequest{Objects: written, DryRun: true})
+			dry, err = client.Apply(ctx, c.timeout, c.conn, &directoryv1.ApplyRequest{Objects: written, DryRun: true, Overwrite: true})
 			all = replay.Changed(all, dry.GetChanges())
 		}
 		if err != nil {

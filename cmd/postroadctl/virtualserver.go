@@ -70,7 +70,7 @@ func virtualServerState(c *cli, verb, short, long string, state directoryv1.RunS
 					objs = append(objs, o)
 				}
 			}
-			resp, err := d.Apply(ctx, &directoryv1.ApplyRequest{Objects: objs})
+			resp, err := d.Apply(ctx, &directoryv1.ApplyRequest{Objects: objs, Edited: true})
 			if err != nil {
 				return refused(err)
 			}

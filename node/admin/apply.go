@@ -14,10 +14,18 @@ import (
 // maxFilesID bounds what a caller can add to each entry of the log.
 const maxFilesID = 64
 
+// maxFileName bounds what a caller can add to the history of each object.
+const maxFileName = 1024
+
 // applyContext records the author of an apply, and the files that the objects come from.
 func (d *directoryService) applyContext(ctx context.Context, req *directoryv1.ApplyRequest) (context.Context, error) {
 	if n := len(req.GetFilesId()); n > maxFilesID {
 		return nil, status.Errorf(codes.InvalidArgument, "files_id: has %d bytes, and at most %d are allowed", n, maxFilesID)
+	}
+	for _, f := range req.GetFiles() {
+		if len(f.GetName()) > maxFileName || len(f.GetCommit()) > maxFilesID {
+			return nil, status.Errorf(codes.InvalidArgument, "files: a name may have at most %d bytes, and a commit %d", maxFileName, maxFilesID)
+		}
 	}
 	ctx, err := d.s.authored(ctx, "apply", "", req.GetReason())
 	if err != nil {

@@ -162,12 +162,16 @@ func (d *directoryService) list(ctx context.Context, req *directoryv1.GetRequest
 		return sendParts(objs, func(part []*directoryv1.Object) error {
 			begun = true
 			return send(&directoryv1.GetResponse{
-				Objects: part, Revision: frame.GetRevision(), FromCatalog: frame.GetFromCatalog(), CatalogAgeMs: frame.GetCatalogAgeMs(),
+				Objects: part, Revision: frame.GetRevision(), FromCatalog: frame.GetFromCatalog(), CatalogAgeMs: frame.GetCatalogAgeMs(), File: frame.GetFile(),
 			})
 		})
 	}
 	err := d.fromEtcd(ctx, req, func(page []*directoryv1.Object, revision int64) error {
-		return inParts(page, &directoryv1.GetResponse{Revision: revision})
+		frame := &directoryv1.GetResponse{Revision: revision}
+		if req.GetName() != "" {
+			frame.File, _ = d.s.cfg.Directory.File(ctx, directory.KeyOf(page[0])) // a perimeter node may read the object alone
+		}
+		return inParts(page, frame)
 	})
 	if errors.Is(err, directory.ErrUnavailable) && !begun {
 		known := &directoryv1.GetResponse{FromCatalog: true}
@@ -258,7 +262,7 @@ func protoChange(c directory.Change) *directoryv1.Change {
 	for _, o := range []*directoryv1.Object{c.Before, c.After} {
 		directory.HideSecrets(o)
 	}
-	return &directoryv1.Change{Action: c.Action, Before: c.Before, After: c.After}
+	return &directoryv1.Change{Action: c.Action, Before: c.Before, After: c.After, Conflicts: c.Conflicts}
 }
 
 func protoChanges(changes []directory.Change) (list []*directoryv1.Change) {
@@ -287,7 +291,7 @@ func grpcError(err error) error {
 		code = codes.NotFound
 	case errors.Is(err, directory.ErrConflict), errors.Is(err, directory.ErrTouched):
 		code = codes.Aborted
-	case errors.Is(err, directory.ErrFinal), errors.Is(err, directory.ErrUnconfirmed):
+	case errors.Is(err, directory.ErrFinal), errors.Is(err, directory.ErrUnconfirmed), errors.Is(err, directory.ErrMounted):
 		code = codes.FailedPrecondition
 	case errors.Is(err, directory.ErrUnavailable):
 		code = codes.Unavailable

@@ -242,6 +242,10 @@ func (f *fakeDirectory) Apply(ctx context.Context, objs []*directoryv1.Object, d
 	return f.changes, 7, f.warnings, f.err
 }
 
+func (f *fakeDirectory) File(context.Context, directory.Key) (*directoryv1.File, error) {
+	return nil, nil
+}
+
 func (f *fakeDirectory) Get(_ context.Context, kind, name string) (*directoryv1.Object, error) {
 	if f.err != nil {
 		return nil, f.err

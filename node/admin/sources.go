@@ -123,6 +123,8 @@ type Directory interface {
 	// Import makes recipients of the entries of a file.
 	Import(ctx context.Context, req *directoryv1.ImportRequest) (directory.Imported, error)
 	Get(ctx context.Context, kind, name string) (*directoryv1.Object, error)
+	// File is the file that an object comes from, or nil.
+	File(ctx context.Context, key directory.Key) (*directoryv1.File, error)
 	// Spelling is the name of the one object that is called so in any letter case; "": there is none.
 	Spelling(ctx context.Context, kind, name string) (string, error)
 	// Read gives all objects of a kind, or with "" everything, in pages of one revision.

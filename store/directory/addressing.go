@@ -117,6 +117,7 @@ func (a *Addressing) Apply(changes []Change, others map[string]*Object, owner fu
 				return taken[key]
 			})
 			ch = changeOf(ch.Before, next)
+			ch.Conflicts = changes[i].Conflicts
 		}
 		if i < asked || ch.Action != directoryv1.Action_ACTION_UNCHANGED {
 			done = append(done, ch)

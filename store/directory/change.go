@@ -21,18 +21,20 @@ type Action = directoryv1.Action
 type Change struct {
 	Action        Action
 	Before, After *directoryv1.Object
+	// Conflicts are the earlier changes that this one takes back.
+	Conflicts []*directoryv1.Conflict
 }
 
 func changeOf(before, after *directoryv1.Object) Change {
 	switch {
 	case before == nil:
-		return Change{directoryv1.Action_ACTION_CREATED, nil, after}
+		return Change{Action: directoryv1.Action_ACTION_CREATED, After: after}
 	case after == nil:
-		return Change{directoryv1.Action_ACTION_DELETED, before, nil}
+		return Change{Action: directoryv1.Action_ACTION_DELETED, Before: before}
 	case proto.Equal(before, after):
-		return Change{directoryv1.Action_ACTION_UNCHANGED, before, before}
+		return Change{Action: directoryv1.Action_ACTION_UNCHANGED, Before: before, After: before}
 	}
-	return Change{directoryv1.Action_ACTION_CHANGED, before, after}
+	return Change{Action: directoryv1.Action_ACTION_CHANGED, Before: before, After: after}
 }
 
 // Key names the object.
@@ -79,6 +81,9 @@ func Merge(want, current *directoryv1.Object) (Change, error) {
 		next.Metadata = &directoryv1.Metadata{}
 	}
 	keepProvenance(next, current)
+	if org, has := next.GetOrganization(), current.GetOrganization(); org != nil && has != nil {
+		org.ProtectChanges = cmp.Or(org.ProtectChanges, has.ProtectChanges) // an outdated file must not switch off what stops it
+	}
 	if err := keepKey(next, current); err != nil {
 		return Change{}, err
 	}

@@ -25,9 +25,9 @@ const changesAtOnce = 500
 // revision that has them all. With dryRun it
 // only says what would happen.
 //
-// An object whose metadata has a revision is changed only if that is still the
-// current one, or if the author applied every later change from the same files
-// (otherwise ErrConflict). ErrInvalid lists every broken rule, ErrUnavailable
+// An object whose metadata has a revision is changed only if that is still the current one
+// (otherwise ErrConflict). An object from a file is checked field by field instead: see
+// [directory.History]. ErrInvalid lists every broken rule, ErrUnavailable
 // means that etcd did not answer; the change may then have been made or not,
 // and applying it again is safe.
 //
@@ -62,16 +62,34 @@ func (d *Directory) apply(ctx context.Context, req request, dryRun bool, r *reco
 			return nil, 0, nil, err
 		}
 		p.warnings = append(p.warnings, slices.Concat(directory.Strays(req.want), directory.WeakPasswords(req.want))...)
-		if dryRun || !p.isChanged() {
-			return p.with(r.done), p.revision, p.warnings, nil
+		if dryRun {
+			return p.changes, p.revision, p.warnings, nil
 		}
-		revision, err := d.logged(ctx, r, p, func() (int64, error) { return commit(ctx, p) })
+		revision, err := d.carryOut(ctx, r, p, commit)
 		if errors.Is(err, errLostRace) {
 			continue
 		}
 		return p.with(r.done), revision, p.warnings, err
 	}
 	return nil, 0, nil, fmt.Errorf("%w: gave up after %d attempts", directory.ErrConflict, maxAttempts)
+}
+
+// carryOut commits the plan of an apply. Even files that change nothing are remembered.
+func (d *Directory) carryOut(ctx context.Context, r *record, p *plan, commit func(context.Context, *plan) (int64, error)) (int64, error) {
+	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
+	if isMounted(author.Apply) {
+		if err := d.release(ctx, p); err != nil {
+			return 0, err
+		}
+	}
+	if p.isChanged() {
+		return d.logged(ctx, r, p, func() (int64, error) { return commit(ctx, p) })
+	}
+	// A caller who may not write can still apply files that change nothing.
+	if err := d.rememberUnchanged(ctx, p); isMounted(author.Apply) || author.Apply.GetDetach() || errors.Is(err, errLostRace) {
+		return p.revision, err
+	}
+	return p.revision, nil
 }
 
 // errLostRace: something the plan depends on has changed since.

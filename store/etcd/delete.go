@@ -43,6 +43,9 @@ func (d *Directory) tryDelete(ctx context.Context, r *record, key directory.Key,
 	}
 	change := directory.Change{Action: directoryv1.Action_ACTION_DELETED, Before: current, After: nil}
 	p.changes = []directory.Change{change}
+	if err := d.checkMounted(ctx, p); err != nil {
+		return directory.Change{}, 0, err
+	}
 	if err := d.address(ctx, p); err != nil {
 		return directory.Change{}, 0, err
 	}

@@ -27,6 +27,9 @@
 // which the change was planned, so that the oldest come first. Versions without a log
 // change the directory without an entry.
 //
+// Beside an object lies its history, which the same transaction writes. It says who last changed each
+// field, however long ago. A history that is older than its object catches up from the log.
+//
 // # Continuity
 //
 // A follower goes on only with the continuation of what it knows: an etcd with the same

@@ -48,7 +48,14 @@ func (d *Directory) logged(ctx context.Context, r *record, p *plan, commit func(
 	if err := d.describe(ctx, r, p); err != nil {
 		return 0, err
 	}
+	if err := d.remember(ctx, p); err != nil {
+		return 0, err
+	}
 	revision, err := commit()
+	if errors.Is(err, errTooLarge) && len(p.remembered) > 0 {
+		p.remembered = nil // the histories catch up from the log
+		revision, err = commit()
+	}
 	if !errors.Is(err, errTooLarge) || r.within > 0 {
 		return revision, err
 	}

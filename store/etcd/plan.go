@@ -29,11 +29,17 @@ type plan struct {
 	divisible   bool  // nobody was promised all or nothing
 	readdresses bool  // it must not miss a recipient that is written meanwhile
 	latest      int64 // revision of the last of its transactions
+
+	files        []*directoryv1.AppliedFile // see filesOf
+	histories    map[string]*history        // by their keys in etcd
+	allHistories bool                       // etcd has no others
+	remembered   map[int]string             // the new histories, by the index of the change
+	past         pastChanges
 }
 
 func (d *Directory) newPlan(ctx context.Context) (*plan, error) {
 	s, err := d.readState(ctx)
-	return &plan{state: s, keys: d.keys, recipients: map[string]*directoryv1.Object{}, claims: map[string]string{}}, err
+	return &plan{state: s, keys: d.keys, recipients: map[string]*directoryv1.Object{}, claims: map[string]string{}, histories: map[string]*history{}}, err
 }
 
 // request is what somebody applies.
@@ -62,13 +68,15 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	edits := ownEdits{d, map[int64]map[directory.Key]int64{}}
-	for _, o := range want {
-		if p.identity == "" && o.GetMetadata().GetRevision() != 0 {
+	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
+	p.files = filesOf(author.Apply, req)
+	for i, o := range want {
+		// Before the first change, a revision is that of another directory. The revisions of files are checked by field.
+		if o.GetMetadata().GetRevision() != 0 && (p.identity == "" || p.file(i) != nil) {
 			o = proto.CloneOf(o)
-			o.Metadata.Revision = 0 // of another directory: this one has had no change
+			o.Metadata.Revision = 0
 		}
-		change, err := edits.merge(ctx, o, p.current(directory.KeyOf(o)))
+		change, err := directory.Merge(o, p.current(directory.KeyOf(o)))
 		if err != nil {
 			return nil, err
 		}
@@ -78,11 +86,17 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 	if req.prune {
 		p.changes = append(p.changes, stale...)
 	}
+	var conflicts []directory.Problem
+	if author.Apply != nil && p.identity != "" {
+		if conflicts, err = d.findConflicts(ctx, p, author.Apply, want); err != nil {
+			return nil, err
+		}
+	}
 	if err := d.address(ctx, p); err != nil {
 		return nil, err
 	}
 	err = d.complete(ctx, p, want)
-	p.warnings = append(p.warnings, directory.Reverted(p.changes)...)
+	p.warnings = slices.Concat(conflicts, p.warnings, directory.Reverted(p.changes))
 	return p, err
 }
 

@@ -73,6 +73,7 @@ func (t *transaction) parts() (cmps []clientv3.Cmp, ops []clientv3.Op) {
 func (t *transaction) add(i int) error {
 	ch := t.plan.changes[i]
 	t.changes = append(t.changes, i)
+	t.addHistory(i)
 	if ch.Action == directoryv1.Action_ACTION_UNCHANGED {
 		return nil
 	}

@@ -167,6 +167,11 @@ func (d *Directory) planUndo(ctx context.Context, revision int64, logged []direc
 			directory.ErrTouched, strings.Join(touched, ", "), revision)
 	}
 	slices.SortStableFunc(p.changes, func(a, b directory.Change) int { return cmp.Compare(restoreOrder(a), restoreOrder(b)) })
+	if rule != leaveTouched {
+		if err := d.checkMounted(ctx, p); err != nil {
+			return nil, err
+		}
+	}
 	if err := d.readUsers(ctx, p); err != nil {
 		return nil, err
 	}

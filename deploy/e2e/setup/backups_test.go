@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
 
@@ -85,14 +83,7 @@ func TestBackupsHappenByThemselves(t *testing.T) {
 // atTerminal runs postroadctl with a terminal as its output, and returns what that shows.
 func atTerminal(t *testing.T, typed string, args ...string) string {
 	t.Helper()
-	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	harness.Must(t, err)
-	defer screen.Close()
-	harness.Must(t, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
-	n, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
-	harness.Must(t, err)
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_WRONLY|unix.O_NOCTTY, 0)
-	harness.Must(t, err)
+	screen, terminal := openTerminal(t)
 	cmd := exec.Command(harness.Binary(t, "postroadctl"), args...)
 	cmd.Stdin, cmd.Stdout = strings.NewReader(typed), terminal
 	harness.Must(t, errors.Join(cmd.Run(), terminal.Close()))

@@ -46,7 +46,7 @@ func Edit(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInterf
 	reason string, dryRun bool) (*directoryv1.ApplyResponse, error) {
 	sum := &directoryv1.ApplyResponse{}
 	if len(e.Put) > 0 {
-		applied, err := Apply(ctx, timeout, conn, &directoryv1.ApplyRequest{Objects: e.Put, DryRun: dryRun, Reason: reason})
+		applied, err := Apply(ctx, timeout, conn, &directoryv1.ApplyRequest{Objects: e.Put, DryRun: dryRun, Reason: reason, Edited: true})
 		if err != nil {
 			return sum, err
 		}

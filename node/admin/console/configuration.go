@@ -134,13 +134,17 @@ type shownObject struct {
 	Kept bool
 	// Secret is true for the kinds whose secrets are not shown.
 	Secret bool
+	// File is the file that the object comes from, or nil. ComesFrom says so in words.
+	File      *directoryv1.File
+	ComesFrom string
+	Editable  bool
 }
 
 // yamlLine is a line of YAML, divided so that the names of fields can have a colour of their own.
 type yamlLine struct{ Field, Rest string }
 
 func objectPage(r *request) (*content, error) {
-	o, kept, err := readObject(r, requestedObject(r))
+	o, answer, err := readObject(r, requestedObject(r))
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +154,8 @@ func objectPage(r *request) (*content, error) {
 	}
 	uses := directory.References(o)
 	shown := shownObject{
-		Metadata: o.GetMetadata(), Uses: slices.Compact(uses[:min(len(uses), configPageSize)]), Kept: kept, Secret: holdsSecret(directory.KindOf(o)),
+		Metadata: o.GetMetadata(), Uses: slices.Compact(uses[:min(len(uses), configPageSize)]), Kept: answer.GetFromCatalog(), Secret: holdsSecret(directory.KindOf(o)),
+		File: answer.GetFile(), ComesFrom: view.ComesFrom(directory.KindOf(o), answer.GetFile()), Editable: view.MayEdit(directory.KindOf(o), answer.GetFile()),
 	}
 	fieldName := regexp.MustCompile(`^[ -]*\w+:\s`)
 	for line := range strings.Lines(text) {
@@ -168,19 +173,19 @@ func requestedObject(r *request) directory.Key {
 	return directory.Key{Kind: r.Form.Get("kind"), Name: r.Form.Get("name")}
 }
 
-// readObject returns an object without its secrets. kept is true if etcd did not answer.
-func readObject(r *request, key directory.Key) (o *directoryv1.Object, kept bool, err error) {
+// readObject returns an object without its secrets, and the answer that it came in.
+func readObject(r *request, key directory.Key) (*directoryv1.Object, *directoryv1.GetResponse, error) {
 	if key.Kind == "" || key.Name == "" {
-		return nil, false, status.Error(codes.InvalidArgument, "The address needs the kind and the name of an object. Choose an object from the list.")
+		return nil, nil, status.Error(codes.InvalidArgument, "The address needs the kind and the name of an object. Choose an object from the list.")
 	}
 	resp, err := client.Get(r.Context(), pageTimeout, r.conn, &directoryv1.GetRequest{Kind: key.Kind, Name: key.Name})
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
 	if len(resp.GetObjects()) == 0 {
-		return nil, false, status.Errorf(codes.NotFound, "%s does not exist.", key)
+		return nil, nil, status.Errorf(codes.NotFound, "%s does not exist.", key)
 	}
-	return resp.GetObjects()[0], resp.GetFromCatalog(), nil
+	return resp.GetObjects()[0], resp, nil
 }
 
 // editableYAML leaves out the GUID and the revision, which a person does not set.

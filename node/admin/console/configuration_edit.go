@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/admin/view"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
@@ -29,6 +30,8 @@ type objectEditor struct {
 	Reviewed bool
 	Secret   bool
 	Fields   []document.Explanation
+	// ComesFrom warns that the object comes from a file.
+	ComesFrom string
 	// Theirs is what somebody else has done to the object while it was edited.
 	Theirs objectDiffs
 }
@@ -47,7 +50,7 @@ func editPage(r *request) (*content, error) {
 	switch {
 	case r.Method == http.MethodPost:
 		c.redirect, err = e.submit(r)
-		c.status = e.status()
+		c.status, e.ComesFrom = e.status(), comesFrom(r, key)
 	case key.Name == "":
 		e.text = "kind: " + key.Kind + "\nname: \nspec:\n"
 		for _, f := range kind.Fields {
@@ -56,16 +59,25 @@ func editPage(r *request) (*content, error) {
 			}
 		}
 	default:
-		var kept bool
-		if e.original, kept, err = readObject(r, key); err != nil {
+		var answer *directoryv1.GetResponse
+		if e.original, answer, err = readObject(r, key); err != nil {
 			return nil, err
 		}
-		if kept {
+		if e.ComesFrom = view.ComesFrom(key.Kind, answer.GetFile()); !view.MayEdit(key.Kind, answer.GetFile()) {
+			return nil, status.Error(codes.FailedPrecondition, e.ComesFrom)
+		}
+		if answer.GetFromCatalog() {
 			return nil, status.Error(codes.Unavailable, "etcd does not answer, so nothing can be changed now. The overview shows why.")
 		}
 		e.text, err = editableYAML(e.original)
 	}
 	return c, err
+}
+
+// comesFrom warns that an object comes from a file. It is empty for a new object.
+func comesFrom(r *request, key directory.Key) string {
+	_, answer, _ := readObject(r, key) // the review reports what fails
+	return view.ComesFrom(key.Kind, answer.GetFile())
 }
 
 // submit reviews or applies the form's text. The page shows a refusal above that text.
@@ -117,7 +129,7 @@ func (e *objectEditor) apply(r *request, dryRun bool, reason string) (*directory
 	}
 	// With the revision, the node refuses to overwrite a change that the person has not seen.
 	objs[0].Metadata.Revision = e.original.GetMetadata().GetRevision()
-	resp, err := client.Apply(r.Context(), changeTimeout, r.conn, &directoryv1.ApplyRequest{Objects: objs, DryRun: dryRun, Reason: reason})
+	resp, err := client.Apply(r.Context(), changeTimeout, r.conn, &directoryv1.ApplyRequest{Objects: objs, DryRun: dryRun, Reason: reason, Edited: true})
 	if err != nil || !dryRun || e.original != nil {
 		return resp, err
 	}
@@ -173,6 +185,10 @@ func deleteObjectPage(r *request) (*content, error) {
 		resp, err := directoryv1.NewDirectoryServiceClient(r.conn).Delete(r.Context(),
 			&directoryv1.DeleteRequest{Kind: key.Kind, Name: key.Name, Revision: revision, DryRun: dryRun, Reason: reason})
 		revision = resp.GetChange().GetBefore().GetMetadata().GetRevision()
-		return &directoryv1.ApplyResponse{Changes: []*directoryv1.Change{resp.GetChange()}, Revision: resp.GetRevision(), Warnings: resp.GetWarnings()}, err
+		warnings := resp.GetWarnings()
+		if warning := comesFrom(r, key); warning != "" {
+			warnings = append(warnings, warning)
+		}
+		return &directoryv1.ApplyResponse{Changes: []*directoryv1.Change{resp.GetChange()}, Revision: resp.GetRevision(), Warnings: warnings}, err
 	}), nil
 }

@@ -32,6 +32,7 @@ type oneObject struct {
 	*rig
 	stored *directoryv1.Object
 	reason string // of the last change
+	file   *directoryv1.File
 }
 
 func newOneObject(t *testing.T, displayName string) *oneObject {
@@ -41,7 +42,7 @@ func newOneObject(t *testing.T, displayName string) *oneObject {
 		if c.stored == nil {
 			return nil, status.Error(codes.NotFound, "not found")
 		}
-		return &directoryv1.ListResponse{Part: &directoryv1.GetResponse{Objects: []*directoryv1.Object{c.stored}}}, nil
+		return &directoryv1.ListResponse{Part: &directoryv1.GetResponse{Objects: []*directoryv1.Object{c.stored}, File: c.file}}, nil
 	})
 	respond(f, directoryv1.DirectoryService_ApplyAll_FullMethodName, func(req *directoryv1.ApplyAllRequest) (*directoryv1.ApplyAllResponse, error) {
 		ch, err := directory.Merge(req.GetPart().GetObjects()[0], c.stored)
@@ -204,4 +205,15 @@ func TestHistoryOfTheConfiguration(t *testing.T) {
 	r.get(trust.RoleViewer, "/configuration/history/x").is(http.StatusNotFound)
 	r.get(trust.RoleAdmin, "/configuration/history/9/undo").is(http.StatusConflict).has("changed again since", "undo?force=1").lacks(`name="seen"`)
 	r.get(trust.RoleAdmin, "/configuration/history/9/undo?force=1").is(http.StatusOK).has(`action="/configuration/history/9/undo?force=1"`, `name="seen"`)
+}
+
+func TestObjectFromAFile(t *testing.T) {
+	const ann = "/configuration/object?kind=Recipient&name=ann"
+	c := newOneObject(t, "Ann")
+	c.file = &directoryv1.File{Name: "people.yaml"}
+	c.get(trust.RoleViewer, ann).has("people.yaml")
+	c.retype(c.get(trust.RoleAdmin, editAnn).has("comes from the file people.yaml"), "ann@", "anna@", "").has("comes from the file people.yaml")
+	c.file.Mounted = true
+	c.get(trust.RoleAdmin, ann).has("mounted file people.yaml").lacks("/configuration/edit", "/configuration/delete")
+	c.get(trust.RoleAdmin, editAnn).has("mounted file people.yaml").lacks("<textarea")
 }

@@ -59,7 +59,7 @@ var errorKinds = []struct {
 }{
 	{"invalid", directory.ErrInvalid}, {"not found", directory.ErrNotFound}, {"conflict", directory.ErrConflict},
 	{"touched", directory.ErrTouched}, {"final", directory.ErrFinal}, {"unconfirmed", directory.ErrUnconfirmed},
-	{"unavailable", directory.ErrUnavailable}, {"followed", directory.ErrFollowed},
+	{"unavailable", directory.ErrUnavailable}, {"followed", directory.ErrFollowed}, {"mounted", directory.ErrMounted},
 }
 
 const unsignedKind = "unsigned"
@@ -112,7 +112,7 @@ func outcome(changes []directory.Change, revision int64, warnings []directory.Pr
 	for _, ch := range changes {
 		directory.HideSecrets(ch.Before)
 		directory.HideSecrets(ch.After)
-		o.Changes = append(o.Changes, &directoryv1.Change{Action: ch.Action, Before: ch.Before, After: ch.After})
+		o.Changes = append(o.Changes, &directoryv1.Change{Action: ch.Action, Before: ch.Before, After: ch.After, Conflicts: ch.Conflicts})
 	}
 	for _, w := range warnings {
 		o.Warnings = append(o.Warnings, &changev1.Warning{Kind: w.Kind, Name: w.Name, Field: w.Field, Rule: w.Rule})
@@ -123,7 +123,7 @@ func outcome(changes []directory.Change, revision int64, warnings []directory.Pr
 // result is the inverse of outcome.
 func result(o *changev1.Outcome, err error) (changes []directory.Change, revision int64, warnings []directory.Problem, _ error) {
 	for _, ch := range o.GetChanges() {
-		changes = append(changes, directory.Change{Action: ch.GetAction(), Before: ch.GetBefore(), After: ch.GetAfter()})
+		changes = append(changes, directory.Change{Action: ch.GetAction(), Before: ch.GetBefore(), After: ch.GetAfter(), Conflicts: ch.GetConflicts()})
 	}
 	for _, w := range o.GetWarnings() {
 		warnings = append(warnings, directory.Problem{Kind: w.GetKind(), Name: w.GetName(), Field: w.GetField(), Rule: w.GetRule()})

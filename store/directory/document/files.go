@@ -20,6 +20,11 @@ var inFolder = regexp.MustCompile(`(?i)\.(ya?ml|json|jsonl|ndjson)(\.txt)?$`)
 // DecodeFiles reads all objects of files, of all files with YAML or JSON below folders, and of
 // in for [Stdin]. Origin is that of a backup, which is read alone. The error has the mistakes of all files.
 func DecodeFiles(paths []string, in io.Reader) (objs []*directoryv1.Object, origin *directoryv1.BackupOrigin, err error) {
+	return decodeFiles(paths, in, func(string, int) {})
+}
+
+// decodeFiles tells read how many objects each file has.
+func decodeFiles(paths []string, in io.Reader, read func(file string, objects int)) (objs []*directoryv1.Object, origin *directoryv1.BackupOrigin, err error) {
 	files, err := filesOf(paths)
 	if err != nil {
 		return nil, nil, err
@@ -40,6 +45,7 @@ func DecodeFiles(paths []string, in io.Reader) (objs []*directoryv1.Object, orig
 			return nil, nil, fmt.Errorf("%s: is a backup, which cannot be read together with other files; name it alone", file)
 		}
 		objs, origin = append(objs, more...), from
+		read(file, len(more))
 	}
 	if len(errs) > 0 {
 		return nil, nil, mistakes(errs, objs, allGuessed)

@@ -26,6 +26,7 @@
 //	                            deletion of a recipient
 //	touched/objects             written by each change
 //	log/entry/ID                marshalled directoryv1.LogEntry: who changed what, and why
+//	log/history/KIND/NAME       marshalled directoryv1.History: who last changed each field
 //	log/unconfirmed             marshalled directoryv1.Unconfirmed, written with the change
 //	log/undo/ID                 the objects before and after, see [PackChanges]
 //

@@ -66,6 +66,10 @@ func (k Keys) LogUndo() string                 { return string(k) + "log/undo/" 
 func (k Keys) Unconfirmed() string             { return string(k) + "log/unconfirmed" }
 func (k Keys) Identity() string                { return string(k) + "identity" }
 
+// History is the key that says who last changed each field of an object. It outlives the object.
+func (k Keys) History(key directory.Key) string { return k.Histories() + key.String() }
+func (k Keys) Histories() string                { return string(k) + "log/history/" }
+
 // TrustRecord is the key of the organisation's trust record, which lists further authorities
 // and withdrawn certificates. The record is no object, so apply, undo and restore cannot take a
 // withdrawal back, and versions that do not know the record never read it.

@@ -1,0 +1,60 @@
+package document
+
+import (
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// checkouts has the state of each git checkout by its root, so that git is asked once for a folder of files.
+type checkouts map[string]*directoryv1.File
+
+// describe names a file. A file in git has the same name in every checkout.
+func (c checkouts) describe(path string, objects int) *directoryv1.File {
+	f := &directoryv1.File{Name: directory.Piped, Objects: int32(objects)}
+	name, err := filepath.Abs(path)
+	if info, missing := os.Stat(path); path == Stdin || errors.Join(err, missing) != nil || !info.Mode().IsRegular() || strings.HasPrefix(name, "/dev/") {
+		return f
+	}
+	for root := filepath.Dir(name); root != filepath.Dir(root); root = filepath.Dir(root) {
+		if _, err := os.Stat(filepath.Join(root, ".git")); err != nil {
+			continue
+		}
+		if c[root] == nil {
+			c[root] = checkedOut(root)
+		}
+		f.Name = strings.ToValidUTF8(filepath.ToSlash(name[len(root)+1:]), "?")
+		f.Commit, f.CommitUnix, f.Uncommitted = c[root].GetCommit(), c[root].GetCommitUnix(), c[root].GetUncommitted()
+		return f
+	}
+	host, _ := os.Hostname()
+	f.Name = strings.ToValidUTF8(host+":"+name, "?")
+	return f
+}
+
+// checkedOut asks git for the commit of a checkout. It stays unknown without git.
+func checkedOut(root string) *directoryv1.File {
+	f := &directoryv1.File{}
+	out, err := exec.Command("git", "-C", root, "rev-list", "--max-count=1", "--timestamp", "HEAD", "--").Output()
+	if words := strings.Fields(string(out)); err == nil && len(words) == 2 {
+		f.Commit = words[1]
+		f.CommitUnix, _ = strconv.ParseInt(words[0], 10, 64)
+		f.Uncommitted = exec.Command("git", "--no-optional-locks", "-C", root, "diff", "--quiet", "--no-ext-diff", "HEAD", "--").Run() != nil
+	}
+	return f
+}
+
+// ApplyRequest is [DecodeFiles] for an apply: it also says which objects come from which file.
+func ApplyRequest(paths []string, in io.Reader) (*directoryv1.ApplyRequest, error) {
+	req, known := &directoryv1.ApplyRequest{FilesId: FilesID(paths)}, checkouts{}
+	var err error
+	req.Objects, _, err = decodeFiles(paths, in, func(path string, objects int) { req.Files = append(req.Files, known.describe(path, objects)) })
+	return req, err
+}

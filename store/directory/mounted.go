@@ -1,0 +1,67 @@
+package directory
+
+import (
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// ErrMounted refuses a change of an object whose only truth is a mounted file.
+var ErrMounted = errors.New("comes from the mounted file")
+
+// Mounted is the [ErrMounted] of an object.
+func Mounted(key Key, file *directoryv1.File) error {
+	return fmt.Errorf("%s %w %s; change it in that file, or run `postroadctl edit --detach %s %s` if the file is no longer mounted",
+		key, ErrMounted, file.GetName(), key.Kind, key.Name)
+}
+
+// emergencyFields returns the fields of a spec that stop something. Nobody should have to roll out
+// a file to drain a server, pause a listener or lock an account.
+func emergencyFields(spec protoreflect.Message) (fields []protoreflect.FieldDescriptor) {
+	for _, name := range []protoreflect.Name{"drain", "drain_note", "state", "disabled"} {
+		if fd := spec.Descriptor().Fields().ByName(name); fd != nil && spec.Descriptor().Name() != KindDKIMKey {
+			fields = append(fields, fd)
+		}
+	}
+	return fields
+}
+
+// CheckMounted refuses a change of an object from a mounted file, unless it is one for emergencies.
+func (h History) CheckMounted(ch Change) error {
+	if !h.File().GetMounted() || ch.Before == nil {
+		return nil
+	}
+	rest := func(o *Object) *Object {
+		o = proto.CloneOf(o)
+		for _, fd := range emergencyFields(specOf(o)) {
+			specOf(o).Clear(fd)
+		}
+		return o
+	}
+	if ch.After != nil && proto.Equal(rest(ch.Before), rest(ch.After)) {
+		return nil
+	}
+	return Mounted(ch.Key(), h.File())
+}
+
+// KeepEmergencies keeps a mounted file from ending a drain, a pause or a lock that it does not
+// mention and that a person has set.
+func (h History) KeepEmergencies(ch Change) (_ Change, warnings []Problem) {
+	if ch.Before == nil || ch.After == nil || ch.Before == ch.After {
+		return ch, nil
+	}
+	last, before, after := h.lastEdits(), specOf(ch.Before), specOf(ch.After)
+	for _, fd := range emergencyFields(before) {
+		if e := last(fd.JSONName(), false); before.Has(fd) && !after.Has(fd) && e != nil && !e.Mounted && e.Scope != scopeDeleted {
+			after.Set(fd, before.Get(fd))
+			if fd.Message() == nil {
+				warnings = append(warnings, NewProblem(ch.Key(), fd.JSONName(), "was set with a command, and stays until a command takes it back"))
+			}
+		}
+	}
+	return changeOf(ch.Before, ch.After), warnings
+}

@@ -1,0 +1,140 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// filesOf returns the file of each wanted object, and after them the one that stands for pruned
+// objects. It is nil for an object that was just read and changed.
+func filesOf(ask *directoryv1.ApplyRequest, req request) []*directoryv1.AppliedFile {
+	if ask == nil || ask.GetEdited() {
+		return nil
+	}
+	files := make([]*directoryv1.AppliedFile, 0, len(req.want)+1)
+	of := func(f *directoryv1.File) *directoryv1.AppliedFile {
+		return &directoryv1.AppliedFile{File: f, FilesId: ask.GetFilesId(), Label: req.label}
+	}
+	for _, f := range ask.GetFiles() {
+		files = append(files, slices.Repeat([]*directoryv1.AppliedFile{of(f)}, max(0, min(int(f.GetObjects()), len(req.want)-len(files))))...)
+	}
+	// Older clients name no files, and their editors show only by the revision.
+	unnamed := of(cmp.Or(ask.GetFiles()...))
+	if unnamed.File == nil && unnamed.FilesId == "" {
+		unnamed.File = &directoryv1.File{Name: directory.Piped}
+	}
+	for _, o := range req.want[len(files):] {
+		if ask.GetFilesId() == "" && o.GetMetadata().GetRevision() != 0 {
+			files = append(files, nil)
+		} else {
+			files = append(files, unnamed)
+		}
+	}
+	return append(files, unnamed)
+}
+
+// file returns the file that a change comes from, or nil.
+func (p *plan) file(i int) *directoryv1.AppliedFile {
+	switch {
+	case i < len(p.files)-1:
+		return p.files[i]
+	case len(p.files) > 0 && p.changes[i].After == nil:
+		return p.files[len(p.files)-1]
+	}
+	return nil
+}
+
+func isMounted(ask *directoryv1.ApplyRequest) bool { return cmp.Or(ask.GetFiles()...).GetMounted() }
+
+// checkMounted refuses a person's changes of the objects of a mounted file.
+func (d *Directory) checkMounted(ctx context.Context, p *plan) error {
+	err := d.readHistories(ctx, p, false)
+	for _, ch := range p.changes {
+		if h := p.histories[d.keys.History(ch.Key())]; h != nil {
+			err = cmp.Or(err, h.CheckMounted(ch))
+		}
+	}
+	return err
+}
+
+// findConflicts notes what the changes of an apply take back, and returns that as warnings or as an error.
+func (d *Directory) findConflicts(ctx context.Context, p *plan, ask *directoryv1.ApplyRequest, want []*directoryv1.Object) (warnings []directory.Problem, err error) {
+	if err := d.readHistories(ctx, p, false); err != nil {
+		return nil, err
+	}
+	if !isMounted(ask) && !ask.GetDetach() {
+		if err := d.checkMounted(ctx, p); err != nil && ask.GetDryRun() && ask.GetOverwrite() { // as diff asks
+			warnings = append(warnings, directory.Problem{Rule: err.Error()})
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	protected, refuse := directory.ProtectsChanges(p.config), false
+	var outdated error
+	for i, ch := range p.changes {
+		file := p.file(i)
+		if file == nil || ch.Before == ch.After || ch.Before == nil && len(ask.GetFiles()) == 0 && ask.GetFilesId() == "" {
+			continue // the last case may be a new object from an older console
+		}
+		if err := d.catchUp(ctx, p, ch); err != nil {
+			return nil, err
+		}
+		h := p.history(ch)
+		if isMounted(ask) {
+			var kept []directory.Problem
+			ch, kept = h.KeepEmergencies(ch)
+			warnings = append(warnings, kept...)
+		}
+		var read int64
+		if i < len(want) {
+			read = want[i].GetMetadata().GetRevision()
+		}
+		has := ch.Before.GetMetadata().GetRevision()
+		seen, isOutdated := h.seen(file, read, has, ask.GetSeenRevision()), read != 0 && read != has
+		if ch.Conflicts = h.Conflicts(ch, seen); file.GetFile().GetName() == directory.Piped && !isOutdated {
+			// A script may pipe the same document again and again. Its own changes are no reason to refuse it.
+			if others := h.Conflicts(ch, max(seen, h.SeenByPipe())); len(others) == 0 {
+				warnings = append(warnings, lostEntries(ch)...)
+				ch.Conflicts = nil
+			}
+		}
+		if isOutdated && ch.Before != ch.After && (seen < h.Since || seen == 0 && has == 0 || read > has && has > seen) && len(ch.Conflicts) == 0 {
+			outdated = cmp.Or(outdated, fmt.Errorf("%s: %w (revision %d was read, %d is current), or use --overwrite",
+				ch.Key(), directory.ErrConflict, read, has))
+		}
+		refuse = refuse || len(ch.Conflicts) > 0 && (protected || isOutdated)
+		p.changes[i] = ch
+	}
+	switch taken := directory.TakenBack(p.changes); {
+	case ask.GetOverwrite() || isMounted(ask):
+		return append(warnings, taken...), nil
+	case refuse:
+		return nil, directory.ConflictError(taken)
+	default:
+		return append(warnings, taken...), outdated
+	}
+}
+
+// seen is the revision up to which a file knows an object: by having been applied, by the revision
+// that it was read at, or because a person has accepted the conflicts of a dry run.
+func (h *history) seen(file *directoryv1.AppliedFile, read, has, accepted int64) int64 {
+	seen := h.Seen(file, read != 0)
+	if read <= has { // a higher one is from before a restore
+		seen = max(seen, read)
+	}
+	if max(has, h.revision) <= accepted {
+		seen = max(seen, accepted)
+	}
+	return seen
+}
+
+// lostEntries warns of list entries that a change removes. [directory.Resets] names the other losses.
+func lostEntries(ch directory.Change) []directory.Problem {
+	ch.Conflicts = slices.DeleteFunc(ch.Conflicts, func(c *directoryv1.Conflict) bool { return c.GetAction() != "added" })
+	return directory.TakenBack([]directory.Change{ch})
+}
