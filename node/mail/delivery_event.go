@@ -24,3 +24,6 @@ type DeliveryEvent struct {
 	// gives the same number.
 	Round int64
 }
+
+// RoundWaiting is the [DeliveryEvent.Round] of mail that waits without an attempt.
+const RoundWaiting = -1

@@ -33,8 +33,8 @@ var webhookChecks = []Check{
 		Explanation: "The check fails if the receiver of a Webhook has taken no event for a minute. It warns if the receiver works, but an event " +
 			"has waited for 15 minutes, because the receiver refuses that event or is too slow. Mail is not delayed."},
 	{Code: WebhookDropped, Area: FiltersAndStores, Limit: localLimit, Cheap: true, Passed: "No events of webhooks were dropped in the last day.",
-		Explanation: "The node has dropped events in the last 24 hours, because the backlog of a Webhook was full, or because the receiver " +
-			"refused them for three days. The application does not know what became of that mail."},
+		Explanation: "The node has dropped events in the last 24 hours, because the backlog of a Webhook was full or the disk short of space, " +
+			"or because the receiver refused them for three days. The application does not know what became of that mail."},
 }
 
 func webhookObject(name string) string { return "Webhook/" + name }

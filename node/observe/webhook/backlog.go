@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"container/heap"
 	"net/http"
 	"slices"
@@ -12,8 +13,12 @@ import (
 const (
 	// MaxBacklog is the number of events that a node keeps for one webhook. Further events are dropped.
 	MaxBacklog = 500_000
-	// maxRefused is how long an event is offered to a receiver that refuses it. No event is dropped for its age while the receiver is away.
+	// tightBacklog replaces MaxBacklog while the disk is short of space, so that events do not take the room of mail.
+	tightBacklog = 10_000
+	// maxRefused is how long an event is offered after its first refusal. The time in which the receiver is away does not count.
 	maxRefused = 72 * time.Hour
+	// oldestEvery is the least time between two searches for the oldest event, which read the whole backlog.
+	oldestEvery = 10 * time.Second
 
 	// parallel is the number of requests that are open at once while the receiver works.
 	parallel = 8
@@ -27,9 +32,10 @@ const (
 
 // entry is an event that waits.
 type entry struct {
-	key   eventKey
-	due   int64 // Unix ms
-	tries int
+	key          eventKey
+	due          int64 // Unix ms
+	tries        int32
+	firstRefused uint32 // by backlog.presence; 0: never
 }
 
 // byDue is a heap of entries.
@@ -57,6 +63,11 @@ type backlog struct {
 	// failingSince is zero while the receiver works. It stays zero if the receiver only refuses again what it has refused before.
 	failingSince time.Time
 	lastFailure  *post.Error
+
+	absence time.Duration // how long the receiver has been away in all
+	awayAt  time.Time     // of the last answer, if that said that the receiver is away
+
+	oldestEvent, oldestFound time.Time
 }
 
 func (b *backlog) len() int { return len(b.waiting) + len(b.open) }
@@ -83,13 +94,24 @@ func (b *backlog) next(now time.Time) (e entry, ok bool, wait time.Duration) {
 func (b *backlog) close(e entry) {
 	i := slices.Index(b.open, e)
 	if b.open = slices.Delete(b.open, i, i+1); b.len() == 0 {
-		b.waiting, b.failingSince, b.lastFailure = nil, time.Time{}, nil
+		b.waiting, b.failingSince, b.lastFailure, b.oldestEvent = nil, time.Time{}, nil, time.Time{}
 	}
 }
 
 // worked ends the pauses of the receiver.
 func (b *backlog) worked() {
-	b.failures, b.pause, b.pausedUntil, b.failingSince = 0, 0, time.Time{}, time.Time{}
+	b.failures, b.pause, b.pausedUntil, b.failingSince, b.awayAt = 0, 0, time.Time{}, time.Time{}, time.Time{}
+}
+
+// presence takes note of a failure, and returns the seconds of a clock that stands still while the receiver is away.
+func (b *backlog) presence(why *post.Error, now time.Time) uint32 {
+	if !b.awayAt.IsZero() {
+		b.absence += now.Sub(b.awayAt)
+	}
+	if b.awayAt = (time.Time{}); away(why) {
+		b.awayAt = now
+	}
+	return uint32(now.Add(-b.absence).Unix())
 }
 
 // failed puts an entry back, and reports whether it is given up instead.
@@ -101,8 +123,13 @@ func (b *backlog) failed(e entry, why *post.Error, now time.Time) (givenUp bool)
 	if !now.Before(b.pausedUntil) { // requests that fail together count once
 		b.pausedUntil = now.Add(b.pauseAfter(why))
 	}
-	if givenUp = !away(why) && e.tries > 0 && now.Sub(e.key.time()) > maxRefused; !givenUp {
-		heap.Push(&b.waiting, entry{e.key, now.Add(min(firstRetry<<min(e.tries, 20), lastRetry)).UnixMilli(), e.tries + 1})
+	again := entry{e.key, now.Add(min(firstRetry<<min(e.tries, 20), lastRetry)).UnixMilli(), e.tries + 1, e.firstRefused}
+	if at := b.presence(why, now); !away(why) {
+		again.firstRefused = cmp.Or(e.firstRefused, at)
+		givenUp = time.Duration(int32(at-again.firstRefused))*time.Second > maxRefused
+	}
+	if !givenUp {
+		heap.Push(&b.waiting, again)
 	}
 	b.close(e)
 	return givenUp
@@ -134,8 +161,11 @@ func (b *backlog) retryNow(now time.Time) {
 	heap.Init(&b.waiting)
 }
 
-// oldest returns the time of the oldest event, or the zero time.
-func (b *backlog) oldest() (t time.Time) {
+// oldest returns the time of the oldest event, or the zero time. That event may have left since the last search.
+func (b *backlog) oldest(now time.Time) (t time.Time) {
+	if !b.oldestEvent.IsZero() && now.Sub(b.oldestFound) < oldestEvery {
+		return b.oldestEvent
+	}
 	for _, list := range [][]entry{b.waiting, b.open} {
 		for _, e := range list {
 			if at := e.key.time(); t.IsZero() || at.Before(t) {
@@ -143,5 +173,6 @@ func (b *backlog) oldest() (t time.Time) {
 			}
 		}
 	}
+	b.oldestEvent, b.oldestFound = t, now
 	return t
 }

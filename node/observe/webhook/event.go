@@ -91,10 +91,10 @@ type eventKey [8 + 16]byte
 // of a second copy, therefore repeats the ID too.
 func keyOf(e mail.DeliveryEvent, now time.Time) (k eventKey) {
 	text := fmt.Appendf(nil, "%s %s %q", e.Type, e.Envelope.Origin, e.Recipient)
-	switch e.Type {
-	case mail.DeliveryDelivered, mail.DeliveryBounced:
+	switch {
+	case e.Type == mail.DeliveryDelivered, e.Type == mail.DeliveryBounced, e.Round == mail.RoundWaiting:
 		text = fmt.Appendf(text, " %d", e.Envelope.Created.UnixMilli()) // failed mail that is sent again begins anew
-	case mail.DeliveryDeferred, mail.DeliveryHeld:
+	case e.Type == mail.DeliveryDeferred, e.Type == mail.DeliveryHeld: // each node counts its own rounds
 		text = fmt.Appendf(text, " %s %d", e.Envelope.ID, e.Round)
 	}
 	sum := sha256.Sum256(text)

@@ -41,7 +41,7 @@ type sender struct {
 	wake     chan struct{}
 	unsaved  chan struct{}
 
-	mu                   sync.Mutex // never held during I/O
+	mu                   sync.Mutex // never held during a request or a use of the spool
 	backlog              backlog
 	finished             []spool.Note // the deletions that are not written yet
 	sent, failed         int64
@@ -97,10 +97,14 @@ func (s *sender) retryNow() {
 func (s *sender) admit() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.backlog.len() < s.c.MaxBacklog {
+	switch n := s.backlog.len(); {
+	case n >= s.c.MaxBacklog:
+		s.drop("the backlog is full")
+	case n >= tightBacklog && s.c.DiskShort():
+		s.drop("the backlog is large, and the disk is short of space")
+	default:
 		return true
 	}
-	s.drop("the backlog is full")
 	return false
 }
 

@@ -45,6 +45,8 @@ type Config struct {
 	Post func(context.Context, *url.URL, http.Header, []byte) error
 	// Waiting writes the events of mail that waits without an attempt. It is called regularly while there is a webhook.
 	Waiting func(context.Context) error
+	// DiskShort reports whether the disk of the spool is under back pressure. It must be fast.
+	DiskShort func() bool
 	// MaxBacklog replaces [MaxBacklog], unless it is zero.
 	MaxBacklog int
 	Logger     *zap.Logger

@@ -67,7 +67,9 @@ func (g *rig) must(err error) {
 // start starts a new set, as after a restart. Each letter of names is a webhook.
 func (g *rig) start(limit int, names string) {
 	g.stop()
-	g.Set = New(Config{Server: "paris", Spool: g.spool, Post: g.post, MaxBacklog: limit, Logger: zap.NewNop(), Waiting: func(context.Context) error { return nil }})
+	g.Set = New(Config{
+		Server: "paris", Spool: g.spool, Post: g.post, MaxBacklog: limit, Logger: zap.NewNop(), Waiting: func(context.Context) error { return nil },
+	})
 	g.configure(names)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -190,6 +192,25 @@ func TestRefusedEventsBlockNoOthersAndEnd(t *testing.T) {
 	})
 }
 
+// A proxy may answer with any error while the receiver stops or starts.
+func TestAnOutageDoesNotCountAsRefusing(t *testing.T) {
+	for _, stopping := range []int{0, http.StatusInternalServerError} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newRig(t)
+			g.answers(status(stopping))
+			g.start(0, "a")
+			g.emit("r", 5)
+			g.after(time.Minute, 0, 5)
+			g.answers(status(0))
+			g.after(maxRefused+time.Hour, 0, 5)
+			g.answers(status(http.StatusNotFound))
+			g.after(time.Hour, 0, 5)
+			g.answers(nil)
+			g.after(lastRetry+time.Minute, 5, 0)
+		})
+	}
+}
+
 func TestASlowReceiverDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t)
@@ -244,6 +265,43 @@ func TestAFullBacklogCountsItsDropsAndADeletedWebhookLeavesNothing(t *testing.T)
 		}
 		g.after(time.Minute, 0, 0)
 	})
+}
+
+func TestAShortDiskStopsOnlyALargeBacklog(t *testing.T) {
+	for _, short := range []bool{false, true} {
+		s := &sender{c: &Config{MaxBacklog: MaxBacklog, DiskShort: func() bool { return short }, Logger: zap.NewNop()}}
+		s.settings.Store(&settings{})
+		for range tightBacklog + 3 {
+			if s.admit() {
+				s.backlog.add(eventKey{}, time.Now())
+			}
+		}
+		if want := map[bool]int64{true: 3}[short]; s.dropped != want {
+			t.Errorf("short %v: %d events were dropped, want %d", short, s.dropped, want)
+		}
+	}
+}
+
+func TestTheOldestEventIsSearchedRarely(t *testing.T) {
+	var b backlog
+	start := time.UnixMilli(1e12)
+	send := func() { e, _, _ := b.next(start.Add(time.Hour)); b.close(e) }
+	want := func(after time.Duration, oldest time.Time) {
+		t.Helper()
+		if got := b.oldest(start.Add(after)); !got.Equal(oldest) {
+			t.Errorf("after %v: %v, want %v", after, got, oldest)
+		}
+	}
+	want(0, time.Time{})
+	for _, at := range []time.Time{start, start.Add(time.Second)} {
+		b.add(keyOf(mail.DeliveryEvent{Envelope: &mail.Envelope{}}, at), at)
+	}
+	want(0, start)
+	send()
+	want(oldestEvery-1, start)
+	want(oldestEvery, start.Add(time.Second))
+	send()
+	want(oldestEvery, time.Time{})
 }
 
 func TestEventsWaitForAMissingSecret(t *testing.T) {
@@ -308,6 +366,11 @@ func TestIDsSurviveATakeoverAndTellResentMailApart(t *testing.T) {
 	}
 	if id(mail.DeliveryBounced, 1, 5, 1) == id(mail.DeliveryBounced, 2, 6, 1) || id(mail.DeliveryDeferred, 1, 5, 1) == id(mail.DeliveryDeferred, 1, 5, 2) {
 		t.Error("two events have one ID")
+	}
+	for _, typ := range []mail.DeliveryEventType{mail.DeliveryDeferred, mail.DeliveryHeld} {
+		if first := id(typ, 1, 5, mail.RoundWaiting); first != id(typ, 2, 5, mail.RoundWaiting) || first == id(typ, 2, 6, mail.RoundWaiting) {
+			t.Errorf("%s: the ID of waiting mail must survive a takeover, and change if the mail is sent again", typ)
+		}
 	}
 }
 

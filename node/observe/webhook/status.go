@@ -16,7 +16,7 @@ func (s *Set) Status() (all []*nodev1.WebhookStatus) {
 		h.locked(func() {
 			b := &h.backlog
 			st := &nodev1.WebhookStatus{
-				Name: h.settings.Load().Name, Backlog: int64(b.len()), OldestUnixMs: unixMs(b.oldest()), FailingSinceUnixMs: unixMs(b.failingSince),
+				Name: h.settings.Load().Name, Backlog: int64(b.len()), OldestUnixMs: unixMs(b.oldest(time.Now())), FailingSinceUnixMs: unixMs(b.failingSince),
 				Sent: h.sent, FailedRequests: h.failed, Dropped: h.dropped, LastDropUnixMs: unixMs(h.lastDrop),
 			}
 			if b.lastFailure != nil {
