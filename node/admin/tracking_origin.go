@@ -2,21 +2,24 @@ package admin
 
 import (
 	"context"
+	"net/url"
 	"time"
+
+	"google.golang.org/grpc/metadata"
 
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/mail"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
-// FollowOrigin asks all nodes, in this node's own name, for the events of one message, and sums them
+// FollowOrigin asks all nodes, on behalf of an account, for the events of one message, and sums them
 // up. The submission API decides what of this an application may see.
-func (s *Server) FollowOrigin(ctx context.Context, origin mail.ID) (*trackingv1.SearchResponse, error) {
+func (s *Server) FollowOrigin(ctx context.Context, account string, origin mail.ID) (*trackingv1.SearchResponse, error) {
 	const clocksDiffer = 24 * time.Hour
-	q := (&trackingService{s: s}).inquiry(ctx, true, searching)
-	found, err := q.page(&trackingv1.SearchRequest{
-		OriginIds: []string{origin.String()}, SinceUnixUs: origin.Time().Add(-clocksDiffer).UnixMicro(), Limit: maxEvents,
-	})
+	req := &trackingv1.SearchRequest{OriginIds: []string{origin.String()}, SinceUnixUs: origin.Time().Add(-clocksDiffer).UnixMicro(), Limit: maxEvents}
+	t, by := &trackingService{s: s}, "Account/"+url.PathEscape(account) // metadata must be ASCII
+	t.logSearchBy(ctx, by, req)
+	found, err := t.inquiry(metadata.AppendToOutgoingContext(ctx, callerName, by), true, searching).page(req)
 	if err != nil {
 		return nil, err
 	}

@@ -45,7 +45,11 @@ func (t *trackingService) Search(ctx context.Context, req *trackingv1.SearchRequ
 // logSearch records who has searched for what, because tracking tells who writes to whom. Each
 // node that is asked writes the line, so no node can search another unseen.
 func (t *trackingService) logSearch(ctx context.Context, req *trackingv1.SearchRequest) {
-	fields := []zap.Field{zap.String("by", t.s.who(ctx, ""))}
+	t.logSearchBy(ctx, t.s.who(ctx, ""), req)
+}
+
+func (t *trackingService) logSearchBy(ctx context.Context, by string, req *trackingv1.SearchRequest) {
+	fields := []zap.Field{zap.String("by", by)}
 	if t.s.fromNode(ctx) {
 		fields = append(fields, zap.String("through", caller(ctx)))
 	}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/mail"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -84,7 +85,8 @@ func TestSearchesAreHonestAndLogged(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	logged := func(c *Config) { c.Logger, c.FromNode = zap.New(core), func(tls.ConnectionState) bool { return true } }
 	oslo := w.start(&fakeNode{name: "oslo", incomplete: "damaged"}, logged)
-	c := trackingv1.NewTrackingServiceClient(w.local(w.start(&fakeNode{name: "paris", peers: []Peer{{"oslo", oslo.address}}}, logged)))
+	paris := w.start(&fakeNode{name: "paris", peers: []Peer{{"oslo", oslo.address}}}, logged)
+	c := trackingv1.NewTrackingServiceClient(w.local(paris))
 	type answer interface{ GetIncomplete() map[string]string }
 	for name, call := range map[string]func() (answer, error){
 		"Find": func() (answer, error) {
@@ -106,6 +108,12 @@ func TestSearchesAreHonestAndLogged(t *testing.T) {
 		if here["by"] == "" || here["by"] != there["by"] || here["message_id"] != "m" || there["message_id"] != "m" || there["through"] != "paris" {
 			t.Errorf("%s: logged %v and %v", name, here, there)
 		}
+	}
+	if _, err := paris.FollowOrigin(t.Context(), "shöp", mail.ID{1}); err != nil {
+		t.Fatal(err)
+	}
+	if n := logs.FilterMessage("tracking_searched").FilterField(zap.String("by", "Account/sh%C3%B6p")).Len(); n != 2 {
+		t.Errorf("an application's query has logged %v, want its account on each node", logs.All())
 	}
 }
 

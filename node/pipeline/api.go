@@ -11,8 +11,8 @@ import (
 
 // newAPI makes the service by which applications send mail.
 func (p *Pipeline) newAPI() *httpd.Service {
-	return httpd.New(spoolNotes{p.Spool}, func(ctx context.Context, origin mail.ID) (*trackingv1.SearchResponse, error) {
-		return p.FollowOrigin(ctx, origin)
+	return httpd.New(spoolNotes{p.Spool}, func(ctx context.Context, account string, origin mail.ID) (*trackingv1.SearchResponse, error) {
+		return p.FollowOrigin(ctx, account, origin)
 	})
 }
 

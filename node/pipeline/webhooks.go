@@ -3,10 +3,9 @@ package pipeline
 import (
 	"context"
 
-	"go.uber.org/zap"
-
 	"github.com/postroad/postroad/node/border/post"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/webhook"
 )
 
@@ -15,16 +14,30 @@ func (p *Pipeline) wireWebhooks() {
 	p.webhookClient = post.NewClient()
 	p.Webhooks = webhook.New(webhook.Config{
 		Server: p.Self.Name, Spool: p.Spool, Post: p.webhookClient.Post, Logger: p.Logger.Named("webhook"),
-		Waiting: func(ctx context.Context) error { return p.Queues.NoteWaiting(ctx) },
+		Waiting: func(ctx context.Context) error { return p.Queues.NoteWaiting(ctx) }, DiskShort: p.diskShort,
 	})
 	p.Webhooks.Configure(p.Catalog.Config())
 	p.register(p.Webhooks)
 }
 
-// discarded tells tracking and the webhooks of recipients that a milter has discarded on arrival.
-func (p *Pipeline) discarded(e *mail.Envelope, to []mail.Recipient, why string) {
-	p.events.discarded(e, to, why)
-	if err := p.Queues.NoteDiscarded(e, to, why); err != nil {
-		p.Logger.Named("webhook").Error("webhook_backlog_failed", zap.Error(err))
+// diskShort ignores the other resources, because events use too little of them.
+func (p *Pipeline) diskShort() bool {
+	return p.Pressure.States()[pressure.Disk].Level != pressure.Normal
+}
+
+// noteDiscarded implements vserver.Deps.NoteDiscarded.
+func (p *Pipeline) noteDiscarded(e *mail.Envelope, to []mail.Recipient, why string, store func([]mail.SpoolNote) error) error {
+	notes := p.Queues.DiscardNotes(e, to, why)
+	if store == nil {
+		return p.Webhooks.Write(notes)
 	}
+	var converted []mail.SpoolNote
+	for _, n := range notes {
+		converted = append(converted, mail.SpoolNote(n))
+	}
+	if err := store(converted); err != nil {
+		return err
+	}
+	p.Webhooks.Written(notes)
+	return nil
 }

@@ -76,6 +76,7 @@ func (c *Config) outcomeNotes(d *delivery, p part, outcomes []mail.Outcome, hop 
 
 // acceptedNotes returns the notes for a message that has entered the organisation at this node. They are written with its plan,
 // which a crash repeats. Notes in the batch of the acceptance could be sent before a missing second copy withdraws the message.
+// A keeper that inherits a plan cannot repeat them, because its recipients are no longer those that the client gave.
 func (c *Config) acceptedNotes(env *mail.Envelope) []spool.Note {
 	first := env.ID == env.Origin || env.TakenOver && !env.Inherited.HasPlan()
 	if !first || env.Arrival() == 0 {
@@ -139,8 +140,8 @@ func (c *Config) actionNotes(env *mail.Envelope, o *Action, targets []mail.Targe
 	return c.notes(mail.DeliveryHeld, env, mail.Outcome{Text: why}, o.Note.At, targets...)
 }
 
-// NoteDiscarded tells webhooks of recipients that a client was told are accepted, and that a filter has discarded on arrival.
-func (r *Runner) NoteDiscarded(env *mail.Envelope, to []mail.Recipient, why string) error {
+// DiscardNotes returns the notes for recipients that a client is told are accepted, and that a filter has discarded on arrival.
+func (r *Runner) DiscardNotes(env *mail.Envelope, to []mail.Recipient, why string) []spool.Note {
 	if !r.c.heard(env) {
 		return nil
 	}
@@ -148,7 +149,7 @@ func (r *Runner) NoteDiscarded(env *mail.Envelope, to []mail.Recipient, why stri
 	if env.Arrival() != 0 {
 		notes = append(notes, r.c.notes(mail.DeliveryAccepted, env, mail.Outcome{}, 0, unresolved(to)...)...)
 	}
-	return r.c.Webhooks.Write(notes)
+	return notes
 }
 
 // Mail that waits behind a host that does not answer, for a route or in a frozen queue has no attempt, and so no outcome.
@@ -159,8 +160,6 @@ const (
 	waitsAfter = 10 * time.Second
 	// waitingPage is the number of entries whose notes share a batch.
 	waitingPage = 256
-	// roundWaiting is the DeliveryEvent.Round of such mail.
-	roundWaiting = -1
 )
 
 // waitingQueue is a queue that stands still for one kind of reason.
@@ -176,13 +175,20 @@ func (r *Runner) NoteWaiting(ctx context.Context) (err error) {
 	r.dispatcher.do(func(now int64) { queues = r.dispatcher.sched.List(now) })
 	reached := map[waitingQueue]spool.Position{}
 	for _, q := range queues {
-		typ, o := standstill(q)
-		if typ == "" {
+		if q.Messages == 0 && !q.More {
 			continue
 		}
-		w := waitingQueue{q.Name, typ}
-		at, failed := r.noteQueue(ctx, w, r.noted[w], o)
-		reached[w], err = at, cmp.Or(err, failed)
+		// A position lasts as long as its queue has mail, because a queue does not stand still while its link tries to connect.
+		for _, w := range []waitingQueue{{q.Name, mail.DeliveryDeferred}, {q.Name, mail.DeliveryHeld}} {
+			if at, ok := r.noted[w]; ok {
+				reached[w] = at
+			}
+		}
+		if typ, o := standstill(q); typ != "" {
+			w := waitingQueue{q.Name, typ}
+			at, failed := r.noteQueue(ctx, w, reached[w], o)
+			reached[w], err = at, cmp.Or(err, failed)
+		}
 	}
 	r.noted = reached
 	return err
@@ -241,7 +247,7 @@ func (r *Runner) waitingNotes(typ mail.DeliveryEventType, e spool.QueueEntry, o 
 	}
 	indexes, _ := targetsOf(schedule.Ref{Tag: e.Tag}, len(m.targets))
 	for _, i := range indexes {
-		notes = append(notes, r.c.notes(typ, m.env, o, roundWaiting, m.targets[i])...)
+		notes = append(notes, r.c.notes(typ, m.env, o, mail.RoundWaiting, m.targets[i])...)
 	}
 	return notes
 }

@@ -18,11 +18,15 @@ type fakeWebhooks struct {
 	off     bool
 	mu      sync.Mutex
 	written []string
+	senders []string // that a filter sees of the last event
 }
 
 func (w *fakeWebhooks) Active() bool { return !w.off }
 
-func (w *fakeWebhooks) Notes(e mail.DeliveryEvent, _ filter.Record) []spool.Note {
+func (w *fakeWebhooks) Notes(e mail.DeliveryEvent, r filter.Record) []spool.Note {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.senders, _ = r.Text(filter.Sender)
 	return []spool.Note{{Key: fmt.Sprintf("%s %s %s", e.Type, e.Recipient, e.Outcome.Status), Value: []byte{1}}}
 }
 
@@ -77,6 +81,36 @@ func TestMailWithoutAConnectionIsDeferredOnceAndExpires(t *testing.T) {
 		pass(5 * time.Hour)
 		equal(t, "at its end", w.take(), []string{"bounced b@x 4.4.7"})
 	})
+}
+
+// A queue is not in the state Retry while its link tries to connect.
+func TestSlowConnectionAttemptsRepeatNoEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, w := newRig(), &fakeWebhooks{}
+		g.agent.dial = func(mail.Hop) error { time.Sleep(20 * time.Second); return errAway }
+		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
+		g.send(1, "b@x")
+		for range 300 {
+			if pass(5 * time.Second); g.NoteWaiting(t.Context()) != nil {
+				t.Fatal("NoteWaiting has failed")
+			}
+		}
+		equal(t, "while it waits", w.take(), []string{"accepted b@x ", "deferred b@x 4.4.1"})
+		pass(5 * time.Hour)
+		equal(t, "at its end", w.take(), []string{"bounced b@x 4.4.7"})
+		pass(5 * time.Hour) // the bounce expires too
+		if err := g.NoteWaiting(t.Context()); err != nil || len(g.noted) != 0 {
+			t.Errorf("the positions of empty queues are %v, error %v", g.noted, err)
+		}
+	})
+}
+
+func TestASenderFilterSelectsTheCopyOfAList(t *testing.T) {
+	env := envelope(1, "member@x")
+	env.From, env.Author = mail.Address{Local: "owner", Domain: "x"}, mail.Address{Local: "shop", Domain: "x"}
+	w := &fakeWebhooks{}
+	(&Config{Webhooks: w, Now: time.Now}).notes(mail.DeliveryDelivered, env, delivered, 1, unresolved(env.Recipients)...)
+	equal(t, "senders", w.senders, []string{"owner@x", "shop@x"})
 }
 
 func TestOnlyTheFirstNodeTellsOfAnAcceptance(t *testing.T) {

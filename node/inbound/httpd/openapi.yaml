@@ -137,7 +137,9 @@ components:
         state:
           type: string
           enum: [queued, deferred, held, sent, delivered, failed, unknown]
-          description: An alias or a distribution group has the worst state among the addresses to which the message was passed on.
+          description: >-
+            An alias or a distribution group has the worst state among the addresses to which the message was passed on.
+            If the message has several such recipients and the states behind them differ, all of them are unknown.
         status: {type: string, description: "The enhanced status code of the last attempt, or empty.", example: 5.1.1}
         smtpReply: {type: string, description: "The reply of the other host to the last attempt, or empty."}
     Error:

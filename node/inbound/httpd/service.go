@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -20,8 +19,9 @@ import (
 // Bounds of requests.
 const (
 	maxBody = 64 << 20
-	// maxBodies bounds the bodies of all requests together. Decoding and composing need about four times as much.
-	maxBodies = 2 * maxBody
+	// The bodies of one account's requests may have maxBody together, and those of all accounts twice as much. Bodies up to
+	// smallBody may exceed each share by smallReserve, so that large uploads that stall do not stop ordinary mail.
+	smallBody, smallReserve = 1 << 20, 8 << 20
 	// maxItems bounds the addresses, header fields and attachments of a request, which cost far
 	// more memory than the two octets that each can take in a body.
 	maxItems   = 20_000
@@ -34,12 +34,15 @@ type Service struct {
 	receipts *receipts
 	follow   Follow
 	lookups  chan struct{}
-	bodies   atomic.Int64 // octets
+	bodies   budget
 }
 
 // New makes the service. It starts nothing.
 func New(notes Notes, follow Follow) *Service {
-	return &Service{receipts: &receipts{notes: notes, busy: map[string]bool{}}, follow: follow, lookups: make(chan struct{}, maxLookups)}
+	return &Service{
+		receipts: &receipts{notes: notes, busy: map[string]bool{}}, follow: follow, lookups: make(chan struct{}, maxLookups),
+		bodies: budget{byAccount: map[string]int64{}},
+	}
 }
 
 // call is one request of a client that has signed in.
@@ -68,9 +71,10 @@ func (s *Service) signIn(b Binding, r *http.Request, protocol string) (*call, *f
 		dialogue.End()
 		return nil, refused(refusal)
 	}
+	account := b.Account(dialogue.Conn())
 	return &call{
-		Service: s, dialogue: dialogue, account: b.Account(dialogue.Conn()), key: r.Header.Values("Idempotency-Key"),
-		log: b.Logger, body: &body{ReadCloser: r.Body, all: &s.bodies},
+		Service: s, dialogue: dialogue, account: account, key: r.Header.Values("Idempotency-Key"),
+		log: b.Logger, body: &body{ReadCloser: r.Body, budget: &s.bodies, account: account},
 	}, nil
 }
 
@@ -149,10 +153,29 @@ func replyLine(r *mail.Reply) string {
 	return strings.ToValidUTF8(strings.ReplaceAll(r.String(), "\n", " "), "?")
 }
 
-// body counts the octets of a request against maxBody and maxBodies.
+// budget counts the octets of the bodies that are in memory.
+type budget struct {
+	mu        sync.Mutex
+	all       int64
+	byAccount map[string]int64
+}
+
+// add counts octets, and returns the sums of the account and of all accounts.
+func (b *budget) add(account string, n int64) (own, all int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.all += n
+	if b.byAccount[account] += n; b.byAccount[account] == 0 {
+		delete(b.byAccount, account)
+	}
+	return b.byAccount[account], b.all
+}
+
+// body counts the octets of a request against maxBody and the budget.
 type body struct {
 	io.ReadCloser
-	all *atomic.Int64
+	budget  *budget
+	account string
 
 	mu      sync.Mutex // gRPC reads in a goroutine of its own
 	size    int64
@@ -167,10 +190,14 @@ func (b *body) Read(p []byte) (int, error) {
 		return 0, b.refusal
 	}
 	b.size += int64(n)
-	switch all := b.all.Add(int64(n)); {
+	share := int64(maxBody)
+	if b.size <= smallBody {
+		share += smallReserve
+	}
+	switch own, all := b.budget.add(b.account, int64(n)); {
 	case b.size > maxBody:
 		b.refusal = tooLarge()
-	case all > maxBodies && n > 0:
+	case (own > share || all > 2*share) && n > 0:
 		b.refusal = unavailable("Too many large requests are under way; try again later")
 	default:
 		return n, err
@@ -188,6 +215,6 @@ func (b *body) refused() *failure {
 func (b *body) release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.all.Add(-b.size)
+	b.budget.add(b.account, -b.size)
 	b.size, b.refusal = 0, unavailable("The request has ended")
 }

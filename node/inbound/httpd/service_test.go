@@ -123,7 +123,7 @@ var anyCertificate = &tls.Config{InsecureSkipVerify: true}
 func withRig(t *testing.T, test func(*testing.T, *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, notes: map[string][]byte{}, listener: bufconn.Listen(1 << 20)}
-		r.Service = New(r, func(context.Context, mail.ID) (*trackingv1.SearchResponse, error) { return r.found, nil })
+		r.Service = New(r, func(context.Context, string, mail.ID) (*trackingv1.SearchResponse, error) { return r.found, nil })
 		r.engine = smtpd.New(smtpd.Config{Hostname: "x.test", MaxConnections: 5},
 			smtpd.BackendFunc(func(c *smtpd.Conn) (smtpd.Session, error) { return &session{rig: r, conn: c}, nil }), nil)
 		public, key, _ := ed25519.GenerateKey(nil)
@@ -152,7 +152,7 @@ func withRig(t *testing.T, test func(*testing.T, *rig)) {
 		r.listener.Close()
 		server.Shutdown(context.Background())
 		r.engine.Shutdown(context.Background())
-		if n := r.bodies.Load(); n != 0 {
+		if _, n := r.bodies.add("", 0); n != 0 || len(r.bodies.byAccount) != 0 {
 			t.Errorf("%d octets of the budget were not given back", n)
 		}
 	})
@@ -285,6 +285,35 @@ func TestStateIsTheAccountsOwn(t *testing.T) {
 	})
 }
 
+func TestAnAliasNeverGetsTheStateOfAnother(t *testing.T) {
+	const failed, deferred, sent, delivered = trackingv1.State_STATE_FAILED, trackingv1.State_STATE_DEFERRED,
+		trackingv1.State_STATE_SENT, trackingv1.State_STATE_DELIVERED
+	for _, c := range []struct {
+		to, statuses string
+		members      []trackingv1.State
+		want         string
+	}{
+		{"sales support", "5.1.1 2.0.0", []trackingv1.State{failed, delivered}, "unknown/ unknown/"},
+		{"sales support", "4.2.2 2.0.0", []trackingv1.State{deferred, sent}, "unknown/ unknown/"},
+		{"sales support", "2.0.0 2.0.0", []trackingv1.State{sent, delivered}, "sent/2.0.0 sent/2.0.0"},
+		{"sales support", "5.1.1 5.2.2", []trackingv1.State{failed, failed}, "failed/ failed/"},
+		{"sales Sales", "5.1.1 2.0.0", []trackingv1.State{failed, delivered}, "failed/5.1.1 failed/5.1.1"},
+		{"sales member1", "5.1.1 2.0.0", []trackingv1.State{failed, delivered}, "failed/5.1.1 delivered/2.0.0"},
+	} {
+		var outcomes []*trackingv1.Outcome
+		for i, status := range strings.Fields(c.statuses) {
+			outcomes = append(outcomes, &trackingv1.Outcome{State: c.members[i], Event: &trackingv1.Event{Recipients: []string{fmt.Sprint("member", i)}, Status: status}})
+		}
+		var got []string
+		for _, s := range states(strings.Fields(c.to), outcomes) {
+			got = append(got, s.GetState()+"/"+s.GetStatus())
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%s with %s: %v, want %s", c.to, c.statuses, got, c.want)
+		}
+	}
+}
+
 type blanks struct{}
 
 func (blanks) Read(p []byte) (int, error) {
@@ -295,10 +324,28 @@ func TestRequestsAreBounded(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.want(r.ask("ada", "", "", blanks{}), "413 ", "64 MiB")
 		r.want(r.post("ada", "", slices.Repeat([]string{"b@x.test"}, maxItems)...), "413 ", "values")
-		r.bodies.Add(maxBodies)
-		r.want(r.post("ada", "", "b@x.test"), "503 ", "Too many large requests")
-		r.bodies.Add(-maxBodies)
-		r.want(r.post("ada", "", "b@x.test"), "202 ")
+	})
+}
+
+func TestOneAccountCannotUseUpTheBudget(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		for _, c := range []struct {
+			ada, others  int64 // octets under way
+			small, large string
+		}{
+			{0, maxBody + smallReserve, "202 ", "202 "},
+			{maxBody, 0, "202 ", "503 "},
+			{0, 2 * maxBody, "202 ", "503 "},
+			{maxBody + smallReserve, 0, "503 ", "503 "},
+			{0, 2 * (maxBody + smallReserve), "503 ", "503 "},
+		} {
+			r.bodies.add("ada", c.ada)
+			r.bodies.add("others", c.others)
+			r.want(r.post("ada", "", "b@x.test"), c.small)
+			r.want(r.ask("ada", "", "", strings.NewReader(strings.Repeat(" ", smallBody)+`{"from":"a@x.test","to":["b@x.test"]}`)), c.large)
+			r.bodies.add("ada", -c.ada)
+			r.bodies.add("others", -c.others)
+		}
 	})
 }
 

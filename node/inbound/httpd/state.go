@@ -3,6 +3,7 @@ package httpd
 import (
 	"cmp"
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,8 +16,8 @@ import (
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
-// Follow asks all nodes for the events of a message, and gives their summary too if there are any.
-type Follow func(ctx context.Context, origin mail.ID) (*trackingv1.SearchResponse, error)
+// Follow asks all nodes for the events of a message, and gives their summary too if there are any. The account is for their logs.
+type Follow func(ctx context.Context, account string, origin mail.ID) (*trackingv1.SearchResponse, error)
 
 // state tells an account what has become of its message. The message of another account gets the
 // same search and the same answer as one that does not exist.
@@ -32,7 +33,7 @@ func (c *call) state(ctx context.Context, text string) (*submissionv1.GetMessage
 	case <-ctx.Done():
 		return nil, unavailable("The request was cancelled")
 	}
-	found, err := c.follow(ctx, id)
+	found, err := c.follow(ctx, c.account, id)
 	var recipients []string
 	if err == nil {
 		recipients, err = c.recipientsOf(id, found.GetEvents())
@@ -75,16 +76,19 @@ func states(recipients []string, outcomes []*trackingv1.Outcome) []*submissionv1
 	for _, r := range recipients {
 		own[strings.ToLower(r)] = nil
 	}
-	var passedOn *trackingv1.Outcome
+	named := len(own)
+	var others []*trackingv1.Outcome
 	for _, o := range slices.Backward(outcomes) {
 		for _, r := range o.GetEvent().GetRecipients() {
-			if _, named := own[strings.ToLower(r)]; named {
+			if _, given := own[strings.ToLower(r)]; given {
 				own[strings.ToLower(r)] = o
 			} else {
-				passedOn = &trackingv1.Outcome{State: o.GetState(), Event: &trackingv1.Event{Status: o.GetEvent().GetStatus()}}
+				others = append(others, o)
 			}
 		}
 	}
+	maps.DeleteFunc(own, func(_ string, o *trackingv1.Outcome) bool { return o == nil })
+	passedOn := shared(others, named-len(own))
 	list := make([]*submissionv1.RecipientState, len(recipients))
 	for i, r := range recipients {
 		o := cmp.Or(own[strings.ToLower(r)], passedOn, &trackingv1.Outcome{State: trackingv1.State_STATE_UNKNOWN})
@@ -97,4 +101,24 @@ func states(recipients []string, outcomes []*trackingv1.Outcome) []*submissionv1
 		}
 	}
 	return list
+}
+
+// shared returns the outcome for the aliases and groups of a message, given the outcomes behind them with the worst last. Tracking does
+// not say which address is behind which alias, so several aliases get only what is true of all. The result may be nil.
+func shared(behind []*trackingv1.Outcome, aliases int) *trackingv1.Outcome {
+	if len(behind) == 0 {
+		return nil
+	}
+	worst := behind[len(behind)-1]
+	state, status := worst.GetState(), worst.GetEvent().GetStatus()
+	for _, o := range behind {
+		switch {
+		case aliases == 1:
+		case o.GetState() != state && state != trackingv1.State_STATE_SENT: // only "delivered" is better than "sent"
+			return nil
+		case o.GetEvent().GetStatus() != status:
+			status = ""
+		}
+	}
+	return &trackingv1.Outcome{State: state, Event: &trackingv1.Event{Status: status}}
 }

@@ -108,7 +108,7 @@ func (t *Submitter) split(s *mail.Submission, content io.Reader, ready, waiting 
 	now.Recipients, later.Recipients, later.Origin = ready, waiting, mail.ID{}
 	later.Split = true
 	t.name(&later, mail.ID{})
-	if err := t.c.Store.Accept(incoming(&now, first), incoming(&later, second)); err != nil {
+	if err := t.c.Store.Accept(withNotes(incoming(&now, first), s), incoming(&later, second)); err != nil {
 		return storage(err)
 	}
 	*s.Envelope = now
@@ -131,11 +131,14 @@ func (t *Submitter) Prepare(s *mail.Submission, content io.Reader) (spool.Incomi
 		return spool.Incoming{}, err
 	}
 	whole = true
-	in := incoming(s.Envelope, body)
+	return withNotes(incoming(s.Envelope, body), s), nil
+}
+
+func withNotes(in spool.Incoming, s *mail.Submission) spool.Incoming {
 	for _, n := range s.Notes {
 		in.Notes = append(in.Notes, spool.Note(n))
 	}
-	return in, nil
+	return in
 }
 
 // Copy is Prepare for a message that is here already and goes on under another envelope, too. Its

@@ -349,8 +349,12 @@ func TestWhoWaitsGetsACopy(t *testing.T) {
 		t.Fatalf("of content that broke off: %d messages, %v", len(d.next), err)
 	}
 	text := "Subject: s\r\n\r\n" + strings.Repeat("text\r\n", 300_000)
+	s.Notes = []mail.SpoolNote{{Key: "event", Value: []byte("x")}}
 	if err := d.Submit(s, strings.NewReader(text)); err != nil || len(d.next) != 2 {
 		t.Fatalf("%d messages, %v", len(d.next), err)
+	}
+	if note, err := d.spool.Note("event"); string(note) != "x" {
+		t.Errorf("the note is %q, %v", note, err)
 	}
 	for i, want := range []string{"bob", "postmaster"} {
 		e, body := d.next[i], d.body(t, d.next[i].ID)

@@ -21,7 +21,7 @@ type Batch interface {
 func (s *session) submit(sub *mail.Submission, content io.Reader) (err error) {
 	if q := s.conn.Request(); q != nil {
 		sub.ID = cmp.Or(sub.ID, newID())
-		sub.Notes = q.Notes(sub.ID)
+		sub.Notes = append(sub.Notes, q.Notes(sub.ID)...)
 	}
 	if !s.client.node || s.v.deps.NewBatch == nil || s.v.protocol.Load() != nil {
 		return s.v.deps.Submitter.Submit(sub, content)

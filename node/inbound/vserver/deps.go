@@ -100,6 +100,9 @@ type Deps struct {
 	ClientRoots *x509.CertPool
 	// Discarded is told of recipients whom they have dropped in silence. Milters needs it.
 	Discarded func(e *mail.Envelope, to []mail.Recipient, why string)
+	// NoteDiscarded stores the events for webhooks about recipients that a milter or a message filter drops in silence. If the message
+	// has other recipients, store writes the events together with it; otherwise store is nil. nil: there are no events.
+	NoteDiscarded func(e *mail.Envelope, to []mail.Recipient, why string, store func([]mail.SpoolNote) error) error
 	// Refused gets an event for each refusal of a client. It must not block. nil: nobody wants them.
 	Refused func(mail.Event)
 	// Top adds to a row of `postroadctl top`. It must not block. nil: nothing is counted.
@@ -123,6 +126,14 @@ type Deps struct {
 func (d Deps) withDefaults() Deps {
 	if d.Logger == nil {
 		d.Logger = zap.NewNop()
+	}
+	if d.NoteDiscarded == nil {
+		d.NoteDiscarded = func(_ *mail.Envelope, _ []mail.Recipient, _ string, store func([]mail.SpoolNote) error) error {
+			if store == nil {
+				return nil
+			}
+			return store(nil)
+		}
 	}
 	if d.Refused == nil {
 		d.Refused = func(mail.Event) {}

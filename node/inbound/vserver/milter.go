@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/x509"
 	"errors"
+	"io"
 	"net/netip"
 	"slices"
 	"strings"
@@ -116,6 +117,9 @@ func (s *session) milterContent(sub *mail.Submission, d *draft.Draft) error {
 	}
 	e.Origin, e.Size, e.MessageID = e.ID, d.Size(), messageIDOf(d.Header)
 	if v.Discard != "" {
+		if err := s.v.deps.NoteDiscarded(e, e.Recipients, v.Discard, nil); err != nil {
+			return notNoted(err)
+		}
 		s.v.deps.Discarded(e, e.Recipients, v.Discard)
 		return errDiscarded
 	}
@@ -126,6 +130,29 @@ func (s *session) milterContent(sub *mail.Submission, d *draft.Draft) error {
 	}
 	e.Quarantine += v.Quarantine
 	return nil
+}
+
+// submitRest submits a message, with the events about recipients that milters have removed in the same batch.
+func (s *session) submitRest(sub *mail.Submission, content io.Reader) error {
+	if len(s.removed) == 0 {
+		return s.submit(sub, content)
+	}
+	const why = "removed by a milter"
+	err := s.v.deps.NoteDiscarded(s.env, s.removed, why, func(notes []mail.SpoolNote) error {
+		sub.Notes = notes
+		return s.submit(sub, content)
+	})
+	if err == nil {
+		s.v.deps.Discarded(s.env, s.removed, why)
+	}
+	return err
+}
+
+// notNoted defers a message that would be discarded without its events.
+func notNoted(err error) error {
+	d := deny(reasonContent, 451, mail.Status{Class: 4, Subject: 3}, "Message could not be stored, try again later")
+	d.cause = err
+	return d
 }
 
 // complete adds and removes the fields that acceptance would.

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -20,7 +21,7 @@ func milterSite(t *testing.T, settings string, script mt.Script, change ...func(
 	f, discards := &mt.Filter{}, make(chan string, 9)
 	f.Follow(script)
 	ours := func(name string) mail.Address { return mail.Address{Local: name, Domain: "example.test"} }
-	return newSite(t, ", milters: [{name: m, address: /m}]"+settings, accounts, func(d *Deps) {
+	return newSite(t, ", milters: [{name: m, address: /m}]"+settings, accounts+filterVirtualServers, func(d *Deps) {
 		d.Milters = milter.NewSet(milter.Config{Directory: d.Directory.Config, Server: "paris-1", Dial: f.Dial, Sender: ours, Recipient: ours})
 		d.Discarded = func(_ *mail.Envelope, to []mail.Recipient, why string) { discards <- to[0].Address.Local + " " + why }
 		for _, f := range change {
@@ -195,4 +196,44 @@ func issued(t *testing.T, name string, issuer *tls.Certificate) *tls.Certificate
 		t.Fatal(err)
 	}
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
+}
+
+func TestEventsOfDiscardedMailAreStoredBeforeTheAnswer(t *testing.T) {
+	for _, c := range []struct {
+		from    string
+		failure error
+		reply   string
+		want    string
+	}{
+		{"drop@outside.test", nil, "250", "bob discarded by milter m, alone"},
+		{"drop@outside.test", errors.New("disk full"), "451 4.3.0", "bob discarded by milter m, alone"},
+		{"a@dropped.test", nil, "250", "bob dropped by message filter dropped, alone"},
+		{"a@dropped.test", errors.New("disk full"), "451 4.3.0", "bob dropped by message filter dropped, alone"},
+		{"a@outside.test", nil, "250", "bob removed by a milter, with the message"},
+	} {
+		noted := make(chan string, 1)
+		script := mt.Script{"M<drop@": {"d"}, "E": {"-bob@example.test|", "+far@outside.test|", "a"}}
+		s, _, _ := milterSite(t, "", script, func(d *Deps) {
+			d.NoteDiscarded = func(e *mail.Envelope, to []mail.Recipient, why string, store func([]mail.SpoolNote) error) error {
+				if e.Origin.IsZero() {
+					t.Errorf("%s: the message has no ID", c.from)
+				}
+				if store == nil {
+					noted <- to[0].Address.Local + " " + why + ", alone"
+					return c.failure
+				}
+				noted <- to[0].Address.Local + " " + why + ", with the message"
+				return store([]mail.SpoolNote{{Key: "event"}})
+			}
+		})
+		p := s.connect()
+		p.say("EHLO c.example", "250")
+		p.mailToBob(c.from, "\r\ntext", c.reply)
+		if len(noted) != 1 || <-noted != c.want {
+			t.Errorf("%s: no event %q", c.from, c.want)
+		}
+		if strings.HasSuffix(c.want, "message") && len(s.tray.got[0].Notes) != 1 {
+			t.Errorf("the message has the notes %v", s.tray.got[0].Notes)
+		}
+	}
 }

@@ -144,6 +144,8 @@ func (s *session) mayMail(r *rules) error {
 		return noSecondCopy()
 	case s.client.node:
 		return nil
+	case r.paused && s.conn.Request() != nil:
+		return paused()
 	case s.v.deps.drained():
 		return drained()
 	case s.conn.Turned():
@@ -355,13 +357,10 @@ func (s *session) Data(content io.Reader) error {
 		content = s.rewritten(r, content)
 	}
 	s.holdAboveRate()
-	if err := s.submit(sub, content); err != nil {
+	if err := s.submitRest(sub, content); err != nil {
 		return s.refuseMessage(err)
 	}
 	s.settleRate(true)
-	if len(s.removed) > 0 {
-		s.v.deps.Discarded(s.env, s.removed, "removed by a milter")
-	}
 	s.countAllowances()
 	s.octets += s.env.Size
 	return nil
@@ -410,6 +409,10 @@ func (s *session) filtered(content io.Reader) error {
 	fields := []zap.Field{zap.String("filter", m.name), zap.Stringer("sender", s.env.From), zap.Bool("archived", m.archive)}
 	if err := m.verdict(); err != nil {
 		return s.v.refuse(s.log, "smtp_message_filtered", err, fields...)
+	}
+	s.env.Origin = s.env.ID
+	if err := s.v.deps.NoteDiscarded(s.env, s.env.Recipients, "dropped by message filter "+m.name, nil); err != nil {
+		return s.refuseMessage(notNoted(err))
 	}
 	s.v.metrics.refused.WithLabelValues(s.v.name, reasonFilter).Inc()
 	s.log.Info("smtp_message_filtered", append(fields, zap.String("reason", reasonFilter), zap.Bool("silently", true))...)

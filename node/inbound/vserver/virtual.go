@@ -173,14 +173,16 @@ func (v *virtual) clientOf(c *smtpd.Conn) client {
 // every answer would be a guess.
 func (v *virtual) Greet(c *smtpd.Conn) (err error) {
 	r := v.rules.Load()
+	// A request may ask for a state, or repeat a message that only this node knows. If it has new mail, MAIL refuses it.
+	bySMTP := c.Request() == nil
 	switch {
 	case !v.deps.Directory.Config().HasOrganization():
 		err = notReady()
-	case r.paused:
+	case bySMTP && r.paused:
 		err = paused()
-	case r.noIntegrated && v.deps.drained() && !c.Turned(): // where nodes may come in, only MAIL tells who is none
+	case bySMTP && r.noIntegrated && v.deps.drained() && !c.Turned(): // where nodes may come in, only MAIL tells who is none
 		err = drained()
-	case c.Request() != nil && r.listed && !inNetworks(r.clients, c.ClientIP()): // for SMTP, the socket has seen to this
+	case !bySMTP && r.listed && !inNetworks(r.clients, c.ClientIP()): // for SMTP, the socket has seen to this
 		err = notListed()
 	case !c.Turned(): // whom this side called may speak
 		err = r.admission.admit(v.clientOf(c))
