@@ -13,13 +13,7 @@ VERSION=$1 out=$(cd "$2" && pwd)
 shift 2
 cd "$(dirname "$0")/../.."
 root=$PWD
-# A package's version begins with a digit: it is a tag without its v, or the date of the commit.
-case $VERSION in
-v[0-9]*) VERSION=${VERSION#v} ;;
-[0-9]*.*) ;;
-*) VERSION=0~$(git show -s --date=format:%Y%m%d%H%M%S --format=%cd HEAD 2>/dev/null || echo 0).$VERSION ;;
-esac
-VERSION=$(echo "$VERSION" | tr - .)
+VERSION=$(deploy/package/version.sh "$VERSION")
 : "${PROGRAMS:=bin}" "${ARCH:=$(go env GOARCH)}" "${SOURCE_DATE_EPOCH:=$(git show -s --format=%ct HEAD 2>/dev/null || echo 0)}"
 export VERSION ARCH SOURCE_DATE_EPOCH
 

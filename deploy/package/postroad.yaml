@@ -20,6 +20,7 @@ umask: 0o022
 contents:
   - {src: postroad, dst: /usr/bin/postroad}
   - {src: postroadctl, dst: /usr/bin/postroadctl}
+  - {src: deploy/package/host-state.sh, dst: /usr/libexec/postroad-host-state, file_info: {mode: 0o755}}
   - {src: deploy/systemd/*.service, dst: /usr/lib/systemd/system/, file_info: {mode: 0o644}}
   - {src: deploy/monitoring/alerts.yml, dst: /usr/share/postroad/prometheus/, file_info: {mode: 0o644}}
   - {src: deploy/monitoring/grafana/*.json, dst: /usr/share/postroad/grafana/, file_info: {mode: 0o644}}
@@ -42,7 +43,7 @@ overrides:
     scripts: {postinstall: deploy/debian/postinst, preremove: deploy/debian/prerm, postremove: deploy/debian/postrm}
   rpm:
     depends: [/usr/sbin/useradd]
-    scripts: {preinstall: deploy/rpm/pre, postinstall: deploy/rpm/post, preremove: deploy/rpm/preun}
+    scripts: {preinstall: deploy/rpm/pre, postinstall: deploy/rpm/post, preremove: deploy/rpm/preun, postremove: deploy/rpm/postun}
 deb:
   compression: xz
 rpm:
