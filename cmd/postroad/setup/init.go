@@ -14,6 +14,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/postroad/postroad/cmd/contexts"
+	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/examine"
 	"github.com/postroad/postroad/node/cluster/issuer"
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -54,6 +56,11 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 		}
 		p = progress{Organization: a.Organization, Server: a.Server, Init: &a}
 		if err := h.writeProgress(p); err != nil {
+			return err
+		}
+	}
+	if p.Done {
+		if err := h.checkRemains(p); err != nil {
 			return err
 		}
 	}
@@ -139,6 +146,11 @@ func (h *Host) found(ctx context.Context, s services, p progress) error {
 	}
 	if a.AwaitsProvider() {
 		// Doctor would only repeat that the connector is disabled.
+		for _, f := range examine.OtherMTAs(ctx) {
+			if f.Result == doctor.Warn {
+				h.say("\n%s\n%s\n  %s", f.Text, f.Cure, f.Paste)
+			}
+		}
 		h.say("\nThe host is set up. Mail waits in its queue until you have applied the connector to your provider.")
 		return nil
 	}
@@ -157,7 +169,7 @@ func (h *Host) advise(ctx context.Context, a Answers) error {
 		h.say("Made a DKIM key.")
 	}
 	h.say("\nPublish these DNS records:\n")
-	if err := a.printRecords(h.Out, a.addresses(ctx), keys); err != nil {
+	if err := a.printRecords(h.Out, a.addresses(ctx), keys, a.published(ctx)); err != nil {
 		return err
 	}
 	h.say("\nWhat to do next:")

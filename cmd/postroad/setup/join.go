@@ -52,6 +52,11 @@ func Join(ctx context.Context, h *Host, token string) error {
 			}
 		}
 	}
+	if p.Done && !redeemed {
+		if err := h.checkRemains(p); err != nil {
+			return err
+		}
+	}
 	return h.run(ctx, func(ctx context.Context, s services) error {
 		if p.Done && !redeemed {
 			return h.resume(ctx, s)

@@ -4,10 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"text/tabwriter"
+	"time"
 
+	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/view"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -26,8 +30,27 @@ func (a Answers) addresses(ctx context.Context) []netip.Addr {
 	return found
 }
 
+// published says which records of a mail system the domain already has.
+type published struct{ spf, dmarc, otherMX bool }
+
+// published takes a lookup that fails for a missing record. Doctor reports a name server that does not answer.
+func (a Answers) published(ctx context.Context) published {
+	if a.Type == TypeRelay {
+		return published{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	hasText := func(name, version string) bool {
+		texts, _ := net.DefaultResolver.LookupTXT(ctx, name+".")
+		return slices.ContainsFunc(texts, func(t string) bool { return strings.HasPrefix(strings.ToLower(t), version) })
+	}
+	hosts, _ := net.DefaultResolver.LookupMX(ctx, a.Domain+".")
+	here := slices.ContainsFunc(hosts, func(mx *net.MX) bool { return strings.EqualFold(mx.Host, a.Hostname+".") })
+	return published{spf: hasText(a.Domain, "v=spf1"), dmarc: hasText("_dmarc."+a.Domain, "v=dmarc1"), otherMX: len(hosts) > 0 && !here}
+}
+
 // printRecords prints the DNS records to publish, as lines of a zone file.
-func (a Answers) printRecords(out io.Writer, addresses []netip.Addr, keys []*directoryv1.KeyStatus) error {
+func (a Answers) printRecords(out io.Writer, addresses []netip.Addr, keys []*directoryv1.KeyStatus, has published) error {
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	for _, at := range addresses {
 		kind := "A"
@@ -41,16 +64,29 @@ func (a Answers) printRecords(out io.Writer, addresses []netip.Addr, keys []*dir
 	}
 	// The domain of an inside relay has its MX, SPF and DMARC records for another mail system.
 	if a.Type == TypeRelay {
+		fmt.Fprintf(w, "; Only your own network needs the address of %s. Leave the MX records of %s as they are.\n", a.Hostname, a.Domain)
 		return w.Flush()
 	}
 	fmt.Fprintf(w, "%s.\tIN MX\t10 %s.\n", a.Domain, a.Hostname)
-	fmt.Fprintf(w, "%s.\tIN TXT\t\"v=spf1 mx -all\"\n", a.Domain)
-	fmt.Fprintf(w, "_dmarc.%s.\tIN TXT\t\"v=DMARC1; p=none; rua=mailto:postmaster@%[1]s\"\n", a.Domain)
+	// Doctor extends an existing SPF record, and names this host by its address while the MX records lead elsewhere.
+	byDoctor := has.spf || has.otherMX && a.SmartHost == ""
+	if !byDoctor {
+		fmt.Fprintf(w, "%s.\tIN TXT\t%q\n", a.Domain, doctor.FirstSPF)
+	}
+	if !has.dmarc {
+		fmt.Fprintf(w, "_dmarc.%s.\tIN TXT\t\"v=DMARC1; p=none; rua=mailto:postmaster@%[1]s\"\n", a.Domain)
+	}
+	if has.otherMX {
+		fmt.Fprintf(w, "; Another host receives the mail of %s today. Change the MX record last.\n", a.Domain)
+	}
+	if byDoctor && a.SmartHost == "" {
+		fmt.Fprintln(w, "; The domain must have one SPF record, which allows this host and all other senders. 'postroadctl doctor' prints it if it needs a change.")
+	}
 	if len(addresses) == 0 || slices.ContainsFunc(addresses, netip.Addr.IsPrivate) {
 		fmt.Fprintf(w, "; In public DNS, %s needs the address at which the Internet reaches this host.\n", a.Hostname)
 	}
 	if a.SmartHost != "" {
-		fmt.Fprintln(w, "; Mail leaves through your smart host. Add its provider's include: to the SPF record, before -all.")
+		fmt.Fprintln(w, "; Mail leaves through your smart host. Add its provider's include: to the SPF record, before its last term.")
 	} else {
 		fmt.Fprintf(w, "; Ask the provider of that address for a PTR record (reverse DNS) with the name %s.\n", a.Hostname)
 	}

@@ -49,7 +49,7 @@ func (h *Host) run(ctx context.Context, work func(context.Context, services) err
 		s = supervised{}
 	}
 	if err := work(ctx, s); err != nil {
-		err = fmt.Errorf("%w\nRun the same command again to continue", err)
+		err = fmt.Errorf("%w\nWhen the cause is cured, run the same command again to continue", err)
 		stop(err)
 		return cmp.Or(s.wait(), err)
 	}

@@ -45,7 +45,7 @@ func TestInternetHost(t *testing.T) {
 	h.start(line).says("Started etcd").stop()
 	h.failsAtEach(line, "/etc/postroad/setup.json")
 	p := h.start(line).says(setUp)
-	harness.Has(t, p.out.String(), "IN A", h.Addr.String(), "10 mail.example.test.", "v=spf1 mx -all", "v=DMARC1", "v=DKIM1")
+	harness.Has(t, p.out.String(), "IN A", h.Addr.String(), "10 mail.example.test.", "v=spf1 mx ~all", "v=DMARC1", "v=DKIM1")
 	h.refuses(line, "is locked")
 
 	for path, want := range map[string]string{

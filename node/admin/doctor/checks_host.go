@@ -20,6 +20,7 @@ const (
 	SecretExpiring    = "secret-expiring"
 	EtcdKeyShared     = "etcd-key-shared"
 	PortTaken         = "port-taken"
+	OtherMTA          = "other-mta"
 	PortClosed        = "port-closed"
 )
 
@@ -86,6 +87,10 @@ var hostChecks = []Check{
 	{Code: PortTaken, Area: Host, Limit: localLimit, Cheap: true, Passed: "The node can listen on all its ports.",
 		Explanation: "The node cannot listen on a port, because another program such as Postfix or Exim has it, the host does not have " +
 			"that address, or the node may not use ports below 1024. A running node tries again every 10 seconds."},
+	{Code: OtherMTA, Area: Host, Limit: localLimit, Passed: "No stopped mail server will start at the next boot.",
+		Explanation: "Postfix, Exim, Sendmail, OpenSMTPD or chasquid is stopped, but systemd will start it at the next boot. If it gets " +
+			"port 25 first, the node receives no mail. The check does not read the configuration of that mail server, and it accepts " +
+			"one that runs beside the node."},
 	{Code: PortClosed, Area: Host, Limit: 4 * time.Second, Causes: []string{HostAddress, NodeSilent, NodeRefusesMail},
 		Passed: "The nodes reach each other's ports.",
 		Explanation: "A node cannot connect to a port of another node. Each node tries the SMTP and link state ports of its own routing " +

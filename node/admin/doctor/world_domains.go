@@ -41,7 +41,9 @@ type Domain struct {
 	Keys               []PublishedKey
 	// Unsigned says that neither a key nor a milter can sign the domain's mail.
 	Unsigned bool
-	Policy   *STSPolicy
+	// HasNewKey says that a DKIM key was created for the domain, and does not sign yet.
+	HasNewKey bool
+	Policy    *STSPolicy
 }
 
 // MailHost is the host of an MX record.
@@ -134,7 +136,7 @@ func (d Domain) judge(faces Faces, codes []string) (found []Finding) {
 		}
 		found = []Finding{f}
 	default:
-		mx, spf := d.judgeMX(faces), d.judgeSPF()
+		mx, spf := d.judgeMX(faces), d.judgeSPF(faces)
 		if len(mx) > 0 && len(spf) > 0 && mx[0].Result >= Warn && spf[0].Code == SPFAddress && d.spfNeedsMX() {
 			mx[0].Result = max(mx[0].Result, spf[0].Result) // A cause is as serious as its effect.
 		}
@@ -215,7 +217,7 @@ func (d Domain) judgeMX(faces Faces) []Finding {
 	return []Finding{f}
 }
 
-func (d Domain) judgeSPF() []Finding {
+func (d Domain) judgeSPF(faces Faces) []Finding {
 	declinesMail := len(d.SPFRecords) == 1 && strings.EqualFold(strings.Join(strings.Fields(d.SPFRecords[0]), " "), "v=spf1 -all")
 	var refused []netip.Addr
 	var first SPFResult
@@ -240,6 +242,9 @@ func (d Domain) judgeSPF() []Finding {
 	case first.Result == "none":
 		f.Text = "The domain has no SPF record. Large providers refuse its mail or treat it as spam."
 		f.Cure = "Publish this record, after adding any other hosts that send for the domain."
+		if d.sendsFromMX(faces) {
+			f.Paste = txtRecord(d.Name, FirstSPF)
+		}
 	case len(d.SPFRecords) > 1:
 		f.Text = fmt.Sprintf("The domain has %d SPF records, which receivers treat as an error.", len(d.SPFRecords))
 		f.Cure = "Replace them with this one."
@@ -255,6 +260,20 @@ func (d Domain) judgeSPF() []Finding {
 		}
 	}
 	return []Finding{f}
+}
+
+// FirstSPF is the record for a domain whose MX hosts send its mail. `postroad init` prints it too. It ends
+// softly, because other hosts may send for the domain that nobody has thought of.
+const FirstSPF = "v=spf1 mx ~all"
+
+// sendsFromMX says whether each sender is an MX host, or is the host that doctor proposes as the first one.
+func (d Domain) sendsFromMX(faces Faces) bool {
+	return !slices.ContainsFunc(d.SPF, func(r SPFResult) bool {
+		if len(d.Hosts) == 0 && len(faces.Receivers()) > 0 && !d.Shared && !d.NullMX && !d.Implicit {
+			return r.Face.Name != faces.Receivers()[0].Name
+		}
+		return !slices.ContainsFunc(d.Hosts, func(h MailHost) bool { return h.Name == r.Face.Name })
+	})
 }
 
 // spfNeedsMX says whether the SPF record allows the domain's MX hosts as senders.
@@ -292,10 +311,15 @@ func spfWith(records []string, allow []netip.Addr) string {
 
 func (d Domain) judgeDKIM(faces Faces) (found []Finding) {
 	if d.Unsigned && d.Main && faces.sure() {
-		return []Finding{{Code: DKIM, Result: Warn, Object: d.Name,
+		f := Finding{Code: DKIM, Result: Warn, Object: d.Name,
 			Text:  "No DKIM key signs the domain's mail. Large providers treat unsigned mail as suspect.",
 			Cure:  "Create a key, publish the record that the command prints, and then run `postroadctl dkim publish`.",
-			Paste: "postroadctl dkim create " + d.Name}}
+			Paste: "postroadctl dkim create " + d.Name}
+		if d.HasNewKey {
+			f.Cure = "The domain has a key that does not sign yet. Publish the record that `postroadctl dkim list` prints, and then run this command."
+			f.Paste = "postroadctl dkim publish " + d.Name
+		}
+		return []Finding{f}
 	}
 	for _, k := range d.Keys {
 		f := Finding{Code: DKIM, Result: failIf(k.Broken), Object: k.Object, Paste: txtRecord(k.RecordName, k.RecordValue),

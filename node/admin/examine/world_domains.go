@@ -148,6 +148,9 @@ func (s *survey) lookUp(ctx context.Context, d *doctor.Domain) {
 	}
 	if len(s.masquerade) == 0 || slices.Contains(s.masquerade, d.Name) {
 		d.Unsigned = !s.milterMaySign && s.conf.SigningDomain(d.Name) == ""
+		d.HasNewKey = slices.ContainsFunc(s.conf.DKIMKeys(), func(k directory.DKIMKey) bool {
+			return k.Spec.GetState() == directory.KeyCreated && directory.DomainKey(k.Spec.GetDomain()) == d.Name
+		})
 		s.spf(ctx, d)
 	}
 	dmarc := authenticate.DMARCOf(ctx, s.resolver, d.Name)

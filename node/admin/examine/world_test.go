@@ -197,3 +197,17 @@ func TestTLSAIsComparedWithTheRunningCertificate(t *testing.T) {
 	r.publish(r.expect("FAIL tlsa", doctor.TLSA)[0].GetPaste())
 	r.expect("", doctor.TLSA)
 }
+
+// Doctor ends `postroad init`, so it must advise the same SPF record, and no second DKIM key.
+func TestAdviceForANewHost(t *testing.T) {
+	host, zone := strings.Replace(internetHost, "state: signing", "state: created", 1), without(internetZone, "MX", "spf1", "DKIM1")
+	for more, spf := range map[string]string{"": doctor.FirstSPF, "example.com. MX 10 gate.example.net.": "v=spf1 ip4:192.0.2.1 ~all"} {
+		pastes := map[string]string{}
+		for _, f := range newWorldRig(t, host, zone+"\n"+more, "192.0.2.1").examine(doctor.SPFRecord, doctor.DKIM) {
+			pastes[f.GetCode()] = f.GetPaste()
+		}
+		if !strings.Contains(pastes[doctor.SPFRecord], spf) || pastes[doctor.DKIM] != "postroadctl dkim publish example.com" {
+			t.Errorf("with %q, the cures are %q", more, pastes)
+		}
+	}
+}
