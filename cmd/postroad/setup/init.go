@@ -14,8 +14,6 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/postroad/postroad/cmd/contexts"
-	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/admin/examine"
 	"github.com/postroad/postroad/node/cluster/issuer"
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -146,11 +144,7 @@ func (h *Host) found(ctx context.Context, s services, p progress) error {
 	}
 	if a.AwaitsProvider() {
 		// Doctor would only repeat that the connector is disabled.
-		for _, f := range examine.OtherMTAs(ctx) {
-			if f.Result == doctor.Warn {
-				h.say("\n%s\n%s\n  %s", f.Text, f.Cure, f.Paste)
-			}
-		}
+		h.warnOfOtherMTA(ctx)
 		h.say("\nThe host is set up. Mail waits in its queue until you have applied the connector to your provider.")
 		return nil
 	}

@@ -32,7 +32,7 @@ func HasChannel(conf *directory.Configuration, demo bool) []Finding {
 	}
 	return []Finding{{Code: NoChannel, Result: Warn, Object: "Organization/" + conf.Organization().Name,
 		Text: "Nobody is told when something goes wrong, because there is no Channel.",
-		Cure: "Upgrade all nodes first. Write the URL of Slack, Teams or ntfy into a file that the user postroad can read on each host, " +
+		Cure: "Upgrade any older nodes first. Write the URL of Slack, Teams or ntfy into a file that the user postroad can read on each host, " +
 			"and apply a Channel like this one. /usr/share/doc/postroad/notices.md has the steps, also for mail and heartbeats.",
 		Paste: applyCommand("{kind: Channel, name: chat, spec: {type: slack, urlFile: /etc/postroad/chat.url}}")}}
 }

@@ -48,7 +48,7 @@ func (h Host) Exams(conf *directory.Configuration) []Exam {
 		{[]string{doctor.DataFolder}, h.folders},
 		{[]string{doctor.RecoveryKeyOnHost}, h.recoveryKey},
 		{[]string{doctor.EtcdKeyShared}, h.memberKey},
-		{[]string{doctor.OtherMTA}, OtherMTAs},
+		{[]string{doctor.OtherMTA}, otherMTAs},
 		{[]string{doctor.CertUnreadable, doctor.CertExpired, doctor.CertWithdrawn, doctor.CertWrongName, doctor.CertExpiring},
 			func(context.Context) []doctor.Finding {
 				return doctor.Certificates(slices.Concat(h.identity(conf), h.etcdCertificates(), h.publicCertificates(conf), h.signInCertificates(conf),

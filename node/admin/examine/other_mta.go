@@ -22,7 +22,7 @@ type mta struct {
 	units []string
 }
 
-func otherMTAs() []mta {
+func knownMTAs() []mta {
 	return []mta{
 		{"Postfix", "/usr/sbin/postfix", []string{"postfix.service", "postfix@-.service"}},
 		{"Exim", "/usr/sbin/exim4", []string{"exim4.service"}},
@@ -34,12 +34,12 @@ func otherMTAs() []mta {
 	}
 }
 
-// OtherMTAs finds the mail servers that are stopped now, and that systemd will start beside the node at the next boot.
-func OtherMTAs(ctx context.Context) []doctor.Finding {
+// otherMTAs finds the mail servers that are stopped now, and that systemd will start beside the node at the next boot.
+func otherMTAs(ctx context.Context) []doctor.Finding {
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		return []doctor.Finding{doctor.Skipped(doctor.OtherMTA, "This host does not run systemd.")}
 	}
-	installed := slices.DeleteFunc(otherMTAs(), func(m mta) bool {
+	installed := slices.DeleteFunc(knownMTAs(), func(m mta) bool {
 		_, err := os.Stat(m.program)
 		return err != nil
 	})

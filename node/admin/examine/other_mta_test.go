@@ -27,7 +27,7 @@ func TestOtherMTAs(t *testing.T) {
 		{"no answer", "", ""},
 	} {
 		var cures []string
-		for _, f := range judgeMTAs(otherMTAs(), c.shown) {
+		for _, f := range judgeMTAs(knownMTAs(), c.shown) {
 			cures = append(cures, f.Paste)
 		}
 		if got := strings.Join(cures, "\n"); got != c.want {
