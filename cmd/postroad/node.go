@@ -13,6 +13,7 @@ import (
 
 func nodeCommand() *cobra.Command {
 	var path string
+	var check bool
 	cmd := &cobra.Command{
 		Use:   "node",
 		Short: "Run one node",
@@ -39,6 +40,9 @@ Exit codes:
 			if err != nil {
 				return configError{err}
 			}
+			if check {
+				return nil
+			}
 			manager, err := systemd.Open(os.Getenv, os.Getpid())
 			if err != nil {
 				return err
@@ -48,6 +52,7 @@ Exit codes:
 		},
 	}
 	cmd.Flags().StringVar(&path, "config", "/etc/postroad/node.yaml", "the node's configuration file")
+	cmd.Flags().BoolVar(&check, "check", false, "only check the configuration file, without the certificates that it names; start nothing")
 	return cmd
 }
 

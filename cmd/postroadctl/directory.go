@@ -227,7 +227,7 @@ object.`,
 func diffCommand(c *cli) *cobra.Command {
 	var files []string
 	var label labelling
-	var replays bool
+	var replays, complete bool
 	var since string
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE",
@@ -238,6 +238,9 @@ names each later change that the files would undo, who made it and when.
 
 With --replay, the mail in the message tracking of the last week is put to the present and to the
 changed configuration. The report says which of it would be refused, accepted or sent elsewhere.
+
+With --complete, the files count as the whole configuration. An object that 'export' prints and
+the files lack is then a difference too. With -o json or -o yaml, the key "unlisted" has these objects.
 
 The exit code is 0 if nothing would change, 1 if something would, and 2 if a file is not valid.
 
@@ -266,31 +269,51 @@ form as the output of 'topology whatif -o json', or is null if no change concern
 					return err
 				}
 			}
-			if err := c.difference(c.out, resp, effects, replayed); err != nil {
+			var unlisted []string
+			if complete {
+				if unlisted, err = c.unlisted(c.cmd.Context(), objs, resp.GetChanges()); err != nil {
+					return err
+				}
+			}
+			if err := c.difference(c.out, resp, effects, replayed, unlisted...); err != nil {
 				return err
 			}
 			silent := c.missing(effects.GetMissing())
 			if different := changed(resp); different > 0 {
 				return &failure{fmt.Errorf("%s would change", syntax.Count(different, "object")), exitFailed}
 			}
+			if len(unlisted) > 0 {
+				return &failure{fmt.Errorf("the files lack %s", syntax.Count(len(unlisted), "object")), exitFailed}
+			}
 			return silent
 		}),
 	}
 	filesFlag(cmd, &files)
 	label.flags(cmd)
+	cmd.Flags().BoolVar(&complete, "complete", false, "also report the objects that the cluster has and the files lack")
 	cmd.Flags().BoolVar(&replays, "replay", false, "also show how the mail of the last week would have fared")
 	cmd.Flags().StringVar(&since, "since", "7d", "with --replay, the start of the period: how long ago, or a date and time")
 	return cmd
 }
 
 // difference prints what apply would change and what that would do. replayed may be nil.
-func (p *printer) difference(w io.Writer, m *directoryv1.ApplyResponse, effects *topologyv1.WhatIfResponse, replayed *replay.Report) error {
+func (p *printer) difference(w io.Writer, m *directoryv1.ApplyResponse, effects *topologyv1.WhatIfResponse, replayed *replay.Report,
+	unlisted ...string) error {
 	if p.structured() {
 		answers := map[string]any{"apply": member{m}, "effects": member{effects}}
 		if replayed != nil {
 			answers["replay"] = replayed
 		}
+		if len(unlisted) > 0 {
+			answers["unlisted"] = unlisted
+		}
 		return p.members(w, answers)
+	}
+	for _, name := range unlisted {
+		if p.format != "name" {
+			name += " is in the cluster but not in the files; add it to them, or delete it"
+		}
+		fmt.Fprintln(w, name)
 	}
 	for _, ch := range m.GetChanges() {
 		switch {

@@ -25,6 +25,7 @@ contents:
   - {src: deploy/monitoring/alerts.yml, dst: /usr/share/postroad/prometheus/, file_info: {mode: 0o644}}
   - {src: deploy/monitoring/grafana/*.json, dst: /usr/share/postroad/grafana/, file_info: {mode: 0o644}}
   - {src: openapi.yaml, dst: /usr/share/postroad/api/, file_info: {mode: 0o644}}
+  - {src: schema/*, dst: /usr/share/postroad/schema/, file_info: {mode: 0o644}}
   - {src: doc, dst: /usr/share/doc/postroad, type: tree}
   - {src: man, dst: /usr/share/man/man8, type: tree}
   - {src: bash/*, dst: /usr/share/bash-completion/completions/}

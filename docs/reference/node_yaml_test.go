@@ -1,7 +1,11 @@
 package reference
 
 import (
+	"bytes"
+	"encoding/json"
 	"go/ast"
+	"go/types"
+	"os"
 	"reflect"
 	"strconv"
 	"strings"
@@ -25,8 +29,8 @@ func TestReferenceNodeYAML(t *testing.T) {
 		})
 	}
 	table := Header("Field", "Default", "Meaning")
-	var walk func(of *ast.StructType, prefix string)
-	walk = func(of *ast.StructType, prefix string) {
+	var walk func(of *ast.StructType, prefix string) []document.Explanation
+	walk = func(of *ast.StructType, prefix string) (fields []document.Explanation) {
 		for _, f := range of.Fields.List {
 			tag, err := strconv.Unquote(f.Tag.Value)
 			if err != nil {
@@ -39,13 +43,56 @@ func TestReferenceNodeYAML(t *testing.T) {
 				t.Errorf("node.Config: %s%s: say what it is for, its default and an example", prefix, name)
 			}
 			table += Row(Code(prefix+name), preset(e), meaning(e))
+			e.Path, e.Name, e.Type = prefix+name, name, "group"
 			if inner != nil {
-				walk(inner, prefix+name+".")
+				e.Fields = walk(inner, prefix+name+".")
+			} else {
+				setType(t, &e, types.ExprString(f.Type))
 			}
+			fields = append(fields, e)
+		}
+		return fields
+	}
+	fields := walk(structs["node.Config"], "")
+	Part(t, *update, "node-yaml.md", "fields", table)
+	nodeFields(t, fields)
+}
+
+// setType gives a field of node.yaml the type that its schema needs.
+func setType(t *testing.T, e *document.Explanation, goType string) {
+	e.Type = map[string]string{"string": "text", "[]string": "list of texts", "bool": "true or false", "Octets": "size", "int": "number"}[goType]
+	switch {
+	case e.Type == "":
+		t.Errorf("node.Config: %s: the schema does not know the type %s", e.Path, goType)
+	case e.Path == "diskTimeout":
+		e.Type = "time"
+	case e.Path == "metrics":
+		e.Type = "text or off"
+	case strings.Contains(e.Range, ", "):
+		e.Type = "exact word"
+		for word := range strings.SplitSeq(e.Range, ", ") {
+			e.Values = append(e.Values, document.Explanation{Name: word})
 		}
 	}
-	walk(structs["node.Config"], "")
-	Part(t, *update, "node-yaml.md", "fields", table)
+}
+
+// nodeFields keeps the file current from which `postroadctl schema node` is made.
+func nodeFields(t *testing.T, fields []document.Explanation) {
+	const path = "../../store/directory/document/node-fields.json"
+	want, err := json.MarshalIndent(fields, "", "\t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want = append(want, '\n')
+	if has, _ := os.ReadFile(path); bytes.Equal(has, want) {
+		return
+	}
+	if !*update {
+		t.Fatalf("%s is not what the source says; run `make reference`", path)
+	}
+	if err := os.WriteFile(path, want, 0o644); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // typeName is "package.Name" or "*package.Name"; a name alone is of the package node.

@@ -14,7 +14,7 @@ const (
 
 var (
 	BridgeheadFields = bridgeheadFields
-	Check            = check
+	Check            = func(all []*Object) (problems, warnings []Problem) { return Validate(all), Warnings(all) }
 	NamesOf          = namesOf[*directoryv1.Server]
 	ValidPort        = validPort
 )

@@ -16,7 +16,7 @@ import (
 func (c *checker) recipients(list []*Object, find func(name string) (*directoryv1.Recipient, bool)) {
 	for _, o := range list {
 		c.at = KeyOf(o)
-		if len(o.GetRecipient().GetAddresses()) == 0 {
+		if len(o.GetRecipient().GetAddresses()) == 0 && !c.partial() {
 			c.failf("addresses", "are missing; write at least one, the first is the primary one, or have a RecipientPolicy make one")
 		}
 		c.recipient(o.GetRecipient(), find)

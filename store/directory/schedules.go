@@ -28,16 +28,16 @@ type Week struct {
 	Location *time.Location
 }
 
-// ReadSchedule reads the written form of a schedule.
+// ReadSchedule reads the written form of a schedule. Its error is a [Problem].
 func ReadSchedule(name string, s *directoryv1.Schedule) (*Week, error) {
 	w := &Week{Name: name}
 	var err error
 	if w.Location, err = time.LoadLocation(s.GetTimeZone()); err != nil {
-		return nil, fmt.Errorf("timeZone: %q is not an IANA name; write it like Europe/Paris", s.GetTimeZone())
+		return nil, Problem{Field: "timeZone", Rule: fmt.Sprintf("%q is not an IANA name; write it like Europe/Paris", s.GetTimeZone())}
 	}
 	for i, o := range s.GetOpen() {
 		if !w.add(openingHours(o)) {
-			return nil, fmt.Errorf(`%s: is %q, must be days and times in quarters of an hour; write it like "Mon-Fri 22:00-06:00"`, item("open", i), o)
+			return nil, Problem{Field: item("open", i), Rule: fmt.Sprintf(`is %q, must be days and times in quarters of an hour; write it like "Mon-Fri 22:00-06:00"`, o)}
 		}
 	}
 	return w, nil
@@ -166,6 +166,7 @@ func (c *checker) schedule(s *directoryv1.Schedule) {
 		c.failf("name", "is a word that connectors understand by themselves; choose another name")
 	}
 	if _, err := ReadSchedule(c.at.Name, s); err != nil {
-		c.failf("", "%s", err)
+		p := err.(Problem)
+		c.failf(p.Field, "%s", p.Rule)
 	}
 }

@@ -48,7 +48,7 @@ func (c *checker) srs(s *directoryv1.SRS) {
 	if first := KeyOf(c.byKind[KindSRS][0]); first != c.at {
 		c.failf("", "there is %s too, and there may be only one; give both the same name", first)
 	}
-	if _, ours := c.domains[DomainKey(s.GetDomain())]; !ours {
+	if _, ours := c.domains[DomainKey(s.GetDomain())]; !ours && !c.partial() {
 		c.failf("domain", "is %q, must be one of ours, for reports come back to it; write a domain of a RecipientPolicy", s.GetDomain())
 	}
 	if n := len(s.GetSecrets()); n > maxSRSSecrets {

@@ -21,17 +21,15 @@ import (
 // Validate checks a whole organisation, recipients included, and returns what
 // breaks a rule, sorted by object. It reads nothing but its argument.
 func Validate(all []*Object) []Problem {
-	c, _ := check(all)
-	return c
+	return check(all, false).sorted()
 }
 
 // Warnings are what the rules allow and an administrator should still look at.
 func Warnings(all []*Object) []Problem {
-	_, w := check(all)
-	return w
+	return sortProblems(check(all, false).warnings)
 }
 
-func check(all []*Object) (problems, warnings []Problem) {
+func check(all []*Object, offline bool) *checker {
 	var config, recipients []*Object
 	for _, o := range all {
 		if KindOf(o) == KindRecipient {
@@ -45,6 +43,7 @@ func check(all []*Object) (problems, warnings []Problem) {
 		known[r.GetMetadata().GetName()] = r.GetRecipient()
 	}
 	c := newChecker(config)
+	c.offline = offline
 	c.find = func(name string) (*directoryv1.Recipient, bool) {
 		r, ok := known[name]
 		return r, ok
@@ -53,18 +52,19 @@ func check(all []*Object) (problems, warnings []Problem) {
 	c.configuration()
 	c.recipients(recipients, c.find)
 	c.addresses(recipients)
-	if a := PostmasterOf(config); a != "" {
+	if a := PostmasterOf(config); a != "" && !(offline && len(c.byKind[KindDirectorySource]) > 0) {
 		c.postmaster(a, slices.ContainsFunc(recipients, func(o *Object) bool {
 			return HasAddress(o.GetRecipient(), a) || HasAddress(o.GetRecipient(), catchAllOf(a))
 		}))
 	}
-	return c.sorted(), sortProblems(c.warnings)
+	return c
 }
 
 // checker collects problems about the objects of one organisation.
 type checker struct {
 	problems, warnings []Problem
-	at                 Key // the object being checked
+	at                 Key  // the object being checked
+	offline            bool // see [CheckOffline]
 
 	byKind  map[string][]*Object
 	servers map[string]*directoryv1.Server
@@ -118,7 +118,7 @@ func newChecker(config []*Object) *checker {
 
 // configuration checks everything but recipients.
 func (c *checker) configuration() {
-	if len(c.byKind[KindOrganization]) != 1 {
+	if len(c.byKind[KindOrganization]) != 1 && !c.partial() {
 		c.at = Key{Kind: KindOrganization}
 		c.failf("", "there must be exactly one, there are %d; %s", len(c.byKind[KindOrganization]),
 			"apply one object of kind Organization, and delete the others")
@@ -279,7 +279,7 @@ func (c *checker) references(field, kind, name string, exists bool) bool {
 	switch {
 	case name == "":
 		c.failf(field, "is missing; write the name of a %s", kind)
-	case !exists && !c.misspelled(field, kind, name):
+	case !exists && !c.misspelled(field, kind, name) && !c.mayBeStored(field, kind, name):
 		c.failf(field, "%s/%s does not exist; create it or correct the name", kind, name)
 	}
 	return name != "" && exists

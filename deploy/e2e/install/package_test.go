@@ -105,7 +105,7 @@ say purged "$(ls -d /usr/bin/postroad /etc/postroad /var/lib/postroad/mail 2>/de
 	for key, want := range map[string]string{
 		"user":       "postroad /var/lib/postroad:/usr/sbin/nologin",
 		"folders":    "/etc/postroad root:postroad 750 /etc/postroad/node.yaml root:postroad 640 /var/lib/postroad postroad:postroad 711",
-		"monitoring": "api/openapi.yaml grafana/node.json grafana/outside.json grafana/overview.json prometheus/alerts.yml",
+		"monitoring": "api/openapi.yaml grafana/node.json grafana/outside.json grafana/overview.json prometheus/alerts.yml schema/node.json schema/objects.json",
 		"services":   "", // nothing to complain of
 		"fresh":      "78 postroad: node configuration /etc/postroad/node.yaml: name: must be set (the name of this host's Server object)",
 		"upgraded":   "1.0.1 # mine",

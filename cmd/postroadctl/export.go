@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/postroad/postroad/node/admin/client"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
+)
+
+func exportCommand(c *cli) *cobra.Command {
+	return &cobra.Command{
+		Use:   "export",
+		Short: "Print the configuration in a form that you can commit to git",
+		Long: `Print the configuration as YAML, or with -o json as JSON, sorted by kind and name. Applying the
+output changes nothing, and the same configuration always gives the same bytes.
+
+The export leaves out secrets and everything that Postroad writes by itself: password hashes,
+DKIM keys, SRS secrets, imported recipients, GUIDs, revisions and labels. It is therefore not a
+backup; see 'postroadctl directory backup'.`,
+		Example: "  postroadctl export > config/postroad.yaml",
+		Args:    needs(),
+		RunE: c.runLong(func(ctx context.Context, _ []string) error {
+			stored, err := c.currentObjects(ctx)
+			if err != nil {
+				return err
+			}
+			if c.format == "json" {
+				return document.EncodeJSON(c.out, directory.Export(stored))
+			}
+			return document.EncodeYAML(c.out, directory.Export(stored))
+		}),
+	}
+}
+
+// currentObjects returns all objects. It refuses an answer that may be stale or incomplete,
+// because a file that lacks an object deletes it with --prune.
+func (c *connection) currentObjects(ctx context.Context) ([]*directoryv1.Object, error) {
+	resp, err := client.Get(ctx, c.timeout, c.conn, &directoryv1.GetRequest{})
+	switch objs := resp.GetObjects(); {
+	case err != nil:
+		return nil, err
+	case resp.GetFromCatalog():
+		return nil, &failure{errors.New("etcd does not answer, and the node's copy of the configuration may be out of date; " +
+			"try again later, or look at that copy with 'postroadctl get -o yaml'"), exitUnavailable}
+	case slices.ContainsFunc(objs, directory.IsHashed):
+		return nil, errors.New("this node knows only hashes of the recipients; connect to a node inside the perimeter")
+	case slices.ContainsFunc(objs, func(o *directoryv1.Object) bool { return directory.KindOf(o) == "" }):
+		return nil, errors.New("the configuration has a kind of object that this postroadctl does not know; use the version of the nodes")
+	}
+	return resp.GetObjects(), nil
+}
+
+// unlisted returns the objects that `diff --complete` reports: the cluster has them, the files
+// lack them, and no change already deletes them.
+func (c *connection) unlisted(ctx context.Context, files []*directoryv1.Object, changes []*directoryv1.Change) ([]string, error) {
+	stored, err := c.currentObjects(ctx)
+	if err != nil {
+		return nil, err
+	}
+	known := slices.Clone(files)
+	for _, ch := range changes {
+		if ch.GetAction() == directoryv1.Action_ACTION_DELETED {
+			known = append(known, ch.GetBefore())
+		}
+	}
+	var names []string
+	for _, key := range directory.Unlisted(stored, known) {
+		names = append(names, key.String())
+	}
+	return names, nil
+}
