@@ -271,7 +271,7 @@ form as the output of 'topology whatif -o json', or is null if no change concern
 			}
 			var unlisted []string
 			if complete {
-				if unlisted, err = c.unlisted(c.cmd.Context(), objs, resp.GetChanges()); err != nil {
+				if unlisted, err = c.unlisted(c.cmd.Context(), req.GetObjects(), resp.GetChanges()); err != nil {
 					return err
 				}
 			}
