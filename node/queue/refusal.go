@@ -114,7 +114,7 @@ func (f *connection) noteRefusal(end *schedule.Ending, now int64) {
 	case shutOut && o.Reply == nil:
 		r = schedule.Refusal{Cause: "no-host", Text: "the smart host is not in DNS", All: true,
 			Cure: "correct the connector as `postroadctl doctor` says under smart-host-name"}
-	case (provider || permanent) && o.Status == statusCredentials:
+	case (provider || f.smartHost()) && o.Status == statusCredentials: // a refused token or an unreadable password has no reply
 		r = schedule.Refusal{Cause: "sign-in", Text: "this server cannot sign in", All: true,
 			Cure: "correct the connector's credentials as `postroadctl doctor` says under smart-host-login"}
 	case permanent:

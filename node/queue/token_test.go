@@ -95,3 +95,42 @@ func TestExpiringTokensDelayNoMessage(t *testing.T) {
 		}
 	})
 }
+
+// No SMTP reply tells of this failure, and the smart host has neither a preset nor limits.
+func TestAnExpiredSecretRaisesTheAlarmAtOnce(t *testing.T) {
+	for _, connector := range []string{"out", ""} { // without a connector, the smart host is that of a virtual server
+		synctest.Test(t, func(t *testing.T) {
+			network, authority := &standin.Network{}, standin.NewAuthority(t)
+			host := standin.GoogleRelay()
+			host.Tokens = &standin.Tokens{}
+			host.Tokens.Refuse(standin.SecretExpired)
+			host.Tokens.Serve(t, network.Listen(":443"), authority)
+			host.Serve(t, network.Listen(":587"), authority)
+			oauth := &mail.OAuth{Tenant: standin.Tenant, ClientID: standin.ClientID, SecretFile: filepath.Join(t.TempDir(), "secret")}
+			if err := os.WriteFile(oauth.SecretFile, []byte(standin.Secret), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			trust := &tls.Config{RootCAs: authority.Roots}
+			tokens := signin.NewTokens(&http.Transport{DialContext: network.DialContext, TLSClientConfig: trust.Clone(), DisableKeepAlives: true}, nil)
+			defer tokens.Close()
+			g := newRig()
+			g.router.set("SMTP:x.example", mail.Hop{Kind: mail.HopSmartHost, Name: "provider", ConnectorName: connector, Hosts: []string{"[127.0.0.1]:587"},
+				Options: mail.HopOptions{TLS: mail.TLSVerified, Account: "a@here", OAuth: oauth}})
+			g.start(func(c *Config) {
+				c.Agent = contentAgent{deliver.New(deliver.Options{Hostname: "me.example", Dialer: network, TLS: trust, Tokens: tokens})}
+			})
+			defer func() { _ = g.stop() }()
+
+			g.send(0, "pat@x.example")
+			time.Sleep(5 * time.Second)
+			if a := g.Alarms(); len(a) != 1 || a[0].Cause != "sign-in" || !a[0].All || !strings.Contains(a[0].Reply, "secret has expired") {
+				t.Fatalf("connector %q: the alarms are %+v", connector, a)
+			}
+			host.Tokens.Refuse(nil)
+			time.Sleep(2 * time.Hour)
+			if a := g.Alarms(); len(a) > 0 || len(host.Accepted()) != 1 {
+				t.Errorf("connector %q: %d messages have arrived, and the alarms are %+v", connector, len(host.Accepted()), a)
+			}
+		})
+	}
+}

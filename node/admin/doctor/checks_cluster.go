@@ -175,7 +175,7 @@ var clusterChecks = []Check{
 		Explanation: "An administrator or a mail rule has frozen mail. Mail in a queue that is frozen as a whole keeps ageing, and bounces " +
 			"when it expires. A message that is frozen individually or held by a rule does not expire. The finding says which case applies."},
 	{Code: ProviderHold, Area: Cluster, Limit: localLimit, Cheap: true,
-		Causes: []string{SmartHostRecovered, SecretExpired, SmartHostName, SmartHost, SmartHostLogin},
+		Causes: []string{SmartHostRecovered, PasswordFile, SecretExpired, SmartHostName, SmartHost, SmartHostLogin},
 		Passed: "No mail is held for an account at a provider.",
 		Explanation: "A smart host refuses mail because of your account or its quota, or it refuses one message after another. " +
 			"The mail is held instead of bounced. The check " +

@@ -10,6 +10,8 @@ import (
 type Hold struct {
 	Connector  string // "": the smart host of a virtual server
 	Text, Cure string
+	// VirtualServers are the objects whose smart host has failed, if there is no Connector.
+	VirtualServers []string
 	// Reply is the smart host's last refusal; "": a limit of the connector holds the mail.
 	Reply string
 	// All says that no message of the account passes. Messages counts those that were refused.
@@ -48,7 +50,7 @@ func Holds(node string, holds []Hold) (found []Finding) {
 			h.Sender.explain(&f, h.Connector)
 		}
 		if h.Reply != "" && h.Messages == 0 && h.HandedTo == "" { // The host has refused the connection, so a check can disprove it.
-			f.DependsOn = []string{f.Object}
+			f.DependsOn = append([]string{f.Object}, h.VirtualServers...)
 		}
 		found = append(found, f)
 	}

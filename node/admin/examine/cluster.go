@@ -77,10 +77,16 @@ func (n *Node) queues() []doctor.Finding {
 func (n *Node) holds() []doctor.Finding {
 	var holds []doctor.Hold
 	for _, a := range n.Stages.Queues.Alarms() {
-		holds = append(holds, doctor.Hold{
+		h := doctor.Hold{
 			Connector: a.Connector, Text: a.Text, Cure: a.Cure, Reply: a.Reply, All: a.All, Messages: a.Messages, HandedTo: a.HandedTo,
 			Sender: n.refusedSender(a),
-		})
+		}
+		for _, e := range n.Stages.Table.Exits() {
+			if a.Connector == "" && e.Object.Kind == directory.KindVirtualServer && n.Stages.FailedLast(e.Hop) {
+				h.VirtualServers = append(h.VirtualServers, e.Object.String())
+			}
+		}
+		holds = append(holds, h)
 	}
 	return doctor.Holds(n.Host.Name, holds)
 }
