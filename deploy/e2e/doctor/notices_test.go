@@ -85,22 +85,23 @@ func (b breakage) isTold(s *site, channel *harness.Notices) {
 	b.harm(s)
 	// A change of the configuration makes the daily checks run.
 	s.pipe(fmt.Sprintf("{kind: Schedule, name: unused, spec: {open: ['Mon 00:00-%02d:00']}}", 1+before%23), "apply", "-f", "-", "--timeout", "2s")
+	sides := 1
+	if b.code == "network-partition" {
+		sides = 2
+	}
 	harness.Eventually(s.t, within, func() error {
-		if len(news(channel)) == before {
-			return fmt.Errorf("no notice of %s", b.code)
+		if got := news(channel)[before:]; len(got) < sides {
+			return fmt.Errorf("want a notice of %s from %d sides, got %+v", b.code, sides, got)
 		}
 		return nil
 	})
 	s.repair()
 	harness.Eventually(s.t, within, allOver)
 	s.well()
-	got, sides := news(channel)[before:], 1
-	if b.code == "network-partition" {
-		sides = 2
-	}
+	got := news(channel)[before:]
 	s.t.Logf("told: %+v", got)
 	began := slices.DeleteFunc(slices.Clone(got), func(n harness.Notice) bool { return n.Ended })
-	if len(began) > sides || slices.ContainsFunc(got, func(n harness.Notice) bool {
+	if len(began) != sides || sides == 2 && slices.Equal(began[0].Nodes, began[1].Nodes) || slices.ContainsFunc(got, func(n harness.Notice) bool {
 		return n.Code != b.code || !strings.EqualFold("RESULT_"+n.Result, b.result)
 	}) ||
 		sides == 1 && !strings.Contains(began[0].Object+" "+began[0].Text, b.about) {

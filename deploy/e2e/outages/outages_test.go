@@ -2,6 +2,7 @@
 package outages
 
 import (
+	"flag"
 	"fmt"
 	"net/http/httptest"
 	"os"
@@ -15,14 +16,15 @@ import (
 )
 
 const (
-	speed = 5
-	// hold is how long a failure must last at that speed before it is told.
-	hold     = 40 * time.Second / speed
-	patience = 2 * time.Minute
+	speedVariable = "POSTROAD_TEST_NOTICE_SPEED"
+	patience      = 3 * time.Minute
 )
 
+var speed = flag.Int("notice-speed", 5, "divide the waiting times of notices by this number")
+
 func TestMain(m *testing.M) {
-	os.Setenv("POSTROAD_TEST_NOTICE_SPEED", fmt.Sprint(speed))
+	flag.Parse()
+	os.Setenv(speedVariable, fmt.Sprint(*speed))
 	os.Exit(m.Run())
 }
 
@@ -97,10 +99,10 @@ func TestSenderDiesTogetherWithEtcd(t *testing.T) {
 	etcd := s.Endpoints().Etcd.PID
 	command := strings.Split(strings.TrimSuffix(harness.ReadFile(t, fmt.Sprintf("/proc/%d/cmdline", etcd)), "\x00"), "\x00")
 	s.Terminate(s.Node(s.sender).PID) // `postroad up` would start a killed node again
-	s.Terminate(etcd)
 	for _, id := range []string{"one@example.org", "two@example.org"} {
 		harness.Must(t, s.Send(other, "pat@example.org", id, "Hello", s.sender+"@example.test"))
 	}
+	s.Terminate(etcd) // after the mail, which must be queued before the notice counts it
 	n := s.failures("node-silent", "etcd-down")["node-silent"]
 	if n.Object != "Server/"+s.sender || n.AffectedMessages != 2 || n.Since.IsZero() || n.Cure == "" {
 		t.Errorf("want the dead node, two messages, a time and a cure: %+v", n)
@@ -121,24 +123,32 @@ func TestSenderDiesTogetherWithEtcd(t *testing.T) {
 // A real failure follows the restarts, so the test need not wait for nothing to happen.
 func TestRollingRestartIsNotTold(t *testing.T) {
 	t.Parallel()
-	s := start(t)
-	slow := false
-	for _, n := range nodes {
-		began := time.Now()
-		s.Terminate(s.Node(n).PID)
-		s.StartNode(n)
-		s.Await(patience, "linkstate", "validate")
-		slow = slow || time.Since(began) >= hold
-	}
-	s.AtNode("b", "", "virtualserver", "pause", "b-smtp").OK(t)
-	harness.Eventually(t, patience, func() error {
-		if !slices.ContainsFunc(s.channel.All(), func(n harness.Notice) bool { return n.Code == "node-refuses-mail" }) {
-			return fmt.Errorf("the paused virtual server is not told: %+v", s.channel.All())
+	var told []harness.Notice
+	t.Run(fmt.Sprint("speed ", *speed), func(t *testing.T) {
+		s := start(t)
+		for _, n := range nodes {
+			s.Terminate(s.Node(n).PID)
+			s.StartNode(n)
+			s.Await(patience, "linkstate", "validate")
 		}
-		return nil
+		s.AtNode("b", "", "virtualserver", "pause", "b-smtp").OK(t)
+		harness.Eventually(t, patience, func() error {
+			told = slices.DeleteFunc(s.channel.All(), func(n harness.Notice) bool { return n.Result != "fail" })
+			if !slices.ContainsFunc(told, func(n harness.Notice) bool { return n.Code == "node-refuses-mail" }) {
+				return fmt.Errorf("the paused virtual server is not told: %+v", s.channel.All())
+			}
+			return nil
+		})
 	})
-	if slow {
-		t.Skip("the machine is so busy that a restart was an outage, which is rightly told")
+	if len(told) == 1 || t.Failed() {
+		return
 	}
-	s.failures("node-refuses-mail")
+	if *speed == 1 {
+		t.Fatalf("want only the paused virtual server, got %+v", told)
+	}
+	// On a busy machine a restart outlasts the shortened waiting time. The promise is about the real one, so that decides.
+	t.Logf("repeating at the real speed, because the channel has got %+v", told)
+	if out, err := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-notice-speed", "1").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
 }
