@@ -41,6 +41,9 @@ func (d *doctorService) Examine(ctx context.Context, req *doctorv1.ExamineReques
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	resp := d.unfolded(ctx, req)
+	if d.s.cfg.Notices != nil && req.GetAllNodes() {
+		resp.Findings = append(resp.Findings, doctor.BeyondQuick(req.GetChecks(), d.s.cfg.Notices.Failures())...)
+	}
 	resp.Findings = doctor.Fold(resp.Findings)
 	for _, f := range resp.Findings {
 		if d.s.cfg.Notices != nil && f.GetResult() >= doctor.Warn {
@@ -59,14 +62,15 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 	resp.Examined = []string{resp.GetNode()}
 	if req.GetAllNodes() {
 		facts, answers := d.gather(ctx, resp.GetNode(), req.GetChecks())
-		resp.Findings = <-own
+		mine, judged := <-own, facts.Judge(time.Now())
+		resp.Findings = slices.Clone(mine)
 		for name, a := range answers {
-			resp.Examined, resp.Findings = append(resp.Examined, name), append(resp.Findings, a.GetFindings()...)
+			resp.Examined, resp.Findings = append(resp.Examined, name), append(resp.Findings, facts.Confine(name, a.GetFindings(), mine, judged)...)
 		}
 		slices.Sort(resp.Examined)
 		// The statuses of all nodes together say more than each node knows alone.
 		resp.Findings = slices.DeleteFunc(resp.Findings, func(f *doctorv1.Finding) bool { return slices.Contains(doctor.StatusCodes(), f.GetCode()) })
-		for _, f := range facts.Judge(time.Now()) {
+		for _, f := range judged {
 			if len(req.GetChecks()) == 0 || slices.Contains(req.GetChecks(), f.GetCode()) {
 				resp.Findings = append(resp.Findings, f)
 			}

@@ -20,6 +20,7 @@ type Notices interface {
 	Share(from string, req *noticev1.ShareRequest) *noticev1.ShareResponse
 	Relay(context.Context, *noticev1.RelayRequest) *noticev1.RelayResponse
 	Silence(ctx context.Context, req *noticev1.SilenceRequest, by string) (*noticev1.SilenceResponse, error)
+	Failures() []*doctorv1.Finding
 	Silences() []*doctorv1.Silence
 	SilenceOf(*doctorv1.Finding) *doctorv1.Silence
 }

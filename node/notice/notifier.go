@@ -66,6 +66,8 @@ type Notifier struct {
 	surveying time.Time
 	missing   map[string]string
 	outlets   map[string]*outlet
+	// alone says that this node's last claim has reached no other node.
+	alone bool
 }
 
 const (

@@ -50,7 +50,7 @@ func (n *Notifier) tell(ctx context.Context, running *sync.WaitGroup) {
 	waiting := sync.OnceValue(func() func(*doctorv1.Finding, []string) int64 { return n.cluster.Waiting(ctx) })
 	outlets := map[string]*outlet{}
 	for _, ch := range noticeChannels(conf) {
-		o, items := n.outlets[ch.Name], n.log.Owed(ch.Name, now)
+		o, items := n.outlets[ch.Name], n.watch.Owed(ch.Name, now)
 		if o == nil {
 			o = &outlet{via: n.cfg.Server}
 		}
@@ -61,8 +61,13 @@ func (n *Notifier) tell(ctx context.Context, running *sync.WaitGroup) {
 		o.busy = true
 		nodes := n.sendersOf(conf, ch, o.via)
 		running.Go(func() {
-			via, outcome := n.try(ctx, ch, nodes, noticesOf(items, waiting()))
-			if n.finish(ch, o, items, via, outcome) {
+			notices := noticesOf(items, waiting())
+			via, outcome := n.try(ctx, ch, nodes, notices)
+			var sent []troubles.Item // the others stay owed
+			for _, i := range channel.Fitting(ch, conf.Organization().Name, via, notices) {
+				sent = append(sent, items[i])
+			}
+			if n.finish(ch, o, sent, via, outcome) {
 				n.spread(ctx, false) // at once, so that a successor does not repeat the message
 			}
 		})

@@ -34,11 +34,12 @@ func (n *Notifier) claim(ctx context.Context) {
 	if !asks {
 		return
 	}
-	senders, _ := n.spread(ctx, was)
+	senders, missing := n.spread(ctx, was)
 	if ctx.Err() != nil {
 		return
 	}
 	n.mu.Lock()
+	n.alone = len(missing) == len(senders)
 	n.lease.Answered(senders, time.Now())
 	n.followLease()
 	elected := !was && n.lease.Sending()
@@ -103,10 +104,13 @@ func (n *Notifier) Share(from string, req *noticev1.ShareRequest) *noticev1.Shar
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := time.Now()
+	if n.stranded() {
+		n.lease.Resign()
+	}
 	if req.GetClaim() {
 		n.lease.Heard(from, now)
-		n.followLease()
 	}
+	n.followLease()
 	resp := &noticev1.ShareResponse{Sender: n.lease.Sender(now)}
 	if req.GetLog() != nil {
 		n.log.Merge(req.GetLog(), now)
@@ -115,6 +119,26 @@ func (n *Notifier) Share(from string, req *noticev1.ShareRequest) *noticev1.Shar
 		resp.Log = n.log.Snapshot()
 	}
 	return resp
+}
+
+// stranded says that this node reaches neither a node nor a channel. A node that can still call it is the better sender.
+func (n *Notifier) stranded() bool {
+	for _, o := range n.outlets {
+		if o.failures == 0 {
+			return false
+		}
+	}
+	return n.alone && len(n.outlets) > 0
+}
+
+// Failures returns the open failures of the log, unless nobody keeps the log up to date.
+func (n *Notifier) Failures() []*doctorv1.Finding {
+	if conf := n.cfg.Directory(); len(conf.Channels()) == 0 || !takesPart(conf, n.cfg.Server) {
+		return nil
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.log.Failures()
 }
 
 // Silence sets or ends a silence, and gives it to the nodes that answer.

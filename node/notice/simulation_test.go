@@ -41,6 +41,8 @@ type world struct {
 	side    map[string]int
 	// old nodes answer doctor and nothing else, and unable nodes lack the channel's file.
 	old, unable map[string]bool
+	// walled is a node that can be called, but can open no connection.
+	walled      string
 	faults      []doctor.Finding
 	refusal     error
 	slow        time.Duration // of a survey
@@ -150,7 +152,7 @@ func (w *world) expect(within time.Duration, want ...string) {
 
 func (h *host) reach(node string) (n *Notifier, err error) {
 	h.set(func() {
-		if other := h.running[node]; other == nil || h.side[node] != h.side[h.name] || h.old[node] {
+		if other := h.running[node]; other == nil || h.side[node] != h.side[h.name] || h.old[node] || h.walled == h.name {
 			err = errors.New("no answer")
 		} else {
 			n = other.notifier
@@ -165,7 +167,7 @@ func (h *host) Survey(ctx context.Context, checks []string) ([]*doctorv1.Finding
 	var far []string
 	missing, slow := map[string]string{}, h.slow
 	for _, name := range h.names {
-		if h.side[name] != h.side[h.name] {
+		if h.side[name] != h.side[h.name] || h.walled == h.name && name != h.name {
 			far = append(far, name)
 		} else if h.running[name] != nil {
 			continue
@@ -229,6 +231,10 @@ func (h *host) Send(_ context.Context, _ directory.Channel, notices []channel.No
 	if h.attempts++; h.refusal != nil {
 		return h.refusal
 	}
+	if h.walled == h.name {
+		return errors.New("no answer")
+	}
+	notices = notices[:min(len(notices), 20)]
 	var lines []string
 	for _, n := range notices {
 		word := string(n.Result)

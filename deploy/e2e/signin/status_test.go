@@ -3,6 +3,8 @@ package signin
 import (
 	"fmt"
 	"net"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -33,11 +35,11 @@ func listenAsSystemd(t *testing.T) func() string {
 	return func() string { return last.Load().(string) }
 }
 
+// The connector has no preset and no limits.
 func TestExpiredSecretShowsInEveryStatus(t *testing.T) {
 	authority, tokens := standin.NewAuthority(t), new(standin.Tokens)
 	l := harness.Listen(t, "127.0.0.1:0")
 	tokens.Serve(t, l, authority)
-	tokens.Refuse(standin.SecretExpired)
 	t.Setenv("HTTPS_PROXY", proxyTo(t, l.Addr().String()))
 	t.Setenv("SSL_CERT_FILE", authority.File)
 	unitStatus := listenAsSystemd(t)
@@ -45,18 +47,34 @@ func TestExpiredSecretShowsInEveryStatus(t *testing.T) {
 	provider, smtp := standin.Microsoft365Submission(), harness.Listen(t, "127.0.0.1:0")
 	provider.Host, provider.Tokens = "localhost", tokens
 	provider.Serve(t, smtp, authority)
-	port, secretFile := smtp.Addr().(*net.TCPAddr).Port, harness.TempFile(t, "the old secret\n")
+	port, secretFile := smtp.Addr().(*net.TCPAddr).Port, harness.TempFile(t, standin.Secret+"\n")
+	t.Setenv("POSTROAD_TEST_NOTICE_SPEED", "5")
+	channel := &harness.Notices{}
+	receiver := httptest.NewServer(channel)
+	t.Cleanup(receiver.Close)
 	c := harness.Up(t, fmt.Sprintf(strings.ReplaceAll(organization, "[127.0.0.1]", "[localhost]"),
 		port, certificateFile, keyFile, port, secretFile)+
-		"    expires: "+time.Now().AddDate(0, 0, 10).Format(time.DateOnly)+"\n  preset: microsoft365-submission\n")
+		"    expires: "+time.Now().AddDate(0, 0, 10).Format(time.DateOnly)+
+		fmt.Sprintf("\n---\n{kind: Channel, name: hook, spec: {type: webhook, urlFile: %q}}\n", harness.TempFile(t, receiver.URL)))
 	says := func(code int, parts ...string) {
 		t.Helper()
 		harness.Eventually(t, time.Minute, func() error { return c.Ctl("status").Says(code, parts...) })
 	}
 	says(0, "All is well.", "WARN  secret-expiring  SMTPConnector/token")
 
+	tokens.Refuse(standin.SecretExpired)
 	harness.Must(t, c.Send("relay", mailbox, "held", "a scan", "known@token.test"))
-	says(1, "FAIL  provider-hold  SMTPConnector/token", "All mail is held")
-	harness.Must(t, c.Ctl("status", "-o", "json").Says(1, `"level": "bad"`, `"code": "provider-hold"`, `"messages": "1"`))
+	harness.Eventually(t, time.Minute, func() error {
+		return c.Ctl("status", "-o", "json").Says(1, `"level": "bad"`, `"code": "provider-hold"`, "All mail is held", `"messages": "1"`)
+	})
+	harness.Eventually(t, 2*time.Minute, func() error {
+		if !slices.ContainsFunc(channel.All(), func(n harness.Notice) bool {
+			return n.Code == "smart-host-login" && n.Result == "fail" && strings.Contains(n.Text, "the client secret has expired")
+		}) {
+			return fmt.Errorf("the channel has got %+v", channel.All())
+		}
+		return nil
+	})
+	says(1, "FAIL  smart-host-login  SMTPConnector/token") // status does not sign in, but knows what the notices know
 	harness.Shows(t, 2*time.Minute, unitStatus, "STATUS=FAIL provider-hold SMTPConnector/token", "the client secret has expired")
 }

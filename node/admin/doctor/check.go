@@ -57,6 +57,15 @@ func QuickCodes() (codes []string) {
 	return codes
 }
 
+// BeyondQuick returns the known failures that the quick checks cannot see, if exactly those checks are asked for.
+// That is the question of `postroadctl status`, whose answer must not contradict the notices.
+func BeyondQuick(asked []string, known []*doctorv1.Finding) []*doctorv1.Finding {
+	if !slices.Equal(asked, QuickCodes()) {
+		return nil
+	}
+	return slices.DeleteFunc(known, func(f *doctorv1.Finding) bool { return slices.Contains(asked, f.GetCode()) })
+}
+
 // Lookup returns the check with that code.
 func Lookup(code string) (Check, bool) {
 	for _, table := range [][]Check{hostChecks, clusterChecks, backupChecks, singlePointChecks, failedChecks, worldChecks, senderChecks, storeChecks, webhookChecks, channelChecks} {

@@ -160,3 +160,12 @@ func TestMayStop(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyStatusGetsTheKnownFailuresOfSlowChecks(t *testing.T) {
+	for want, asked := range map[string][]string{"FAIL ldap-auth": QuickCodes(), "": {NodeSilent}} {
+		known := Complete([]string{NodeSilent, LDAPAuth}, []Finding{{Code: NodeSilent, Result: Fail}, {Code: LDAPAuth, Result: Fail}})
+		if got := strings.TrimSpace(faultLines(BeyondQuick(asked, known))); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -24,7 +24,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 	var reasons []string
 	causes := []string{server(c.Asked), ClusterCA}
 	var hosts []string // the Servers whose hosts may have silenced a member
-	stopped := false
+	stopped, ownFault := false, false
 	for _, m := range c.Members {
 		object, fault := memberObject(m), phrase.FaultOf(m.GetError())
 		if ends := m.GetCertificateExpiresUnixMs(); ends != 0 {
@@ -44,12 +44,14 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			Text: fmt.Sprintf("The member at %s does not work: %s", m.GetAddress(), sentence(m.GetError())),
 			Cure: "The member may be running. Check its host, and the network and the firewalls on the way to it. " + ifGone}
 		// A host that is dead or cut off silences both. One that refuses the connection has a fault of etcd's own.
+		explained := m.GetRole() != ""
 		for node, members := range c.Beside {
 			// A member that answers has lost its leader, which may be on any host that is cut off.
 			if fault != phrase.FaultRefused && !fault.OfCertificate() && slices.Contains(members, m) || m.GetRole() != "" && c.Paths[node].OfNetwork() {
-				f.DependsOn, hosts = append(f.DependsOn, server(node)), append(hosts, server(node))
+				f.DependsOn, hosts, explained = append(f.DependsOn, server(node)), append(hosts, server(node)), true
 			}
 		}
+		ownFault = ownFault || !explained
 		switch {
 		case fault.OfCertificate():
 			f.Cure, f.Paste = instruction(verify.CertificateAdvice(fault)), ""
@@ -60,6 +62,9 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 	}
 	if !c.Majority {
 		const why = "etcd has no majority."
+		if ownFault { // A host that has been off for days must not hide the crash of another member.
+			hosts = nil
+		}
 		f := Finding{Code: EtcdDown, Result: Fail, Object: Etcd, DependsOn: union(causes, hosts),
 			Text: sentence(fmt.Sprintf("The node %s reaches no majority of etcd, so mail flows but nothing can be changed. %s",
 				c.Asked, strings.Join(reasons, "; "))),

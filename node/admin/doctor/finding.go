@@ -33,7 +33,8 @@ type Finding struct {
 	Text, Cure, Paste string
 	DependsOn         []string
 	// Ends is set by a warning that something expires. Notices repeat it as that time nears.
-	Ends      time.Time
+	Ends time.Time
+	// Undecided marks a check that could not be made, and a finding that stands for others which are not listed.
 	Undecided bool
 }
 

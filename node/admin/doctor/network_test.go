@@ -42,3 +42,16 @@ func TestALostMajorityIsAnEffectOfThePartition(t *testing.T) {
 		t.Errorf("want the partition as the only cause, and no member to start:\n%s", faultLines(found))
 	}
 }
+
+// Host c is off. The second member is on a host that runs, so the partition does not explain the lost majority.
+func TestALostMajorityIsACauseIfAMemberHasAFaultOfItsOwn(t *testing.T) {
+	for _, fault := range []string{"connection refused", "no answer within 2s"} {
+		members := etcdOf("udd")
+		members[1].Error, members[2].Error = fault, "no answer within 2s"
+		facts := ClusterFacts{Asked: "a", Nodes: twoNodes(), Members: members, Beside: map[string][]*directoryv1.Member{"c": members[2:]},
+			Silent: map[string]string{"c": "c:6910: no answer within 2s"}, Paths: map[string]phrase.Fault{"c": phrase.FaultSilent}}
+		if lines := faultLines(Fold(facts.Judge(time.Now()))); !strings.Contains(lines, "\nFAIL etcd-down") {
+			t.Errorf("%s: want etcd-down as a cause:\n%s", fault, lines)
+		}
+	}
+}

@@ -23,6 +23,9 @@ const (
 // mostQueues bounds the findings of one check on one node, which may have thousands of queues.
 const mostQueues = 10
 
+// OutsideQueues stands under DependsOn of each warning about other people's mail hosts. Notices tell them as one trouble.
+const OutsideQueues = "outside queues"
+
 // Queue is a queue with what the node knows of its kind.
 type Queue struct {
 	*queuev1.Queue
@@ -99,6 +102,9 @@ func stall(q Queue, f Finding, names dependencies) (Finding, bool) {
 	if v := q.GetVirtualServer(); v != "" {
 		f.DependsOn = append(f.DependsOn, "VirtualServer/"+v)
 	}
+	if q.Outside && f.Result == Warn {
+		f.DependsOn = append(f.DependsOn, OutsideQueues)
+	}
 	return f, true
 }
 
@@ -109,7 +115,7 @@ func largest(found []Finding) []Finding {
 	}
 	slices.SortStableFunc(found, func(a, b Finding) int { return cmp.Compare(b.Result, a.Result) })
 	rest := found[mostQueues:]
-	more := Finding{Code: rest[0].Code, Result: rest[0].Result, Object: "queues", DependsOn: rest[0].DependsOn,
+	more := Finding{Code: rest[0].Code, Result: rest[0].Result, Object: "queues", DependsOn: rest[0].DependsOn, Undecided: true,
 		Text: fmt.Sprintf("The same applies to %s.", syntax.Count(len(rest), "smaller queue")), Cure: "List the queues.", Paste: "postroadctl queue list"}
 	return append(found[:mostQueues], more)
 }

@@ -113,7 +113,8 @@ func Shortened(found []Finding) (kept []Finding) {
 			continue
 		}
 		if objects[k] = append(objects[k], f.Object); len(objects[k]) == 1 {
-			summary[k], kept = len(kept), append(kept, Finding{Code: f.Code, Result: f.Result, Object: "others", DependsOn: f.DependsOn})
+			summary[k], kept = len(kept), append(kept, Finding{Code: f.Code, Result: f.Result, Object: "others", DependsOn: f.DependsOn,
+				Undecided: f.Undecided || f.Result >= Warn})
 		}
 	}
 	for k, i := range summary {

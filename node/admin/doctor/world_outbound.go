@@ -42,7 +42,7 @@ func JudgeOutboundPort(node string, exits []string, connected bool, failed []Fai
 	case connected && len(hosts) < deadHosts:
 		return nil
 	case len(hosts) == 0:
-		return []Finding{Skipped(OutboundPort, "The node has not tried to reach an MX host lately, and the check calls no stranger.")}
+		return []Finding{Undecided(OutboundPort, "The node has not tried to reach an MX host lately, and the check calls no stranger.")}
 	}
 	slices.Sort(domains)
 	text := fmt.Sprintf("The MX hosts of %s accept no connection (%s: %s), and no other MX host has accepted one since.",
@@ -107,8 +107,23 @@ func JudgeNextHops(hops []NextHop) (found []Finding) {
 			f.Cure = cmp.Or(instruction(cure), f.Cure)
 			found = append(found, f.forEach(h.Objects)...)
 		}
+		found = append(found, h.untried()...)
 	}
 	return Shortened(found)
+}
+
+// untried marks the phases of the session that no smart host has reached.
+func (h NextHop) untried() (found []Finding) {
+	phases := []string{SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin}
+	for _, code := range slices.Backward(phases) {
+		if slices.ContainsFunc(h.Hosts, func(a HostAnswer) bool { return a.Code == code || !slices.Contains(phases, a.Code) }) {
+			break
+		}
+		for _, object := range h.Objects {
+			found = append(found, Finding{Code: code, Result: Skip, Object: object, Undecided: true, Text: "The session with the smart host ends before this step."})
+		}
+	}
+	return found
 }
 
 func (h NextHop) finding(code, reasons string, othersWork bool) Finding {

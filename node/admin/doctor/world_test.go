@@ -30,7 +30,8 @@ func TestOutboundPortNeedsEvidence(t *testing.T) {
 			at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i % c.hosts)}), 25)
 			failed = append(failed, FailedDial{fmt.Sprint(i, ".example"), at, "i/o timeout", now.Add(-c.age)})
 		}
-		if got := Complete([]string{OutboundPort}, JudgeOutboundPort("mail", []string{"SMTPConnector/out"}, c.connected, failed, now))[0]; got.GetResult().String() != c.want {
+		if got := Complete([]string{OutboundPort}, JudgeOutboundPort("mail", []string{"SMTPConnector/out"}, c.connected, failed, now))[0]; got.GetResult().String() != c.want ||
+			got.GetUndecided() != (c.want == "RESULT_SKIP") {
 			t.Errorf("%s: got %v, want %s", c.name, got, c.want)
 		}
 	}

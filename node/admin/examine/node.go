@@ -3,6 +3,7 @@ package examine
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/operator"
@@ -23,6 +24,8 @@ type Node struct {
 
 	smartHostLogins logins[[]doctor.HostAnswer]
 	sourceLogins    logins[doctor.SourceAnswer]
+	// refusedUsers holds the set of addresses that the mailbox store has refused in the last run.
+	refusedUsers atomic.Value
 }
 
 // Examine runs the node's checks with these codes, or all of them if there is no code.

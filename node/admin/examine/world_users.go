@@ -15,6 +15,8 @@ const (
 	// mostUsers and usersFor bound one run, since each question costs the mailbox store a lookup.
 	mostUsers = 1000
 	usersFor  = 4 * time.Second
+	// mostAskedAgain leaves most of a run to new mailboxes.
+	mostAskedAgain = 100
 )
 
 // storeUsers asks the node's mailbox store for the mailboxes that have their home here.
@@ -37,14 +39,29 @@ func (w *world) storeUsers(ctx context.Context) []doctor.Finding {
 			s.Refused = append(s.Refused, doctor.RefusedUser{Address: users[i].String(), Reply: o.Text, Permanent: o.Result == mail.Failed})
 		}
 	}
-	return doctor.JudgeStoreUsers(s)
+	if total > 0 && s.Unasked == total {
+		return undecided(codes, "The mailbox store has not answered.")
+	}
+	found, again := doctor.JudgeStoreUsers(s), map[string]bool{}
+	for _, u := range s.Refused[:min(len(s.Refused), mostAskedAgain)] { // in the order of the findings
+		again[u.Address] = true
+	}
+	w.refusedUsers.Store(again)
+	return found
 }
 
 // someUsers draws mailboxes at random, so that repeated runs reach those for which one run has no time.
+// The mailboxes that were refused last time come first, or their findings would come and go by chance.
 func (w *world) someUsers() (users []mail.Address, total int, err error) {
+	refused, _ := w.refusedUsers.Load().(map[string]bool)
+	var again []mail.Address
 	err = w.Stages.Catalog.EachMailbox(w.self.Name, func(r *directoryv1.Recipient) {
 		a := primaryAddress(r)
 		if a.IsZero() || r.GetMailbox().GetForwardTo() != "" && !r.GetMailbox().GetDeliverAndForward() {
+			return
+		}
+		if refused[a.String()] {
+			again = append(again, a)
 			return
 		}
 		total++
@@ -56,7 +73,7 @@ func (w *world) someUsers() (users []mail.Address, total int, err error) {
 			users[i] = a
 		}
 	})
-	return users, total, err
+	return append(again, users[:min(len(users), mostUsers-len(again))]...), total + len(again), err
 }
 
 // primaryAddress is the address that delivery names, with its capitals. It is zero if there is none.

@@ -5,6 +5,10 @@ import (
 	"encoding/json"
 	"regexp"
 	"strings"
+	"time"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // The limits on a request's body, in bytes.
@@ -19,15 +23,23 @@ const (
 
 type object = map[string]any
 
-// fit leaves out the last notices until the body is within the limit.
-func fit(m message, limit int, format func(message) []byte) []byte {
-	for {
-		body := format(m)
-		if len(body) <= limit || len(m.Notices) == 1 {
-			return body
-		}
+// Fitting returns the indexes of the notices that are in the message which a server sends to a channel.
+func Fitting(ch directory.Channel, organization, server string, notices []Notice) []int {
+	m := newMessage(organization, server, time.Time{}, notices).fitted(ch.Spec.GetType())
+	return ranked(notices)[:len(m.Notices)]
+}
+
+// fitted leaves out the last notices until the body is within the limit of the service.
+func (m message) fitted(service directoryv1.ChannelType) message {
+	tooLong := map[directoryv1.ChannelType]func() bool{
+		directoryv1.ChannelType_CHANNEL_TYPE_SLACK: func() bool { return len(slack(m)) > maxSlack },
+		directoryv1.ChannelType_CHANNEL_TYPE_TEAMS: func() bool { return len(teams(m)) > maxTeams },
+		directoryv1.ChannelType_CHANNEL_TYPE_NTFY:  func() bool { return len(ntfy(m)) > maxNtfy },
+	}[service]
+	for tooLong != nil && len(m.Notices) > 1 && tooLong() {
 		m = m.first(len(m.Notices) - 1)
 	}
+	return m
 }
 
 func encode(v any) []byte {

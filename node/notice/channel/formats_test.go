@@ -78,7 +78,7 @@ func FuzzStrangersStayText(f *testing.F) {
 		n := Notice{Code: "smart-host", Object: reply, Result: Fail, Text: reply, Cure: reply, Paste: reply, Nodes: []string{reply}, Affected: 1 << 62, Since: time.Unix(1, 0)}
 		m := newMessage("example", "paris-1", time.Unix(2, 0), slices.Repeat([]Notice{n}, 1+int(more%64)))
 
-		found := decoded(t, fit(m, maxSlack, slack), maxSlack)
+		found := decoded(t, slack(m.fitted(directoryv1.ChannelType_CHANNEL_TYPE_SLACK)), maxSlack)
 		if len(found) != 2 || len(found[""]) != 1 || strings.ContainsAny(found[""][0], "<>") || len(found["plain_text"]) > 50 {
 			t.Errorf("Slack gets text that it parses, or too many blocks: %.300q", found)
 		}
@@ -87,13 +87,13 @@ func FuzzStrangersStayText(f *testing.F) {
 				checkText(t, text, 150) // a header
 			}
 		}
-		if found = decoded(t, fit(m, maxTeams, teams), maxTeams); len(found) != 1 || len(found["TextRun"]) == 0 {
+		if found = decoded(t, teams(m.fitted(directoryv1.ChannelType_CHANNEL_TYPE_TEAMS)), maxTeams); len(found) != 1 || len(found["TextRun"]) == 0 {
 			t.Errorf("Teams gets text that it parses: %.300q", found)
 		}
 		for _, text := range found["TextRun"] {
 			checkText(t, text, maxTeams)
 		}
-		body := fit(m, maxNtfy, ntfy)
+		body := ntfy(m.fitted(directoryv1.ChannelType_CHANNEL_TYPE_NTFY))
 		title, err := new(mime.WordDecoder).DecodeHeader(ntfyHeader(m).Get("X-Title"))
 		if len(body) > 4096 || !utf8.Valid(body) || err != nil || strings.ContainsFunc(title, unicode.IsControl) {
 			t.Errorf("ntfy gets %d bytes under the title %q, %v", len(body), title, err)
@@ -135,7 +135,7 @@ func TestTheMostSeriousNoticesAreKept(t *testing.T) {
 	notices := slices.Repeat([]Notice{{Code: "spf", Result: Fail, Ended: true, Text: strings.Repeat("x", 900)}}, 40)
 	notices = append(notices, Notice{Code: "drained", Result: Warn}, Notice{Code: "disk-full", Result: Fail, Affected: 12, Cure: "Free space.", Paste: "df -h"})
 	m := newMessage("example", "paris-1", time.Now(), notices)
-	text := string(fit(m, maxNtfy, ntfy))
+	text := string(ntfy(m.fitted(directoryv1.ChannelType_CHANNEL_TYPE_NTFY)))
 	shown := strings.Count(text, "RESOLVED spf")
 	if !strings.HasPrefix(text, "FAIL disk-full\n") || !strings.Contains(text, "Messages affected: 12\nCure: Free space.\ndf -h\n\nWARN drained") ||
 		shown == 0 || !strings.Contains(text, fmt.Sprint(40-shown, " more did not fit")) {
@@ -160,5 +160,20 @@ func TestTheManualShowsTheWebhooksJSON(t *testing.T) {
 	}
 	if got := bytes.TrimSpace(encode(newMessage(m.Organization, m.Server, m.Time, m.Notices))); !bytes.Equal(got, want.Bytes()) {
 		t.Errorf("got  %s\nwant %s", got, &want)
+	}
+}
+
+func TestFittingNamesTheNoticesOfTheMessage(t *testing.T) {
+	var notices []Notice
+	for i := range 12 {
+		notices = append(notices, Notice{Code: "milter", Object: "mx-" + string(rune('a'+i)), Result: Fail, Ended: i%2 == 0, Text: strings.Repeat("x", 800)})
+	}
+	ch := directory.Channel{Spec: &directoryv1.Channel{Type: directoryv1.ChannelType_CHANNEL_TYPE_NTFY}}
+	body := string(ntfy(newMessage("example", "a", time.Now(), notices).fitted(ch.Spec.GetType())))
+	fitting := Fitting(ch, "example", "a", notices)
+	for i, n := range notices {
+		if slices.Contains(fitting, i) != strings.Contains(body, n.heading()) || len(fitting) == len(notices) {
+			t.Fatalf("%v are said to be in:\n%s", fitting, body)
+		}
 	}
 }

@@ -56,15 +56,23 @@ const maxNotices = 20
 // newMessage puts the most serious notices first, so that they are the last to be left out.
 func newMessage(organization, server string, now time.Time, notices []Notice) message {
 	m := message{Organization: organization, Server: server, Time: now.UTC().Truncate(time.Second)}
-	for _, n := range notices {
-		m.Notices = append(m.Notices, n.bounded())
+	for _, i := range ranked(notices) {
+		m.Notices = append(m.Notices, notices[i].bounded())
 	}
-	slices.SortStableFunc(m.Notices, func(a, b Notice) int { return cmp.Compare(a.rank(), b.rank()) })
 	m.Title = "Postroad " + line(organization, 60) + ": " + m.Notices[0].heading()
 	if len(notices) > 1 {
 		m.Title += fmt.Sprintf(", and %d more", len(notices)-1)
 	}
 	return m.first(maxNotices)
+}
+
+// ranked returns the indexes of the notices, the most serious first.
+func ranked(notices []Notice) (order []int) {
+	for i := range notices {
+		order = append(order, i)
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(notices[a].rank(), notices[b].rank()) })
+	return order
 }
 
 // first returns the message with at most n of its notices.

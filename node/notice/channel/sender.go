@@ -60,7 +60,7 @@ func (s *Sender) Send(ctx context.Context, ch directory.Channel, notices []Notic
 	if err := s.Check(ch); err != nil || len(notices) == 0 {
 		return err
 	}
-	m := newMessage(s.cfg.Directory().Organization().Name, s.cfg.Server, time.Now(), notices)
+	m := newMessage(s.cfg.Directory().Organization().Name, s.cfg.Server, time.Now(), notices).fitted(ch.Spec.GetType())
 	if ch.Spec.GetType() != directoryv1.ChannelType_CHANNEL_TYPE_MAIL {
 		return s.remember(ctx, ch, s.send(ctx, ch, m))
 	}
@@ -116,13 +116,13 @@ func (s *Sender) send(ctx context.Context, ch directory.Channel, m message) erro
 	asJSON := http.Header{"Content-Type": {"application/json"}}
 	switch ch.Spec.GetType() {
 	case directoryv1.ChannelType_CHANNEL_TYPE_SLACK:
-		return s.post(ctx, ch, asJSON, fit(m, maxSlack, slack))
+		return s.post(ctx, ch, asJSON, slack(m))
 	case directoryv1.ChannelType_CHANNEL_TYPE_TEAMS:
-		return s.post(ctx, ch, asJSON, fit(m, maxTeams, teams))
+		return s.post(ctx, ch, asJSON, teams(m))
 	case directoryv1.ChannelType_CHANNEL_TYPE_WEBHOOK:
 		return s.post(ctx, ch, asJSON, encode(m))
 	case directoryv1.ChannelType_CHANNEL_TYPE_NTFY:
-		return s.post(ctx, ch, ntfyHeader(m), fit(m, maxNtfy, ntfy))
+		return s.post(ctx, ch, ntfyHeader(m), ntfy(m))
 	}
 	return &post.Error{Text: "this node cannot send notices to a channel of the type " + directory.ChannelTypeName(ch.Spec), Cure: "upgrade the node"}
 }

@@ -24,8 +24,9 @@ const (
 	day = 24 * time.Hour
 	// keepEnded is how long an ended trouble overrules the old log of a node that returns.
 	keepEnded = 7 * day
-	// maxTroubles bounds the log. Warnings may fill only half of it.
+	// maxTroubles bounds the log, and maxOfNode the part that one node can take. Warnings may fill only half of each.
 	maxTroubles = 4000
+	maxOfNode   = 400
 
 	remindOfFailure = day
 	remindOfWarning = 30 * day
@@ -82,14 +83,26 @@ func (l *Log) Digest() []byte {
 	return h.Sum(nil)
 }
 
-// Well says that no failure is open on a node or on the cluster as a whole, unless it is silenced.
+// Well says that no failure is open on a node or on the cluster as a whole, and that a channel has heard of
+// each failure of the other nodes. Silenced failures do not count.
 func (l *Log) Well(node string, now time.Time) bool {
 	for _, t := range l.troubles {
-		if f := t.GetFinding(); isOpen(t) && f.GetResult() == doctor.Fail && cmp.Or(nodeOf(f), node) == node && l.SilenceOf(f, now) == nil {
+		f, heard := t.GetFinding(), cmp.Or(slices.Collect(maps.Values(t.GetTold()))...) != 0
+		if isOpen(t) && f.GetResult() == doctor.Fail && (cmp.Or(nodeOf(f), node) == node || !heard) && l.SilenceOf(f, now) == nil {
 			return false
 		}
 	}
 	return true
+}
+
+// Failures returns the findings of the failures that are open.
+func (l *Log) Failures() (all []*doctorv1.Finding) {
+	for _, t := range l.troubles {
+		if isOpen(t) && t.GetFinding().GetResult() == doctor.Fail {
+			all = append(all, proto.CloneOf(t.GetFinding()))
+		}
+	}
+	return all
 }
 
 // Item is one cause, on all the nodes that have it.
@@ -103,12 +116,17 @@ type Item struct {
 }
 
 // Owed returns what a channel has yet to hear, as one message.
-func (l *Log) Owed(channel string, now time.Time) (items []Item) {
+func (w *Watch) Owed(channel string, now time.Time) (items []Item) {
+	l := w.log
 	for _, key := range slices.Sorted(maps.Keys(l.troubles)) {
 		t := l.troubles[key]
 		f, since := t.GetFinding(), time.UnixMilli(t.GetSinceUnixMs())
 		told, heard := t.GetTold()[channel]
 		if isOpen(t) && (l.SilenceOf(f, now) != nil || told != 0 && !reminderDue(f, time.UnixMilli(told), now)) || !isOpen(t) && !heard {
+			continue
+		}
+		// A node that was away for longer than keepEnded brings back troubles whose ends are forgotten.
+		if isOpen(t) && w.seen[key] == nil && (told != 0 || now.Sub(since) > keepEnded) {
 			continue
 		}
 		i := slices.IndexFunc(items, func(it Item) bool {

@@ -28,7 +28,7 @@ func TestRemindersOfWarnings(t *testing.T) {
 		var days []int
 		for now := epoch; now.Before(epoch.Add(32 * day)); now = now.Add(time.Hour) {
 			watch.Observe(Survey{Checks: checks, Findings: found}, []string{"chat"}, now)
-			if items := log.Owed("chat", now); len(items) == 1 {
+			if items := watch.Owed("chat", now); len(items) == 1 {
 				days = append(days, int(now.Sub(epoch)/day))
 				log.Told("chat", items, now)
 			}

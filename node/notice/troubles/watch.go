@@ -1,9 +1,11 @@
 package troubles
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -100,6 +102,9 @@ func (w *Watch) Observe(s Survey, channels []string, now time.Time) {
 func (w *Watch) follow(cause *doctorv1.Finding, effects []*doctorv1.Finding, before map[string]*sighting, now time.Time) {
 	causes, began := w.sight(cause, before, now), now
 	var known, affects []string
+	if slices.Contains(cause.GetDependsOn(), doctor.OutsideQueues) {
+		affects = []string{cause.GetObject()} // its messages are counted by this name
+	}
 	for key, s := range causes {
 		if isOpen(w.log.troubles[key]) || w.log.SilenceOf(s.finding, now) != nil {
 			known = append(known, key)
@@ -134,6 +139,9 @@ func (w *Watch) sight(f *doctorv1.Finding, before map[string]*sighting, now time
 	for i := range max(len(f.GetNodes()), 1) {
 		one := proto.CloneOf(f)
 		one.Nodes, one.DependsOn = slices.Clone(f.GetNodes()[i:min(i+1, len(f.GetNodes()))]), nil
+		if slices.Contains(f.GetDependsOn(), doctor.OutsideQueues) && w.log.SilenceOf(one, now) == nil { // some domain is always away
+			one.Object, one.Text = doctor.OutsideQueues, f.GetObject()+": "+f.GetText()
+		}
 		key := keyOf(one, one.GetResult())
 		if w.seen[key] != nil { // the same check has found several things about the object
 			continue
@@ -150,6 +158,12 @@ func (w *Watch) sight(f *doctorv1.Finding, before map[string]*sighting, now time
 // keyOf has the result, so a warning that becomes a failure is a new trouble.
 func keyOf(f *doctorv1.Finding, result doctor.Result) string {
 	return fmt.Sprintf("%d %s %q %s", result, f.GetCode(), f.GetObject(), nodeOf(f))
+}
+
+// worseOf returns the key of the failure that a warning can become.
+func worseOf(f *doctorv1.Finding) string {
+	code := cmp.Or(map[string]string{doctor.CertExpiring: doctor.CertExpired, doctor.SecretExpiring: doctor.SecretExpired}[f.GetCode()], f.GetCode())
+	return keyOf(&doctorv1.Finding{Code: code, Object: f.GetObject(), Nodes: f.GetNodes()}, doctor.Fail)
 }
 
 func (w *Watch) lingers(s *sighting, now time.Time) bool {
@@ -172,6 +186,10 @@ func (w *Watch) ripe(s *sighting, now time.Time) bool {
 }
 
 func (w *Watch) open(channels []string, now time.Time) {
+	ofNode := map[string]int{}
+	for _, t := range w.log.troubles {
+		ofNode[nodeOf(t.GetFinding())]++
+	}
 	for _, key := range slices.Sorted(maps.Keys(w.seen)) {
 		s, t := w.seen[key], w.log.troubles[key]
 		failure := s.finding.GetResult() == doctor.Fail
@@ -179,8 +197,13 @@ func (w *Watch) open(channels []string, now time.Time) {
 			t.Finding, t.Affects = s.finding, s.affects // for the next reminder; other nodes need not hear of each new number
 			continue
 		}
-		if n := len(w.log.troubles); !w.ripe(s, now) || !w.ran[s.finding.GetCode()].Equal(now) || t == nil && (n >= maxTroubles || !failure && n >= maxTroubles/2) {
+		full := func(n, most int) bool { return t == nil && (n >= most || !failure && n >= most/2) }
+		node := nodeOf(s.finding)
+		if !w.ripe(s, now) || !w.ran[s.finding.GetCode()].Equal(now) || full(len(w.log.troubles), maxTroubles) || full(ofNode[node], maxOfNode) {
 			continue
+		}
+		if t == nil {
+			ofNode[node]++
 		}
 		next := &noticev1.Trouble{Version: t.GetVersion(), Finding: s.finding, Affects: s.affects, SinceUnixMs: s.since.UnixMilli(), Told: t.GetTold()}
 		if t != nil && age(t.GetOverUnixMs(), now) < w.speed.Of(relapseWithin) {
@@ -206,7 +229,7 @@ func (w *Watch) end(survey Survey, now time.Time) {
 	for key, t := range w.log.troubles {
 		f := t.GetFinding()
 		switch {
-		case !isOpen(t), w.seen[key] != nil, w.seen[keyOf(f, doctor.Fail)] != nil, lingering[key], survey.undecided(f):
+		case !isOpen(t), w.seen[key] != nil, w.seen[worseOf(f)] != nil, lingering[key], survey.undecided(f):
 			delete(w.gone, key)
 		case !w.ran[f.GetCode()].Equal(now):
 		case w.gone[key].IsZero():
@@ -224,6 +247,17 @@ func (s Survey) undecided(fault *doctorv1.Finding) bool {
 	node := nodeOf(fault)
 	_, missing := s.Missing[node]
 	return missing || slices.ContainsFunc(s.Findings, func(f *doctorv1.Finding) bool {
-		return f.GetUndecided() && f.GetCode() == fault.GetCode() && (node == "" || len(f.GetNodes()) == 0 || slices.Contains(f.GetNodes(), node))
+		return f.GetUndecided() && f.GetCode() == fault.GetCode() && (node == "" || len(f.GetNodes()) == 0 || slices.Contains(f.GetNodes(), node)) && hides(f, fault)
 	})
+}
+
+// hides says whether a fault may be behind an undecided finding of its check.
+func hides(undecided, fault *doctorv1.Finding) bool {
+	object := undecided.GetObject()
+	if undecided.GetResult() == doctor.Skip {
+		// The smart host of one connector says nothing about that of another.
+		ofOneExit := strings.HasPrefix(fault.GetCode(), doctor.SmartHost) && strings.Contains(object, "/")
+		return !ofOneExit || object == fault.GetObject()
+	}
+	return object == "" || undecided.GetResult() >= fault.GetResult() // the rest of a list has nothing more serious than itself
 }
