@@ -157,8 +157,12 @@ func (h History) Conflicts(ch Change, seen int64) (conflicts []*directoryv1.Conf
 		conflicts = append(conflicts, &directoryv1.Conflict{Field: field, Action: action, Who: e.Who, Time: e.Time, How: e.How})
 	}
 	for _, e := range slices.Backward(h.Edits) {
-		if ch.Before == nil && e.Scope == scopeDeleted || ch.After == nil && e.Scope == scopeCreated && e.Revision > seen {
-			add("", map[bool]string{true: "deleted", false: "created"}[ch.Before == nil], e)
+		switch {
+		case ch.Before == nil && e.Scope == scopeDeleted:
+			add("", "deleted", e)
+			return conflicts
+		case ch.After == nil && e.Scope == scopeCreated && e.Revision > seen:
+			add("", "created", e)
 			return conflicts
 		}
 	}

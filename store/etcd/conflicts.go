@@ -3,6 +3,7 @@ package etcd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -63,61 +64,71 @@ func (d *Directory) checkMounted(ctx context.Context, p *plan) error {
 }
 
 // findConflicts notes what the changes of an apply take back, and returns that as warnings or as an error.
-func (d *Directory) findConflicts(ctx context.Context, p *plan, ask *directoryv1.ApplyRequest, want []*directoryv1.Object) (warnings []directory.Problem, err error) {
-	if err := d.readHistories(ctx, p, false); err != nil {
+func (d *Directory) findConflicts(ctx context.Context, p *plan, ask *directoryv1.ApplyRequest, want []*directoryv1.Object) ([]directory.Problem, error) {
+	c := conflictCheck{ask: ask, protected: directory.ProtectsChanges(p.config)}
+	switch err := d.checkMounted(ctx, p); {
+	case err != nil && !errors.Is(err, directory.ErrMounted):
+		return nil, err
+	case err == nil || isMounted(ask) || ask.GetDetach():
+	case ask.GetDryRun() && ask.GetOverwrite(): // diff shows what another file would change
+		c.warnings = []directory.Problem{{Rule: err.Error()}}
+	default:
 		return nil, err
 	}
-	if !isMounted(ask) && !ask.GetDetach() {
-		if err := d.checkMounted(ctx, p); err != nil && ask.GetDryRun() && ask.GetOverwrite() { // as diff asks
-			warnings = append(warnings, directory.Problem{Rule: err.Error()})
-		} else if err != nil {
-			return nil, err
-		}
-	}
-	protected, refuse := directory.ProtectsChanges(p.config), false
-	var outdated error
 	for i, ch := range p.changes {
-		file := p.file(i)
-		if file == nil || ch.Before == ch.After || ch.Before == nil && len(ask.GetFiles()) == 0 && ask.GetFilesId() == "" {
-			continue // the last case may be a new object from an older console
+		// An older console creates objects with a request that looks like one from standard input.
+		if p.file(i) == nil || ch.Before == ch.After || ch.Before == nil && len(ask.GetFiles()) == 0 && ask.GetFilesId() == "" {
+			continue
 		}
 		if err := d.catchUp(ctx, p, ch); err != nil {
 			return nil, err
-		}
-		h := p.history(ch)
-		if isMounted(ask) {
-			var kept []directory.Problem
-			ch, kept = h.KeepEmergencies(ch)
-			warnings = append(warnings, kept...)
 		}
 		var read int64
 		if i < len(want) {
 			read = want[i].GetMetadata().GetRevision()
 		}
-		has := ch.Before.GetMetadata().GetRevision()
-		seen, isOutdated := h.seen(file, read, has, ask.GetSeenRevision()), read != 0 && read != has
-		if ch.Conflicts = h.Conflicts(ch, seen); file.GetFile().GetName() == directory.Piped && !isOutdated {
-			// A script may pipe the same document again and again. Its own changes are no reason to refuse it.
-			if others := h.Conflicts(ch, max(seen, h.SeenByPipe())); len(others) == 0 {
-				warnings = append(warnings, lostEntries(ch)...)
-				ch.Conflicts = nil
-			}
-		}
-		if isOutdated && ch.Before != ch.After && (seen < h.Since || seen == 0 && has == 0 || read > has && has > seen) && len(ch.Conflicts) == 0 {
-			outdated = cmp.Or(outdated, fmt.Errorf("%s: %w (revision %d was read, %d is current), or use --overwrite",
-				ch.Key(), directory.ErrConflict, read, has))
-		}
-		refuse = refuse || len(ch.Conflicts) > 0 && (protected || isOutdated)
-		p.changes[i] = ch
+		p.changes[i] = c.check(ch, p.history(ch), p.file(i), read)
 	}
-	switch taken := directory.TakenBack(p.changes); {
+	taken := directory.TakenBack(p.changes)
+	switch {
 	case ask.GetOverwrite() || isMounted(ask):
-		return append(warnings, taken...), nil
-	case refuse:
+	case c.refuse:
 		return nil, directory.ConflictError(taken)
-	default:
-		return append(warnings, taken...), outdated
+	case c.unknown != nil:
+		return nil, c.unknown
 	}
+	return append(c.warnings, taken...), nil
+}
+
+// conflictCheck gathers the verdicts on the objects of one apply.
+type conflictCheck struct {
+	ask       *directoryv1.ApplyRequest
+	protected bool
+
+	warnings []directory.Problem
+	refuse   bool  // a conflict is more than a warning
+	unknown  error // a file has an outdated revision, and nobody knows what has changed since
+}
+
+// check returns a change with its conflicts. read is the revision in the file.
+func (c *conflictCheck) check(ch directory.Change, h *history, file *directoryv1.AppliedFile, read int64) directory.Change {
+	if isMounted(c.ask) {
+		var kept []directory.Problem
+		ch, kept = h.KeepEmergencies(ch)
+		c.warnings = append(c.warnings, kept...)
+	}
+	has := ch.Before.GetMetadata().GetRevision()
+	seen, outdated := h.seen(file, read, has, c.ask.GetSeenRevision()), read != 0 && read != has
+	ch.Conflicts = h.Conflicts(ch, seen)
+	// A script may pipe the same document again and again. Its own changes are no reason to refuse it.
+	if file.GetFile().GetName() == directory.Piped && !outdated && len(h.Conflicts(ch, max(seen, h.SeenByPipe()))) == 0 {
+		c.warnings, ch.Conflicts = append(c.warnings, lostEntries(ch)...), nil
+	}
+	c.refuse = c.refuse || len(ch.Conflicts) > 0 && (c.protected || outdated)
+	if outdated && (seen == 0 || seen < h.Since) && c.unknown == nil {
+		c.unknown = fmt.Errorf("%s: %w (revision %d was read, %d is current), or use --overwrite", ch.Key(), directory.ErrConflict, read, has)
+	}
+	return ch
 }
 
 // seen is the revision up to which a file knows an object: by having been applied, by the revision

@@ -147,6 +147,10 @@ func TestLaterChanges(t *testing.T) {
 			s.refuses(named("a"), revision+relayWith(scanner)[1:], addedBy)
 			s.applies(named("a"), revision+relayWith(office, printer)[1:])
 		},
+		"a revision that is older than all that is known": func(s story) {
+			s.refuses(named("a"), "{revision: 1, "+relayWith(scanner)[1:], "revision 1 was read")
+			s.refuses(named("a"), "{revision: 9999, "+relayWith(scanner)[1:], "revision 9999 was read")
+		},
 		"checkouts": func(s story) {
 			s.applies(commit("one", 1, false), relayWith(office))
 			s.applies(commit("two", 2, false), relayWith(office, printer))

@@ -220,9 +220,7 @@ func (p *plan) needsHistory(ch directory.Change, file *directoryv1.AppliedFile, 
 	switch {
 	case ch.Before == ch.After && file == nil:
 		return author.Apply.GetDetach()
-	case file.GetFile().GetMounted():
-		return true
-	case p.histories[p.keys.History(ch.Key())].exists():
+	case file.GetFile().GetMounted(), p.histories[p.keys.History(ch.Key())].exists():
 		return true
 	case p.isBulk() && ch.Key().Kind == directory.KindRecipient:
 		return file != nil && ch.Action == directoryv1.Action_ACTION_CHANGED

@@ -26,7 +26,7 @@ func TestFileDoesNotUndoThePrinter(t *testing.T) {
 		t.Helper()
 		harness.Must(t, h.run("sudo postroadctl "+line).Says(code, texts...))
 	}
-	const conflict = "VirtualServer/mx: relay.networks[192.0.2.7]: was added by ada at 2"
+	const conflict = "VirtualServer/mx: relay.networks[192.0.2.7]: was added by uid 0 at 2"
 	exported := h.run("sudo postroadctl get VirtualServer mx -o yaml").OK(t).Stdout
 	h.write("/exported.yaml", exported)
 	h.write("/mx.yaml", regexp.MustCompile(`(?m)^revision: .*\n`).ReplaceAllString(exported, ""))
