@@ -181,7 +181,7 @@ nightly-certificates:
 nightly-faults:
 	$(LONG) ./store/spool -run EveryOperation -args -each
 nightly-compose: image
-	$(LONG) ./deploy/e2e/setup -run 'TestCompose|TestGitPage' -image $(IMAGE)
+	$(LONG) ./deploy/e2e/setup -run 'TestContainer|TestCompose|TestGitPage' -image $(IMAGE)
 
 FUZZTIME ?= 20s
 fuzz: ## every fuzz target for FUZZTIME each

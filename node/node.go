@@ -100,6 +100,8 @@ type Node struct {
 	top *top.Counter
 	// copies count for back pressure, which is measured before they are there.
 	copies atomic.Pointer[secondcopy.Runner]
+	// spool is nil until the boot has opened it.
+	spool atomic.Pointer[spool.Spool]
 
 	mu    sync.Mutex
 	boot  []BootEvent

@@ -3,12 +3,14 @@ package node
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/cluster/reach"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/track"
@@ -26,6 +28,7 @@ func (n *Node) openSpool(p *parts, o *observatory) (*spool.Spool, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.spool.Store(s)
 	p.add("spool", func() { n.closed("spool", s.Close()) })
 	p.run("spool", func(ctx context.Context) error {
 		select {
@@ -68,7 +71,7 @@ func (n *Node) openTracking(p *parts, o *observatory, c *catalog.Catalog) (*trac
 
 // openHosts keeps the addresses of etcd and of all other servers known, for times without DNS.
 func (n *Node) openHosts(p *parts, c *catalog.Catalog) {
-	n.hosts = reach.Open(reach.Config{Folder: n.cfg.Data, Logger: n.log.Named("hosts")})
+	n.hosts = reach.Open(reach.Config{Folder: n.cfg.Data, Own: os.Getenv(container.OwnNameVariable), Logger: n.log.Named("hosts")})
 	p.add("hosts", n.hosts.Close)
 	p.add("names of hosts", c.Subscribe(func(conf *directory.Configuration) {
 		var addresses []string

@@ -17,6 +17,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/store/directory/document"
 	"github.com/postroad/postroad/store/safefile"
@@ -40,6 +41,9 @@ type File struct {
 func Path() (string, error) {
 	if path := os.Getenv("POSTROAD_CONFIG"); path != "" {
 		return path, nil
+	}
+	if container.Inside() { // the user has no home folder there
+		return filepath.Join(container.Current().Etc, "contexts.yaml"), nil
 	}
 	folder, err := os.UserConfigDir()
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"github.com/postroad/postroad/cmd/postroad/setup"
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/view"
@@ -43,6 +45,9 @@ The exit code is 1 if a check fails. Warnings do not change it.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if format != "text" && format != "json" {
 				return fmt.Errorf("--output %q: must be text or json", format)
+			}
+			if !cmd.Flags().Changed("config") {
+				path = setup.RunningNodeConfig(container.Current().Etc)
 			}
 			as, err := nodeUser(name, path)
 			if err != nil {

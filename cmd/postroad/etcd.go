@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/postroad/postroad/cmd/postroad/systemd"
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/journald"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/cluster/member"
@@ -184,7 +185,7 @@ func reachMembers(ctx context.Context, c *member.Config) (stop func()) {
 	if len(named) == 0 {
 		return func() {}
 	}
-	hosts := reach.Open(reach.Config{Folder: c.Dir, Logger: c.Logger.Named("hosts")})
+	hosts := reach.Open(reach.Config{Folder: c.Dir, Own: os.Getenv(container.OwnNameVariable), Logger: c.Logger.Named("hosts")})
 	hosts.Want(named)
 	c.PeersChanged = hosts.Want
 	net.DefaultResolver = hosts.Resolver()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/buildinfo"
 	"github.com/postroad/postroad/cmd/postroad/systemd"
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node"
 )
 
@@ -77,6 +78,9 @@ func runNode(ctx context.Context, c node.Config, path string, manager *systemd.M
 	n, err := node.New(c, deps)
 	if err != nil {
 		return err
+	}
+	if container.Inside() {
+		defer tellOfSpool(ctx, os.Stdout, n, c.Data)()
 	}
 	go manager.Live(ctx)
 	return n.Run(onHangup(ctx, func() { n.Reload(node.LoadConfig(path)) }))

@@ -17,6 +17,7 @@ import (
 
 func initCommand() *cobra.Command {
 	var a setup.Answers
+	var file string
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Set this host up as the first host of a new organisation",
@@ -38,20 +39,26 @@ At a terminal, the command asks its questions, unless --domain, --hostname and -
 given. It overwrites nothing. After a failure, run it again, and it continues where it stopped.
 
 Without systemd, as in a container, add --foreground. The command then runs etcd and the node until
-SIGTERM or SIGINT. The same command starts them again later.`,
+SIGTERM or SIGINT. The same command starts them again later.
+
+Each flag can also come from the environment, such as --relay-networks from POSTROAD_RELAY_NETWORKS.`,
 		Example: `  postroad init
   postroad init --domain example.com --hostname mail.example.com --admin ada
   postroad init --domain example.com --hostname mail.example.com --admin ada --channel slack --channel-url-file slack.url
   postroad init --domain example.com --hostname relay.example.com --admin ada \
       --type relay --smart-host smtp.example.net --relay-networks 10.1.0.0/16`,
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
+		PreRunE: flagsFromEnvironment,
 	}
 	host := hostFlags(cmd)
 	cmd.RunE = func(*cobra.Command, []string) error {
 		ctx, h := host()
+		h.File = file
 		return setup.Init(ctx, h, a)
 	}
 	f := cmd.Flags()
+	f.StringVar(&file, "file", "", "with --foreground, apply this file at each start and when it changes, or none to end that "+
+		"(default in a container: /etc/postroad/organization.yaml, if it is mounted)")
 	f.StringVar(&a.Domain, "domain", "", "your mail domain")
 	f.StringVar(&a.Hostname, "hostname", "", "full name of this host in DNS (default: the system's host name, in your mail domain if it has no dot)")
 	f.StringVar(&a.Address, "address", "", "IP address at which other nodes reach this host; needed only if its name does not resolve yet")
@@ -87,8 +94,11 @@ It ends with "postroadctl doctor", whose findings do not change the exit code.
 After a failure, run the command again with the same token, and it continues where it stopped.
 
 Without systemd, as in a container, add --foreground. The command then runs the services until
-SIGTERM or SIGINT. The same command starts them again later, with or without the used token.`,
-		Args: cobra.MaximumNArgs(1),
+SIGTERM or SIGINT. The same command starts them again later, with or without the used token.
+
+Each flag can also come from the environment, such as --token-file from POSTROAD_TOKEN_FILE.`,
+		Args:    cobra.MaximumNArgs(1),
+		PreRunE: flagsFromEnvironment,
 	}
 	host := hostFlags(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/cmd/endpoints"
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -28,9 +29,7 @@ import (
 )
 
 const (
-	defaultSocket = "/run/postroad/admin.sock"
-	configFolder  = "/etc/postroad"
-	answerWithin  = time.Second // how long dial waits for a node before it tries the next
+	answerWithin = time.Second // how long dial waits for a node before it tries the next
 )
 
 // dialer finds a node, and opens the connection to it with the user's certificate.
@@ -74,10 +73,11 @@ func (d *dialer) dial(ctx context.Context, warn func([]string)) (*grpc.ClientCon
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	if conn := answering(ctx, defaultSocket); conn != nil {
-		return d.signed(ctx, conn, "unix:"+defaultSocket)
+	host := container.Current()
+	if conn := answering(ctx, host.Socket); conn != nil {
+		return d.signed(ctx, conn, "unix:"+host.Socket)
 	}
-	return nil, d.noService(defaultSocket, configFolder, knock(defaultSocket))
+	return nil, d.noService(host.Socket, host.Etc, knock(host.Socket))
 }
 
 // knock connects to a socket only to learn why that fails, which gRPC's errors give as text only.

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -157,7 +158,7 @@ on that host, at a terminal. It shows the key, and deletes the file when you con
 			return os.Remove(file)
 		}),
 	}
-	cmd.Flags().StringVar(&file, "key-file", "/etc/postroad/"+recovery.KeyFile, "file in which init has left the key")
+	cmd.Flags().StringVar(&file, "key-file", container.Current().Etc+"/"+recovery.KeyFile, "file in which init has left the key")
 	return cmd
 }
 

@@ -10,12 +10,13 @@ COPY --chown=6910:6910 empty /etc/postroad
 COPY --chown=6910:6910 empty /var/lib/postroad
 COPY --chown=6910:6910 empty /var/lib/postroad-etcd
 COPY --chown=6910:6910 empty /run/postroad
-# The user has no home folder, and `postroad init` must keep the administrator's context in a volume.
-ENV POSTROAD_CONFIG=/etc/postroad/contexts.yaml
+# There is no systemd and no home folder here, and the data folder may be the only volume.
+ENV POSTROAD_CONTAINER=true POSTROAD_FOREGROUND=true
 # A number, so that it needs no /etc/passwd; the data folder belongs to it.
 USER 6910:6910
 # SMTP, submission, link state, etcd, admin API, metrics.
 EXPOSE 25 587 691 2379 2380 6910 9691
+HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["/usr/bin/postroad", "health"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/usr/bin/postroad"]
 CMD ["node", "--config", "/etc/postroad/node.yaml"]

@@ -15,11 +15,6 @@ x-host: &host
   # A node finishes its transfers within 90 seconds.
   stop_grace_period: 100s
   sysctls: {net.ipv4.ip_unprivileged_port_start: 25}
-  tmpfs: ["/run/postroad:uid=6910,gid=6910,mode=700"]
-  healthcheck:
-    test: [CMD, postroadctl, doctor, --one, --check, data-folder]
-    interval: 5s
-    start_period: 2m
 
 # The administrator's commands use the context that `init` has left on the first host.
 x-administrator: &administrator
@@ -29,47 +24,48 @@ x-administrator: &administrator
 services:
   paris-1:
     <<: *host
-    command: init --foreground --domain example.test --hostname paris-1.example.test --group paris --admin ada
+    command: init
+    environment:
+      POSTROAD_DOMAIN: example.test
+      POSTROAD_HOSTNAME: paris-1.example.test
+      POSTROAD_GROUP: paris
+      POSTROAD_ADMIN: ada
     networks: {default: {aliases: [paris-1.example.test]}}
     ports: ["127.0.0.1:2525:25"]
-    volumes: ["paris-etc:/etc/postroad", "paris-data:/var/lib/postroad", "paris-etcd:/var/lib/postroad-etcd"]
+    volumes: ["./paris:/etc/postroad:ro", "paris:/var/lib/postroad"]
 
   # With a token file that exists, `node add` does nothing, so a later `up` changes nothing.
   add-berlin-1:
     <<: *administrator
     command: node add berlin-1 --group berlin --connect paris --etcd --token-file /run/postroad/token
-    volumes: ["paris-etc:/etc/postroad:ro", "berlin-token:/run/postroad"]
+    volumes: ["paris:/var/lib/postroad:ro", "berlin-token:/run/postroad"]
     depends_on: {paris-1: {condition: service_healthy}}
 
   berlin-1:
     <<: *host
-    command: join --foreground --token-file /token/token
+    command: join
+    environment: {POSTROAD_TOKEN_FILE: /token/token}
     networks: {default: {aliases: [berlin-1.example.test]}}
-    volumes: ["berlin-etc:/etc/postroad", "berlin-data:/var/lib/postroad", "berlin-etcd:/var/lib/postroad-etcd", "berlin-token:/token:ro"]
+    volumes: ["berlin:/var/lib/postroad", "berlin-token:/token:ro"]
     depends_on: {add-berlin-1: {condition: service_completed_successfully}}
 
   add-oslo-1:
     <<: *administrator
     command: node add oslo-1 --group oslo --connect berlin --etcd --token-file /run/postroad/token
-    volumes: ["paris-etc:/etc/postroad:ro", "oslo-token:/run/postroad"]
+    volumes: ["paris:/var/lib/postroad:ro", "oslo-token:/run/postroad"]
     depends_on: {add-berlin-1: {condition: service_completed_successfully}}
 
   oslo-1:
     <<: *host
-    command: join --foreground --token-file /token/token
+    command: join
+    environment: {POSTROAD_TOKEN_FILE: /token/token}
     networks: {default: {aliases: [oslo-1.example.test]}}
-    volumes: ["oslo-etc:/etc/postroad", "oslo-data:/var/lib/postroad", "oslo-etcd:/var/lib/postroad-etcd", "oslo-token:/token:ro"]
+    volumes: ["oslo:/var/lib/postroad", "oslo-token:/token:ro"]
     depends_on: {add-oslo-1: {condition: service_completed_successfully}}
 
 volumes:
-  paris-etc:
-  paris-data:
-  paris-etcd:
-  berlin-etc:
-  berlin-data:
-  berlin-etcd:
+  paris:
+  berlin:
   berlin-token:
-  oslo-etc:
-  oslo-data:
-  oslo-etcd:
+  oslo:
   oslo-token:

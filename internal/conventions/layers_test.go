@@ -45,7 +45,7 @@ var layers = [][]string{
 	{"store/"},
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
-	{"internal/syntax", "internal/journald", "internal/pace", "internal/phrase", "proto/", "deploy/scenarios"},
+	{"internal/syntax", "internal/container", "internal/journald", "internal/pace", "internal/phrase", "proto/", "deploy/scenarios"},
 }
 
 // rules is the whole import graph. A new edge needs a new entry here, and a reason in the commit.
@@ -144,7 +144,7 @@ var rules = []rule{
 	{pkg: "node/admin/client", imports: []string{"node/cluster/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "internal/syntax"}},
 	{pkg: "node/admin/console", imports: []string{"filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/doctor", imports: []string{"node/admin/verify", "node/mail", "proto/", "store/directory", "internal/syntax"}, not: impure},
-	{pkg: "node/admin/examine", imports: []string{"filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
+	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/draw", imports: []string{"proto/", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/operator", imports: []string{"filter", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/verify", imports: []string{"node/border/mtasts", "node/cluster/topo", "node/mail", "proto/", "routing", "internal/syntax"}, not: impure},
@@ -154,7 +154,7 @@ var rules = []rule{
 	{pkg: "node/pipeline", imports: []string{"filter", "linkstate", "node/border/", "node/categorize", "node/cluster/", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},
-	{pkg: "node", imports: []string{"internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
+	{pkg: "node", imports: []string{"internal/container", "internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 
 	// store keeps mail and the configuration.
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory", "store/safefile"}},
@@ -186,6 +186,7 @@ var rules = []rule{
 	{pkg: "filter", imports: []string{"internal/syntax"}, not: impure},
 	{pkg: "internal/syntax", not: impure},
 	{pkg: "internal/pace"},
+	{pkg: "internal/container"},
 	{pkg: "internal/journald"},
 	{pkg: "proto/", imports: []string{"proto/"}},
 
@@ -193,10 +194,10 @@ var rules = []rule{
 	// `postroad sendmail` work without a node.
 	{pkg: "cmd/backupfile", imports: []string{"node/cluster/recovery", "proto/", "store/directory/document", "store/textfile"}},
 	{pkg: "cmd/buildinfo"},
-	{pkg: "cmd/contexts", imports: []string{"node/cluster/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/cluster/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
-	{pkg: "cmd/postroad/", imports: []string{"internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/border/post", "node/cluster/changes", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
-	{pkg: "cmd/postroadctl/", imports: []string{"cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/border/post", "node/cluster/changes", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroadctl/", imports: []string{"internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests
 	// import the packages that those pages describe. The harness reads an organisation's file to make it strict.

@@ -319,6 +319,11 @@ func (s *Spool) Control() ([]byte, error) {
 	return bytes.Clone(v), nil
 }
 
+// Count returns Messages and Counted of [Stats]. It also works after Close.
+func (s *Spool) Count() (messages int64, counted bool) {
+	return max(0, s.counts.messages.Load()), s.counts.complete.Load()
+}
+
 func (s *Spool) Stats() Stats {
 	return Stats{
 		Messages: max(0, s.counts.messages.Load()),

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/postroad/postroad/cmd/postroad/supervise"
+	"github.com/postroad/postroad/internal/container"
 )
 
 // These values are those of the units.
@@ -35,7 +36,7 @@ type children struct {
 }
 
 func (c *children) start(_ context.Context, name string) error {
-	args := []string{"node", "--config", c.host.etc("node.yaml")}
+	var args []string
 	if name == etcdService {
 		flags, err := c.host.etcdFlags()
 		if err != nil {
@@ -46,6 +47,7 @@ func (c *children) start(_ context.Context, name string) error {
 		}
 		f := c.host.identity("etcd")
 		args = append([]string{"etcd", "--data", c.host.etcdData(), "--ca", f.CA, "--cert", f.Cert, "--key", f.Key}, flags...)
+		args = append(args, c.host.mountedEtcdFlags()...)
 	}
 	child := &supervise.Child{
 		Name: name, Delay: restartAfter, StopWithin: stopWithin,
@@ -77,9 +79,15 @@ func (c *children) start(_ context.Context, name string) error {
 
 func (c *children) command(name string, args []string) *exec.Cmd {
 	h := c.host
+	if name == nodeService {
+		args = []string{"node", "--config", h.prepareNodeConfig()}
+	}
 	cmd := exec.Command(h.executable, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", h.Log, h.Log
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "NOTIFY_SOCKET=") })
+	if h.ownName != "" {
+		cmd.Env = append(cmd.Env, container.OwnNameVariable+"="+h.ownName)
+	}
 	switch {
 	case name == nodeService && h.uid != os.Geteuid():
 		as := &syscall.Credential{Uid: uint32(h.uid), Gid: uint32(h.gid)}

@@ -14,7 +14,13 @@ import (
 // writeNodeConfig writes node.yaml, unless the host has one of its own.
 func (h *Host) writeNodeConfig(organization, server string, endpoints []string) error {
 	if h.lacksNodeConfig() {
-		return h.write("node.yaml", fmt.Appendf(nil, `# What this node must know before it can read the configuration from etcd. A change needs a restart.
+		return h.write("node.yaml", h.nodeConfig(organization, server, endpoints))
+	}
+	return nil
+}
+
+func (h *Host) nodeConfig(organization, server string, endpoints []string) []byte {
+	return fmt.Appendf(nil, `# What this node must know before it can read the configuration from etcd. A change needs a restart.
 # /usr/share/doc/postroad/reference/node-yaml.md describes all fields.
 name: %s
 organization: %s
@@ -29,9 +35,7 @@ etcd:
   endpoints: ["%s"]
 #metrics: 127.0.0.1:9691
 #log: {level: info, format: json}
-`, yamlText(server), yamlText(organization), h.data(), h.socket(), strings.Join(endpoints, `", "`)))
-	}
-	return nil
+`, yamlText(server), yamlText(organization), h.data(), h.socket(), strings.Join(endpoints, `", "`))
 }
 
 // etcdVariable holds the flags that the unit passes to `postroad etcd`.
@@ -61,8 +65,10 @@ func etcdEnvironment(flags []string) []byte {
 }
 
 // etcdFlags reads etcd.env, so that an edit has the same effect with and without systemd.
-func (h *Host) etcdFlags() (flags []string, err error) {
-	f, err := os.Open(h.etc("etcd.env"))
+func (h *Host) etcdFlags() ([]string, error) { return readEtcdFlags(h.etc("etcd.env")) }
+
+func readEtcdFlags(path string) (flags []string, err error) {
+	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}

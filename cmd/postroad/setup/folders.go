@@ -82,6 +82,9 @@ func (h *Host) takeVolumes(path string) error {
 }
 
 func (h *Host) notOurs(err error) error {
+	if h.inImage {
+		return fmt.Errorf("%w; mount a volume at %s that the user %d can write to", err, h.data(), h.uid)
+	}
 	return fmt.Errorf("%w; run this command as root, or give the folder to the user %d", err, h.uid)
 }
 

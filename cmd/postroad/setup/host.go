@@ -1,15 +1,18 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/store/safefile"
 )
@@ -21,6 +24,8 @@ const serviceUser = "postroad"
 type Host struct {
 	// Foreground runs the services as child processes until the context ends.
 	Foreground bool
+	// File is the organisation file that init follows in the foreground. It may be empty or NoFile.
+	File string
 	// Terminal is where questions are answered; nil if nobody can be asked.
 	Terminal io.Reader
 	// Out gets the progress and the results. Log gets the logs of the child processes.
@@ -37,15 +42,26 @@ type Host struct {
 	uid, gid int
 	// member runs the member of etcd. It is the node's user on a host that has no other.
 	member owner
+
+	// inImage says that the host is a container of our image. layout is zero on other hosts.
+	inImage bool
+	layout  container.Layout
+	// ownName is the host name for which the services use the loopback address, or empty.
+	ownName string
+
+	mu        sync.Mutex
+	unapplied []container.Unapplied
 }
 
-// The paths are those of the package's units.
+// paths are those of the package's units, except in a container with one volume.
+func (h *Host) paths() container.Layout { return cmp.Or(h.layout, container.Packaged()) }
+
 func (h *Host) etc(name ...string) string {
-	return filepath.Join(append([]string{h.root, "/etc/postroad"}, name...)...)
+	return filepath.Join(append([]string{h.root, h.paths().Etc}, name...)...)
 }
-func (h *Host) data() string     { return h.root + "/var/lib/postroad" }
-func (h *Host) etcdData() string { return h.root + "/var/lib/postroad-etcd" }
-func (h *Host) socket() string   { return h.root + "/run/postroad/admin.sock" }
+func (h *Host) data() string     { return h.root + container.Data }
+func (h *Host) etcdData() string { return h.root + h.paths().Etcd }
+func (h *Host) socket() string   { return h.root + h.paths().Socket }
 func (h *Host) ctl() string      { return filepath.Join(filepath.Dir(h.executable), "postroadctl") }
 
 // identity names the files of "node" or "etcd".
@@ -62,6 +78,9 @@ func (h *Host) open() (release func(), err error) {
 	}
 	if !exists(h.ctl()) {
 		return nil, fmt.Errorf("%s is missing; install postroadctl in the same folder as postroad", h.ctl())
+	}
+	if h.inImage = container.Inside(); h.inImage {
+		h.layout = h.chooseLayout(container.ReadMounts())
 	}
 	h.uid, h.gid = os.Geteuid(), os.Getegid()
 	node, noUser := lookupOwner(serviceUser)
@@ -92,6 +111,10 @@ func (h *Host) open() (release func(), err error) {
 	if err := unix.Flock(int(folder.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		folder.Close()
 		return nil, fmt.Errorf("%s is locked: another 'postroad init', 'postroad join' or 'postroad recover' runs on this host; stop it first", h.etc())
+	}
+	if err := h.forgetReports(); err != nil {
+		folder.Close()
+		return nil, err
 	}
 	return func() { folder.Close() }, nil
 }

@@ -21,7 +21,6 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
-	"github.com/postroad/postroad/store/etcd"
 	"github.com/postroad/postroad/store/safefile"
 )
 
@@ -36,15 +35,21 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 	}
 	defer release()
 	p, err := h.readProgress()
+	if err == nil {
+		err = h.chooseFile(p)
+	}
 	switch {
 	case err != nil:
 		return err
 	case p.Init == nil && p.Server != "":
 		return fmt.Errorf("this host has joined the organisation %s as %s; 'postroad join' starts it. %s", p.Organization, p.Server, h.anew())
+	case p.Init != nil && h.inImage:
+		a = h.takeFlags(a, *p.Init)
 	case p.Init != nil:
 		if err := a.agrees(*p.Init); err != nil {
 			return fmt.Errorf("%w. %s", err, h.anew())
 		}
+		a = *p.Init
 	default:
 		if err := h.plan(ctx, &a); err != nil {
 			return err
@@ -62,11 +67,20 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 			return err
 		}
 	}
-	return h.run(ctx, func(ctx context.Context, s services) error {
+	if h.inImage && a.Address == "" {
+		h.ownName = a.Hostname
+	}
+	return h.run(ctx, func(ctx context.Context, s services) (err error) {
 		if p.Done {
-			return h.resume(ctx, s)
+			err = h.resume(ctx, s)
+		} else {
+			err = h.found(ctx, s, p)
 		}
-		return h.found(ctx, s, p)
+		if err == nil {
+			p.Done = true
+			h.stay(ctx, s, p, a)
+		}
+		return err
 	})
 }
 
@@ -79,18 +93,10 @@ func (h *Host) plan(ctx context.Context, a *Answers) error {
 	if err := h.complete(ctx, a); err != nil {
 		return err
 	}
-	text, err := a.organization(h.etc(organizationFile))
-	if err != nil {
+	if _, err := h.firstObjects(*a); err != nil {
 		return err
 	}
-	objs, err := document.DecodeYAML(bytes.NewReader(text), organizationFile)
-	if err != nil {
-		return err
-	}
-	if err := directory.Invalid(directory.Validate(objs)); err != nil {
-		return err
-	}
-	return errors.Join(a.checkNames(ctx), a.checkACMEPort(), checkContexts())
+	return errors.Join(a.checkNames(ctx, h.inImage), a.checkACMEPort(), checkContexts())
 }
 
 // found takes the steps of a first run, or those that an earlier run has left.
@@ -142,7 +148,7 @@ func (h *Host) found(ctx context.Context, s services, p progress) error {
 	if err := h.writeProgress(p); err != nil {
 		return err
 	}
-	if a.AwaitsProvider() {
+	if a.AwaitsProvider() && !h.follows() {
 		// Doctor would only repeat that the connector is disabled.
 		h.warnOfOtherMTA(ctx)
 		h.say("\nThe host is set up. Mail waits in its queue until you have applied the connector to your provider.")
@@ -167,7 +173,9 @@ func (h *Host) advise(ctx context.Context, a Answers) error {
 		return err
 	}
 	h.say("\nWhat to do next:")
-	if a.AwaitsProvider() {
+	if a.AwaitsProvider() && h.follows() {
+		h.say("- Put the SMTPConnector internet for your provider into %s, unless it is there. Mail waits without it.", h.File)
+	} else if a.AwaitsProvider() {
 		h.say("- Replace the disabled SMTPConnector internet with one for your provider, and run 'postroadctl "+
 			"doctor'.\n  Your routing group is %s, and this server is %s.", a.Group, a.Server)
 	} else {
@@ -186,8 +194,12 @@ func (h *Host) advise(ctx context.Context, a Answers) error {
 		h.say("- The public certificate arrives when %s is in DNS and the authority can reach port 80. 'postroadctl doctor' shows the state of the order.",
 			a.Hostname)
 	}
-	h.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", h.etc("ca"))
-	h.say("- To change a setting, run 'postroadctl edit KIND NAME'. %s only records the first configuration.", h.etc(organizationFile))
+	if h.follows() { // the CA stays, because it renews the certificate that applies the file
+		h.say("- To change a setting, edit %s.", h.File)
+	} else {
+		h.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", h.etc("ca"))
+		h.say("- To change a setting, run 'postroadctl edit KIND NAME'. %s only records the first configuration.", h.etc(organizationFile))
+	}
 	h.say("- To add a host, run 'postroadctl node add NAME --group GROUP'.")
 	h.tryChannel(ctx, a)
 	return nil
@@ -291,9 +303,21 @@ func (h *Host) configure(a Answers) error {
 	return h.writeNodeConfig(a.Organization, a.Server, []string{"https://" + a.At(portEtcd)})
 }
 
+// objectsToLoad prefers the written organisation file to the answers, because it may have been corrected after a failure.
+func (h *Host) objectsToLoad(a Answers) ([]*directoryv1.Object, error) {
+	if h.follows() {
+		return h.firstObjects(a)
+	}
+	objs, _, err := document.DecodeFiles([]string{h.etc(organizationFile)}, nil)
+	if err != nil {
+		return nil, err
+	}
+	return a.withPlaceholder(objs)
+}
+
 // load writes the trust record and the organisation file into etcd, unless etcd has an organisation.
 func (h *Host) load(ctx context.Context, s services, a Answers, admin contexts.Context, record trust.Record) error {
-	objs, _, err := document.DecodeFiles([]string{h.etc(organizationFile)}, nil)
+	objs, err := h.objectsToLoad(a)
 	if err != nil {
 		return err
 	}
@@ -307,22 +331,8 @@ func (h *Host) load(ctx context.Context, s services, a Answers, admin contexts.C
 			Spec:     &directoryv1.Object_Account{Account: &directoryv1.Account{Password: strings.TrimSpace(string(password))}},
 		})
 	}
-	if a.AwaitsProvider() {
-		// Without a connector, mail would go straight to the MX hosts. A disabled one makes it wait.
-		connector, err := document.DecodeYAML(strings.NewReader(fmt.Sprintf(
-			`{kind: SMTPConnector, name: internet, spec: {routingGroup: %q, localBridgeheads: [%q], addressSpaces: ["SMTP:*"], disabled: true}}`,
-			a.Group, a.Server)), "postroad init")
-		if err != nil {
-			return err
-		}
-		objs = append(objs, connector...)
-	}
-	id, err := admin.Identity()
-	if err != nil {
-		return err
-	}
 	ctx = context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: a.Admin, Command: "postroad init"})
-	d, err := etcd.Open(ctx, etcd.Config{Endpoints: []string{"https://" + a.At(portEtcd)}, TLS: id.EtcdTLS(), Organization: a.Organization})
+	d, err := h.connect(ctx, a, admin)
 	if err != nil {
 		return err
 	}

@@ -93,7 +93,7 @@ func ownAddress() string {
 }
 
 // checkNames refuses names that do not resolve, and an address that is not this host's.
-func (a Answers) checkNames(ctx context.Context) error {
+func (a Answers) checkNames(ctx context.Context, inImage bool) error {
 	if a.Address != "" {
 		// etcd listens on this very address.
 		l, err := net.Listen("tcp", net.JoinHostPort(a.Address, "0"))
@@ -102,18 +102,29 @@ func (a Answers) checkNames(ctx context.Context) error {
 				"behind NAT, give the host's inside address, or put %s into DNS and leave the flag out", a.Address, a.Hostname)
 		}
 		_ = l.Close()
-	} else if found, err := lookup(ctx, a.Hostname); err != nil {
-		return fmt.Errorf(
-			"--hostname %s: the name does not resolve (%w); correct it, add it to DNS or /etc/hosts, or give the host's IP address with --address",
-			a.Hostname, err)
-	} else if !leadsHere(ctx, found) {
-		return fmt.Errorf("--hostname %s: the name leads to %s, and this host does not reach itself there; correct the name, "+
-			"add the line '127.0.1.1 %[1]s' to /etc/hosts, or give the host's IP address with --address", a.Hostname, found[0])
+	} else if !inImage { // a container reaches itself without DNS
+		if err := a.checkLeadsHere(ctx); err != nil {
+			return err
+		}
 	}
 	if host, _, ok := splitSmartHost(a.SmartHost); ok {
 		if err := resolves(ctx, host); err != nil {
 			return fmt.Errorf("--smart-host %s: the name does not resolve (%w); correct it, or give an IP address", host, err)
 		}
+	}
+	return nil
+}
+
+func (a Answers) checkLeadsHere(ctx context.Context) error {
+	found, err := lookup(ctx, a.Hostname)
+	if err != nil {
+		return fmt.Errorf(
+			"--hostname %s: the name does not resolve (%w); correct it, add it to DNS or /etc/hosts, or give the host's IP address with --address",
+			a.Hostname, err)
+	}
+	if !leadsHere(ctx, found) {
+		return fmt.Errorf("--hostname %s: the name leads to %s, and this host does not reach itself there; correct the name, "+
+			"add the line '127.0.1.1 %[1]s' to /etc/hosts, or give the host's IP address with --address", a.Hostname, found[0])
 	}
 	return nil
 }

@@ -11,10 +11,11 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/store/safefile"
 )
 
-const progressFile = "setup.json"
+const progressFile = container.SetupFile
 
 // progress is what a run was asked for, and how far it has got.
 type progress struct {
@@ -23,6 +24,8 @@ type progress struct {
 	Server       string `json:"server,omitempty"`
 	// Init is set on the first host.
 	Init *Answers `json:"init,omitempty"`
+	// File is the organisation file that the first host follows.
+	File string `json:"file,omitempty"`
 	// Token is a hash, by which a later run recognises the token that was used.
 	Token string `json:"token,omitempty"`
 	// Recovering is set while `postroad recover` builds a new etcd here, and Address is its --address.

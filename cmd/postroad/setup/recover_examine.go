@@ -88,7 +88,7 @@ func (r *rescue) takePlace(ctx context.Context) error {
 		return nil
 	}
 	if r.Address != "" {
-		if err := (Answers{Address: r.Address, Hostname: s.Spec.GetFqdn()}).checkNames(ctx); err != nil {
+		if err := (Answers{Address: r.Address, Hostname: s.Spec.GetFqdn()}).checkNames(ctx, false); err != nil {
 			return err
 		}
 		return r.readdress()

@@ -10,7 +10,6 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trust"
-	"github.com/postroad/postroad/store/etcd"
 	"github.com/postroad/postroad/store/safefile"
 )
 
@@ -28,11 +27,7 @@ func (h *Host) startBackups(ctx context.Context, a Answers, ca *trust.Authority,
 	if err != nil {
 		return err
 	}
-	id, err := admin.Identity()
-	if err != nil {
-		return err
-	}
-	d, err := etcd.Open(ctx, etcd.Config{Endpoints: []string{"https://" + a.At(portEtcd)}, TLS: id.EtcdTLS(), Organization: a.Organization})
+	d, err := h.connect(ctx, a, admin)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ func (h *Host) checkRemains(p progress) error {
 			return err
 		}
 	}
-	c, err := node.LoadConfig(h.etc("node.yaml"))
+	c, err := node.LoadConfig(h.prepareNodeConfig())
 	if err != nil {
 		return fmt.Errorf("%w\nCorrect that file, or move it away and run the command again", err)
 	}

@@ -79,7 +79,7 @@ func await(ctx context.Context, try func(context.Context) error) error {
 
 // awaitNode waits until the node accepts mail.
 func (h *Host) awaitNode(ctx context.Context, s services) error {
-	c, err := node.LoadConfig(h.etc("node.yaml"))
+	c, err := node.LoadConfig(RunningNodeConfig(h.etc()))
 	if err != nil || c.Metrics == "off" {
 		return err
 	}

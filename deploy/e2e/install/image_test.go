@@ -32,7 +32,7 @@ func readImage(t *testing.T, path string) image {
 	for line := range strings.Lines(string(b)) {
 		word, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		switch word {
-		case "", "#", "ENV", "EXPOSE", "STOPSIGNAL":
+		case "", "#", "ENV", "EXPOSE", "HEALTHCHECK", "STOPSIGNAL":
 		case "FROM":
 			if rest != "scratch" {
 				t.Errorf("FROM %s: the image is the binary alone", rest)

@@ -56,6 +56,8 @@ func TestCompose(t *testing.T) {
 			return nil
 		})
 		compose("exec -T paris-1 postroadctl probe --wait 2m").OK(t)
+		harness.Shows(t, 2*time.Minute, func() string { return compose("logs paris-1").Stdout }, "Applied /etc/postroad/organization.yaml")
+		compose("exec -T paris-1 postroadctl get Recipient grace").OK(t)
 		return compose("exec -T paris-1 postroadctl directory log").OK(t).Stdout
 	}
 	before := up()

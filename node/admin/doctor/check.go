@@ -42,7 +42,8 @@ type Check struct {
 
 // Checks returns the table, ordered by area. Within an area, causes stand before their effects.
 func Checks() []Check {
-	all := slices.Concat(hostChecks, clusterChecks, backupChecks, singlePointChecks, failedChecks, worldChecks, senderChecks, storeChecks, webhookChecks, channelChecks)
+	all := slices.Concat(hostChecks, containerChecks, clusterChecks, backupChecks, singlePointChecks,
+		failedChecks, worldChecks, senderChecks, storeChecks, webhookChecks, channelChecks)
 	slices.SortStableFunc(all, func(a, b Check) int { return cmp.Compare(a.Area, b.Area) })
 	return all
 }
@@ -68,7 +69,8 @@ func BeyondQuick(asked []string, known []*doctorv1.Finding) []*doctorv1.Finding 
 
 // Lookup returns the check with that code.
 func Lookup(code string) (Check, bool) {
-	for _, table := range [][]Check{hostChecks, clusterChecks, backupChecks, singlePointChecks, failedChecks, worldChecks, senderChecks, storeChecks, webhookChecks, channelChecks} {
+	for _, table := range [][]Check{hostChecks, containerChecks, clusterChecks, backupChecks, singlePointChecks,
+		failedChecks, worldChecks, senderChecks, storeChecks, webhookChecks, channelChecks} {
 		if i := slices.IndexFunc(table, func(c Check) bool { return c.Code == code }); i >= 0 {
 			return table[i], true
 		}

@@ -46,6 +46,8 @@ type Host struct {
 func (h Host) Exams(conf *directory.Configuration) []Exam {
 	return []Exam{
 		{[]string{doctor.DataFolder}, h.folders},
+		{[]string{doctor.ConfigNotApplied}, h.unapplied},
+		{[]string{doctor.SpoolNotPersistent}, h.spoolVolume},
 		{[]string{doctor.RecoveryKeyOnHost}, h.recoveryKey},
 		{[]string{doctor.EtcdKeyShared}, h.memberKey},
 		{[]string{doctor.OtherMTA}, otherMTAs},

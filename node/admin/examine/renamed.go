@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"slices"
 	"sync"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -26,6 +28,9 @@ func (n *Node) names(ctx context.Context) []doctor.Finding {
 		lookups.Go(func() {
 			defer func() { <-slots }()
 			host, _, _ := net.SplitHostPort(directory.AdminAddress(s.Spec))
+			if len(servers) == 1 && host == os.Getenv(container.OwnNameVariable) {
+				return // a container reaches itself without DNS, and no other host looks for it
+			}
 			_, err := net.DefaultResolver.LookupHost(ctx, host)
 			if failure, ok := errors.AsType[*net.DNSError](err); ok && !failure.IsTimeout && ctx.Err() == nil {
 				found[i] = doctor.Unresolved(s.Name, host)

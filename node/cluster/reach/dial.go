@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,6 +23,8 @@ const fileName = "addresses.json"
 type Config struct {
 	// Folder gets the file with the last known addresses, once there are any.
 	Folder string
+	// Own is a name that leads to the loopback address, whatever DNS says. It may be empty.
+	Own    string
 	Logger *zap.Logger // nil logs nothing
 }
 
@@ -53,6 +56,14 @@ func open(c Config, lookUp func(context.Context, string, string) ([]netip.Addr, 
 	d := &Dialer{
 		file: filepath.Join(c.Folder, fileName), log: cmp.Or(c.Logger, zap.NewNop()), lookUp: lookUp, connect: connect,
 		wake: make(chan struct{}, 1), hosts: make(map[string]*host),
+	}
+	if c.Own != "" {
+		d.lookUp = func(ctx context.Context, network, name string) ([]netip.Addr, error) {
+			if strings.EqualFold(name, c.Own) {
+				return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}, nil
+			}
+			return lookUp(ctx, network, name)
+		}
 	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.load()

@@ -303,3 +303,16 @@ func notFound(err error) bool {
 	e, ok := errors.AsType[*net.DNSError](err)
 	return ok && e.IsNotFound
 }
+
+func TestOwnNameNeedsNoDNS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		d := open(Config{Folder: n.folder, Own: "Own.test"}, n.lookUp, connect)
+		defer d.Close()
+		for name, want := range map[string]string{"own.test": "[127.0.0.1]", "a.test": "[192.0.2.1]"} {
+			if got, doubt := d.addresses(t.Context(), name); fmt.Sprint(got) != want || doubt != nil {
+				t.Errorf("%s: got %v and %v, want %s", name, got, doubt, want)
+			}
+		}
+	})
+}

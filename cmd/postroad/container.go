@@ -1,0 +1,99 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/postroad/postroad/cmd/postroad/setup"
+	"github.com/postroad/postroad/cmd/postroad/supervise"
+	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/node"
+)
+
+func healthCommand() *cobra.Command {
+	var path string
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Say whether the node on this host accepts mail",
+		Long: `Say whether the node on this host has started and accepts mail. The exit code is 0 if it does, and 1
+if it does not. This is the health check of the container image.
+
+The findings of "postroadctl doctor" do not count, because a restart would not cure them.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("config") {
+				path = setup.RunningNodeConfig(container.Current().Etc)
+			}
+			if err := checkHealth(cmd.Context(), path); err != nil {
+				return fmt.Errorf("the node does not accept mail: %w", err)
+			}
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), "The node accepts mail.")
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&path, "config", packagedConfig, "the node's configuration file")
+	return cmd
+}
+
+func checkHealth(ctx context.Context, path string) error {
+	c, err := node.LoadConfig(path)
+	if err != nil {
+		return err
+	}
+	if c.Metrics != "off" {
+		return supervise.Ready(ctx, c.Metrics)
+	}
+	// The node opens its socket just before its SMTP ports.
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", c.AdminSocket)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+// flagsFromEnvironment gives each flag that the command line lacks the value of its variable, such as
+// POSTROAD_RELAY_NETWORKS for --relay-networks. An empty variable counts as none.
+func flagsFromEnvironment(cmd *cobra.Command, _ []string) (err error) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		name := "POSTROAD_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
+		if value := strings.TrimSpace(os.Getenv(name)); value != "" && !f.Changed && err == nil {
+			if err = cmd.Flags().Set(f.Name, value); err != nil {
+				err = fmt.Errorf("%s: %w", name, err)
+			}
+		}
+	})
+	return err
+}
+
+// tellOfSpool warns of a spool that goes with its container, and says how much mail waits when ctx ends
+// and again at stopped. Docker may kill the node in between.
+func tellOfSpool(ctx context.Context, out io.Writer, n *node.Node, data string) (stopped func()) {
+	if where := container.ReadMounts().Transient(filepath.Join(data, "spool")); where != "" {
+		fmt.Fprintf(out, "\nWARNING: THE SPOOL IS %s. Waiting mail is lost when this container is removed or replaced.\n"+
+			"WARNING: Mount a named volume, as in -v postroad:%s\n\n", strings.ToUpper(where), data)
+	}
+	tell := func(state string) {
+		if waiting, known := n.Waiting(); known {
+			fmt.Fprintf(out, "%s Messages that wait in the spool for the next start: %d.\n", state, waiting)
+		}
+	}
+	told := make(chan struct{})
+	forget := context.AfterFunc(ctx, func() {
+		defer close(told)
+		tell("Stopping.")
+	})
+	return func() {
+		if !forget() {
+			<-told
+			tell("Stopped.")
+		}
+	}
+}

@@ -1,0 +1,319 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/postroad/postroad/cmd/contexts"
+	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/node"
+	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/cluster/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
+	"github.com/postroad/postroad/store/etcd"
+)
+
+func noError(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func putFile(t *testing.T, path, text string) {
+	t.Helper()
+	noError(t, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644))
+}
+
+// newContainer returns a host with one volume, which follows a file.
+func newContainer(t *testing.T) *Host {
+	h := &Host{root: t.TempDir(), inImage: true, layout: container.OneVolume(), Out: io.Discard, Log: io.Discard, gid: os.Getegid()}
+	h.File = h.given(organizationFile)
+	noError(t, os.MkdirAll(h.etc(), 0o755), os.MkdirAll(h.given(""), 0o755))
+	return h
+}
+
+func relayAnswers() Answers {
+	return Answers{Domain: "example.com", Hostname: "relay.example.com", Type: TypeRelay, RelayNetworks: "10.1.0.0/16", Admin: "ada",
+		Organization: "example", Server: "relay", Group: "office"}
+}
+
+// reports checks what doctor would be told. An empty text stands for nothing.
+func reports(t *testing.T, h *Host, want string) {
+	t.Helper()
+	all, err := container.ReadUnapplied(h.etc())
+	noError(t, err)
+	if want == "" && len(all) > 0 || want != "" && (len(all) != 1 || !strings.Contains(all[0].Source+": "+all[0].Reason, want)) {
+		t.Fatalf("the reports are %q, want %q", all, want)
+	}
+}
+
+func TestLayout(t *testing.T) {
+	one, packaged := container.OneVolume(), container.Packaged()
+	for name, c := range map[string]struct {
+		mounted, files []string
+		want           container.Layout
+	}{
+		"data volume alone":       {want: one},
+		"three new volumes":       {mounted: []string{packaged.Etc, packaged.Etcd}, want: packaged},
+		"three used volumes":      {mounted: []string{packaged.Etc, packaged.Etcd}, files: []string{packaged.Etc + "/setup.json"}, want: packaged},
+		"folder with the file":    {mounted: []string{packaged.Etc}, files: []string{packaged.Etc + "/organization.yaml"}, want: one},
+		"folder emptied later":    {mounted: []string{packaged.Etc}, files: []string{one.Etc + "/setup.json"}, want: one},
+		"etcd has a volume":       {mounted: []string{packaged.Etcd}, want: container.Layout{Etc: one.Etc, Etcd: packaged.Etcd, Socket: one.Socket}},
+		"etcd gets a volume late": {mounted: []string{packaged.Etcd}, files: []string{one.Etcd + "/member/db"}, want: one},
+	} {
+		h, mounts := newContainer(t), ""
+		for _, point := range c.mounted {
+			mounts += "2 1 8:1 / " + point + " rw - ext4 /dev/sda1 rw\n"
+		}
+		for _, file := range c.files {
+			putFile(t, h.root+file, "")
+		}
+		if got := h.chooseLayout(container.ParseMounts(mounts)); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestFirstFile(t *testing.T) {
+	h := newContainer(t)
+	for text, want := range map[string]string{
+		"":        "holds no object",
+		"kind: [": "is not YAML",
+		"{kind: VirtualServer, name: mx, spec: {server: mail}}": "the server relay in the routing group office",
+	} {
+		putFile(t, h.File, text)
+		if _, err := h.firstObjects(relayAnswers()); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), h.File) {
+			t.Errorf("%q: got %v, want the file's name and %q", text, err, want)
+		}
+	}
+	putFile(t, h.File, "\ufeffkind: Organization\r\nname: example\r\nspec: {maxMessageSize: 9MiB, postmaster: ada@example.com}")
+	objs, err := h.firstObjects(relayAnswers())
+	noError(t, err)
+	if o := objs[len(objs)-1].GetOrganization(); o.GetSecurity() != directoryv1.Security_SECURITY_STRICT || o.GetMaxMessageSize() != 9<<20 {
+		t.Errorf("the organisation is %v, want a strict one with the file's limit", o)
+	}
+}
+
+// recorder is an etcd that notes the names of the objects of each apply.
+type recorder struct {
+	store
+	mu      sync.Mutex
+	away    bool
+	applied []string
+}
+
+func (*recorder) Close() error { return nil }
+
+func (*recorder) Get(context.Context, string, string) (*directoryv1.Object, error) {
+	return nil, directory.ErrNotFound
+}
+
+func (r *recorder) ApplyLabelled(_ context.Context, objs []*directoryv1.Object, _ string, _, _ bool) ([]directory.Change, int64, []directory.Problem, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.away {
+		return nil, 0, nil, errors.New("etcd is away")
+	}
+	names := ""
+	for _, o := range objs {
+		names += o.GetMetadata().GetName()
+	}
+	r.applied = append(r.applied, names)
+	return nil, 0, nil, nil
+}
+
+func TestFileIsWatched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, r := newContainer(t), new(recorder)
+		groups := func(names ...string) (text string) {
+			for _, name := range names {
+				text += "---\n{kind: RoutingGroup, name: " + name + "}\n"
+			}
+			return text
+		}
+		pause := func(d time.Duration) { time.Sleep(d); synctest.Wait() }
+		after := func(report string, want ...string) {
+			t.Helper()
+			pause(2 * retryEvery)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			if !slices.Equal(r.applied, want) {
+				t.Fatalf("applied %q, want %q", r.applied, want)
+			}
+			r.applied, r.away = nil, false
+			reports(t, h, report)
+		}
+		putFile(t, h.File, groups("a"))
+		f := &follower{host: h, answers: relayAnswers(), open: func(context.Context) (store, error) { return r, nil }}
+		go f.watch(t.Context())
+		after("", "a")
+		after("")
+
+		for _, part := range []string{"", groups("a"), groups("a", "b"), groups("a", "b", "c")} { // a slow writer
+			putFile(t, h.File, part)
+			pause(2 * lookEvery)
+			reports(t, h, "")
+		}
+		after("", "abc")
+
+		putFile(t, h.File, "")
+		after("holds no object")
+		noError(t, os.Remove(h.File))
+		after("no such file")
+		noError(t, os.Mkdir(h.File, 0o755))
+		after("is not a plain file")
+
+		noError(t, os.Remove(h.File), os.Symlink("..data/"+organizationFile, h.File))
+		for _, name := range []string{"d", "e"} { // Kubernetes swaps the link to a folder
+			putFile(t, h.given(name+"/"+organizationFile), groups(name))
+			noError(t, os.Symlink(name, h.given("..next")), os.Rename(h.given("..next"), h.given("..data")))
+			after("", name)
+		}
+
+		r.mu.Lock()
+		r.away = true
+		r.mu.Unlock()
+		putFile(t, h.File, groups("f"))
+		after("etcd is away")
+		after("", "f")
+	})
+}
+
+// unclosed lends one connection to all the work of a follower.
+type unclosed struct{ *etcd.Directory }
+
+func (unclosed) Close() error { return nil }
+
+// newFollower returns a follower whose etcd has the objects of relayAnswers.
+func newFollower(t *testing.T) (*follower, unclosed) {
+	m, err := member.Start(t.Context(), member.Config{Dir: t.TempDir()})
+	noError(t, err)
+	t.Cleanup(m.Stop)
+	d, err := etcd.Open(t.Context(), etcd.Config{Endpoints: m.Endpoints(), RequestTimeout: time.Minute})
+	noError(t, err)
+	t.Cleanup(func() { _ = d.Close() })
+	a := relayAnswers()
+	objs, err := a.objects(organizationFile)
+	noError(t, err)
+	_, _, _, err = d.Apply(t.Context(), objs, false)
+	noError(t, err)
+	open := func(context.Context) (store, error) { return unclosed{d}, nil }
+	return &follower{host: newContainer(t), progress: progress{Init: &a}, answers: a, open: open}, unclosed{d}
+}
+
+func (d unclosed) relaysFor(t *testing.T, want string) {
+	t.Helper()
+	o, err := d.Get(t.Context(), directory.KindVirtualServer, "mx")
+	noError(t, err)
+	if got := strings.Join(o.GetVirtualServer().GetRelay().GetNetworks(), ", "); got != want {
+		t.Fatalf("the relay networks are %q, want %q", got, want)
+	}
+}
+
+const ownMX = "{kind: VirtualServer, name: mx, spec: {server: relay, relay: {networks: [10.9.0.0/16]}}}\n"
+
+func (d unclosed) edit(t *testing.T, text string) error {
+	objs, err := document.DecodeYAML(strings.NewReader(text), "edit")
+	noError(t, err)
+	console := directory.Author{Who: "ada", Apply: &directoryv1.ApplyRequest{Edited: true}}
+	_, _, _, err = d.Apply(context.WithValue(t.Context(), directory.AuthorKey{}, console), objs, false)
+	return err
+}
+
+func TestObjectsLeaveTheFile(t *testing.T) {
+	f, d := newFollower(t)
+	const rule = "{kind: Schedule, name: night, spec: {open: [Mon-Fri 20:00-23:00]}}\n"
+	noError(t, f.applyFile(t.Context(), d, []byte(ownMX+"---\n"+rule+"---\n{kind: RoutingGroup, name: annex}")))
+	d.relaysFor(t, "10.9.0.0/16")
+	if err := d.edit(t, "{kind: RoutingGroup, name: annex, spec: {description: by hand}}"); !errors.Is(err, directory.ErrMounted) {
+		t.Errorf("an edit of the file's object: got %v, want a refusal", err)
+	}
+	noError(t, d.edit(t, "{kind: RoutingGroup, name: byhand}"), f.applyFile(t.Context(), d, []byte(rule)))
+	d.relaysFor(t, "10.1.0.0/16")
+	for name, want := range map[string]error{"annex": directory.ErrNotFound, "byhand": nil, "office": nil} {
+		if _, err := d.Get(t.Context(), directory.KindRoutingGroup, name); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", name, err, want)
+		}
+	}
+	f.progress.File, f.host.File = f.host.File, NoFile
+	f.run(t.Context())
+	reports(t, f.host, "")
+	noError(t, d.edit(t, ownMX))
+}
+
+func TestChangedFlags(t *testing.T) {
+	f, d := newFollower(t)
+	h := f.host
+	h.File = ""
+	restart := func(a Answers) {
+		f.answers = h.takeFlags(a, *f.progress.Init)
+		f.run(t.Context())
+		var err error
+		f.progress, err = h.readProgress()
+		noError(t, err)
+	}
+	restart(Answers{RelayNetworks: "10.2.0.0/16", Hostname: "other.example.com"})
+	d.relaysFor(t, "10.2.0.0/16")
+	reports(t, h, `--hostname: it is other.example.com, but the first start has set this host up with "relay.example.com"`)
+
+	noError(t, d.edit(t, ownMX))
+	restart(Answers{RelayNetworks: "10.3.0.0/16", Hostname: "Relay.example.com"})
+	d.relaysFor(t, "10.9.0.0/16")
+	reports(t, h, "VirtualServer/mx has been changed since")
+}
+
+func TestNodeConfigFallsBack(t *testing.T) {
+	h := newContainer(t)
+	a := relayAnswers()
+	noError(t, h.writeProgress(progress{Organization: a.Organization, Server: a.Server, Init: &a}))
+	good := string(h.nodeConfig(a.Organization, a.Server, []string{"https://relay.example.com:2379"}))
+	for _, step := range []struct{ path, text, metrics, report string }{
+		{h.given("node.yaml"), "metrics: 0.0.0.0:1", "127.0.0.1:9691", "no such file"},
+		{h.etc("node.yaml"), good, "0.0.0.0:1", ""},
+		{h.given("node.yaml"), "metrix: 0.0.0.0:2", "0.0.0.0:1", `unknown field "metrix"`},
+		{h.given("node.yaml"), "\ufeffmetrics: off\r\n", "off", ""},
+		{h.etc("node.yaml"), "name: [", "off", "node.yaml"},
+	} {
+		putFile(t, step.path, step.text)
+		c, err := node.LoadConfig(h.prepareNodeConfig())
+		noError(t, err)
+		if c.Metrics != step.metrics || c.TLS.CA != h.etc("ca.crt") {
+			t.Errorf("after %q: metrics are at %s and the CA at %s, want %s", step.text, c.Metrics, c.TLS.CA, step.metrics)
+		}
+		reports(t, h, step.report)
+	}
+}
+
+func TestContextOutlivesItsCertificate(t *testing.T) {
+	h, a, now := newContainer(t), relayAnswers(), time.Now()
+	t.Setenv(contexts.PathVariable, h.etc("contexts.yaml"))
+	ca, err := trust.OpenAuthority(h.etc("ca"), a.Organization, now)
+	noError(t, err)
+	_, _, err = h.saveContext(ca, a)
+	noError(t, err)
+	const day = 24 * time.Hour
+	for _, days := range []time.Duration{0, 200, 300, 500, 1000} { // the container is off for the last 500
+		c, err := renewContext(a, now.Add(days*day))
+		noError(t, err)
+		if _, cert, _ := c.Holder(); cert.NotAfter.Before(now.Add(days*day+renewBefore)) || cert.CheckSignatureFrom(ca.Certificate()) != nil {
+			t.Errorf("on day %d the certificate ends on %v", days, cert.NotAfter)
+		}
+	}
+	noError(t, os.RemoveAll(h.etc("ca")))
+	_, early := renewContext(a, now.Add(1300*day))
+	if c, late := renewContext(a, now.Add(1380*day)); early != nil || late == nil || c == nil || exists(h.etc("ca")) {
+		t.Errorf("without the CA's key: got %v, then %v; want an error only in the last month, and no new CA", early, late)
+	}
+}

@@ -1,0 +1,110 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/postroad/postroad/internal/pace"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+const (
+	// lookEvery is how often the file is read. Events of the kernel would miss network file systems and swapped links.
+	lookEvery = time.Second
+	// settleTime is how long a changed file must stay the same, so that a file is not applied while it is written.
+	settleTime = 3 * time.Second
+	// retryEvery repeats a failed apply, because etcd may be back or a missing object may have been added.
+	retryEvery = 30 * time.Second
+)
+
+// store is what the follower needs of etcd.
+type store interface {
+	Get(ctx context.Context, kind, name string) (*directoryv1.Object, error)
+	Apply(ctx context.Context, objs []*directoryv1.Object, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
+	ApplyLabelled(ctx context.Context, objs []*directoryv1.Object, label string, prune, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
+	Close() error
+}
+
+// follower keeps the configuration in step with the flags and the file of `postroad init --foreground`.
+type follower struct {
+	host *Host
+	// progress has the answers and the file that were applied last, and answers are those of this run.
+	progress progress
+	answers  Answers
+	// open connects to etcd as the first administrator.
+	open func(context.Context) (store, error)
+}
+
+// run returns when ctx ends.
+func (f *follower) run(ctx context.Context) {
+	if f.answers != *f.progress.Init || f.host.File != f.progress.File {
+		f.adopt(ctx)
+	}
+	if f.host.follows() {
+		f.watch(ctx)
+	}
+}
+
+// adopt applies what this start was given differently from the last one.
+func (f *follower) adopt(ctx context.Context) {
+	h := f.host
+	if f.progress.File != "" && h.File != f.progress.File {
+		err := f.with(ctx, func(d store) error {
+			_, _, _, err := d.Apply(f.asMounted(ctx, f.progress.File, 0), nil, false)
+			return err
+		})
+		if h.noteUnapplied("--file", err, "Restart the container when etcd works."); err != nil {
+			return
+		}
+	}
+	if f.progress.File = h.File; !h.follows() {
+		f.progress.File = ""
+	}
+	author := context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: f.answers.Admin, Command: "postroad init"})
+	err := f.with(ctx, func(d store) error { return f.applyFlags(author, d) })
+	if err == nil {
+		f.progress.Init = &f.answers
+	}
+	h.noteUnapplied("The changed flags", errors.Join(err, h.writeProgress(f.progress)),
+		"Go back to the earlier flags, and make the change in the mounted file or with `postroadctl edit`.")
+}
+
+// watch applies the file now, and after each change.
+func (f *follower) watch(ctx context.Context) {
+	path := f.host.File
+	var seen []byte
+	var due time.Time // it is zero while the text that was seen is applied
+	for first, unreadable := true, false; first || pace.Sleep(ctx, lookEvery); first = false {
+		text, err := readMounted(path)
+		if first || unreadable != (err != nil) || !bytes.Equal(text, seen) {
+			seen, unreadable, due = text, err != nil, time.Now().Add(settleTime)
+		}
+		if due.IsZero() || time.Now().Before(due) {
+			continue
+		}
+		if err == nil {
+			err = f.with(ctx, func(d store) error { return f.applyFile(ctx, d, text) })
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if due = (time.Time{}); err != nil {
+			due = time.Now().Add(retryEvery)
+		}
+		f.host.noteUnapplied(path, err, fmt.Sprintf("Correct the file, which is then applied by itself. To run without a file, start with --file %s.", NoFile))
+	}
+}
+
+// with connects only for one piece of work, so that a quiet host has no further connection, and a renewed certificate is used.
+func (f *follower) with(ctx context.Context, work func(store) error) error {
+	d, err := f.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return work(d)
+}

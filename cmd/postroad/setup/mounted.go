@@ -1,0 +1,149 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"syscall"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
+)
+
+const (
+	// NoFile as the value of --file ends the following of a file, and leaves its objects to the console and to commands.
+	NoFile = "none"
+	// mountedLabel marks the objects that go when they leave the file.
+	mountedLabel = "mounted-file"
+	// maxMounted bounds a file that is read every second.
+	maxMounted = 4 << 20
+)
+
+// readMounted reads a file that a user has mounted or copied into a container.
+func readMounted(path string) ([]byte, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block
+	if os.IsPermission(err) {
+		return nil, fmt.Errorf("%w; let the user %d read the file and its folder", err, os.Geteuid())
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	switch info, err := f.Stat(); {
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, fmt.Errorf("%s is not a plain file; Docker makes a folder if the source of a mount does not exist", path)
+	case info.Size() > maxMounted:
+		return nil, fmt.Errorf("%s is larger than %d MiB; load long lists of recipients with 'postroadctl import'", path, maxMounted>>20)
+	case info.Sys().(*syscall.Stat_t).Nlink == 0:
+		return nil, fmt.Errorf("%s was replaced outside the container, which still sees the old file; "+
+			"restart the container, and better mount the file's folder", path)
+	}
+	return io.ReadAll(io.LimitReader(f, maxMounted))
+}
+
+// decodeMounted returns the objects of the file. The file is the only truth, so revisions in it mean nothing.
+func decodeMounted(path string, text []byte) ([]*directoryv1.Object, error) {
+	objs, err := document.DecodeYAML(bytes.NewReader(text), path)
+	for _, o := range objs {
+		o.Metadata.Revision, o.Metadata.Label = 0, mountedLabel
+	}
+	return objs, err
+}
+
+// firstObjects returns the objects of the answers and of the file, if they make a valid organisation.
+func (h *Host) firstObjects(a Answers) ([]*directoryv1.Object, error) {
+	objs, err := a.objects(h.etc(organizationFile))
+	if err != nil {
+		return nil, err
+	}
+	if !h.follows() {
+		return objs, directory.Invalid(directory.Validate(objs))
+	}
+	text, err := readMounted(h.File)
+	if err != nil {
+		return nil, err
+	}
+	own, err := decodeMounted(h.File, text)
+	if err != nil {
+		return nil, err
+	}
+	for _, o := range objs {
+		keepProtections(counterpart(own, o), o)
+	}
+	objs = overlay(objs, own)
+	if err := directory.Invalid(directory.Validate(objs)); err != nil {
+		return nil, fmt.Errorf("%s: %w\nThis host is the server %s in the routing group %s", h.File, err, a.Server, a.Group)
+	}
+	return objs, nil
+}
+
+// keepProtections keeps an Organization strict if the file names it only to change another setting.
+func keepProtections(next, current *directoryv1.Object) {
+	if o, was := next.GetOrganization(), current.GetOrganization(); o != nil && was != nil {
+		o.Security, o.ProtectChanges = cmp.Or(o.Security, was.Security), cmp.Or(o.ProtectChanges, was.ProtectChanges)
+	}
+}
+
+func (h *Host) follows() bool { return h.File != "" && h.File != NoFile }
+
+// applyFile makes the text of the file the only truth for its objects, and deletes the objects that have
+// left it. An object that the flags describe too, such as the virtual server of port 25, goes back to that state.
+func (f *follower) applyFile(ctx context.Context, d store, text []byte) error {
+	h := f.host
+	want, err := decodeMounted(h.File, text)
+	if err != nil {
+		return err
+	}
+	base, err := f.answers.objects(h.etc(organizationFile))
+	if err != nil {
+		return err
+	}
+	for _, o := range base {
+		stored, err := find(ctx, d, o)
+		if err != nil {
+			return err
+		}
+		if own := counterpart(want, o); own != nil {
+			keepProtections(own, stored)
+		} else if isMounted(stored) {
+			want = append(want, o)
+		}
+	}
+	changes, _, warnings, err := d.ApplyLabelled(f.asMounted(ctx, h.File, len(want)), want, mountedLabel, true, false)
+	if err != nil {
+		return err
+	}
+	for _, c := range changes {
+		if c.Action != directoryv1.Action_ACTION_UNCHANGED {
+			h.say("%s %s", c.Key(), strings.ToLower(strings.TrimPrefix(c.Action.String(), "ACTION_")))
+		}
+	}
+	for _, w := range warnings {
+		h.say("Warning: %v", w)
+	}
+	h.say("Applied %s.", h.File)
+	return nil
+}
+
+func isMounted(o *directoryv1.Object) bool { return o.GetMetadata().GetLabel() == mountedLabel }
+
+// find returns the stored object of that kind and name, or nil.
+func find(ctx context.Context, d store, o *directoryv1.Object) (*directoryv1.Object, error) {
+	stored, err := d.Get(ctx, directory.KindOf(o), o.GetMetadata().GetName())
+	if errors.Is(err, directory.ErrNotFound) {
+		return nil, nil
+	}
+	return stored, err
+}
+
+func (f *follower) asMounted(ctx context.Context, path string, objects int) context.Context {
+	return context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: f.answers.Admin, Command: "apply", Reason: "the mounted file",
+		Apply: &directoryv1.ApplyRequest{Files: []*directoryv1.File{{Name: path, Objects: int32(objects), Mounted: true}}}})
+}

@@ -1,0 +1,32 @@
+package doctor
+
+import "fmt"
+
+// Codes of the checks for hosts that run in a container.
+const (
+	ConfigNotApplied   = "config-not-applied"
+	SpoolNotPersistent = "spool-not-persistent"
+)
+
+var containerChecks = []Check{
+	{Code: ConfigNotApplied, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{EtcdUnreachable},
+		Passed: "No mounted file and no changed flag waits to be applied.",
+		Explanation: "`postroad init --foreground` could not apply the [mounted file](../containers.md#how-do-i-change-the-configuration), a changed " +
+			"flag or `node.yaml`. The host keeps running with its earlier configuration."},
+	{Code: SpoolNotPersistent, Area: Host, Limit: localLimit, Cheap: true, Passed: "The spool outlives the node's container, if it has one.",
+		Explanation: "The node runs in Postroad's image, and its spool is on no volume, on an anonymous volume, on an `emptyDir` or in memory. " +
+			"Mail that the node has accepted is lost when the container is replaced."},
+}
+
+// NotApplied returns the finding for a file or a flag that the configuration does not follow.
+func NotApplied(source, reason, cure string) Finding {
+	return Finding{Code: ConfigNotApplied, Result: Fail, Object: source, Cure: cure,
+		Text: "This is not applied, and the host runs with its earlier configuration: " + reason}
+}
+
+// TransientSpool returns the finding for a data folder that goes with its container. where is like "on no volume".
+func TransientSpool(data, where string) Finding {
+	return Finding{Code: SpoolNotPersistent, Result: Warn, Object: data,
+		Text: fmt.Sprintf("The spool is %s. Waiting mail is lost when the container is removed or replaced.", where),
+		Cure: fmt.Sprintf("Wait until `postroadctl queue list` shows no mail. Then make a new container with a named volume, as in `-v postroad:%s`.", data)}
+}

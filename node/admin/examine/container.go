@@ -1,0 +1,31 @@
+package examine
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/node/admin/doctor"
+)
+
+// unapplied looks where init leaves its report, which is beside the CA file.
+func (h Host) unapplied(context.Context) (found []doctor.Finding) {
+	all, err := container.ReadUnapplied(filepath.Dir(h.TLS.CA))
+	if err != nil {
+		return []doctor.Finding{doctor.Skipped(doctor.ConfigNotApplied, "The report of `postroad init` cannot be read: "+err.Error())}
+	}
+	for _, u := range all {
+		found = append(found, doctor.NotApplied(u.Source, u.Reason, u.Cure))
+	}
+	return found
+}
+
+func (h Host) spoolVolume(context.Context) []doctor.Finding {
+	if !container.Inside() {
+		return nil
+	}
+	if where := container.ReadMounts().Transient(filepath.Join(h.Data, "spool")); where != "" {
+		return []doctor.Finding{doctor.TransientSpool(h.Data, where)}
+	}
+	return nil
+}
