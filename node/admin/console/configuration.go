@@ -154,8 +154,9 @@ func objectPage(r *request) (*content, error) {
 	}
 	uses := directory.References(o)
 	shown := shownObject{
-		Metadata: o.GetMetadata(), Uses: slices.Compact(uses[:min(len(uses), configPageSize)]), Kept: answer.GetFromCatalog(), Secret: holdsSecret(directory.KindOf(o)),
-		File: answer.GetFile(), ComesFrom: view.ComesFrom(directory.KindOf(o), answer.GetFile()), Editable: view.MayEdit(directory.KindOf(o), answer.GetFile()),
+		Metadata: o.GetMetadata(), Uses: slices.Compact(uses[:min(len(uses), configPageSize)]),
+		Kept: answer.GetFromCatalog(), Secret: holdsSecret(directory.KindOf(o)), File: answer.GetFile(),
+		ComesFrom: view.ComesFrom(directory.KindOf(o), answer.GetFile()), Editable: view.MayEdit(directory.KindOf(o), answer.GetFile()),
 	}
 	fieldName := regexp.MustCompile(`^[ -]*\w+:\s`)
 	for line := range strings.Lines(text) {
