@@ -239,6 +239,8 @@ names each later change that the files would undo, who made it and when.
 With --replay, the mail in the message tracking of the last week is put to the present and to the
 changed configuration. The report says which of it would be refused, accepted or sent elsewhere.
 
+Every role may run the command, but only the role admin compares secrets and gets the warnings of 'apply'.
+
 With --complete, the files count as the whole configuration. An object that 'export' prints and
 the files lack is then a difference too. With -o json or -o yaml, the key "unlisted" has these objects.
 
@@ -258,6 +260,9 @@ form as the output of 'topology whatif -o json', or is null if no change concern
 			}
 			req.DryRun, req.Overwrite = true, true
 			resp, err := c.apply(c.cmd.Context(), req, label)
+			if status.Code(err) == codes.PermissionDenied {
+				resp, err = c.compare(c.cmd.Context(), req.GetObjects(), label)
+			}
 			if err != nil {
 				return err
 			}

@@ -75,3 +75,24 @@ func (c *connection) unlisted(ctx context.Context, files []*directoryv1.Object, 
 	}
 	return names, nil
 }
+
+// compare stands in for the dry run of `diff` if the user's role may only read. Nodes refuse such a
+// dry run, since it would tell whether a guessed password is right.
+func (c *connection) compare(ctx context.Context, files []*directoryv1.Object, l labelling) (*directoryv1.ApplyResponse, error) {
+	stored, err := c.currentObjects(ctx)
+	if err != nil {
+		return nil, err
+	}
+	changes, err := directory.Compare(stored, files, l.label, l.prune)
+	if err != nil {
+		return nil, &failure{err, exitUsage}
+	}
+	resp := &directoryv1.ApplyResponse{}
+	for _, ch := range changes {
+		resp.Changes = append(resp.Changes, &directoryv1.Change{Action: ch.Action, Before: ch.Before, After: ch.After})
+	}
+	if slices.ContainsFunc(files, func(o *directoryv1.Object) bool { return o.GetAccount().GetPassword() != "" || directory.HasSecrets(o) }) {
+		resp.Warnings = []string{"the secrets in the files were not compared, because that needs the role admin"}
+	}
+	return resp, nil
+}

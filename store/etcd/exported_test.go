@@ -39,7 +39,8 @@ func exportSteps(t *testing.T) []string {
 	return steps
 }
 
-// Whatever was stored, its export has no secret, passes the check, and changes nothing.
+// Whatever was stored, its export has no secret, passes the check, and changes nothing. On the way,
+// the comparison that a viewer can make foresees each change.
 func TestExportChangesNothing(t *testing.T) {
 	d, steps := newDirectory(t), exportSteps(t)
 	apply(t, d, loadThreeSites(t)...)
@@ -60,7 +61,17 @@ func TestExportChangesNothing(t *testing.T) {
 	}
 	rapid.Check(t, func(r *rapid.T) { // each case goes on from the one before
 		for _, step := range rapid.SliceOfN(rapid.SampledFrom(steps), 1, 3).Draw(r, "steps") {
-			_, _, _, _ = d.Apply(t.Context(), decodeAll(t, step), false)
+			seen, _ := exported()
+			for _, o := range seen {
+				directory.HideSecrets(o)
+			}
+			foreseen, refusal := directory.Compare(seen, decodeAll(t, step), "", false)
+			made, _, _, err := d.Apply(t.Context(), decodeAll(t, step), false)
+			secret := strings.Contains(step, "password") || strings.Contains(step, "secrets")
+			sameAction := func(a, b directory.Change) bool { return a.Key() == b.Key() && (secret || a.Action == b.Action) }
+			if (refusal == nil) != (err == nil) || err == nil && !slices.EqualFunc(foreseen, made, sameAction) {
+				r.Fatalf("%s\na viewer's diff says %v %v\napply says %v %v", step, foreseen, refusal, made, err)
+			}
 		}
 		before, text := exported()
 		for _, word := range []string{"revision:", "guid:", "added:", "label:", "salt", "password:", "secrets:", "rotated:", "DKIMKey", "from-hr@"} {

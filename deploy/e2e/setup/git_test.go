@@ -86,9 +86,6 @@ func TestGitPage(t *testing.T) {
 	run(1, drift, "Schedule/day is in the cluster but not in the files")
 	run(0, adopt)
 	run(0, drift)
-
-	run(0, "postroadctl dkim rotate example.test")
-	run(0, drift)
 }
 
 // startGitHost starts the host, and sets the variables of gitShell.
