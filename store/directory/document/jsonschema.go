@@ -114,7 +114,9 @@ func valueSchema(f Explanation, message protoreflect.MessageDescriptor) jsonSche
 		// yaml-language-server shows patternErrorMessage in place of the pattern.
 		return jsonSchema{"type": append(others, "string", "null"), "pattern": pattern, "patternErrorMessage": "The value " + rule.Error() + "."}
 	}
-	list := func(entry jsonSchema) jsonSchema { return jsonSchema{"type": []string{"array", "null"}, "items": entry} }
+	list := func(entry jsonSchema) jsonSchema {
+		return jsonSchema{"type": []string{"array", "null"}, "items": entry}
+	}
 	switch f.Type {
 	case "word", "exact word":
 		return wordSchema(f)
