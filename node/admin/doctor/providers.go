@@ -10,7 +10,7 @@ import (
 type Hold struct {
 	Connector  string // "": the smart host of a virtual server
 	Text, Cure string
-	// VirtualServers are the objects whose smart host has failed, if there is no Connector.
+	// VirtualServers are the objects that name the smart host, if there is no Connector.
 	VirtualServers []string
 	// Reply is the smart host's last refusal; "": a limit of the connector holds the mail.
 	Reply string

@@ -28,6 +28,9 @@ func Waiting(cause *doctorv1.Finding, affects []string, queues []*queuev1.Queue,
 		if cause.GetResult() == Fail {
 			needs = append(needs, names.in(strings.Join([]string{q.GetDestination(), q.GetNextHop(), q.GetConnector(), q.GetWaitingFor(), q.GetLastError()}, " "))...)
 		}
+		if here && q.GetConnector() == "" && strings.HasPrefix(cause.GetCode(), SmartHost) {
+			needs = append(needs, "VirtualServer/"+q.GetVirtualServer())
+		}
 		wholeNode := cause.GetCode() == OutboundDisabled || check.NodeWide && cause.GetResult() == Fail
 		if wholeNode && here || slices.ContainsFunc(needs, func(o string) bool { return slices.Contains(objects, o) }) {
 			messages += int64(q.GetMessages())

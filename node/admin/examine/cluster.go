@@ -82,7 +82,7 @@ func (n *Node) holds() []doctor.Finding {
 			Sender: n.refusedSender(a),
 		}
 		for _, e := range n.Stages.Table.Exits() {
-			if a.Connector == "" && e.Object.Kind == directory.KindVirtualServer && n.Stages.FailedLast(e.Hop) {
+			if a.Connector == "" && e.Object.Kind == directory.KindVirtualServer {
 				h.VirtualServers = append(h.VirtualServers, e.Object.String())
 			}
 		}
