@@ -121,7 +121,7 @@ var hereDocument = regexp.MustCompile(`(?s)apply -f - <<'?EOF'?\n(.*?\n)EOF\n`)
 func TestNoPageAppliesTheFileOfInit(t *testing.T) {
 	stale := regexp.MustCompile(`(apply|diff) +-f /etc/postroad/organization.yaml|your\s+organisation\s+file`)
 	for page, text := range pages(t) {
-		if found := stale.FindString(text); found != "" && page != "docs/containers.md" {
+		if found := stale.FindString(text); found != "" {
 			t.Errorf("%s says %q; use `postroadctl edit`, as in docs/concepts.md", page, found)
 		}
 	}
