@@ -110,7 +110,9 @@ func (e *objectEdit) heedFile(ctx context.Context) error {
 			return err
 		}
 		fmt.Fprintf(e.c.stderr, "%s no longer comes from %s.\n", key, e.file.GetName())
-		e.file = nil
+		var err error
+		e.original, err = e.fetch(ctx, key.Kind, key.Name) // the object may have lost its label
+		return err
 	case !view.MayEdit(key.Kind, e.file):
 		return &failure{directory.Mounted(key, e.file), exitConflict}
 	default:

@@ -14,6 +14,9 @@ import (
 // Piped is the name of standard input and of pipes. Each may deliver an unrelated document.
 const Piped = "-"
 
+// MountedLabel marks the objects that are deleted when they leave a mounted file.
+const MountedLabel = "mounted-file"
+
 const (
 	maxHistory      = 32 << 10 // bytes of the edits of one object
 	maxAppliedFiles = 16
@@ -83,7 +86,8 @@ func (h History) Applied(f *directoryv1.AppliedFile) {
 
 // Knows reports whether applying a file that changes nothing would add nothing to the history.
 func (h History) Knows(f *directoryv1.AppliedFile) bool {
-	latest, seen := h.Since, h.Seen(f, false)
+	latest := h.Since
+	seen, _ := h.Seen(f, false)
 	for _, e := range h.Edits {
 		latest = e.Revision
 	}
@@ -115,17 +119,33 @@ func (h History) Detach() {
 	}
 }
 
+// Detached returns a change that also removes the label of a mounted file, so that no such file prunes the object.
+func Detached(ch Change) Change {
+	if ch.After.GetMetadata().GetLabel() != MountedLabel {
+		return ch
+	}
+	after := proto.CloneOf(ch.After)
+	after.Metadata.Label = ""
+	return changeOf(ch.Before, after)
+}
+
 // Seen is the revision up to which a file knows the object. Older versions do not name their files,
-// so such a file counts as any other, unless exactly is set.
-func (h History) Seen(f *directoryv1.AppliedFile, exactly bool) (revision int64) {
+// so such a file counts as any other, unless exactly is set. A copy in another place may be outdated
+// although it has the same name or label, so it counts as proven only if both have a commit.
+func (h History) Seen(f *directoryv1.AppliedFile, exactly bool) (presumed, proven int64) {
 	for _, old := range h.Files {
 		a, b := old.GetFile().GetName(), f.GetFile().GetName()
 		isCopy := a != Piped && b != Piped && (a == b && a != "" || (a == "" || b == "") && !exactly) || f.Label != "" && f.Label == old.Label
-		if f.FilesId != "" && f.FilesId == old.FilesId || isCopy && !isBehind(f.GetFile(), old.GetFile()) {
-			revision = max(revision, old.Revision)
+		isSame := f.FilesId != "" && f.FilesId == old.FilesId
+		if !isSame && (!isCopy || isBehind(f.GetFile(), old.GetFile())) {
+			continue
+		}
+		presumed = max(presumed, old.Revision)
+		if isSame || f.GetFile().GetCommit() != "" && old.GetFile().GetCommit() != "" {
+			proven = max(proven, old.Revision)
 		}
 	}
-	return revision
+	return presumed, proven
 }
 
 // isBehind reports whether one git checkout lacks what another one had.
@@ -143,9 +163,35 @@ func (h History) SeenByPipe() (revision int64) {
 	return revision
 }
 
+// Except returns a copy in which the changes of one author up to a revision cause no conflicts.
+func (h History) Except(who string, revision int64) History {
+	h.History = proto.CloneOf(h.History)
+	for _, e := range h.Edits {
+		if e.Who == who && e.Revision <= revision {
+			e.Revision = 0
+		}
+	}
+	return h
+}
+
+// Unrecorded warns if ch removes a list entry that is older than the history, unless the file has seen that far.
+func (h History) Unrecorded(ch Change, seen int64) []Problem {
+	if h.Since <= seen || ch.After == nil {
+		return nil
+	}
+	last := h.lastEdits()
+	for _, d := range differences(ch.Before, ch.After) {
+		if !d.is && strings.HasSuffix(d.field, "]") && last(d.field, true) == nil {
+			return []Problem{NewProblem(ch.Key(), userInfo.ReplaceAllLiteralString(d.field, "://[hidden]@"),
+				"is removed by this file, and nobody is on record for adding it; check that the file is up to date")}
+		}
+	}
+	return nil
+}
+
 // Conflicts returns the changes after a revision that ch takes back.
 func (h History) Conflicts(ch Change, seen int64) (conflicts []*directoryv1.Conflict) {
-	if len(h.Edits) == 0 || h.Edits[len(h.Edits)-1].Revision <= seen {
+	if !slices.ContainsFunc(h.Edits, func(e *directoryv1.Edit) bool { return e.Revision > seen }) {
 		return nil
 	}
 	add := func(field, action string, e *directoryv1.Edit) {

@@ -65,7 +65,8 @@ func (d *Directory) checkMounted(ctx context.Context, p *plan) error {
 
 // findConflicts notes what the changes of an apply take back, and returns that as warnings or as an error.
 func (d *Directory) findConflicts(ctx context.Context, p *plan, ask *directoryv1.ApplyRequest, want []*directoryv1.Object) ([]directory.Problem, error) {
-	c := conflictCheck{ask: ask, protected: directory.ProtectsChanges(p.config)}
+	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
+	c := conflictCheck{ask: ask, who: author.Who, protected: directory.ProtectsChanges(p.config)}
 	switch err := d.checkMounted(ctx, p); {
 	case err != nil && !errors.Is(err, directory.ErrMounted):
 		return nil, err
@@ -97,17 +98,20 @@ func (d *Directory) findConflicts(ctx context.Context, p *plan, ask *directoryv1
 	case c.unknown != nil:
 		return nil, c.unknown
 	}
-	return append(c.warnings, taken...), nil
+	return slices.Concat(c.warnings, taken, directory.TakenBack(c.doubtful), directory.Summarize(c.unrecorded)), nil
 }
 
 // conflictCheck gathers the verdicts on the objects of one apply.
 type conflictCheck struct {
 	ask       *directoryv1.ApplyRequest
+	who       string
 	protected bool
 
-	warnings []directory.Problem
-	refuse   bool  // a conflict is more than a warning
-	unknown  error // a file has an outdated revision, and nobody knows what has changed since
+	warnings   []directory.Problem
+	doubtful   []directory.Change // with the conflicts that only cause a warning
+	unrecorded []directory.Problem
+	refuse     bool  // a conflict is more than a warning
+	unknown    error // a file has an outdated revision, and nobody knows what has changed since
 }
 
 // check returns a change with its conflicts. read is the revision in the file.
@@ -118,11 +122,21 @@ func (c *conflictCheck) check(ch directory.Change, h *history, file *directoryv1
 		c.warnings = append(c.warnings, kept...)
 	}
 	has := ch.Before.GetMetadata().GetRevision()
-	seen, outdated := h.seen(file, read, has, c.ask.GetSeenRevision()), read != 0 && read != has
-	ch.Conflicts = h.Conflicts(ch, seen)
-	// A script may pipe the same document again and again. Its own changes are no reason to refuse it.
-	if file.GetFile().GetName() == directory.Piped && !outdated && len(h.Conflicts(ch, max(seen, h.SeenByPipe()))) == 0 {
-		c.warnings, ch.Conflicts = append(c.warnings, lostEntries(ch)...), nil
+	known, outdated := h.known(read, has, c.ask.GetSeenRevision()), read != 0 && read != has
+	seen, proven := h.Seen(file, read != 0)
+	seen, proven = max(seen, known), max(proven, known)
+	doubtful := ch
+	switch ch.Conflicts = h.Conflicts(ch, seen); {
+	case len(ch.Conflicts) == 0 && proven < seen:
+		// A CI job without git runs in a new place each time, and looks like a colleague's outdated copy.
+		doubtful.Conflicts = h.Except(c.who, seen).Conflicts(ch, proven)
+	case file.GetFile().GetName() == directory.Piped && !outdated && len(h.Except(c.who, h.SeenByPipe()).Conflicts(ch, seen)) == 0:
+		// A script may pipe the same document again and again. Its own changes are no reason to refuse it.
+		doubtful.Conflicts, ch.Conflicts = ch.Conflicts, nil
+	}
+	c.doubtful = append(c.doubtful, doubtful)
+	if !h.pristine && !isMounted(c.ask) {
+		c.unrecorded = append(c.unrecorded, h.Unrecorded(ch, seen)...)
 	}
 	c.refuse = c.refuse || len(ch.Conflicts) > 0 && (c.protected || outdated)
 	if outdated && (seen == 0 || seen < h.Since) && c.unknown == nil {
@@ -131,21 +145,14 @@ func (c *conflictCheck) check(ch directory.Change, h *history, file *directoryv1
 	return ch
 }
 
-// seen is the revision up to which a file knows an object: by having been applied, by the revision
+// known is the revision up to which a file knows an object without having been applied: by the revision
 // that it was read at, or because a person has accepted the conflicts of a dry run.
-func (h *history) seen(file *directoryv1.AppliedFile, read, has, accepted int64) int64 {
-	seen := h.Seen(file, read != 0)
+func (h *history) known(read, has, accepted int64) (revision int64) {
 	if read <= has { // a higher one is from before a restore
-		seen = max(seen, read)
+		revision = read
 	}
 	if max(has, h.revision) <= accepted {
-		seen = max(seen, accepted)
+		revision = max(revision, accepted)
 	}
-	return seen
-}
-
-// lostEntries warns of list entries that a change removes. [directory.Resets] names the other losses.
-func lostEntries(ch directory.Change) []directory.Problem {
-	ch.Conflicts = slices.DeleteFunc(ch.Conflicts, func(c *directoryv1.Conflict) bool { return c.GetAction() != "added" })
-	return directory.TakenBack([]directory.Change{ch})
+	return revision
 }

@@ -168,6 +168,29 @@ func TestLaterChanges(t *testing.T) {
 			s.refuses(piped, relayWith(office), addedBy)
 			s.refuses(&applyRequest{}, relayWith(office), addedBy) // an older postroadctl
 		},
+		"standard input of two people": func(s story) {
+			piped := fromFile("", &directoryv1.File{Name: directory.Piped})
+			s.applies(piped, relayWith(office, scanner))
+			s.says(by("alice", piped), relayWith(office), nil, "was added by alice")
+			s.says(by("bruno", piped), relayWith(office, scanner), directory.ErrConflict, "[192.0.2.8]: was removed by alice")
+			s.says(by("alice", piped), relayWith(office, scanner), nil, "[192.0.2.8]: was removed by alice")
+		},
+		"a label without commits": func(s story) { s.copies(&directoryv1.File{Name: "a"}, &directoryv1.File{Name: "b"}, "prod") },
+		"a name without commits":  func(s story) { s.copies(&directoryv1.File{Name: "a"}, &directoryv1.File{Name: "a"}, "") },
+		"a checkout, then the image": func(s story) {
+			s.copies(&directoryv1.File{Name: "config/a", Commit: "1", CommitUnix: 1}, &directoryv1.File{Name: "/config/a"}, "git")
+		},
+		"an entry that is older than history and log": func(s story) {
+			s.edits(relayWith(office, printer, scanner))
+			s.erase(s.d.keys.Histories())
+			s.erase(s.d.keys.LogEntries())
+			s.edits(relayWith(printer, scanner))
+			s.says(by("alice", named("a")), relayWith(scanner), nil, "relay.networks[192.0.2.7]: is removed by this file, and nobody is on record")
+			_, _, warnings, err := s.d.Apply(by("alice", named("a")), decodeAll(s, relayWith("192.0.2.9")), false)
+			if err != nil || strings.Contains(fmt.Sprint(warnings), "on record") {
+				s.Fatalf("the file has seen the entry, but got %v, %v", warnings, err)
+			}
+		},
 		"an answer at the terminal": func(s story) {
 			s.edits(relayWith(office, printer))
 			ask := named("a")
@@ -199,6 +222,19 @@ func TestLaterChanges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { t.Parallel(); run(newStory(t)) })
 	}
+}
+
+// copies applies two files from different places, of which the second may be outdated. It gets a warning, but no refusal.
+func (s story) copies(current, other *directoryv1.File, label string) {
+	try := func(who, place string, f *directoryv1.File, objects, text string) {
+		s.Helper()
+		_, _, warnings, err := s.d.apply(by(who, fromFile(place, f)), request{want: decodeAll(s, objects), label: label}, false, &record{}, s.d.commit)
+		s.judge(warnings, err, nil, text)
+	}
+	s.edits(relayWith(office, printer))
+	try("alice", "laptop", current, relayWith(office, printer), "")
+	try("ci", "runner 1", other, relayWith(office, scanner), addedBy)
+	try("ci", "runner 2", other, relayWith(office), "")
 }
 
 func TestMountedFile(t *testing.T) {

@@ -20,6 +20,7 @@ type history struct {
 	directory.History
 	revision int64 // of its key; 0: etcd has none
 	complete bool  // it has caught up with the object
+	pristine bool  // the log shows that no change is older than the history
 }
 
 func historyOf(kv *mvccpb.KeyValue) (*history, error) {
@@ -115,7 +116,7 @@ func (d *Directory) catchUp(ctx context.Context, p *plan, ch directory.Change) e
 			return err
 		}
 		if logged.After == nil || logged.Before == nil && e.GetCommand() != "apply" {
-			if h.Since = revision; h.revision > 0 && logged.After == nil {
+			if h.Since, h.pristine = revision, logged.After != nil; h.revision > 0 && logged.After == nil {
 				h.Missed(revision)
 			}
 			break

@@ -80,6 +80,9 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 		if err != nil {
 			return nil, err
 		}
+		if author.Apply.GetDetach() {
+			change = directory.Detached(change)
+		}
 		p.changes = append(p.changes, change)
 	}
 	directory.NumberAdded(p.changes, p.config)

@@ -120,6 +120,10 @@ func (*recorder) Get(context.Context, string, string) (*directoryv1.Object, erro
 	return nil, directory.ErrNotFound
 }
 
+func (*recorder) Read(context.Context, string, int64, func([]*directoryv1.Object, int64) error) (int64, error) {
+	return 0, nil
+}
+
 func (r *recorder) ApplyLabelled(_ context.Context, objs []*directoryv1.Object, _ string, _, _ bool) ([]directory.Change, int64, []directory.Problem, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -251,6 +255,47 @@ func TestObjectsLeaveTheFile(t *testing.T) {
 	f.run(t.Context())
 	reports(t, f.host, "")
 	noError(t, d.edit(t, ownMX))
+
+	saved, err := f.host.readProgress()
+	noError(t, err)
+	next := newContainer(t)
+	putFile(t, next.File, rule)
+	next.File, next.Foreground = "", true
+	if noError(t, next.chooseFile(saved)); next.follows() {
+		t.Errorf("a container without the flag follows %s again", next.File)
+	}
+
+	f.host.File = "/new.yaml"
+	noError(t, f.applyFile(t.Context(), d, []byte("{kind: RoutingGroup, name: new}")))
+	d.relaysFor(t, "10.9.0.0/16")
+	_, err = d.Get(t.Context(), directory.KindSchedule, "night")
+	noError(t, err)
+}
+
+func TestObjectsThatOutliveTheFile(t *testing.T) {
+	f, d := newFollower(t)
+	out := new(strings.Builder)
+	f.host.Out = out
+	noError(t, f.applyFile(t.Context(), d, []byte("[{kind: RoutingGroup, name: annex}, {kind: SRS, name: srs, spec: {domain: example.com}}]")))
+	annex, err := d.Get(t.Context(), directory.KindRoutingGroup, "annex")
+	noError(t, err)
+	detach := directory.Author{Who: "ada", Apply: &directoryv1.ApplyRequest{Edited: true, Detach: true}}
+	_, _, _, err = d.Apply(context.WithValue(t.Context(), directory.AuthorKey{}, detach), []*directoryv1.Object{annex}, false)
+	noError(t, err, f.applyFile(t.Context(), d, []byte(ownMX)))
+	_, err = d.Get(t.Context(), directory.KindRoutingGroup, "annex")
+	noError(t, err)
+	if !strings.Contains(out.String(), "SRS/srs is not in the file, but stays") {
+		t.Errorf("the log does not name the SRS object:\n%s", out)
+	}
+}
+
+func TestFlagThatTheFileOverrides(t *testing.T) {
+	f, d := newFollower(t)
+	putFile(t, f.host.File, ownMX)
+	noError(t, f.applyFile(t.Context(), d, []byte(ownMX)))
+	f.answers.RelayNetworks = "10.1.1.0/24"
+	f.adopt(t.Context())
+	reports(t, f.host, "VirtualServer/mx comes from "+f.host.File)
 }
 
 func TestChangedFlags(t *testing.T) {

@@ -105,6 +105,9 @@ func (f *follower) applyFlags(ctx context.Context, d store) error {
 		if was == nil || proto.Equal(was, o) {
 			continue
 		}
+		if counterpart(f.host.fileObjects(), o) != nil {
+			return fmt.Errorf("%s comes from %s, so the flags do not change it", directory.KeyOf(o), f.host.File)
+		}
 		if stored, err := find(ctx, d, o); err != nil {
 			return err
 		} else if isMounted(stored) && f.host.follows() {

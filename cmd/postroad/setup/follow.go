@@ -24,6 +24,7 @@ const (
 // store is what the follower needs of etcd.
 type store interface {
 	Get(ctx context.Context, kind, name string) (*directoryv1.Object, error)
+	Read(ctx context.Context, kind string, revision int64, fn func(page []*directoryv1.Object, revision int64) error) (int64, error)
 	Apply(ctx context.Context, objs []*directoryv1.Object, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
 	ApplyLabelled(ctx context.Context, objs []*directoryv1.Object, label string, prune, dryRun bool) ([]directory.Change, int64, []directory.Problem, error)
 	Close() error
@@ -52,18 +53,13 @@ func (f *follower) run(ctx context.Context) {
 // adopt applies what this start was given differently from the last one.
 func (f *follower) adopt(ctx context.Context) {
 	h := f.host
-	if f.progress.File != "" && h.File != f.progress.File {
-		err := f.with(ctx, func(d store) error {
-			_, _, _, err := d.Apply(f.asMounted(ctx, f.progress.File, 0), nil, false)
-			return err
-		})
+	if f.progress.File != "" && f.progress.File != NoFile && h.File != f.progress.File {
+		err := f.with(ctx, func(d store) error { return f.leaveFile(ctx, d) })
 		if h.noteUnapplied("--file", err, "Restart the container when etcd works."); err != nil {
 			return
 		}
 	}
-	if f.progress.File = h.File; !h.follows() {
-		f.progress.File = ""
-	}
+	f.progress.File = h.File
 	author := context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: f.answers.Admin, Command: "postroad init"})
 	err := f.with(ctx, func(d store) error { return f.applyFlags(author, d) })
 	if err == nil {

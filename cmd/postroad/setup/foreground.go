@@ -14,7 +14,7 @@ func (h *Host) chooseFile(p progress) (err error) {
 	if h.File != "" && !h.Foreground {
 		return errors.New("--file: only a command that keeps running can follow a file; add --foreground, or use 'postroadctl apply'")
 	}
-	if h.File == "" && h.inImage {
+	if h.File == "" && h.inImage && p.File != NoFile {
 		h.File = h.mountedFile(container.ReadMounts())
 	}
 	if h.Foreground {

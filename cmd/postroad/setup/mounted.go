@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -19,8 +20,6 @@ import (
 const (
 	// NoFile as the value of --file ends the following of a file, and leaves its objects to the console and to commands.
 	NoFile = "none"
-	// mountedLabel marks the objects that go when they leave the file.
-	mountedLabel = "mounted-file"
 	// maxMounted bounds a file that is read every second.
 	maxMounted = 4 << 20
 )
@@ -52,7 +51,7 @@ func readMounted(path string) ([]byte, error) {
 func decodeMounted(path string, text []byte) ([]*directoryv1.Object, error) {
 	objs, err := document.DecodeYAML(bytes.NewReader(text), path)
 	for _, o := range objs {
-		o.Metadata.Revision, o.Metadata.Label = 0, mountedLabel
+		o.Metadata.Revision, o.Metadata.Label = 0, directory.MountedLabel
 	}
 	return objs, err
 }
@@ -116,7 +115,7 @@ func (f *follower) applyFile(ctx context.Context, d store, text []byte) error {
 			want = append(want, o)
 		}
 	}
-	changes, _, warnings, err := d.ApplyLabelled(f.asMounted(ctx, h.File, len(want)), want, mountedLabel, true, false)
+	changes, _, warnings, err := d.ApplyLabelled(f.asMounted(ctx, h.File, len(want)), want, directory.MountedLabel, true, false)
 	if err != nil {
 		return err
 	}
@@ -129,10 +128,57 @@ func (f *follower) applyFile(ctx context.Context, d store, text []byte) error {
 		h.say("Warning: %v", w)
 	}
 	h.say("Applied %s.", h.File)
-	return nil
+	kept, err := labelled(ctx, d, directory.KindDKIMKey, directory.KindSRS)
+	for _, o := range kept {
+		if counterpart(want, o) == nil {
+			h.say("Warning: %s is not in the file, but stays in use, because its secrets could not be brought back. "+
+				"'postroadctl delete' deletes it.", directory.KeyOf(o))
+		}
+	}
+	return err
 }
 
-func isMounted(o *directoryv1.Object) bool { return o.GetMetadata().GetLabel() == mountedLabel }
+// labelled returns the objects of some kinds that have the label of a mounted file.
+func labelled(ctx context.Context, d store, kinds ...string) (objs []*directoryv1.Object, err error) {
+	for _, kind := range kinds {
+		_, err := d.Read(ctx, kind, 0, func(page []*directoryv1.Object, _ int64) error {
+			objs = append(objs, slices.DeleteFunc(page, func(o *directoryv1.Object) bool { return !isMounted(o) })...)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return objs, nil
+}
+
+// leaveFile frees the objects of the file that was followed. Unless another file takes its place, they also lose their label.
+func (f *follower) leaveFile(ctx context.Context, d store) error {
+	if _, _, _, err := d.Apply(f.asMounted(ctx, f.progress.File, 0), nil, false); err != nil || f.host.follows() {
+		return err
+	}
+	objs, err := labelled(ctx, d, directory.Kinds()...)
+	if err != nil || len(objs) == 0 {
+		return err
+	}
+	author := directory.Author{Who: f.answers.Admin, Command: "apply", Reason: "--file " + NoFile, Apply: &directoryv1.ApplyRequest{Edited: true, Detach: true}}
+	_, _, _, err = d.Apply(context.WithValue(ctx, directory.AuthorKey{}, author), objs, false)
+	return err
+}
+
+// fileObjects returns the objects of the file, or none if the file is bad. watch reports that.
+func (h *Host) fileObjects() []*directoryv1.Object {
+	if !h.follows() {
+		return nil
+	}
+	text, _ := readMounted(h.File)
+	objs, _ := decodeMounted(h.File, text)
+	return objs
+}
+
+func isMounted(o *directoryv1.Object) bool {
+	return o.GetMetadata().GetLabel() == directory.MountedLabel
+}
 
 // find returns the stored object of that kind and name, or nil.
 func find(ctx context.Context, d store, o *directoryv1.Object) (*directoryv1.Object, error) {

@@ -24,7 +24,7 @@ type progress struct {
 	Server       string `json:"server,omitempty"`
 	// Init is set on the first host.
 	Init *Answers `json:"init,omitempty"`
-	// File is the organisation file that the first host follows.
+	// File is the organisation file that the first host follows, or NoFile.
 	File string `json:"file,omitempty"`
 	// Token is a hash, by which a later run recognises the token that was used.
 	Token string `json:"token,omitempty"`
