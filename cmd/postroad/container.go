@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -30,7 +31,15 @@ The findings of "postroadctl doctor" do not count, because a restart would not c
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("config") {
-				path = setup.RunningNodeConfig(container.Current().Etc)
+				first, _ := os.ReadFile("/proc/1/cmdline") // without it, the usual file is checked
+				args := strings.Split(string(first), "\x00")
+				if !container.Inside() {
+					args = nil
+				}
+				if path = configOfCommand(args, setup.RunningNodeConfig(container.Current().Etc)); path == "" {
+					_, err := fmt.Fprintln(cmd.OutOrStdout(), "This container runs no node.")
+					return err
+				}
 			}
 			if err := checkHealth(cmd.Context(), path); err != nil {
 				return fmt.Errorf("the node does not accept mail: %w", err)
@@ -41,6 +50,22 @@ The findings of "postroadctl doctor" do not count, because a restart would not c
 	}
 	cmd.Flags().StringVar(&path, "config", packagedConfig, "the node's configuration file")
 	return cmd
+}
+
+// configOfCommand returns the node.yaml of a container's command, or "" if the command runs only etcd.
+func configOfCommand(args []string, usual string) string {
+	i := slices.IndexFunc(args, func(arg string) bool { return filepath.Base(arg) == "postroad" }) // Docker's --init stands before it
+	switch {
+	case i < 0 || i+1 == len(args):
+	case args[i+1] == "etcd":
+		return ""
+	case args[i+1] == "node":
+		flags := pflag.NewFlagSet("node", pflag.ContinueOnError)
+		flags.ParseErrorsAllowlist.UnknownFlags = true
+		flags.StringVar(&usual, "config", usual, "")
+		_ = flags.Parse(args[i+2:]) // the node has accepted them
+	}
+	return usual
 }
 
 func checkHealth(ctx context.Context, path string) error {

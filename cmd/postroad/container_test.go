@@ -26,3 +26,19 @@ func TestFlagsFromEnvironment(t *testing.T) {
 		t.Errorf("got %v, want an error that names the variable", err)
 	}
 }
+
+func TestHealthFollowsTheCommand(t *testing.T) {
+	for line, want := range map[string]string{
+		"":                                "usual",
+		"/usr/bin/postroad":               "usual",
+		"/usr/bin/postroad init":          "usual",
+		"/usr/bin/postroad node":          "usual",
+		"/usr/bin/postroad etcd --data /": "",
+		"/usr/bin/postroad node --config /other.yaml":                      "/other.yaml",
+		"/sbin/docker-init -- /usr/bin/postroad node --config=/other.yaml": "/other.yaml",
+	} {
+		if got := configOfCommand(strings.Fields(line), "usual"); got != want {
+			t.Errorf("%q: got %q, want %q", line, got, want)
+		}
+	}
+}
