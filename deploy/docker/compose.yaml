@@ -38,7 +38,7 @@ services:
   add-berlin-1:
     <<: *administrator
     command: node add berlin-1 --group berlin --connect paris --etcd --token-file /run/postroad/token
-    volumes: ["paris:/var/lib/postroad:ro", "berlin-token:/run/postroad"]
+    volumes: ["paris:/var/lib/postroad:ro", "berlin-join:/run/postroad"]
     depends_on: {paris-1: {condition: service_healthy}}
 
   berlin-1:
@@ -46,13 +46,13 @@ services:
     command: join
     environment: {POSTROAD_TOKEN_FILE: /token/token}
     networks: {default: {aliases: [berlin-1.example.test]}}
-    volumes: ["berlin:/var/lib/postroad", "berlin-token:/token:ro"]
+    volumes: ["berlin:/var/lib/postroad", "berlin-join:/token:ro"]
     depends_on: {add-berlin-1: {condition: service_completed_successfully}}
 
   add-oslo-1:
     <<: *administrator
     command: node add oslo-1 --group oslo --connect berlin --etcd --token-file /run/postroad/token
-    volumes: ["paris:/var/lib/postroad:ro", "oslo-token:/run/postroad"]
+    volumes: ["paris:/var/lib/postroad:ro", "oslo-join:/run/postroad"]
     depends_on: {add-berlin-1: {condition: service_completed_successfully}}
 
   oslo-1:
@@ -60,12 +60,12 @@ services:
     command: join
     environment: {POSTROAD_TOKEN_FILE: /token/token}
     networks: {default: {aliases: [oslo-1.example.test]}}
-    volumes: ["oslo:/var/lib/postroad", "oslo-token:/token:ro"]
+    volumes: ["oslo:/var/lib/postroad", "oslo-join:/token:ro"]
     depends_on: {add-oslo-1: {condition: service_completed_successfully}}
 
 volumes:
   paris:
   berlin:
-  berlin-token:
+  berlin-join:
   oslo:
-  oslo-token:
+  oslo-join:
