@@ -52,6 +52,7 @@ func Parts() []Part {
 		{"metrics", "the metrics endpoint"},
 		{"milter", "mail filters"},
 		{ownPart, "start, stop and certificates"},
+		{"notice", "notices of trouble, and heartbeats"},
 		{"pickup", "the pickup and replay folders"},
 		{"pressure", "shortage of disk space or memory"},
 		{"queue", "queues, retries and actions on waiting mail"},
