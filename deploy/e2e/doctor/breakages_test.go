@@ -43,6 +43,11 @@ func (s *site) subtest(name string, f func()) {
 
 func (b breakage) try(s *site) {
 	b.harm(s)
+	b.findAndCure(s)
+	s.well()
+}
+
+func (b breakage) findAndCure(s *site) {
 	var first finding
 	s.eventually(func() error {
 		found := s.doctor()
@@ -63,7 +68,6 @@ func (b breakage) try(s *site) {
 	} else {
 		b.cure(s, first)
 	}
-	s.well()
 }
 
 var hostBreakages = []breakage{

@@ -95,7 +95,7 @@ func (b breakage) isTold(s *site, channel *harness.Notices) {
 		}
 		return nil
 	})
-	s.repair()
+	b.findAndCure(s)
 	harness.Eventually(s.t, within, allOver)
 	s.well()
 	got := news(channel)[before:]
