@@ -19,13 +19,14 @@ import (
 // request's time is over. etcd's client repeats no transaction, even one that only reads.
 func pastElection(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	if needsLeader(req) {
-		// Members take turns. One that is cut off from the others must refuse at once, or it would stall every change.
+		// The client asks the members in turn. A member that is cut off must refuse at once, or it would stall every change.
 		ctx = clientv3.WithRequireLeader(ctx)
 	}
 	temporary := func(err error) bool { return mayRepeat(req, status.Convert(err)) }
 	return pace.Retry(ctx, firstPause, temporary, func(ctx context.Context) error { return call(ctx, method, req, reply, cc, opts...) })
 }
 
+// needsLeader reports whether a member cannot answer a request by itself.
 func needsLeader(req any) bool {
 	switch r := req.(type) {
 	case *pb.RangeRequest:

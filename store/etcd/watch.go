@@ -73,7 +73,7 @@ type follower struct {
 	d  *Directory
 	at directory.Position
 	fn func(directory.Event) error
-	// member serves the watch. Its version is empty until it has told it.
+	// member is the member of etcd that serves the watch. version is its version, or empty while that is unknown.
 	member  uint64
 	version string
 	stream  int64   // the watch's; 0: it is not open yet
