@@ -844,8 +844,10 @@ type ExplainResponse struct {
 	UntilUnixMs int64 `protobuf:"varint,21,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
 	// The revision of the configuration that the node uses.
 	DirectoryRevision int64 `protobuf:"varint,22,opt,name=directory_revision,json=directoryRevision,proto3" json:"directory_revision,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// True if the client of the request is refused because it may not relay to the address.
+	RelayDenied   bool `protobuf:"varint,320,opt,name=relay_denied,json=relayDenied,proto3" json:"relay_denied,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExplainResponse) Reset() {
@@ -960,6 +962,13 @@ func (x *ExplainResponse) GetDirectoryRevision() int64 {
 		return x.DirectoryRevision
 	}
 	return 0
+}
+
+func (x *ExplainResponse) GetRelayDenied() bool {
+	if x != nil {
+		return x.RelayDenied
+	}
+	return false
 }
 
 // Route says where the mail for one final recipient goes, and why.
@@ -4080,7 +4089,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"at_version\x18\x14 \x01(\x04H\x00R\tatVersion\x12\x1e\n" +
 	"\n" +
 	"at_unix_ms\x18\x15 \x01(\x03H\x00R\batUnixMsB\x04\n" +
-	"\x02at\"\xe9\x03\n" +
+	"\x02at\"\x8d\x04\n" +
 	"\x0fExplainResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +
@@ -4096,7 +4105,8 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\ffrom_unix_ms\x18\x14 \x01(\x03R\n" +
 	"fromUnixMs\x12\"\n" +
 	"\runtil_unix_ms\x18\x15 \x01(\x03R\vuntilUnixMs\x12-\n" +
-	"\x12directory_revision\x18\x16 \x01(\x03R\x11directoryRevision\"\x89\x05\n" +
+	"\x12directory_revision\x18\x16 \x01(\x03R\x11directoryRevision\x12\"\n" +
+	"\frelay_denied\x18\xc0\x02 \x01(\bR\vrelayDenied\"\x89\x05\n" +
 	"\x05Route\x12\x1c\n" +
 	"\trecipient\x18\x01 \x01(\tR\trecipient\x12 \n" +
 	"\vdestination\x18\x02 \x01(\tR\vdestination\x12\x16\n" +

@@ -742,15 +742,27 @@ type SearchRequest struct {
 	UntilUnixUs int64 `protobuf:"varint,9,opt,name=until_unix_us,json=untilUnixUs,proto3" json:"until_unix_us,omitempty"`
 	// Refused clients are searched instead of accepted mail.
 	Refused bool `protobuf:"varint,10,opt,name=refused,proto3" json:"refused,omitempty"`
-	// The answer has messages instead of events. If sender, recipient, host or code is set, the
-	// matching refusals are among them.
+	// The answer has messages instead of events. If sender, recipient, host, code, text, client or
+	// account is set, the matching refusals are among them.
 	Summary bool `protobuf:"varint,11,opt,name=summary,proto3" json:"summary,omitempty"`
 	// The number of latest results to return. With 0, it is 1000 events or 100 messages.
 	Limit int32 `protobuf:"varint,12,opt,name=limit,proto3" json:"limit,omitempty"`
 	// All nodes are searched.
 	AllNodes bool `protobuf:"varint,13,opt,name=all_nodes,json=allNodes,proto3" json:"all_nodes,omitempty"`
 	// This node is searched instead of the node that receives the call.
-	Node          string `protobuf:"bytes,14,opt,name=node,proto3" json:"node,omitempty"`
+	Node string `protobuf:"bytes,14,opt,name=node,proto3" json:"node,omitempty"`
+	// A text that may name the sender, a recipient, the message, the client or the account. It is an
+	// address, a domain, an ID, an IP address, a network, a host name, or the name of a device or an account.
+	Text string `protobuf:"bytes,320,opt,name=text,proto3" json:"text,omitempty"`
+	// The client that brought the message or was refused: an IP address, a network such as
+	// 10.20.4.0/24, or the name of a device.
+	Client string `protobuf:"bytes,321,opt,name=client,proto3" json:"client,omitempty"`
+	// The account with which the client signed in, or failed to sign in.
+	Account string `protobuf:"bytes,322,opt,name=account,proto3" json:"account,omitempty"`
+	// A summary has only the messages of which a recipient is in one of these states.
+	States []State `protobuf:"varint,323,rep,packed,name=states,proto3,enum=postroad.tracking.v1.State" json:"states,omitempty"`
+	// The event must be of one of these kinds.
+	Kinds         []EventKind `protobuf:"varint,324,rep,packed,name=kinds,proto3,enum=postroad.tracking.v1.EventKind" json:"kinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -883,6 +895,41 @@ func (x *SearchRequest) GetNode() string {
 	return ""
 }
 
+func (x *SearchRequest) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *SearchRequest) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *SearchRequest) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *SearchRequest) GetStates() []State {
+	if x != nil {
+		return x.States
+	}
+	return nil
+}
+
+func (x *SearchRequest) GetKinds() []EventKind {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
 // The answer to a search.
 type SearchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -895,9 +942,15 @@ type SearchResponse struct {
 	// The messages of a summary, oldest first.
 	Messages []*MessageSummary `protobuf:"bytes,4,rep,name=messages,proto3" json:"messages,omitempty"`
 	// The limit was reached, so there may be earlier results.
-	Limited       bool `protobuf:"varint,5,opt,name=limited,proto3" json:"limited,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limited bool `protobuf:"varint,5,opt,name=limited,proto3" json:"limited,omitempty"`
+	// True if the request has text, client, account, states or kinds, and the node has applied them.
+	// A node that does not know these fields leaves it false, and its answer must not be used.
+	Filtered bool `protobuf:"varint,320,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	// If a summary is limited, the same request with this value in until_unix_us returns the next page.
+	// A message belongs to the page of its first matching event, so new mail does not shift the pages.
+	NextUntilUnixUs int64 `protobuf:"varint,321,opt,name=next_until_unix_us,json=nextUntilUnixUs,proto3" json:"next_until_unix_us,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SearchResponse) Reset() {
@@ -963,6 +1016,20 @@ func (x *SearchResponse) GetLimited() bool {
 		return x.Limited
 	}
 	return false
+}
+
+func (x *SearchResponse) GetFiltered() bool {
+	if x != nil {
+		return x.Filtered
+	}
+	return false
+}
+
+func (x *SearchResponse) GetNextUntilUnixUs() int64 {
+	if x != nil {
+		return x.NextUntilUnixUs
+	}
+	return 0
 }
 
 // What became of one message on all nodes, or of one attempt that was refused.
@@ -1189,7 +1256,7 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a=\n" +
 	"\x0fIncompleteEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xba\x04\n" +
 	"\rSearchRequest\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x16\n" +
 	"\x06sender\x18\x02 \x01(\tR\x06sender\x12\x1c\n" +
@@ -1206,7 +1273,12 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\asummary\x18\v \x01(\bR\asummary\x12\x14\n" +
 	"\x05limit\x18\f \x01(\x05R\x05limit\x12\x1b\n" +
 	"\tall_nodes\x18\r \x01(\bR\ballNodes\x12\x12\n" +
-	"\x04node\x18\x0e \x01(\tR\x04node\"\xbf\x03\n" +
+	"\x04node\x18\x0e \x01(\tR\x04node\x12\x13\n" +
+	"\x04text\x18\xc0\x02 \x01(\tR\x04text\x12\x17\n" +
+	"\x06client\x18\xc1\x02 \x01(\tR\x06client\x12\x19\n" +
+	"\aaccount\x18\xc2\x02 \x01(\tR\aaccount\x124\n" +
+	"\x06states\x18\xc3\x02 \x03(\x0e2\x1b.postroad.tracking.v1.StateR\x06states\x126\n" +
+	"\x05kinds\x18\xc4\x02 \x03(\x0e2\x1f.postroad.tracking.v1.EventKindR\x05kinds\"\x8a\x04\n" +
 	"\x0eSearchResponse\x123\n" +
 	"\x06events\x18\x01 \x03(\v2\x1b.postroad.tracking.v1.EventR\x06events\x12K\n" +
 	"\amissing\x18\x02 \x03(\v21.postroad.tracking.v1.SearchResponse.MissingEntryR\amissing\x12T\n" +
@@ -1214,7 +1286,9 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"incomplete\x18\x03 \x03(\v24.postroad.tracking.v1.SearchResponse.IncompleteEntryR\n" +
 	"incomplete\x12@\n" +
 	"\bmessages\x18\x04 \x03(\v2$.postroad.tracking.v1.MessageSummaryR\bmessages\x12\x18\n" +
-	"\alimited\x18\x05 \x01(\bR\alimited\x1a:\n" +
+	"\alimited\x18\x05 \x01(\bR\alimited\x12\x1b\n" +
+	"\bfiltered\x18\xc0\x02 \x01(\bR\bfiltered\x12,\n" +
+	"\x12next_until_unix_us\x18\xc1\x02 \x01(\x03R\x0fnextUntilUnixUs\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -1312,24 +1386,26 @@ var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	13, // 5: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
 	14, // 6: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
 	15, // 7: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
-	2,  // 8: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
-	16, // 9: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
-	17, // 10: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
-	9,  // 11: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
-	10, // 12: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
-	1,  // 13: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
-	2,  // 14: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
-	3,  // 15: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
-	5,  // 16: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
-	7,  // 17: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
-	4,  // 18: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
-	6,  // 19: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
-	8,  // 20: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
-	18, // [18:21] is the sub-list for method output_type
-	15, // [15:18] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	1,  // 8: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
+	0,  // 9: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
+	2,  // 10: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
+	16, // 11: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
+	17, // 12: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
+	9,  // 13: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
+	10, // 14: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
+	1,  // 15: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
+	2,  // 16: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
+	3,  // 17: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
+	5,  // 18: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
+	7,  // 19: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
+	4,  // 20: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
+	6,  // 21: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
+	8,  // 22: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_tracking_proto_init() }
