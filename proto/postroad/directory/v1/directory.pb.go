@@ -521,6 +521,172 @@ func (SenderFailure) EnumDescriptor() ([]byte, []int) {
 	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{8}
 }
 
+// A reason for which a check refuses mail.
+type Defect int32
+
+const (
+	// No defect is set.
+	Defect_DEFECT_UNSPECIFIED Defect = 0
+	// The name in HELO is neither a host name nor an IP address (501 5.5.2).
+	Defect_DEFECT_INVALID_HELO Defect = 1
+	// The name in HELO is neither a fully qualified host name nor an IP address in brackets (504 5.5.2).
+	Defect_DEFECT_NON_FQDN_HELO Defect = 2
+	// The name in HELO has no A, AAAA or MX record (450 4.7.1).
+	Defect_DEFECT_UNKNOWN_HELO Defect = 3
+	// The sender's domain is not fully qualified (504 5.5.2).
+	Defect_DEFECT_NON_FQDN_SENDER Defect = 4
+	// The recipient's domain is not fully qualified (504 5.5.2).
+	Defect_DEFECT_NON_FQDN_RECIPIENT Defect = 5
+	// The sender's domain has no MX, A or AAAA record (450 4.1.8), or has a null MX (550 5.7.27).
+	Defect_DEFECT_UNKNOWN_SENDER_DOMAIN Defect = 6
+	// The recipient's domain has no MX, A or AAAA record (450 4.1.2), or has a null MX (556 5.1.10).
+	Defect_DEFECT_UNKNOWN_RECIPIENT_DOMAIN Defect = 7
+	// The client's IP address has no host name that resolves back to it (450 4.7.25).
+	Defect_DEFECT_UNKNOWN_CLIENT_NAME Defect = 8
+	// The client's IP address has no PTR record (450 4.7.1).
+	Defect_DEFECT_UNKNOWN_REVERSE_NAME Defect = 9
+	// The client has sent a command without waiting for a reply that it must wait for (503 5.5.0).
+	Defect_DEFECT_UNAUTH_PIPELINING Defect = 10
+	// The client's IP address is on the block list (554 5.7.1).
+	Defect_DEFECT_LISTED_CLIENT Defect = 11
+	// The client's verified host name is on the block list (554 5.7.1).
+	Defect_DEFECT_LISTED_CLIENT_NAME Defect = 12
+	// The name in the client's PTR record is on the block list (554 5.7.1).
+	Defect_DEFECT_LISTED_REVERSE_NAME Defect = 13
+	// The name in HELO is on the block list (554 5.7.1).
+	Defect_DEFECT_LISTED_HELO Defect = 14
+	// The sender's domain is on the block list (554 5.7.1).
+	Defect_DEFECT_LISTED_SENDER_DOMAIN Defect = 15
+	// The recipient's domain is on the block list (554 5.7.1).
+	Defect_DEFECT_LISTED_RECIPIENT_DOMAIN Defect = 16
+)
+
+// Enum value maps for Defect.
+var (
+	Defect_name = map[int32]string{
+		0:  "DEFECT_UNSPECIFIED",
+		1:  "DEFECT_INVALID_HELO",
+		2:  "DEFECT_NON_FQDN_HELO",
+		3:  "DEFECT_UNKNOWN_HELO",
+		4:  "DEFECT_NON_FQDN_SENDER",
+		5:  "DEFECT_NON_FQDN_RECIPIENT",
+		6:  "DEFECT_UNKNOWN_SENDER_DOMAIN",
+		7:  "DEFECT_UNKNOWN_RECIPIENT_DOMAIN",
+		8:  "DEFECT_UNKNOWN_CLIENT_NAME",
+		9:  "DEFECT_UNKNOWN_REVERSE_NAME",
+		10: "DEFECT_UNAUTH_PIPELINING",
+		11: "DEFECT_LISTED_CLIENT",
+		12: "DEFECT_LISTED_CLIENT_NAME",
+		13: "DEFECT_LISTED_REVERSE_NAME",
+		14: "DEFECT_LISTED_HELO",
+		15: "DEFECT_LISTED_SENDER_DOMAIN",
+		16: "DEFECT_LISTED_RECIPIENT_DOMAIN",
+	}
+	Defect_value = map[string]int32{
+		"DEFECT_UNSPECIFIED":              0,
+		"DEFECT_INVALID_HELO":             1,
+		"DEFECT_NON_FQDN_HELO":            2,
+		"DEFECT_UNKNOWN_HELO":             3,
+		"DEFECT_NON_FQDN_SENDER":          4,
+		"DEFECT_NON_FQDN_RECIPIENT":       5,
+		"DEFECT_UNKNOWN_SENDER_DOMAIN":    6,
+		"DEFECT_UNKNOWN_RECIPIENT_DOMAIN": 7,
+		"DEFECT_UNKNOWN_CLIENT_NAME":      8,
+		"DEFECT_UNKNOWN_REVERSE_NAME":     9,
+		"DEFECT_UNAUTH_PIPELINING":        10,
+		"DEFECT_LISTED_CLIENT":            11,
+		"DEFECT_LISTED_CLIENT_NAME":       12,
+		"DEFECT_LISTED_REVERSE_NAME":      13,
+		"DEFECT_LISTED_HELO":              14,
+		"DEFECT_LISTED_SENDER_DOMAIN":     15,
+		"DEFECT_LISTED_RECIPIENT_DOMAIN":  16,
+	}
+)
+
+func (x Defect) Enum() *Defect {
+	p := new(Defect)
+	*p = x
+	return p
+}
+
+func (x Defect) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Defect) Descriptor() protoreflect.EnumDescriptor {
+	return file_postroad_directory_v1_directory_proto_enumTypes[9].Descriptor()
+}
+
+func (Defect) Type() protoreflect.EnumType {
+	return &file_postroad_directory_v1_directory_proto_enumTypes[9]
+}
+
+func (x Defect) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Defect.Descriptor instead.
+func (Defect) EnumDescriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{9}
+}
+
+// The SMTP command at which a check is made.
+type CheckStage int32
+
+const (
+	// The default is rcpt.
+	CheckStage_CHECK_STAGE_UNSPECIFIED CheckStage = 0
+	// At RCPT TO, for each recipient.
+	CheckStage_CHECK_STAGE_RCPT CheckStage = 1
+	// Once for the message, before its content.
+	CheckStage_CHECK_STAGE_DATA CheckStage = 2
+	// Once for the message, after its content, when its size is known.
+	CheckStage_CHECK_STAGE_END CheckStage = 3
+)
+
+// Enum value maps for CheckStage.
+var (
+	CheckStage_name = map[int32]string{
+		0: "CHECK_STAGE_UNSPECIFIED",
+		1: "CHECK_STAGE_RCPT",
+		2: "CHECK_STAGE_DATA",
+		3: "CHECK_STAGE_END",
+	}
+	CheckStage_value = map[string]int32{
+		"CHECK_STAGE_UNSPECIFIED": 0,
+		"CHECK_STAGE_RCPT":        1,
+		"CHECK_STAGE_DATA":        2,
+		"CHECK_STAGE_END":         3,
+	}
+)
+
+func (x CheckStage) Enum() *CheckStage {
+	p := new(CheckStage)
+	*p = x
+	return p
+}
+
+func (x CheckStage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CheckStage) Descriptor() protoreflect.EnumDescriptor {
+	return file_postroad_directory_v1_directory_proto_enumTypes[10].Descriptor()
+}
+
+func (CheckStage) Type() protoreflect.EnumType {
+	return &file_postroad_directory_v1_directory_proto_enumTypes[10]
+}
+
+func (x CheckStage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CheckStage.Descriptor instead.
+func (CheckStage) EnumDescriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{10}
+}
+
 // What happens to a message that a filter could not check.
 type MilterFailure int32
 
@@ -566,11 +732,11 @@ func (x MilterFailure) String() string {
 }
 
 func (MilterFailure) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[9].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[11].Descriptor()
 }
 
 func (MilterFailure) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[9]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[11]
 }
 
 func (x MilterFailure) Number() protoreflect.EnumNumber {
@@ -579,7 +745,7 @@ func (x MilterFailure) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MilterFailure.Descriptor instead.
 func (MilterFailure) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{9}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{11}
 }
 
 // When a new log file is started.
@@ -623,11 +789,11 @@ func (x LogRotation) String() string {
 }
 
 func (LogRotation) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[10].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[12].Descriptor()
 }
 
 func (LogRotation) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[10]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[12]
 }
 
 func (x LogRotation) Number() protoreflect.EnumNumber {
@@ -636,7 +802,7 @@ func (x LogRotation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LogRotation.Descriptor instead.
 func (LogRotation) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{10}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{12}
 }
 
 // Which mail a scanner returns.
@@ -677,11 +843,11 @@ func (x Scanner) String() string {
 }
 
 func (Scanner) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[11].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[13].Descriptor()
 }
 
 func (Scanner) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[11]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[13]
 }
 
 func (x Scanner) Number() protoreflect.EnumNumber {
@@ -690,7 +856,7 @@ func (x Scanner) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Scanner.Descriptor instead.
 func (Scanner) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{11}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{13}
 }
 
 // How a connection to another host is encrypted.
@@ -738,11 +904,11 @@ func (x TLSPolicy) String() string {
 }
 
 func (TLSPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[12].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[14].Descriptor()
 }
 
 func (TLSPolicy) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[12]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[14]
 }
 
 func (x TLSPolicy) Number() protoreflect.EnumNumber {
@@ -751,7 +917,7 @@ func (x TLSPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TLSPolicy.Descriptor instead.
 func (TLSPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{12}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{14}
 }
 
 // How mail is distributed over several bridgeheads, or over several connectors of equal cost.
@@ -791,11 +957,11 @@ func (x Spread) String() string {
 }
 
 func (Spread) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[13].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[15].Descriptor()
 }
 
 func (Spread) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[13]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[15]
 }
 
 func (x Spread) Number() protoreflect.EnumNumber {
@@ -804,7 +970,7 @@ func (x Spread) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Spread.Descriptor instead.
 func (Spread) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{13}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{15}
 }
 
 // What happens to mail when its connector goes down.
@@ -844,11 +1010,11 @@ func (x OnLinkDown) String() string {
 }
 
 func (OnLinkDown) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[14].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[16].Descriptor()
 }
 
 func (OnLinkDown) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[14]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[16]
 }
 
 func (x OnLinkDown) Number() protoreflect.EnumNumber {
@@ -857,7 +1023,7 @@ func (x OnLinkDown) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OnLinkDown.Descriptor instead.
 func (OnLinkDown) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{14}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{16}
 }
 
 // The port over which the bridgeheads of two routing groups exchange link state. If several
@@ -903,11 +1069,11 @@ func (x LinkStateCarrier) String() string {
 }
 
 func (LinkStateCarrier) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[15].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[17].Descriptor()
 }
 
 func (LinkStateCarrier) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[15]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[17]
 }
 
 func (x LinkStateCarrier) Number() protoreflect.EnumNumber {
@@ -916,7 +1082,7 @@ func (x LinkStateCarrier) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use LinkStateCarrier.Descriptor instead.
 func (LinkStateCarrier) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{15}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{17}
 }
 
 // Which servers may use a connector.
@@ -956,11 +1122,11 @@ func (x Scope) String() string {
 }
 
 func (Scope) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[16].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[18].Descriptor()
 }
 
 func (Scope) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[16]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[18]
 }
 
 func (x Scope) Number() protoreflect.EnumNumber {
@@ -969,7 +1135,7 @@ func (x Scope) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Scope.Descriptor instead.
 func (Scope) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{16}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{18}
 }
 
 // What happens to mail whose best connector is down.
@@ -1005,11 +1171,11 @@ func (x Fallback) String() string {
 }
 
 func (Fallback) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[17].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[19].Descriptor()
 }
 
 func (Fallback) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[17]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[19]
 }
 
 func (x Fallback) Number() protoreflect.EnumNumber {
@@ -1018,7 +1184,7 @@ func (x Fallback) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Fallback.Descriptor instead.
 func (Fallback) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{17}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{19}
 }
 
 // A provider whose host, port, TLS policy and limits Postroad knows.
@@ -1071,11 +1237,11 @@ func (x ConnectorPreset) String() string {
 }
 
 func (ConnectorPreset) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[18].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[20].Descriptor()
 }
 
 func (ConnectorPreset) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[18]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[20]
 }
 
 func (x ConnectorPreset) Number() protoreflect.EnumNumber {
@@ -1084,7 +1250,7 @@ func (x ConnectorPreset) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConnectorPreset.Descriptor instead.
 func (ConnectorPreset) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{18}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{20}
 }
 
 // The order in which smart hosts are tried.
@@ -1120,11 +1286,11 @@ func (x SmartHostOrder) String() string {
 }
 
 func (SmartHostOrder) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[19].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[21].Descriptor()
 }
 
 func (SmartHostOrder) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[19]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[21]
 }
 
 func (x SmartHostOrder) Number() protoreflect.EnumNumber {
@@ -1133,7 +1299,7 @@ func (x SmartHostOrder) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SmartHostOrder.Descriptor instead.
 func (SmartHostOrder) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{19}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{21}
 }
 
 // How a provider is asked for mail.
@@ -1177,11 +1343,11 @@ func (x DequeueMethod) String() string {
 }
 
 func (DequeueMethod) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[20].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[22].Descriptor()
 }
 
 func (DequeueMethod) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[20]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[22]
 }
 
 func (x DequeueMethod) Number() protoreflect.EnumNumber {
@@ -1190,7 +1356,7 @@ func (x DequeueMethod) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use DequeueMethod.Descriptor instead.
 func (DequeueMethod) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{20}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{22}
 }
 
 // What happens to mail from a blocked sender.
@@ -1234,11 +1400,11 @@ func (x FilterAction) String() string {
 }
 
 func (FilterAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[21].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[23].Descriptor()
 }
 
 func (FilterAction) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[21]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[23]
 }
 
 func (x FilterAction) Number() protoreflect.EnumNumber {
@@ -1247,7 +1413,7 @@ func (x FilterAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use FilterAction.Descriptor instead.
 func (FilterAction) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{21}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{23}
 }
 
 // The stage of a DKIM key's life cycle.
@@ -1303,11 +1469,11 @@ func (x KeyState) String() string {
 }
 
 func (KeyState) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[22].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[24].Descriptor()
 }
 
 func (KeyState) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[22]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[24]
 }
 
 func (x KeyState) Number() protoreflect.EnumNumber {
@@ -1316,7 +1482,7 @@ func (x KeyState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeyState.Descriptor instead.
 func (KeyState) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{22}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{24}
 }
 
 // The service behind a channel.
@@ -1372,11 +1538,11 @@ func (x ChannelType) String() string {
 }
 
 func (ChannelType) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[23].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[25].Descriptor()
 }
 
 func (ChannelType) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[23]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[25]
 }
 
 func (x ChannelType) Number() protoreflect.EnumNumber {
@@ -1385,7 +1551,7 @@ func (x ChannelType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChannelType.Descriptor instead.
 func (ChannelType) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{23}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
 // When a rewrite rule changes a message.
@@ -1427,11 +1593,11 @@ func (x RewriteStage) String() string {
 }
 
 func (RewriteStage) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[24].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[26].Descriptor()
 }
 
 func (RewriteStage) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[24]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[26]
 }
 
 func (x RewriteStage) Number() protoreflect.EnumNumber {
@@ -1440,7 +1606,7 @@ func (x RewriteStage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RewriteStage.Descriptor instead.
 func (RewriteStage) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{24}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{26}
 }
 
 // What a rule does with a message.
@@ -1500,11 +1666,11 @@ func (x MailRuleAction) String() string {
 }
 
 func (MailRuleAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[25].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[27].Descriptor()
 }
 
 func (MailRuleAction) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[25]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[27]
 }
 
 func (x MailRuleAction) Number() protoreflect.EnumNumber {
@@ -1513,7 +1679,7 @@ func (x MailRuleAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MailRuleAction.Descriptor instead.
 func (MailRuleAction) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{25}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{27}
 }
 
 // What has happened to a recipient of a message.
@@ -1565,11 +1731,11 @@ func (x WebhookEvent) String() string {
 }
 
 func (WebhookEvent) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_directory_v1_directory_proto_enumTypes[26].Descriptor()
+	return file_postroad_directory_v1_directory_proto_enumTypes[28].Descriptor()
 }
 
 func (WebhookEvent) Type() protoreflect.EnumType {
-	return &file_postroad_directory_v1_directory_proto_enumTypes[26]
+	return &file_postroad_directory_v1_directory_proto_enumTypes[28]
 }
 
 func (x WebhookEvent) Number() protoreflect.EnumNumber {
@@ -1578,7 +1744,7 @@ func (x WebhookEvent) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WebhookEvent.Descriptor instead.
 func (WebhookEvent) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{26}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 // The fields that every object has.
@@ -3481,7 +3647,10 @@ type VirtualServer struct {
 	RecipientFilter      *RecipientFilter      `protobuf:"bytes,25,opt,name=recipient_filter,json=recipientFilter,proto3" json:"recipient_filter,omitempty"`
 	Filtering            *FilterUse            `protobuf:"bytes,26,opt,name=filtering,proto3" json:"filtering,omitempty"`
 	BlockLists           *BlockLists           `protobuf:"bytes,27,opt,name=block_lists,json=blockLists,proto3" json:"block_lists,omitempty"`
-	ProtocolLog          *ProtocolLog          `protobuf:"bytes,28,opt,name=protocol_log,json=protocolLog,proto3" json:"protocol_log,omitempty"`
+	// Checks of the client's names, of the envelope's domains, and by policy services, in the order of
+	// this list. Mail from other nodes, from a scanner and from the pickup folder is not checked.
+	Checks      []*Check     `protobuf:"bytes,360,rep,name=checks,proto3" json:"checks,omitempty"`
+	ProtocolLog *ProtocolLog `protobuf:"bytes,28,opt,name=protocol_log,json=protocolLog,proto3" json:"protocol_log,omitempty"`
 	// Looks up each client's host name in DNS (PTR record), for Received header fields and the log.
 	ReverseLookup bool `protobuf:"varint,29,opt,name=reverse_lookup,json=reverseLookup,proto3" json:"reverse_lookup,omitempty"`
 	// An address that receives a copy of each bounce of mail that arrived through this virtual
@@ -3708,6 +3877,13 @@ func (x *VirtualServer) GetFiltering() *FilterUse {
 func (x *VirtualServer) GetBlockLists() *BlockLists {
 	if x != nil {
 		return x.BlockLists
+	}
+	return nil
+}
+
+func (x *VirtualServer) GetChecks() []*Check {
+	if x != nil {
+		return x.Checks
 	}
 	return nil
 }
@@ -4712,6 +4888,213 @@ func (x *BlockList) GetDryRun() bool {
 	return false
 }
 
+// One step of a virtual server's checks, like a restriction of Postfix. Set either refuse or
+// policyService. A check can refuse mail, but never allows a client to relay.
+type Check struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The mail that is checked, as a condition with the fields submitter, client, account, helo, sender
+	// and recipient.
+	// Default: all mail, also that of your own users. Example: submitter = stranger.
+	Match string `protobuf:"bytes,1,opt,name=match,proto3" json:"match,omitempty"`
+	// The defects for which mail is refused. They are tested in the order of this list.
+	// Default: none. Example: [invalid-helo, unknown-sender-domain].
+	Refuse []Defect `protobuf:"varint,2,rep,packed,name=refuse,proto3,enum=postroad.directory.v1.Defect" json:"refuse,omitempty"`
+	// The DNS zone of the block list that the defects beginning with "listed" are looked up in.
+	// Default: none. Example: dbl.example.org.
+	Zone string `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
+	// The answers of that list that count as a listing.
+	// Default: 127.0.0.0/8 except 127.255.255.0/24, which lists use to report errors. Range: within
+	// 127.0.0.0/8. Example: [127.0.1.2].
+	Answers []string `protobuf:"bytes,4,rep,name=answers,proto3" json:"answers,omitempty"`
+	// The SMTP reply code for the defects in refuse. A failure of DNS always gets 450.
+	// Default: the code that Postfix uses for each defect. Range: 400 to 599. Example: 550.
+	Code          int32          `protobuf:"varint,5,opt,name=code,proto3" json:"code,omitempty"`
+	PolicyService *PolicyService `protobuf:"bytes,6,opt,name=policy_service,json=policyService,proto3" json:"policy_service,omitempty"`
+	// The SMTP command at which the check is made.
+	// Default: rcpt. Example: end.
+	Stage CheckStage `protobuf:"varint,7,opt,name=stage,proto3,enum=postroad.directory.v1.CheckStage" json:"stage,omitempty"`
+	// Limits the effect of a policy service's answer OK, which skips the later checks of the same group
+	// only. A group corresponds to one restriction list of Postfix.
+	// Default: the group of all checks without this field. Example: sender.
+	Group string `protobuf:"bytes,8,opt,name=group,proto3" json:"group,omitempty"`
+	// Tries the check out. Its refusals are logged and counted, but the mail passes.
+	DryRun        bool `protobuf:"varint,9,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Check) Reset() {
+	*x = Check{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Check) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Check) ProtoMessage() {}
+
+func (x *Check) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Check.ProtoReflect.Descriptor instead.
+func (*Check) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Check) GetMatch() string {
+	if x != nil {
+		return x.Match
+	}
+	return ""
+}
+
+func (x *Check) GetRefuse() []Defect {
+	if x != nil {
+		return x.Refuse
+	}
+	return nil
+}
+
+func (x *Check) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *Check) GetAnswers() []string {
+	if x != nil {
+		return x.Answers
+	}
+	return nil
+}
+
+func (x *Check) GetCode() int32 {
+	if x != nil {
+		return x.Code
+	}
+	return 0
+}
+
+func (x *Check) GetPolicyService() *PolicyService {
+	if x != nil {
+		return x.PolicyService
+	}
+	return nil
+}
+
+func (x *Check) GetStage() CheckStage {
+	if x != nil {
+		return x.Stage
+	}
+	return CheckStage_CHECK_STAGE_UNSPECIFIED
+}
+
+func (x *Check) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Check) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// A program that speaks Postfix's policy delegation protocol, such as postgrey.
+type PolicyService struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The address at which the node reaches the service: HOST:PORT, inet:HOST:PORT, or the absolute
+	// path of a socket, which may begin with "unix:".
+	// Required. Example: "inet:127.0.0.1:10023".
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// The time limit for one answer.
+	// Default: 100s. Range: at most 5m. Example: 10s.
+	Timeout *durationpb.Duration `protobuf:"bytes,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// The action that applies when the service is down, times out or violates the protocol. DUNNO lets
+	// the mail pass.
+	// Default: "451 4.3.5 Server configuration problem". Example: DUNNO.
+	DefaultAction string `protobuf:"bytes,3,opt,name=default_action,json=defaultAction,proto3" json:"default_action,omitempty"`
+	// A text that the service gets as the attribute policy_context.
+	// Default: none. Example: submission.
+	Context       string `protobuf:"bytes,4,opt,name=context,proto3" json:"context,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyService) Reset() {
+	*x = PolicyService{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyService) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyService) ProtoMessage() {}
+
+func (x *PolicyService) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyService.ProtoReflect.Descriptor instead.
+func (*PolicyService) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *PolicyService) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *PolicyService) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *PolicyService) GetDefaultAction() string {
+	if x != nil {
+		return x.DefaultAction
+	}
+	return ""
+}
+
+func (x *PolicyService) GetContext() string {
+	if x != nil {
+		return x.Context
+	}
+	return ""
+}
+
 // Each entry is a filter that speaks the milter protocol of Sendmail and Postfix.
 type Milter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4732,7 +5115,7 @@ type Milter struct {
 
 func (x *Milter) Reset() {
 	*x = Milter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4744,7 +5127,7 @@ func (x *Milter) String() string {
 func (*Milter) ProtoMessage() {}
 
 func (x *Milter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[30]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4757,7 +5140,7 @@ func (x *Milter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Milter.ProtoReflect.Descriptor instead.
 func (*Milter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{30}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Milter) GetName() string {
@@ -4807,7 +5190,7 @@ type MilterTimeouts struct {
 
 func (x *MilterTimeouts) Reset() {
 	*x = MilterTimeouts{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4819,7 +5202,7 @@ func (x *MilterTimeouts) String() string {
 func (*MilterTimeouts) ProtoMessage() {}
 
 func (x *MilterTimeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4832,7 +5215,7 @@ func (x *MilterTimeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MilterTimeouts.ProtoReflect.Descriptor instead.
 func (*MilterTimeouts) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MilterTimeouts) GetConnect() *durationpb.Duration {
@@ -4889,7 +5272,7 @@ type ProtocolLog struct {
 
 func (x *ProtocolLog) Reset() {
 	*x = ProtocolLog{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4901,7 +5284,7 @@ func (x *ProtocolLog) String() string {
 func (*ProtocolLog) ProtoMessage() {}
 
 func (x *ProtocolLog) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4914,7 +5297,7 @@ func (x *ProtocolLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProtocolLog.ProtoReflect.Descriptor instead.
 func (*ProtocolLog) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ProtocolLog) GetEnabled() bool {
@@ -4986,7 +5369,7 @@ type DisplayNames struct {
 
 func (x *DisplayNames) Reset() {
 	*x = DisplayNames{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4998,7 +5381,7 @@ func (x *DisplayNames) String() string {
 func (*DisplayNames) ProtoMessage() {}
 
 func (x *DisplayNames) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5011,7 +5394,7 @@ func (x *DisplayNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisplayNames.ProtoReflect.Descriptor instead.
 func (*DisplayNames) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DisplayNames) GetFrom() bool {
@@ -5065,7 +5448,7 @@ type ServerTLS struct {
 
 func (x *ServerTLS) Reset() {
 	*x = ServerTLS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5077,7 +5460,7 @@ func (x *ServerTLS) String() string {
 func (*ServerTLS) ProtoMessage() {}
 
 func (x *ServerTLS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5090,7 +5473,7 @@ func (x *ServerTLS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerTLS.ProtoReflect.Descriptor instead.
 func (*ServerTLS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ServerTLS) GetCertificateFile() string {
@@ -5171,7 +5554,7 @@ type ACME struct {
 
 func (x *ACME) Reset() {
 	*x = ACME{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5183,7 +5566,7 @@ func (x *ACME) String() string {
 func (*ACME) ProtoMessage() {}
 
 func (x *ACME) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5196,7 +5579,7 @@ func (x *ACME) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ACME.ProtoReflect.Descriptor instead.
 func (*ACME) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ACME) GetAgreeToTerms() bool {
@@ -5276,7 +5659,7 @@ type DNSUpdate struct {
 
 func (x *DNSUpdate) Reset() {
 	*x = DNSUpdate{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5288,7 +5671,7 @@ func (x *DNSUpdate) String() string {
 func (*DNSUpdate) ProtoMessage() {}
 
 func (x *DNSUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5301,7 +5684,7 @@ func (x *DNSUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DNSUpdate.ProtoReflect.Descriptor instead.
 func (*DNSUpdate) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DNSUpdate) GetTsigKeyFile() string {
@@ -5342,7 +5725,7 @@ type CertificateFiles struct {
 
 func (x *CertificateFiles) Reset() {
 	*x = CertificateFiles{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5354,7 +5737,7 @@ func (x *CertificateFiles) String() string {
 func (*CertificateFiles) ProtoMessage() {}
 
 func (x *CertificateFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5367,7 +5750,7 @@ func (x *CertificateFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFiles.ProtoReflect.Descriptor instead.
 func (*CertificateFiles) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CertificateFiles) GetCertificateFile() string {
@@ -5414,7 +5797,7 @@ type ServerAuthentication struct {
 
 func (x *ServerAuthentication) Reset() {
 	*x = ServerAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5426,7 +5809,7 @@ func (x *ServerAuthentication) String() string {
 func (*ServerAuthentication) ProtoMessage() {}
 
 func (x *ServerAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5439,7 +5822,7 @@ func (x *ServerAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAuthentication.ProtoReflect.Descriptor instead.
 func (*ServerAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ServerAuthentication) GetRequired() bool {
@@ -5508,7 +5891,7 @@ type LDAPAuthentication struct {
 
 func (x *LDAPAuthentication) Reset() {
 	*x = LDAPAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5520,7 +5903,7 @@ func (x *LDAPAuthentication) String() string {
 func (*LDAPAuthentication) ProtoMessage() {}
 
 func (x *LDAPAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5533,7 +5916,7 @@ func (x *LDAPAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LDAPAuthentication.ProtoReflect.Descriptor instead.
 func (*LDAPAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{39}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *LDAPAuthentication) GetSource() string {
@@ -5582,7 +5965,7 @@ type RelayPolicy struct {
 
 func (x *RelayPolicy) Reset() {
 	*x = RelayPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5594,7 +5977,7 @@ func (x *RelayPolicy) String() string {
 func (*RelayPolicy) ProtoMessage() {}
 
 func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5607,7 +5990,7 @@ func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayPolicy.ProtoReflect.Descriptor instead.
 func (*RelayPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{40}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RelayPolicy) GetNetworks() []string {
@@ -5736,7 +6119,7 @@ type InboundLimits struct {
 
 func (x *InboundLimits) Reset() {
 	*x = InboundLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5748,7 +6131,7 @@ func (x *InboundLimits) String() string {
 func (*InboundLimits) ProtoMessage() {}
 
 func (x *InboundLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5761,7 +6144,7 @@ func (x *InboundLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundLimits.ProtoReflect.Descriptor instead.
 func (*InboundLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *InboundLimits) GetMaxMessageSize() int64 {
@@ -5947,7 +6330,7 @@ type RetryClock struct {
 
 func (x *RetryClock) Reset() {
 	*x = RetryClock{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5959,7 +6342,7 @@ func (x *RetryClock) String() string {
 func (*RetryClock) ProtoMessage() {}
 
 func (x *RetryClock) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5972,7 +6355,7 @@ func (x *RetryClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryClock.ProtoReflect.Descriptor instead.
 func (*RetryClock) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RetryClock) GetFirst() *durationpb.Duration {
@@ -6067,7 +6450,7 @@ type PriorityTimes struct {
 
 func (x *PriorityTimes) Reset() {
 	*x = PriorityTimes{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6079,7 +6462,7 @@ func (x *PriorityTimes) String() string {
 func (*PriorityTimes) ProtoMessage() {}
 
 func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6092,7 +6475,7 @@ func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PriorityTimes.ProtoReflect.Descriptor instead.
 func (*PriorityTimes) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PriorityTimes) GetDelayNotice() *durationpb.Duration {
@@ -6180,7 +6563,7 @@ type Outbound struct {
 
 func (x *Outbound) Reset() {
 	*x = Outbound{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6192,7 +6575,7 @@ func (x *Outbound) String() string {
 func (*Outbound) ProtoMessage() {}
 
 func (x *Outbound) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6205,7 +6588,7 @@ func (x *Outbound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outbound.ProtoReflect.Descriptor instead.
 func (*Outbound) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Outbound) GetMaxConnections() int32 {
@@ -6387,7 +6770,7 @@ type OutboundTimeouts struct {
 
 func (x *OutboundTimeouts) Reset() {
 	*x = OutboundTimeouts{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6399,7 +6782,7 @@ func (x *OutboundTimeouts) String() string {
 func (*OutboundTimeouts) ProtoMessage() {}
 
 func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6412,7 +6795,7 @@ func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundTimeouts.ProtoReflect.Descriptor instead.
 func (*OutboundTimeouts) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *OutboundTimeouts) GetConnect() *durationpb.Duration {
@@ -6491,7 +6874,7 @@ type SiteLimits struct {
 
 func (x *SiteLimits) Reset() {
 	*x = SiteLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6503,7 +6886,7 @@ func (x *SiteLimits) String() string {
 func (*SiteLimits) ProtoMessage() {}
 
 func (x *SiteLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6516,7 +6899,7 @@ func (x *SiteLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteLimits.ProtoReflect.Descriptor instead.
 func (*SiteLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SiteLimits) GetMx() string {
@@ -6576,7 +6959,7 @@ type Detection struct {
 
 func (x *Detection) Reset() {
 	*x = Detection{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6588,7 +6971,7 @@ func (x *Detection) String() string {
 func (*Detection) ProtoMessage() {}
 
 func (x *Detection) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6601,7 +6984,7 @@ func (x *Detection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detection.ProtoReflect.Descriptor instead.
 func (*Detection) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Detection) GetGlitchRetries() int32 {
@@ -6674,7 +7057,7 @@ type Damping struct {
 
 func (x *Damping) Reset() {
 	*x = Damping{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6686,7 +7069,7 @@ func (x *Damping) String() string {
 func (*Damping) ProtoMessage() {}
 
 func (x *Damping) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6699,7 +7082,7 @@ func (x *Damping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damping.ProtoReflect.Descriptor instead.
 func (*Damping) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Damping) GetDisabled() bool {
@@ -6775,7 +7158,7 @@ type Restrictions struct {
 
 func (x *Restrictions) Reset() {
 	*x = Restrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6787,7 +7170,7 @@ func (x *Restrictions) String() string {
 func (*Restrictions) ProtoMessage() {}
 
 func (x *Restrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6800,7 +7183,7 @@ func (x *Restrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restrictions.ProtoReflect.Descriptor instead.
 func (*Restrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Restrictions) GetMaxMessageSize() int64 {
@@ -6860,7 +7243,7 @@ type BridgeheadWeight struct {
 
 func (x *BridgeheadWeight) Reset() {
 	*x = BridgeheadWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6872,7 +7255,7 @@ func (x *BridgeheadWeight) String() string {
 func (*BridgeheadWeight) ProtoMessage() {}
 
 func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6885,7 +7268,7 @@ func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadWeight.ProtoReflect.Descriptor instead.
 func (*BridgeheadWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *BridgeheadWeight) GetServer() string {
@@ -6918,7 +7301,7 @@ type BridgeheadVirtualServer struct {
 
 func (x *BridgeheadVirtualServer) Reset() {
 	*x = BridgeheadVirtualServer{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6930,7 +7313,7 @@ func (x *BridgeheadVirtualServer) String() string {
 func (*BridgeheadVirtualServer) ProtoMessage() {}
 
 func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6943,7 +7326,7 @@ func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadVirtualServer.ProtoReflect.Descriptor instead.
 func (*BridgeheadVirtualServer) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *BridgeheadVirtualServer) GetServer() string {
@@ -7026,7 +7409,7 @@ type RoutingGroupConnector struct {
 
 func (x *RoutingGroupConnector) Reset() {
 	*x = RoutingGroupConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7038,7 +7421,7 @@ func (x *RoutingGroupConnector) String() string {
 func (*RoutingGroupConnector) ProtoMessage() {}
 
 func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7051,7 +7434,7 @@ func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingGroupConnector.ProtoReflect.Descriptor instead.
 func (*RoutingGroupConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RoutingGroupConnector) GetSourceGroup() string {
@@ -7213,7 +7596,7 @@ type AddressSpace struct {
 
 func (x *AddressSpace) Reset() {
 	*x = AddressSpace{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7225,7 +7608,7 @@ func (x *AddressSpace) String() string {
 func (*AddressSpace) ProtoMessage() {}
 
 func (x *AddressSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7238,7 +7621,7 @@ func (x *AddressSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressSpace.ProtoReflect.Descriptor instead.
 func (*AddressSpace) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AddressSpace) GetType() string {
@@ -7389,7 +7772,7 @@ type SMTPConnector struct {
 
 func (x *SMTPConnector) Reset() {
 	*x = SMTPConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7401,7 +7784,7 @@ func (x *SMTPConnector) String() string {
 func (*SMTPConnector) ProtoMessage() {}
 
 func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7414,7 +7797,7 @@ func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SMTPConnector.ProtoReflect.Descriptor instead.
 func (*SMTPConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SMTPConnector) GetRoutingGroup() string {
@@ -7716,7 +8099,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7728,7 +8111,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7741,7 +8124,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ClientCertificate) GetCertificateFile() string {
@@ -7790,7 +8173,7 @@ type ConnectorLimits struct {
 
 func (x *ConnectorLimits) Reset() {
 	*x = ConnectorLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7802,7 +8185,7 @@ func (x *ConnectorLimits) String() string {
 func (*ConnectorLimits) ProtoMessage() {}
 
 func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7815,7 +8198,7 @@ func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorLimits.ProtoReflect.Descriptor instead.
 func (*ConnectorLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ConnectorLimits) GetMaxConnections() int32 {
@@ -7868,7 +8251,7 @@ type SmartHostWeight struct {
 
 func (x *SmartHostWeight) Reset() {
 	*x = SmartHostWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7880,7 +8263,7 @@ func (x *SmartHostWeight) String() string {
 func (*SmartHostWeight) ProtoMessage() {}
 
 func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7893,7 +8276,7 @@ func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmartHostWeight.ProtoReflect.Descriptor instead.
 func (*SmartHostWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SmartHostWeight) GetHost() string {
@@ -7944,7 +8327,7 @@ type Dequeue struct {
 
 func (x *Dequeue) Reset() {
 	*x = Dequeue{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7956,7 +8339,7 @@ func (x *Dequeue) String() string {
 func (*Dequeue) ProtoMessage() {}
 
 func (x *Dequeue) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7969,7 +8352,7 @@ func (x *Dequeue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dequeue.ProtoReflect.Descriptor instead.
 func (*Dequeue) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Dequeue) GetMethod() DequeueMethod {
@@ -8043,7 +8426,7 @@ type ConnectedGroup struct {
 
 func (x *ConnectedGroup) Reset() {
 	*x = ConnectedGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8055,7 +8438,7 @@ func (x *ConnectedGroup) String() string {
 func (*ConnectedGroup) ProtoMessage() {}
 
 func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8068,7 +8451,7 @@ func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectedGroup.ProtoReflect.Descriptor instead.
 func (*ConnectedGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ConnectedGroup) GetGroup() string {
@@ -8107,7 +8490,7 @@ type OutboundCredentials struct {
 
 func (x *OutboundCredentials) Reset() {
 	*x = OutboundCredentials{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8119,7 +8502,7 @@ func (x *OutboundCredentials) String() string {
 func (*OutboundCredentials) ProtoMessage() {}
 
 func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8132,7 +8515,7 @@ func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundCredentials.ProtoReflect.Descriptor instead.
 func (*OutboundCredentials) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *OutboundCredentials) GetUser() string {
@@ -8199,7 +8582,7 @@ type OAuth struct {
 
 func (x *OAuth) Reset() {
 	*x = OAuth{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8211,7 +8594,7 @@ func (x *OAuth) String() string {
 func (*OAuth) ProtoMessage() {}
 
 func (x *OAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8224,7 +8607,7 @@ func (x *OAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OAuth.ProtoReflect.Descriptor instead.
 func (*OAuth) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OAuth) GetTenant() string {
@@ -8351,7 +8734,7 @@ type ForeignConnector struct {
 
 func (x *ForeignConnector) Reset() {
 	*x = ForeignConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8363,7 +8746,7 @@ func (x *ForeignConnector) String() string {
 func (*ForeignConnector) ProtoMessage() {}
 
 func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8376,7 +8759,7 @@ func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForeignConnector.ProtoReflect.Descriptor instead.
 func (*ForeignConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ForeignConnector) GetRoutingGroup() string {
@@ -8596,7 +8979,7 @@ type RecipientPolicy struct {
 
 func (x *RecipientPolicy) Reset() {
 	*x = RecipientPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8608,7 +8991,7 @@ func (x *RecipientPolicy) String() string {
 func (*RecipientPolicy) ProtoMessage() {}
 
 func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8621,7 +9004,7 @@ func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientPolicy.ProtoReflect.Descriptor instead.
 func (*RecipientPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RecipientPolicy) GetDomains() []*PolicyDomain {
@@ -8695,7 +9078,7 @@ type PolicyDomain struct {
 
 func (x *PolicyDomain) Reset() {
 	*x = PolicyDomain{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8707,7 +9090,7 @@ func (x *PolicyDomain) String() string {
 func (*PolicyDomain) ProtoMessage() {}
 
 func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8720,7 +9103,7 @@ func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyDomain.ProtoReflect.Descriptor instead.
 func (*PolicyDomain) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PolicyDomain) GetDomain() string {
@@ -8773,7 +9156,7 @@ type Recipient struct {
 
 func (x *Recipient) Reset() {
 	*x = Recipient{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8785,7 +9168,7 @@ func (x *Recipient) String() string {
 func (*Recipient) ProtoMessage() {}
 
 func (x *Recipient) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8798,7 +9181,7 @@ func (x *Recipient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recipient.ProtoReflect.Descriptor instead.
 func (*Recipient) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Recipient) GetAddresses() []string {
@@ -8935,7 +9318,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8947,7 +9330,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8960,7 +9343,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Person) GetGivenName() string {
@@ -9057,7 +9440,7 @@ type RecipientRestrictions struct {
 
 func (x *RecipientRestrictions) Reset() {
 	*x = RecipientRestrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9069,7 +9452,7 @@ func (x *RecipientRestrictions) String() string {
 func (*RecipientRestrictions) ProtoMessage() {}
 
 func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9082,7 +9465,7 @@ func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientRestrictions.ProtoReflect.Descriptor instead.
 func (*RecipientRestrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RecipientRestrictions) GetAuthenticatedSendersOnly() bool {
@@ -9145,7 +9528,7 @@ type Mailbox struct {
 
 func (x *Mailbox) Reset() {
 	*x = Mailbox{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9157,7 +9540,7 @@ func (x *Mailbox) String() string {
 func (*Mailbox) ProtoMessage() {}
 
 func (x *Mailbox) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9170,7 +9553,7 @@ func (x *Mailbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mailbox.ProtoReflect.Descriptor instead.
 func (*Mailbox) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Mailbox) GetHomeServer() string {
@@ -9218,7 +9601,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9230,7 +9613,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9243,7 +9626,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Quota) GetSize() int64 {
@@ -9282,7 +9665,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9294,7 +9677,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9307,7 +9690,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Contact) GetTargetAddress() string {
@@ -9354,7 +9737,7 @@ type DistributionGroup struct {
 
 func (x *DistributionGroup) Reset() {
 	*x = DistributionGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9366,7 +9749,7 @@ func (x *DistributionGroup) String() string {
 func (*DistributionGroup) ProtoMessage() {}
 
 func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9379,7 +9762,7 @@ func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DistributionGroup.ProtoReflect.Descriptor instead.
 func (*DistributionGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DistributionGroup) GetMembers() []string {
@@ -9432,7 +9815,7 @@ type MessageFilter struct {
 
 func (x *MessageFilter) Reset() {
 	*x = MessageFilter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9444,7 +9827,7 @@ func (x *MessageFilter) String() string {
 func (*MessageFilter) ProtoMessage() {}
 
 func (x *MessageFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9457,7 +9840,7 @@ func (x *MessageFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFilter.ProtoReflect.Descriptor instead.
 func (*MessageFilter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *MessageFilter) GetSenders() []string {
@@ -9506,7 +9889,7 @@ type MessageFormat struct {
 
 func (x *MessageFormat) Reset() {
 	*x = MessageFormat{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9518,7 +9901,7 @@ func (x *MessageFormat) String() string {
 func (*MessageFormat) ProtoMessage() {}
 
 func (x *MessageFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9531,7 +9914,7 @@ func (x *MessageFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFormat.ProtoReflect.Descriptor instead.
 func (*MessageFormat) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MessageFormat) GetDomain() string {
@@ -9578,7 +9961,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9590,7 +9973,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9603,7 +9986,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Account) GetPassword() string {
@@ -9664,7 +10047,7 @@ type ScramKeys struct {
 
 func (x *ScramKeys) Reset() {
 	*x = ScramKeys{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9676,7 +10059,7 @@ func (x *ScramKeys) String() string {
 func (*ScramKeys) ProtoMessage() {}
 
 func (x *ScramKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9689,7 +10072,7 @@ func (x *ScramKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramKeys.ProtoReflect.Descriptor instead.
 func (*ScramKeys) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ScramKeys) GetSalt() []byte {
@@ -9756,7 +10139,7 @@ type DKIMKey struct {
 
 func (x *DKIMKey) Reset() {
 	*x = DKIMKey{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9768,7 +10151,7 @@ func (x *DKIMKey) String() string {
 func (*DKIMKey) ProtoMessage() {}
 
 func (x *DKIMKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9781,7 +10164,7 @@ func (x *DKIMKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DKIMKey.ProtoReflect.Descriptor instead.
 func (*DKIMKey) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *DKIMKey) GetDomain() string {
@@ -9862,7 +10245,7 @@ type SRS struct {
 
 func (x *SRS) Reset() {
 	*x = SRS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9874,7 +10257,7 @@ func (x *SRS) String() string {
 func (*SRS) ProtoMessage() {}
 
 func (x *SRS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9887,7 +10270,7 @@ func (x *SRS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SRS.ProtoReflect.Descriptor instead.
 func (*SRS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SRS) GetDomain() string {
@@ -9945,7 +10328,7 @@ type Channel struct {
 
 func (x *Channel) Reset() {
 	*x = Channel{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9957,7 +10340,7 @@ func (x *Channel) String() string {
 func (*Channel) ProtoMessage() {}
 
 func (x *Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9970,7 +10353,7 @@ func (x *Channel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Channel.ProtoReflect.Descriptor instead.
 func (*Channel) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Channel) GetType() ChannelType {
@@ -10026,7 +10409,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10038,7 +10421,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10051,7 +10434,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Schedule) GetTimeZone() string {
@@ -10120,7 +10503,7 @@ type MailRule struct {
 
 func (x *MailRule) Reset() {
 	*x = MailRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10132,7 +10515,7 @@ func (x *MailRule) String() string {
 func (*MailRule) ProtoMessage() {}
 
 func (x *MailRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10145,7 +10528,7 @@ func (x *MailRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailRule.ProtoReflect.Descriptor instead.
 func (*MailRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *MailRule) GetMatch() string {
@@ -10263,7 +10646,7 @@ type AddressRewrite struct {
 
 func (x *AddressRewrite) Reset() {
 	*x = AddressRewrite{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10275,7 +10658,7 @@ func (x *AddressRewrite) String() string {
 func (*AddressRewrite) ProtoMessage() {}
 
 func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10288,7 +10671,7 @@ func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRewrite.ProtoReflect.Descriptor instead.
 func (*AddressRewrite) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *AddressRewrite) GetAddress() string {
@@ -10347,7 +10730,7 @@ type HeaderEdit struct {
 
 func (x *HeaderEdit) Reset() {
 	*x = HeaderEdit{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10359,7 +10742,7 @@ func (x *HeaderEdit) String() string {
 func (*HeaderEdit) ProtoMessage() {}
 
 func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10372,7 +10755,7 @@ func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderEdit.ProtoReflect.Descriptor instead.
 func (*HeaderEdit) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *HeaderEdit) GetAdd() string {
@@ -10439,7 +10822,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10451,7 +10834,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10464,7 +10847,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Webhook) GetUrl() string {
@@ -10574,7 +10957,7 @@ type DirectorySource struct {
 
 func (x *DirectorySource) Reset() {
 	*x = DirectorySource{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10586,7 +10969,7 @@ func (x *DirectorySource) String() string {
 func (*DirectorySource) ProtoMessage() {}
 
 func (x *DirectorySource) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10599,7 +10982,7 @@ func (x *DirectorySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySource.ProtoReflect.Descriptor instead.
 func (*DirectorySource) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DirectorySource) GetUrls() []string {
@@ -10746,7 +11129,7 @@ type HomeServerRule struct {
 
 func (x *HomeServerRule) Reset() {
 	*x = HomeServerRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10758,7 +11141,7 @@ func (x *HomeServerRule) String() string {
 func (*HomeServerRule) ProtoMessage() {}
 
 func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10771,7 +11154,7 @@ func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeServerRule.ProtoReflect.Descriptor instead.
 func (*HomeServerRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *HomeServerRule) GetFilter() string {
@@ -10932,7 +11315,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\aMaildir\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\" \n" +
 	"\x04LMTP\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\"\xb8\x0f\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\"\xef\x0f\n" +
 	"\rVirtualServer\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x1a\n" +
 	"\bbindings\x18\x02 \x03(\tR\bbindings\x12\x12\n" +
@@ -10959,7 +11342,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x10recipient_filter\x18\x19 \x01(\v2&.postroad.directory.v1.RecipientFilterR\x0frecipientFilter\x12>\n" +
 	"\tfiltering\x18\x1a \x01(\v2 .postroad.directory.v1.FilterUseR\tfiltering\x12B\n" +
 	"\vblock_lists\x18\x1b \x01(\v2!.postroad.directory.v1.BlockListsR\n" +
-	"blockLists\x12E\n" +
+	"blockLists\x125\n" +
+	"\x06checks\x18\xe8\x02 \x03(\v2\x1c.postroad.directory.v1.CheckR\x06checks\x12E\n" +
 	"\fprotocol_log\x18\x1c \x01(\v2\".postroad.directory.v1.ProtocolLogR\vprotocolLog\x12%\n" +
 	"\x0ereverse_lookup\x18\x1d \x01(\bR\rreverseLookup\x12\x1e\n" +
 	"\vndr_copy_to\x18\x1e \x01(\tR\tndrCopyTo\x12+\n" +
@@ -11040,7 +11424,22 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x14\n" +
 	"\x05codes\x18\x02 \x03(\tR\x05codes\x12\x14\n" +
 	"\x05reply\x18\x03 \x01(\tR\x05reply\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xbe\x01\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xcb\x02\n" +
+	"\x05Check\x12\x14\n" +
+	"\x05match\x18\x01 \x01(\tR\x05match\x125\n" +
+	"\x06refuse\x18\x02 \x03(\x0e2\x1d.postroad.directory.v1.DefectR\x06refuse\x12\x12\n" +
+	"\x04zone\x18\x03 \x01(\tR\x04zone\x12\x18\n" +
+	"\aanswers\x18\x04 \x03(\tR\aanswers\x12\x12\n" +
+	"\x04code\x18\x05 \x01(\x05R\x04code\x12K\n" +
+	"\x0epolicy_service\x18\x06 \x01(\v2$.postroad.directory.v1.PolicyServiceR\rpolicyService\x127\n" +
+	"\x05stage\x18\a \x01(\x0e2!.postroad.directory.v1.CheckStageR\x05stage\x12\x14\n" +
+	"\x05group\x18\b \x01(\tR\x05group\x12\x17\n" +
+	"\adry_run\x18\t \x01(\bR\x06dryRun\"\x9f\x01\n" +
+	"\rPolicyService\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x123\n" +
+	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12%\n" +
+	"\x0edefault_action\x18\x03 \x01(\tR\rdefaultAction\x12\x18\n" +
+	"\acontext\x18\x04 \x01(\tR\acontext\"\xbe\x01\n" +
 	"\x06Milter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12A\n" +
@@ -11583,7 +11982,32 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x1aSENDER_FAILURE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15SENDER_FAILURE_RECORD\x10\x01\x12\x1d\n" +
 	"\x19SENDER_FAILURE_QUARANTINE\x10\x02\x12\x19\n" +
-	"\x15SENDER_FAILURE_REFUSE\x10\x03*\xa1\x01\n" +
+	"\x15SENDER_FAILURE_REFUSE\x10\x03*\x83\x04\n" +
+	"\x06Defect\x12\x16\n" +
+	"\x12DEFECT_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13DEFECT_INVALID_HELO\x10\x01\x12\x18\n" +
+	"\x14DEFECT_NON_FQDN_HELO\x10\x02\x12\x17\n" +
+	"\x13DEFECT_UNKNOWN_HELO\x10\x03\x12\x1a\n" +
+	"\x16DEFECT_NON_FQDN_SENDER\x10\x04\x12\x1d\n" +
+	"\x19DEFECT_NON_FQDN_RECIPIENT\x10\x05\x12 \n" +
+	"\x1cDEFECT_UNKNOWN_SENDER_DOMAIN\x10\x06\x12#\n" +
+	"\x1fDEFECT_UNKNOWN_RECIPIENT_DOMAIN\x10\a\x12\x1e\n" +
+	"\x1aDEFECT_UNKNOWN_CLIENT_NAME\x10\b\x12\x1f\n" +
+	"\x1bDEFECT_UNKNOWN_REVERSE_NAME\x10\t\x12\x1c\n" +
+	"\x18DEFECT_UNAUTH_PIPELINING\x10\n" +
+	"\x12\x18\n" +
+	"\x14DEFECT_LISTED_CLIENT\x10\v\x12\x1d\n" +
+	"\x19DEFECT_LISTED_CLIENT_NAME\x10\f\x12\x1e\n" +
+	"\x1aDEFECT_LISTED_REVERSE_NAME\x10\r\x12\x16\n" +
+	"\x12DEFECT_LISTED_HELO\x10\x0e\x12\x1f\n" +
+	"\x1bDEFECT_LISTED_SENDER_DOMAIN\x10\x0f\x12\"\n" +
+	"\x1eDEFECT_LISTED_RECIPIENT_DOMAIN\x10\x10*j\n" +
+	"\n" +
+	"CheckStage\x12\x1b\n" +
+	"\x17CHECK_STAGE_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10CHECK_STAGE_RCPT\x10\x01\x12\x14\n" +
+	"\x10CHECK_STAGE_DATA\x10\x02\x12\x13\n" +
+	"\x0fCHECK_STAGE_END\x10\x03*\xa1\x01\n" +
 	"\rMilterFailure\x12\x1e\n" +
 	"\x1aMILTER_FAILURE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17MILTER_FAILURE_TEMPFAIL\x10\x01\x12\x19\n" +
@@ -11695,8 +12119,8 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 	return file_postroad_directory_v1_directory_proto_rawDescData
 }
 
-var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 27)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
+var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 29)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(Security)(0),                   // 0: postroad.directory.v1.Security
 	(SecondCopyMode)(0),             // 1: postroad.directory.v1.SecondCopyMode
@@ -11707,314 +12131,323 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(RunState)(0),                   // 6: postroad.directory.v1.RunState
 	(LinePolicy)(0),                 // 7: postroad.directory.v1.LinePolicy
 	(SenderFailure)(0),              // 8: postroad.directory.v1.SenderFailure
-	(MilterFailure)(0),              // 9: postroad.directory.v1.MilterFailure
-	(LogRotation)(0),                // 10: postroad.directory.v1.LogRotation
-	(Scanner)(0),                    // 11: postroad.directory.v1.Scanner
-	(TLSPolicy)(0),                  // 12: postroad.directory.v1.TLSPolicy
-	(Spread)(0),                     // 13: postroad.directory.v1.Spread
-	(OnLinkDown)(0),                 // 14: postroad.directory.v1.OnLinkDown
-	(LinkStateCarrier)(0),           // 15: postroad.directory.v1.LinkStateCarrier
-	(Scope)(0),                      // 16: postroad.directory.v1.Scope
-	(Fallback)(0),                   // 17: postroad.directory.v1.Fallback
-	(ConnectorPreset)(0),            // 18: postroad.directory.v1.ConnectorPreset
-	(SmartHostOrder)(0),             // 19: postroad.directory.v1.SmartHostOrder
-	(DequeueMethod)(0),              // 20: postroad.directory.v1.DequeueMethod
-	(FilterAction)(0),               // 21: postroad.directory.v1.FilterAction
-	(KeyState)(0),                   // 22: postroad.directory.v1.KeyState
-	(ChannelType)(0),                // 23: postroad.directory.v1.ChannelType
-	(RewriteStage)(0),               // 24: postroad.directory.v1.RewriteStage
-	(MailRuleAction)(0),             // 25: postroad.directory.v1.MailRuleAction
-	(WebhookEvent)(0),               // 26: postroad.directory.v1.WebhookEvent
-	(*Metadata)(nil),                // 27: postroad.directory.v1.Metadata
-	(*Provenance)(nil),              // 28: postroad.directory.v1.Provenance
-	(*Object)(nil),                  // 29: postroad.directory.v1.Object
-	(*Organization)(nil),            // 30: postroad.directory.v1.Organization
-	(*FailedMail)(nil),              // 31: postroad.directory.v1.FailedMail
-	(*Tracking)(nil),                // 32: postroad.directory.v1.Tracking
-	(*SecondCopy)(nil),              // 33: postroad.directory.v1.SecondCopy
-	(*ReportLimits)(nil),            // 34: postroad.directory.v1.ReportLimits
-	(*LinkStateTimings)(nil),        // 35: postroad.directory.v1.LinkStateTimings
-	(*RoutingGroup)(nil),            // 36: postroad.directory.v1.RoutingGroup
-	(*BackPressure)(nil),            // 37: postroad.directory.v1.BackPressure
-	(*Server)(nil),                  // 38: postroad.directory.v1.Server
-	(*LocalSender)(nil),             // 39: postroad.directory.v1.LocalSender
-	(*ServerOutbound)(nil),          // 40: postroad.directory.v1.ServerOutbound
-	(*DrainNote)(nil),               // 41: postroad.directory.v1.DrainNote
-	(*LocalDelivery)(nil),           // 42: postroad.directory.v1.LocalDelivery
-	(*Maildir)(nil),                 // 43: postroad.directory.v1.Maildir
-	(*LMTP)(nil),                    // 44: postroad.directory.v1.LMTP
-	(*VirtualServer)(nil),           // 45: postroad.directory.v1.VirtualServer
-	(*SubmissionAPI)(nil),           // 46: postroad.directory.v1.SubmissionAPI
-	(*OldDevices)(nil),              // 47: postroad.directory.v1.OldDevices
-	(*RateLimit)(nil),               // 48: postroad.directory.v1.RateLimit
-	(*ConnectionControl)(nil),       // 49: postroad.directory.v1.ConnectionControl
-	(*ProtocolPolicy)(nil),          // 50: postroad.directory.v1.ProtocolPolicy
-	(*SenderPolicy)(nil),            // 51: postroad.directory.v1.SenderPolicy
-	(*SenderAuthentication)(nil),    // 52: postroad.directory.v1.SenderAuthentication
-	(*RecipientFilter)(nil),         // 53: postroad.directory.v1.RecipientFilter
-	(*FilterUse)(nil),               // 54: postroad.directory.v1.FilterUse
-	(*BlockLists)(nil),              // 55: postroad.directory.v1.BlockLists
-	(*BlockList)(nil),               // 56: postroad.directory.v1.BlockList
-	(*Milter)(nil),                  // 57: postroad.directory.v1.Milter
-	(*MilterTimeouts)(nil),          // 58: postroad.directory.v1.MilterTimeouts
-	(*ProtocolLog)(nil),             // 59: postroad.directory.v1.ProtocolLog
-	(*DisplayNames)(nil),            // 60: postroad.directory.v1.DisplayNames
-	(*ServerTLS)(nil),               // 61: postroad.directory.v1.ServerTLS
-	(*ACME)(nil),                    // 62: postroad.directory.v1.ACME
-	(*DNSUpdate)(nil),               // 63: postroad.directory.v1.DNSUpdate
-	(*CertificateFiles)(nil),        // 64: postroad.directory.v1.CertificateFiles
-	(*ServerAuthentication)(nil),    // 65: postroad.directory.v1.ServerAuthentication
-	(*LDAPAuthentication)(nil),      // 66: postroad.directory.v1.LDAPAuthentication
-	(*RelayPolicy)(nil),             // 67: postroad.directory.v1.RelayPolicy
-	(*InboundLimits)(nil),           // 68: postroad.directory.v1.InboundLimits
-	(*RetryClock)(nil),              // 69: postroad.directory.v1.RetryClock
-	(*PriorityTimes)(nil),           // 70: postroad.directory.v1.PriorityTimes
-	(*Outbound)(nil),                // 71: postroad.directory.v1.Outbound
-	(*OutboundTimeouts)(nil),        // 72: postroad.directory.v1.OutboundTimeouts
-	(*SiteLimits)(nil),              // 73: postroad.directory.v1.SiteLimits
-	(*Detection)(nil),               // 74: postroad.directory.v1.Detection
-	(*Damping)(nil),                 // 75: postroad.directory.v1.Damping
-	(*Restrictions)(nil),            // 76: postroad.directory.v1.Restrictions
-	(*BridgeheadWeight)(nil),        // 77: postroad.directory.v1.BridgeheadWeight
-	(*BridgeheadVirtualServer)(nil), // 78: postroad.directory.v1.BridgeheadVirtualServer
-	(*RoutingGroupConnector)(nil),   // 79: postroad.directory.v1.RoutingGroupConnector
-	(*AddressSpace)(nil),            // 80: postroad.directory.v1.AddressSpace
-	(*SMTPConnector)(nil),           // 81: postroad.directory.v1.SMTPConnector
-	(*ClientCertificate)(nil),       // 82: postroad.directory.v1.ClientCertificate
-	(*ConnectorLimits)(nil),         // 83: postroad.directory.v1.ConnectorLimits
-	(*SmartHostWeight)(nil),         // 84: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 85: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 86: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 87: postroad.directory.v1.OutboundCredentials
-	(*OAuth)(nil),                   // 88: postroad.directory.v1.OAuth
-	(*ForeignConnector)(nil),        // 89: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 90: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 91: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 92: postroad.directory.v1.Recipient
-	(*Person)(nil),                  // 93: postroad.directory.v1.Person
-	(*RecipientRestrictions)(nil),   // 94: postroad.directory.v1.RecipientRestrictions
-	(*Mailbox)(nil),                 // 95: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 96: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 97: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 98: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 99: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 100: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 101: postroad.directory.v1.Account
-	(*ScramKeys)(nil),               // 102: postroad.directory.v1.ScramKeys
-	(*DKIMKey)(nil),                 // 103: postroad.directory.v1.DKIMKey
-	(*SRS)(nil),                     // 104: postroad.directory.v1.SRS
-	(*Channel)(nil),                 // 105: postroad.directory.v1.Channel
-	(*Schedule)(nil),                // 106: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 107: postroad.directory.v1.MailRule
-	(*AddressRewrite)(nil),          // 108: postroad.directory.v1.AddressRewrite
-	(*HeaderEdit)(nil),              // 109: postroad.directory.v1.HeaderEdit
-	(*Webhook)(nil),                 // 110: postroad.directory.v1.Webhook
-	(*DirectorySource)(nil),         // 111: postroad.directory.v1.DirectorySource
-	(*HomeServerRule)(nil),          // 112: postroad.directory.v1.HomeServerRule
-	(*durationpb.Duration)(nil),     // 113: google.protobuf.Duration
+	(Defect)(0),                     // 9: postroad.directory.v1.Defect
+	(CheckStage)(0),                 // 10: postroad.directory.v1.CheckStage
+	(MilterFailure)(0),              // 11: postroad.directory.v1.MilterFailure
+	(LogRotation)(0),                // 12: postroad.directory.v1.LogRotation
+	(Scanner)(0),                    // 13: postroad.directory.v1.Scanner
+	(TLSPolicy)(0),                  // 14: postroad.directory.v1.TLSPolicy
+	(Spread)(0),                     // 15: postroad.directory.v1.Spread
+	(OnLinkDown)(0),                 // 16: postroad.directory.v1.OnLinkDown
+	(LinkStateCarrier)(0),           // 17: postroad.directory.v1.LinkStateCarrier
+	(Scope)(0),                      // 18: postroad.directory.v1.Scope
+	(Fallback)(0),                   // 19: postroad.directory.v1.Fallback
+	(ConnectorPreset)(0),            // 20: postroad.directory.v1.ConnectorPreset
+	(SmartHostOrder)(0),             // 21: postroad.directory.v1.SmartHostOrder
+	(DequeueMethod)(0),              // 22: postroad.directory.v1.DequeueMethod
+	(FilterAction)(0),               // 23: postroad.directory.v1.FilterAction
+	(KeyState)(0),                   // 24: postroad.directory.v1.KeyState
+	(ChannelType)(0),                // 25: postroad.directory.v1.ChannelType
+	(RewriteStage)(0),               // 26: postroad.directory.v1.RewriteStage
+	(MailRuleAction)(0),             // 27: postroad.directory.v1.MailRuleAction
+	(WebhookEvent)(0),               // 28: postroad.directory.v1.WebhookEvent
+	(*Metadata)(nil),                // 29: postroad.directory.v1.Metadata
+	(*Provenance)(nil),              // 30: postroad.directory.v1.Provenance
+	(*Object)(nil),                  // 31: postroad.directory.v1.Object
+	(*Organization)(nil),            // 32: postroad.directory.v1.Organization
+	(*FailedMail)(nil),              // 33: postroad.directory.v1.FailedMail
+	(*Tracking)(nil),                // 34: postroad.directory.v1.Tracking
+	(*SecondCopy)(nil),              // 35: postroad.directory.v1.SecondCopy
+	(*ReportLimits)(nil),            // 36: postroad.directory.v1.ReportLimits
+	(*LinkStateTimings)(nil),        // 37: postroad.directory.v1.LinkStateTimings
+	(*RoutingGroup)(nil),            // 38: postroad.directory.v1.RoutingGroup
+	(*BackPressure)(nil),            // 39: postroad.directory.v1.BackPressure
+	(*Server)(nil),                  // 40: postroad.directory.v1.Server
+	(*LocalSender)(nil),             // 41: postroad.directory.v1.LocalSender
+	(*ServerOutbound)(nil),          // 42: postroad.directory.v1.ServerOutbound
+	(*DrainNote)(nil),               // 43: postroad.directory.v1.DrainNote
+	(*LocalDelivery)(nil),           // 44: postroad.directory.v1.LocalDelivery
+	(*Maildir)(nil),                 // 45: postroad.directory.v1.Maildir
+	(*LMTP)(nil),                    // 46: postroad.directory.v1.LMTP
+	(*VirtualServer)(nil),           // 47: postroad.directory.v1.VirtualServer
+	(*SubmissionAPI)(nil),           // 48: postroad.directory.v1.SubmissionAPI
+	(*OldDevices)(nil),              // 49: postroad.directory.v1.OldDevices
+	(*RateLimit)(nil),               // 50: postroad.directory.v1.RateLimit
+	(*ConnectionControl)(nil),       // 51: postroad.directory.v1.ConnectionControl
+	(*ProtocolPolicy)(nil),          // 52: postroad.directory.v1.ProtocolPolicy
+	(*SenderPolicy)(nil),            // 53: postroad.directory.v1.SenderPolicy
+	(*SenderAuthentication)(nil),    // 54: postroad.directory.v1.SenderAuthentication
+	(*RecipientFilter)(nil),         // 55: postroad.directory.v1.RecipientFilter
+	(*FilterUse)(nil),               // 56: postroad.directory.v1.FilterUse
+	(*BlockLists)(nil),              // 57: postroad.directory.v1.BlockLists
+	(*BlockList)(nil),               // 58: postroad.directory.v1.BlockList
+	(*Check)(nil),                   // 59: postroad.directory.v1.Check
+	(*PolicyService)(nil),           // 60: postroad.directory.v1.PolicyService
+	(*Milter)(nil),                  // 61: postroad.directory.v1.Milter
+	(*MilterTimeouts)(nil),          // 62: postroad.directory.v1.MilterTimeouts
+	(*ProtocolLog)(nil),             // 63: postroad.directory.v1.ProtocolLog
+	(*DisplayNames)(nil),            // 64: postroad.directory.v1.DisplayNames
+	(*ServerTLS)(nil),               // 65: postroad.directory.v1.ServerTLS
+	(*ACME)(nil),                    // 66: postroad.directory.v1.ACME
+	(*DNSUpdate)(nil),               // 67: postroad.directory.v1.DNSUpdate
+	(*CertificateFiles)(nil),        // 68: postroad.directory.v1.CertificateFiles
+	(*ServerAuthentication)(nil),    // 69: postroad.directory.v1.ServerAuthentication
+	(*LDAPAuthentication)(nil),      // 70: postroad.directory.v1.LDAPAuthentication
+	(*RelayPolicy)(nil),             // 71: postroad.directory.v1.RelayPolicy
+	(*InboundLimits)(nil),           // 72: postroad.directory.v1.InboundLimits
+	(*RetryClock)(nil),              // 73: postroad.directory.v1.RetryClock
+	(*PriorityTimes)(nil),           // 74: postroad.directory.v1.PriorityTimes
+	(*Outbound)(nil),                // 75: postroad.directory.v1.Outbound
+	(*OutboundTimeouts)(nil),        // 76: postroad.directory.v1.OutboundTimeouts
+	(*SiteLimits)(nil),              // 77: postroad.directory.v1.SiteLimits
+	(*Detection)(nil),               // 78: postroad.directory.v1.Detection
+	(*Damping)(nil),                 // 79: postroad.directory.v1.Damping
+	(*Restrictions)(nil),            // 80: postroad.directory.v1.Restrictions
+	(*BridgeheadWeight)(nil),        // 81: postroad.directory.v1.BridgeheadWeight
+	(*BridgeheadVirtualServer)(nil), // 82: postroad.directory.v1.BridgeheadVirtualServer
+	(*RoutingGroupConnector)(nil),   // 83: postroad.directory.v1.RoutingGroupConnector
+	(*AddressSpace)(nil),            // 84: postroad.directory.v1.AddressSpace
+	(*SMTPConnector)(nil),           // 85: postroad.directory.v1.SMTPConnector
+	(*ClientCertificate)(nil),       // 86: postroad.directory.v1.ClientCertificate
+	(*ConnectorLimits)(nil),         // 87: postroad.directory.v1.ConnectorLimits
+	(*SmartHostWeight)(nil),         // 88: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 89: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 90: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 91: postroad.directory.v1.OutboundCredentials
+	(*OAuth)(nil),                   // 92: postroad.directory.v1.OAuth
+	(*ForeignConnector)(nil),        // 93: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 94: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 95: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 96: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 97: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 98: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 99: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 100: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 101: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 102: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 103: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 104: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 105: postroad.directory.v1.Account
+	(*ScramKeys)(nil),               // 106: postroad.directory.v1.ScramKeys
+	(*DKIMKey)(nil),                 // 107: postroad.directory.v1.DKIMKey
+	(*SRS)(nil),                     // 108: postroad.directory.v1.SRS
+	(*Channel)(nil),                 // 109: postroad.directory.v1.Channel
+	(*Schedule)(nil),                // 110: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 111: postroad.directory.v1.MailRule
+	(*AddressRewrite)(nil),          // 112: postroad.directory.v1.AddressRewrite
+	(*HeaderEdit)(nil),              // 113: postroad.directory.v1.HeaderEdit
+	(*Webhook)(nil),                 // 114: postroad.directory.v1.Webhook
+	(*DirectorySource)(nil),         // 115: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 116: postroad.directory.v1.HomeServerRule
+	(*durationpb.Duration)(nil),     // 117: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
-	28,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
-	27,  // 1: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
-	30,  // 2: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
-	36,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
-	38,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
-	45,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
-	79,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
-	81,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	89,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	90,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	92,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	99,  // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	100, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	101, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	106, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	107, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	111, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
-	103, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
-	104, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
-	105, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
-	110, // 20: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
-	35,  // 21: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
-	34,  // 22: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
-	33,  // 23: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	113, // 24: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
-	32,  // 25: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
+	30,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
+	29,  // 1: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
+	32,  // 2: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
+	38,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
+	40,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
+	47,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
+	83,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
+	85,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
+	93,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	94,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	96,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	103, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	104, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	105, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	110, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	111, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	115, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	107, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
+	108, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
+	109, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
+	114, // 20: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
+	37,  // 21: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
+	36,  // 22: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
+	35,  // 23: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	117, // 24: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
+	34,  // 25: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
 	0,   // 26: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
-	113, // 27: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
-	31,  // 28: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
-	113, // 29: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
-	113, // 30: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
+	117, // 27: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
+	33,  // 28: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
+	117, // 29: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
+	117, // 30: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
 	1,   // 31: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
-	113, // 32: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
-	113, // 33: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	113, // 34: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	113, // 35: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	113, // 36: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	113, // 37: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
-	33,  // 38: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	42,  // 39: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
+	117, // 32: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
+	117, // 33: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	117, // 34: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	117, // 35: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	117, // 36: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	117, // 37: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	35,  // 38: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	44,  // 39: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
 	2,   // 40: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
-	40,  // 41: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
-	37,  // 42: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
-	41,  // 43: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
-	39,  // 44: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
-	43,  // 45: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
-	44,  // 46: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	61,  // 47: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	65,  // 48: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	67,  // 49: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	68,  // 50: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	69,  // 51: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	71,  // 52: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	42,  // 41: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
+	39,  // 42: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
+	43,  // 43: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
+	41,  // 44: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
+	45,  // 45: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
+	46,  // 46: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
+	65,  // 47: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	69,  // 48: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	71,  // 49: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	72,  // 50: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	73,  // 51: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	75,  // 52: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
 	5,   // 53: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
 	6,   // 54: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	49,  // 55: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	50,  // 56: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	51,  // 57: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	52,  // 58: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
-	53,  // 59: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	54,  // 60: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	55,  // 61: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	59,  // 62: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	60,  // 63: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	57,  // 64: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
-	33,  // 65: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	47,  // 66: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
-	48,  // 67: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
-	46,  // 68: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
-	3,   // 69: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	113, // 70: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	4,   // 71: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
-	7,   // 72: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	7,   // 73: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	113, // 74: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	113, // 75: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	8,   // 76: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	113, // 77: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	113, // 78: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	56,  // 79: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	113, // 80: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	58,  // 81: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	9,   // 82: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	113, // 83: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	113, // 84: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	113, // 85: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	10,  // 86: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	64,  // 87: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	62,  // 88: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	63,  // 89: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	66,  // 90: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	11,  // 91: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	113, // 92: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	113, // 93: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	113, // 94: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	113, // 95: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	113, // 96: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	113, // 97: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	113, // 98: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	113, // 99: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	113, // 100: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	113, // 101: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	113, // 102: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	113, // 103: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	113, // 104: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	113, // 105: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	70,  // 106: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	70,  // 107: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	113, // 108: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	113, // 109: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	113, // 110: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	12,  // 111: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	72,  // 112: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	73,  // 113: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	87,  // 114: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	113, // 115: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	113, // 116: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	113, // 117: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	113, // 118: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	113, // 119: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	113, // 120: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	113, // 121: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	113, // 122: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	113, // 123: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	75,  // 124: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	113, // 125: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	113, // 126: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	113, // 127: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	76,  // 128: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	74,  // 129: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	14,  // 130: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 131: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	41,  // 132: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 133: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	77,  // 134: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	78,  // 135: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	15,  // 136: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	80,  // 137: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	16,  // 138: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	86,  // 139: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	76,  // 140: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	74,  // 141: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	14,  // 142: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	17,  // 143: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	12,  // 144: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	87,  // 145: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 146: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	41,  // 147: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 148: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	77,  // 149: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	78,  // 150: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	85,  // 151: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	57,  // 152: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	19,  // 153: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	84,  // 154: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	18,  // 155: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	82,  // 156: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	83,  // 157: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	20,  // 158: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	87,  // 159: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	113, // 160: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	88,  // 161: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	80,  // 162: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	16,  // 163: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	44,  // 164: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	76,  // 165: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	74,  // 166: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 167: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	41,  // 168: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	13,  // 169: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	77,  // 170: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	78,  // 171: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	57,  // 172: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	14,  // 173: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	17,  // 174: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	91,  // 175: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	95,  // 176: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	97,  // 177: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	98,  // 178: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	93,  // 179: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	94,  // 180: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	96,  // 181: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	21,  // 182: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	102, // 183: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	22,  // 184: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	23,  // 185: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	25,  // 186: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	24,  // 187: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	108, // 188: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	109, // 189: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	26,  // 190: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	87,  // 191: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	112, // 192: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	113, // 193: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	113, // 194: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	113, // 195: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	196, // [196:196] is the sub-list for method output_type
-	196, // [196:196] is the sub-list for method input_type
-	196, // [196:196] is the sub-list for extension type_name
-	196, // [196:196] is the sub-list for extension extendee
-	0,   // [0:196] is the sub-list for field type_name
+	51,  // 55: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	52,  // 56: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	53,  // 57: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	54,  // 58: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
+	55,  // 59: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	56,  // 60: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	57,  // 61: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	59,  // 62: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
+	63,  // 63: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	64,  // 64: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	61,  // 65: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	35,  // 66: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	49,  // 67: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
+	50,  // 68: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
+	48,  // 69: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
+	3,   // 70: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
+	117, // 71: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	4,   // 72: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
+	7,   // 73: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	7,   // 74: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	117, // 75: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	117, // 76: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	8,   // 77: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
+	117, // 78: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	117, // 79: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	58,  // 80: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	117, // 81: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	9,   // 82: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
+	60,  // 83: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
+	10,  // 84: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
+	117, // 85: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
+	62,  // 86: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	11,  // 87: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	117, // 88: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	117, // 89: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	117, // 90: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	12,  // 91: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	68,  // 92: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	66,  // 93: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	67,  // 94: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	70,  // 95: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	13,  // 96: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	117, // 97: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	117, // 98: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	117, // 99: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	117, // 100: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	117, // 101: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	117, // 102: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	117, // 103: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	117, // 104: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	117, // 105: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	117, // 106: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	117, // 107: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	117, // 108: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	117, // 109: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	117, // 110: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	74,  // 111: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	74,  // 112: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	117, // 113: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	117, // 114: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	117, // 115: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	14,  // 116: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	76,  // 117: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	77,  // 118: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	91,  // 119: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	117, // 120: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	117, // 121: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	117, // 122: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	117, // 123: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	117, // 124: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	117, // 125: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	117, // 126: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	117, // 127: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	117, // 128: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	79,  // 129: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	117, // 130: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	117, // 131: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	117, // 132: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	80,  // 133: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	78,  // 134: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 135: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 136: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	43,  // 137: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 138: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	81,  // 139: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	82,  // 140: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	17,  // 141: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	84,  // 142: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 143: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	90,  // 144: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	80,  // 145: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	78,  // 146: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 147: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 148: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	14,  // 149: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	91,  // 150: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 151: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	43,  // 152: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 153: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	81,  // 154: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	82,  // 155: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	89,  // 156: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	61,  // 157: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	21,  // 158: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	88,  // 159: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	20,  // 160: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	86,  // 161: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	87,  // 162: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	22,  // 163: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	91,  // 164: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	117, // 165: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	92,  // 166: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	84,  // 167: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 168: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	46,  // 169: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	80,  // 170: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	78,  // 171: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 172: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	43,  // 173: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 174: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	81,  // 175: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	82,  // 176: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	61,  // 177: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	16,  // 178: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 179: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	95,  // 180: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	99,  // 181: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	101, // 182: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	102, // 183: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	97,  // 184: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	98,  // 185: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	100, // 186: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	23,  // 187: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	106, // 188: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	24,  // 189: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	25,  // 190: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	27,  // 191: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	26,  // 192: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	112, // 193: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	113, // 194: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	28,  // 195: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	91,  // 196: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	116, // 197: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	117, // 198: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	117, // 199: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	117, // 200: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	201, // [201:201] is the sub-list for method output_type
+	201, // [201:201] is the sub-list for method input_type
+	201, // [201:201] is the sub-list for extension type_name
+	201, // [201:201] is the sub-list for extension extendee
+	0,   // [0:201] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -12049,12 +12482,12 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*LocalDelivery_Maildir)(nil),
 		(*LocalDelivery_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[47].OneofWrappers = []any{}
-	file_postroad_directory_v1_directory_proto_msgTypes[62].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[49].OneofWrappers = []any{}
+	file_postroad_directory_v1_directory_proto_msgTypes[64].OneofWrappers = []any{
 		(*ForeignConnector_DropDirectory)(nil),
 		(*ForeignConnector_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[65].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[67].OneofWrappers = []any{
 		(*Recipient_Mailbox)(nil),
 		(*Recipient_Contact)(nil),
 		(*Recipient_Group)(nil),
@@ -12064,8 +12497,8 @@ func file_postroad_directory_v1_directory_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
-			NumEnums:      27,
-			NumMessages:   86,
+			NumEnums:      29,
+			NumMessages:   88,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
