@@ -660,6 +660,8 @@ type ExplainRequest struct {
 	Account string `protobuf:"bytes,9,opt,name=account,proto3" json:"account,omitempty"`
 	// The virtual server that accepts the message.
 	VirtualServer string `protobuf:"bytes,10,opt,name=virtual_server,json=virtualServer,proto3" json:"virtual_server,omitempty"`
+	// The name that the client gives in HELO or EHLO.
+	Helo string `protobuf:"bytes,360,opt,name=helo,proto3" json:"helo,omitempty"`
 	// Asks an earlier routing table that the node still keeps. The default is the present table.
 	//
 	// Types that are valid to be assigned to At:
@@ -767,6 +769,13 @@ func (x *ExplainRequest) GetAccount() string {
 func (x *ExplainRequest) GetVirtualServer() string {
 	if x != nil {
 		return x.VirtualServer
+	}
+	return ""
+}
+
+func (x *ExplainRequest) GetHelo() string {
+	if x != nil {
+		return x.Helo
 	}
 	return ""
 }
@@ -4072,7 +4081,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x02up\x18\x02 \x01(\bR\x02up\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\"\n" +
 	"\rsince_unix_ms\x18\x04 \x01(\x03R\vsinceUnixMs\x12%\n" +
-	"\x0evirtual_server\x18\x05 \x01(\tR\rvirtualServer\"\xe4\x02\n" +
+	"\x0evirtual_server\x18\x05 \x01(\tR\rvirtualServer\"\xf9\x02\n" +
 	"\x0eExplainRequest\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x16\n" +
@@ -4084,7 +4093,8 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x06client\x18\b \x01(\tR\x06client\x12\x18\n" +
 	"\aaccount\x18\t \x01(\tR\aaccount\x12%\n" +
 	"\x0evirtual_server\x18\n" +
-	" \x01(\tR\rvirtualServer\x12\x1f\n" +
+	" \x01(\tR\rvirtualServer\x12\x13\n" +
+	"\x04helo\x18\xe8\x02 \x01(\tR\x04helo\x12\x1f\n" +
 	"\n" +
 	"at_version\x18\x14 \x01(\x04H\x00R\tatVersion\x12\x1e\n" +
 	"\n" +
