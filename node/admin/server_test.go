@@ -95,7 +95,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	reads := []string{"Get", "List", "Show", "Explain", "Resolve", "Status", "Nodes", "Ledger", "Objects", "Messages", "Shape", "Find", "Follow", "Search", "Top",
 		"Validate", "Diff", "History", "WhatIf", "Traffic", "Check", "Watch", "Log", "Logged", "ListSources", "ListKeys", "ServerReflectionInfo",
 		"Examine", "MayStop", "FollowLog", "ListLevels", "Sightings", "CreateLink"}
-	forwardable := []string{"Act", "Outbound", "AcceptLoss", "Retry", "SyncSource", "TakeOver", "Header", "Export", "SetLevel", "TraceSMTP", "Dialogue", "Send"}
+	forwardable := []string{"Act", "Outbound", "AcceptLoss", "Retry", "SyncSource", "TakeOver", "Header", "Export", "Preview", "SetLevel", "TraceSMTP", "Dialogue", "Send"}
 	impersonal := []string{"NodeService/Status", "NodeService/Nodes", "TopologyService/Show", "TopologyService/Traffic", "QueueService/Dequeue", "LinkStateService/", "Health/"}
 	impersonal = append(impersonal, "ProbeService/Send", "ProbeService/Sightings")
 	reads, impersonal = append(reads, "Fetch", "Present"), append(impersonal, "ACMEService/")
@@ -111,7 +111,7 @@ func TestEveryMethodIsClassified(t *testing.T) {
 			full := "/" + service + "/" + m.Name
 			want := trust.Rights{
 				NeedsAdmin: !slices.Contains(reads, m.Name), Forwardable: slices.Contains(forwardable, m.Name),
-				Harmless: m.Name == "Retry" || m.Name == "Send", ReadsKeys: m.Name == "Backup", ReadsMail: m.Name == "Header" || m.Name == "Export",
+				Harmless: m.Name == "Retry" || m.Name == "Send", ReadsKeys: m.Name == "Backup", ReadsMail: m.Name == "Header" || m.Name == "Export" || m.Name == "Preview",
 				Impersonal: slices.ContainsFunc(impersonal, func(s string) bool { return strings.Contains(full, s) }),
 			}
 			want.WritesDirectory = want.NeedsAdmin && m.Name != "Backup" && (strings.HasPrefix(service, "postroad.directory.") || m.Name == "Drain" || m.Name == "Add")

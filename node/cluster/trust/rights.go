@@ -158,6 +158,7 @@ var rights = map[string]Rights{
 	queuev1.QueueService_Show_FullMethodName:       {Role: RoleViewer},
 	queuev1.QueueService_Header_FullMethodName:     {NeedsAdmin: true, Forwardable: true, ReadsMail: true},
 	queuev1.QueueService_Export_FullMethodName:     {NeedsAdmin: true, Forwardable: true, ReadsMail: true},
+	queuev1.QueueService_Preview_FullMethodName:    {NeedsAdmin: true, Forwardable: true, ReadsMail: true},
 	queuev1.QueueService_Act_FullMethodName:        {Role: RoleOperator, Forwardable: true},
 	queuev1.QueueService_Outbound_FullMethodName:   {Role: RoleOperator, Forwardable: true},
 	queuev1.QueueService_Retry_FullMethodName:      {Role: RoleOperator, Forwardable: true, Harmless: true},

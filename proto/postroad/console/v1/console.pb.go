@@ -86,8 +86,11 @@ type CreateLinkResponse struct {
 	Role string `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
 	// The "host:port" on which the console listens, if only the node's own host can reach it.
 	LoopbackAddress string `protobuf:"bytes,6,opt,name=loopback_address,json=loopbackAddress,proto3" json:"loopback_address,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The SHA-256 fingerprint of the console's certificate, if that is the node's own, about which
+	// browsers warn.
+	CertificateSha256 string `protobuf:"bytes,310,opt,name=certificate_sha256,json=certificateSha256,proto3" json:"certificate_sha256,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CreateLinkResponse) Reset() {
@@ -162,6 +165,13 @@ func (x *CreateLinkResponse) GetLoopbackAddress() string {
 	return ""
 }
 
+func (x *CreateLinkResponse) GetCertificateSha256() string {
+	if x != nil {
+		return x.CertificateSha256
+	}
+	return ""
+}
+
 var File_postroad_console_v1_console_proto protoreflect.FileDescriptor
 
 const file_postroad_console_v1_console_proto_rawDesc = "" +
@@ -171,14 +181,15 @@ const file_postroad_console_v1_console_proto_rawDesc = "" +
 	"\vdelegations\x18\x01 \x03(\v27.postroad.console.v1.CreateLinkRequest.DelegationsEntryR\vdelegations\x1a>\n" +
 	"\x10DelegationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xb5\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xe5\x01\n" +
 	"\x12CreateLinkResponse\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x02 \x01(\x03R\rexpiresUnixMs\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x12\n" +
 	"\x04user\x18\x04 \x01(\tR\x04user\x12\x12\n" +
 	"\x04role\x18\x05 \x01(\tR\x04role\x12)\n" +
-	"\x10loopback_address\x18\x06 \x01(\tR\x0floopbackAddress2o\n" +
+	"\x10loopback_address\x18\x06 \x01(\tR\x0floopbackAddress\x12.\n" +
+	"\x12certificate_sha256\x18\xb6\x02 \x01(\tR\x11certificateSha2562o\n" +
 	"\x0eConsoleService\x12]\n" +
 	"\n" +
 	"CreateLink\x12&.postroad.console.v1.CreateLinkRequest\x1a'.postroad.console.v1.CreateLinkResponseBBZ@github.com/postroad/postroad/proto/postroad/console/v1;consolev1b\x06proto3"

@@ -1448,9 +1448,12 @@ type StatusResponse struct {
 	// The state of the automatic renewal of the node's certificate. Older nodes leave it out.
 	Renewal *v1.Renewal `protobuf:"bytes,160,opt,name=renewal,proto3" json:"renewal,omitempty"`
 	// The state of each webhook on this node. Older nodes leave it out.
-	Webhooks      []*WebhookStatus `protobuf:"bytes,190,rep,name=webhooks,proto3" json:"webhooks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Webhooks []*WebhookStatus `protobuf:"bytes,190,rep,name=webhooks,proto3" json:"webhooks,omitempty"`
+	// The certificates that the node shows to mail clients and browsers, other than its own. The use
+	// of each is "VirtualServer/NAME" or "console". Older nodes leave them out.
+	PublicCertificates []*CertificateInUse `protobuf:"bytes,310,rep,name=public_certificates,json=publicCertificates,proto3" json:"public_certificates,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1675,6 +1678,13 @@ func (x *StatusResponse) GetRenewal() *v1.Renewal {
 func (x *StatusResponse) GetWebhooks() []*WebhookStatus {
 	if x != nil {
 		return x.Webhooks
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetPublicCertificates() []*CertificateInUse {
+	if x != nil {
+		return x.PublicCertificates
 	}
 	return nil
 }
@@ -2792,7 +2802,8 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x12\n" +
 	"\x04tlsa\x18\x03 \x01(\tR\x04tlsa\x12\x12\n" +
 	"\x04acme\x18\x04 \x01(\bR\x04acme\"\x0f\n" +
-	"\rStatusRequest\"\xb6\t\n" +
+	"\rStatusRequest\"\x8c\n" +
+	"\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04guid\x18\x02 \x01(\tR\x04guid\x12\x14\n" +
@@ -2824,7 +2835,8 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x0fspools_given_up\x18z \x03(\fR\rspoolsGivenUp\x12G\n" +
 	"\fcertificates\x18\x96\x01 \x03(\v2\".postroad.node.v1.CertificateInUseR\fcertificates\x129\n" +
 	"\arenewal\x18\xa0\x01 \x01(\v2\x1e.postroad.directory.v1.RenewalR\arenewal\x12<\n" +
-	"\bwebhooks\x18\xbe\x01 \x03(\v2\x1f.postroad.node.v1.WebhookStatusR\bwebhooks\"\xcb\x02\n" +
+	"\bwebhooks\x18\xbe\x01 \x03(\v2\x1f.postroad.node.v1.WebhookStatusR\bwebhooks\x12T\n" +
+	"\x13public_certificates\x18\xb6\x02 \x03(\v2\".postroad.node.v1.CertificateInUseR\x12publicCertificates\"\xcb\x02\n" +
 	"\rWebhookStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\abacklog\x18\x02 \x01(\x03R\abacklog\x12$\n" +
@@ -2992,32 +3004,33 @@ var file_postroad_node_v1_node_proto_depIdxs = []int32{
 	18, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
 	36, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
 	17, // 19: postroad.node.v1.StatusResponse.webhooks:type_name -> postroad.node.v1.WebhookStatus
-	34, // 20: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
-	21, // 21: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
-	22, // 22: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
-	23, // 23: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
-	16, // 24: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
-	35, // 25: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
-	37, // 26: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
-	15, // 27: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
-	27, // 28: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
-	11, // 29: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
-	7,  // 30: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
-	5,  // 31: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
-	3,  // 32: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
-	1,  // 33: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
-	16, // 34: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
-	28, // 35: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
-	12, // 36: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
-	8,  // 37: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
-	6,  // 38: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
-	4,  // 39: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
-	2,  // 40: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
-	34, // [34:41] is the sub-list for method output_type
-	27, // [27:34] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	18, // 20: postroad.node.v1.StatusResponse.public_certificates:type_name -> postroad.node.v1.CertificateInUse
+	34, // 21: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
+	21, // 22: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
+	22, // 23: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
+	23, // 24: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
+	16, // 25: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
+	35, // 26: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
+	37, // 27: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
+	15, // 28: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
+	27, // 29: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
+	11, // 30: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
+	7,  // 31: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
+	5,  // 32: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
+	3,  // 33: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
+	1,  // 34: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
+	16, // 35: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
+	28, // 36: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
+	12, // 37: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
+	8,  // 38: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
+	6,  // 39: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
+	4,  // 40: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
+	2,  // 41: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
+	35, // [35:42] is the sub-list for method output_type
+	28, // [28:35] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_postroad_node_v1_node_proto_init() }

@@ -1413,6 +1413,13 @@ type ListResponse struct {
 	// The number of events that wait for webhooks, on each node that has some. Only the first page
 	// has it.
 	WebhookEvents map[string]int64 `protobuf:"bytes,190,rep,name=webhook_events,json=webhookEvents,proto3" json:"webhook_events,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The number of messages on each node, whatever the filter. A message counts once here, although
+	// it is in one queue for each of its destinations. Only the first page has it, and older nodes
+	// leave it out.
+	Stored map[string]int64 `protobuf:"bytes,310,rep,name=stored,proto3" json:"stored,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The accounts at providers that have limits, once for each node that sends with them. Only the
+	// first page has them.
+	Accounts      []*ProviderAccount `protobuf:"bytes,311,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1489,6 +1496,176 @@ func (x *ListResponse) GetWebhookEvents() map[string]int64 {
 	return nil
 }
 
+func (x *ListResponse) GetStored() map[string]int64 {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
+func (x *ListResponse) GetAccounts() []*ProviderAccount {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+// ProviderAccount has the limits of an account at a provider and their use, as one node knows them.
+type ProviderAccount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node that sends with the account.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The name of the account, such as "account scan@example.com at smtp.office365.com".
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The limit on open connections. The use is that of this node alone.
+	Connections *Allowance `protobuf:"bytes,3,opt,name=connections,proto3" json:"connections,omitempty"`
+	// The limit on messages in a minute. The use is that of this node alone.
+	MessagesPerMinute *Allowance `protobuf:"bytes,4,opt,name=messages_per_minute,json=messagesPerMinute,proto3" json:"messages_per_minute,omitempty"`
+	// The limit on messages in 24 hours. The use is that of all nodes that share the limit.
+	MessagesPerDay *Allowance `protobuf:"bytes,5,opt,name=messages_per_day,json=messagesPerDay,proto3" json:"messages_per_day,omitempty"`
+	// The limit on recipients in 24 hours. The use is that of all nodes that share the limit.
+	RecipientsPerDay *Allowance `protobuf:"bytes,6,opt,name=recipients_per_day,json=recipientsPerDay,proto3" json:"recipients_per_day,omitempty"`
+	// The routing group of the node, if several routing groups send with the account. The limits are
+	// then this routing group's part.
+	Group         string `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProviderAccount) Reset() {
+	*x = ProviderAccount{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProviderAccount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProviderAccount) ProtoMessage() {}
+
+func (x *ProviderAccount) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProviderAccount.ProtoReflect.Descriptor instead.
+func (*ProviderAccount) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ProviderAccount) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ProviderAccount) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ProviderAccount) GetConnections() *Allowance {
+	if x != nil {
+		return x.Connections
+	}
+	return nil
+}
+
+func (x *ProviderAccount) GetMessagesPerMinute() *Allowance {
+	if x != nil {
+		return x.MessagesPerMinute
+	}
+	return nil
+}
+
+func (x *ProviderAccount) GetMessagesPerDay() *Allowance {
+	if x != nil {
+		return x.MessagesPerDay
+	}
+	return nil
+}
+
+func (x *ProviderAccount) GetRecipientsPerDay() *Allowance {
+	if x != nil {
+		return x.RecipientsPerDay
+	}
+	return nil
+}
+
+func (x *ProviderAccount) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+// Allowance is a limit, and how much of it is used.
+type Allowance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The limit. With 0, there is none.
+	Limit int64 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The amount that counts against the limit now.
+	Used          int64 `protobuf:"varint,2,opt,name=used,proto3" json:"used,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Allowance) Reset() {
+	*x = Allowance{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Allowance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Allowance) ProtoMessage() {}
+
+func (x *Allowance) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Allowance.ProtoReflect.Descriptor instead.
+func (*Allowance) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Allowance) GetLimit() int64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *Allowance) GetUsed() int64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
 // MessagesRequest is the request of the call Messages.
 type MessagesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1512,7 +1689,7 @@ type MessagesRequest struct {
 
 func (x *MessagesRequest) Reset() {
 	*x = MessagesRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1701,7 @@ func (x *MessagesRequest) String() string {
 func (*MessagesRequest) ProtoMessage() {}
 
 func (x *MessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[12]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1714,7 @@ func (x *MessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesRequest.ProtoReflect.Descriptor instead.
 func (*MessagesRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{12}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MessagesRequest) GetQueue() string {
@@ -1603,7 +1780,7 @@ type MessagesResponse struct {
 
 func (x *MessagesResponse) Reset() {
 	*x = MessagesResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1792,7 @@ func (x *MessagesResponse) String() string {
 func (*MessagesResponse) ProtoMessage() {}
 
 func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[13]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1805,7 @@ func (x *MessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessagesResponse.ProtoReflect.Descriptor instead.
 func (*MessagesResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{13}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MessagesResponse) GetMessages() []*Message {
@@ -1681,7 +1858,7 @@ type ShapeRequest struct {
 
 func (x *ShapeRequest) Reset() {
 	*x = ShapeRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1870,7 @@ func (x *ShapeRequest) String() string {
 func (*ShapeRequest) ProtoMessage() {}
 
 func (x *ShapeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[14]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1883,7 @@ func (x *ShapeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeRequest.ProtoReflect.Descriptor instead.
 func (*ShapeRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{14}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ShapeRequest) GetAllNodes() bool {
@@ -1747,7 +1924,7 @@ type ShapeResponse struct {
 
 func (x *ShapeResponse) Reset() {
 	*x = ShapeResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1936,7 @@ func (x *ShapeResponse) String() string {
 func (*ShapeResponse) ProtoMessage() {}
 
 func (x *ShapeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[15]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1949,7 @@ func (x *ShapeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeResponse.ProtoReflect.Descriptor instead.
 func (*ShapeResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{15}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ShapeResponse) GetMinutes() []int32 {
@@ -1819,7 +1996,7 @@ type ShapeRow struct {
 
 func (x *ShapeRow) Reset() {
 	*x = ShapeRow{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +2008,7 @@ func (x *ShapeRow) String() string {
 func (*ShapeRow) ProtoMessage() {}
 
 func (x *ShapeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[16]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +2021,7 @@ func (x *ShapeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShapeRow.ProtoReflect.Descriptor instead.
 func (*ShapeRow) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{16}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ShapeRow) GetName() string {
@@ -1883,7 +2060,7 @@ type RetryRequest struct {
 
 func (x *RetryRequest) Reset() {
 	*x = RetryRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1895,7 +2072,7 @@ func (x *RetryRequest) String() string {
 func (*RetryRequest) ProtoMessage() {}
 
 func (x *RetryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[17]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1908,7 +2085,7 @@ func (x *RetryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryRequest.ProtoReflect.Descriptor instead.
 func (*RetryRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{17}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RetryRequest) GetQueue() string {
@@ -1947,7 +2124,7 @@ type RetryResponse struct {
 
 func (x *RetryResponse) Reset() {
 	*x = RetryResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1959,7 +2136,7 @@ func (x *RetryResponse) String() string {
 func (*RetryResponse) ProtoMessage() {}
 
 func (x *RetryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[18]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1972,7 +2149,7 @@ func (x *RetryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryResponse.ProtoReflect.Descriptor instead.
 func (*RetryResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{18}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RetryResponse) GetLinks() int32 {
@@ -2011,7 +2188,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2023,7 +2200,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[19]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2036,7 +2213,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{19}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ShowRequest) GetMessage() string {
@@ -2075,7 +2252,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2087,7 +2264,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[20]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2100,7 +2277,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{20}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ShowResponse) GetOutlooks() []*Outlook {
@@ -2152,7 +2329,7 @@ type KeptCopy struct {
 
 func (x *KeptCopy) Reset() {
 	*x = KeptCopy{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2164,7 +2341,7 @@ func (x *KeptCopy) String() string {
 func (*KeptCopy) ProtoMessage() {}
 
 func (x *KeptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[21]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2177,7 +2354,7 @@ func (x *KeptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptCopy.ProtoReflect.Descriptor instead.
 func (*KeptCopy) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{21}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *KeptCopy) GetQueueId() string {
@@ -2258,7 +2435,7 @@ type HeaderRequest struct {
 
 func (x *HeaderRequest) Reset() {
 	*x = HeaderRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2447,7 @@ func (x *HeaderRequest) String() string {
 func (*HeaderRequest) ProtoMessage() {}
 
 func (x *HeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[22]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2283,7 +2460,7 @@ func (x *HeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderRequest.ProtoReflect.Descriptor instead.
 func (*HeaderRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{22}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *HeaderRequest) GetQueueId() string {
@@ -2323,7 +2500,7 @@ type HeaderResponse struct {
 
 func (x *HeaderResponse) Reset() {
 	*x = HeaderResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2512,7 @@ func (x *HeaderResponse) String() string {
 func (*HeaderResponse) ProtoMessage() {}
 
 func (x *HeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[23]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2525,7 @@ func (x *HeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderResponse.ProtoReflect.Descriptor instead.
 func (*HeaderResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{23}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HeaderResponse) GetQueueId() string {
@@ -2387,7 +2564,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2576,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[24]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2589,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{24}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ExportRequest) GetQueueId() string {
@@ -2447,7 +2624,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +2636,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[25]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +2649,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{25}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ExportResponse) GetData() []byte {
@@ -2480,6 +2657,272 @@ func (x *ExportResponse) GetData() []byte {
 		return x.Data
 	}
 	return nil
+}
+
+// PreviewRequest names the held message that is wanted.
+type PreviewRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// This is the queue ID of the message.
+	QueueId string `protobuf:"bytes,1,opt,name=queue_id,json=queueId,proto3" json:"queue_id,omitempty"`
+	// This node has the message. The default is the node that is asked.
+	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// This name is logged beside the user of the socket. Over TCP the certificate names the caller.
+	By            string `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewRequest) Reset() {
+	*x = PreviewRequest{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewRequest) ProtoMessage() {}
+
+func (x *PreviewRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewRequest.ProtoReflect.Descriptor instead.
+func (*PreviewRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *PreviewRequest) GetQueueId() string {
+	if x != nil {
+		return x.QueueId
+	}
+	return ""
+}
+
+func (x *PreviewRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *PreviewRequest) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+// PreviewResponse is a held message as plain text. In all its texts, control characters and bytes
+// outside UTF-8 are written as escapes.
+type PreviewResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// These are the header fields from the top, unfolded and with their encoded words decoded.
+	Fields []*PreviewField `protobuf:"bytes,1,rep,name=fields,proto3" json:"fields,omitempty"`
+	// This is the decoded text of the message, at most 64 KiB.
+	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// The text was taken from HTML, with the target of each link written after the link.
+	FromHtml bool `protobuf:"varint,3,opt,name=from_html,json=fromHtml,proto3" json:"from_html,omitempty"`
+	// These are the parts that are not shown, at most 100.
+	Attachments []*Attachment `protobuf:"bytes,4,rep,name=attachments,proto3" json:"attachments,omitempty"`
+	// These sentences say what was cut short or could not be decoded.
+	Notes         []string `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewResponse) Reset() {
+	*x = PreviewResponse{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewResponse) ProtoMessage() {}
+
+func (x *PreviewResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewResponse.ProtoReflect.Descriptor instead.
+func (*PreviewResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *PreviewResponse) GetFields() []*PreviewField {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
+func (x *PreviewResponse) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *PreviewResponse) GetFromHtml() bool {
+	if x != nil {
+		return x.FromHtml
+	}
+	return false
+}
+
+func (x *PreviewResponse) GetAttachments() []*Attachment {
+	if x != nil {
+		return x.Attachments
+	}
+	return nil
+}
+
+func (x *PreviewResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+// PreviewField is one header field.
+type PreviewField struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// This is the name of the field.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// This is the value of the field.
+	Value         string `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PreviewField) Reset() {
+	*x = PreviewField{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PreviewField) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PreviewField) ProtoMessage() {}
+
+func (x *PreviewField) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PreviewField.ProtoReflect.Descriptor instead.
+func (*PreviewField) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *PreviewField) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PreviewField) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+// Attachment describes a part of a message without its content.
+type Attachment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// This is the file name that the sender gave. It may be empty.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// This is the media type that the sender gave, such as "application/pdf".
+	Type string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	// This is the decoded size in bytes.
+	Size          int64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Attachment) Reset() {
+	*x = Attachment{}
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Attachment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Attachment) ProtoMessage() {}
+
+func (x *Attachment) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
+func (*Attachment) Descriptor() ([]byte, []int) {
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *Attachment) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Attachment) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *Attachment) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
 }
 
 // Outlook says what a message waits for in one queue, and when it will leave.
@@ -2529,7 +2972,7 @@ type Outlook struct {
 
 func (x *Outlook) Reset() {
 	*x = Outlook{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2984,7 @@ func (x *Outlook) String() string {
 func (*Outlook) ProtoMessage() {}
 
 func (x *Outlook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[26]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2997,7 @@ func (x *Outlook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outlook.ProtoReflect.Descriptor instead.
 func (*Outlook) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{26}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Outlook) GetMessage() *Message {
@@ -2693,7 +3136,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2705,7 +3148,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[27]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2718,7 +3161,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{27}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Block) GetKind() string {
@@ -2763,7 +3206,7 @@ type LastAttempt struct {
 
 func (x *LastAttempt) Reset() {
 	*x = LastAttempt{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +3218,7 @@ func (x *LastAttempt) String() string {
 func (*LastAttempt) ProtoMessage() {}
 
 func (x *LastAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[28]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +3231,7 @@ func (x *LastAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LastAttempt.ProtoReflect.Descriptor instead.
 func (*LastAttempt) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{28}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LastAttempt) GetRecipient() string {
@@ -2872,7 +3315,7 @@ type ActRequest struct {
 
 func (x *ActRequest) Reset() {
 	*x = ActRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2884,7 +3327,7 @@ func (x *ActRequest) String() string {
 func (*ActRequest) ProtoMessage() {}
 
 func (x *ActRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[29]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2897,7 +3340,7 @@ func (x *ActRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActRequest.ProtoReflect.Descriptor instead.
 func (*ActRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{29}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ActRequest) GetAction() Action {
@@ -3004,7 +3447,7 @@ type ActResponse struct {
 
 func (x *ActResponse) Reset() {
 	*x = ActResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3016,7 +3459,7 @@ func (x *ActResponse) String() string {
 func (*ActResponse) ProtoMessage() {}
 
 func (x *ActResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[30]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3029,7 +3472,7 @@ func (x *ActResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActResponse.ProtoReflect.Descriptor instead.
 func (*ActResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{30}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ActResponse) GetResults() []*ActResult {
@@ -3087,7 +3530,7 @@ type ActResult struct {
 
 func (x *ActResult) Reset() {
 	*x = ActResult{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3099,7 +3542,7 @@ func (x *ActResult) String() string {
 func (*ActResult) ProtoMessage() {}
 
 func (x *ActResult) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[31]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3112,7 +3555,7 @@ func (x *ActResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActResult.ProtoReflect.Descriptor instead.
 func (*ActResult) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{31}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ActResult) GetNode() string {
@@ -3235,7 +3678,7 @@ type OutboundRequest struct {
 
 func (x *OutboundRequest) Reset() {
 	*x = OutboundRequest{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3247,7 +3690,7 @@ func (x *OutboundRequest) String() string {
 func (*OutboundRequest) ProtoMessage() {}
 
 func (x *OutboundRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[32]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3260,7 +3703,7 @@ func (x *OutboundRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundRequest.ProtoReflect.Descriptor instead.
 func (*OutboundRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{32}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *OutboundRequest) GetDisable() bool {
@@ -3318,7 +3761,7 @@ type OutboundResponse struct {
 
 func (x *OutboundResponse) Reset() {
 	*x = OutboundResponse{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3330,7 +3773,7 @@ func (x *OutboundResponse) String() string {
 func (*OutboundResponse) ProtoMessage() {}
 
 func (x *OutboundResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[33]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3343,7 +3786,7 @@ func (x *OutboundResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundResponse.ProtoReflect.Descriptor instead.
 func (*OutboundResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{33}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *OutboundResponse) GetResults() []*OutboundResult {
@@ -3379,7 +3822,7 @@ type OutboundResult struct {
 
 func (x *OutboundResult) Reset() {
 	*x = OutboundResult{}
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3834,7 @@ func (x *OutboundResult) String() string {
 func (*OutboundResult) ProtoMessage() {}
 
 func (x *OutboundResult) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_queue_v1_queue_proto_msgTypes[34]
+	mi := &file_postroad_queue_v1_queue_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3847,7 @@ func (x *OutboundResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundResult.ProtoReflect.Descriptor instead.
 func (*OutboundResult) Descriptor() ([]byte, []int) {
-	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{34}
+	return file_postroad_queue_v1_queue_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *OutboundResult) GetNode() string {
@@ -3559,14 +4002,16 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\"\x84\x05\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\"\xc6\x06\n" +
 	"\fListResponse\x120\n" +
 	"\x06queues\x18\x01 \x03(\v2\x18.postroad.queue.v1.QueueR\x06queues\x12F\n" +
 	"\amissing\x18\x02 \x03(\v2,.postroad.queue.v1.ListResponse.MissingEntryR\amissing\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12;\n" +
 	"\afreezes\x18\x04 \x03(\v2!.postroad.queue.v1.StandingFreezeR\afreezes\x12V\n" +
 	"\rsecond_copies\x18x \x03(\v21.postroad.queue.v1.ListResponse.SecondCopiesEntryR\fsecondCopies\x12Z\n" +
-	"\x0ewebhook_events\x18\xbe\x01 \x03(\v22.postroad.queue.v1.ListResponse.WebhookEventsEntryR\rwebhookEvents\x1a:\n" +
+	"\x0ewebhook_events\x18\xbe\x01 \x03(\v22.postroad.queue.v1.ListResponse.WebhookEventsEntryR\rwebhookEvents\x12D\n" +
+	"\x06stored\x18\xb6\x02 \x03(\v2+.postroad.queue.v1.ListResponse.StoredEntryR\x06stored\x12?\n" +
+	"\baccounts\x18\xb7\x02 \x03(\v2\".postroad.queue.v1.ProviderAccountR\baccounts\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ac\n" +
@@ -3575,7 +4020,21 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\".postroad.node.v1.SecondCopyStatusR\x05value:\x028\x01\x1a@\n" +
 	"\x12WebhookEventsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa5\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a9\n" +
+	"\vStoredEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf1\x02\n" +
+	"\x0fProviderAccount\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12>\n" +
+	"\vconnections\x18\x03 \x01(\v2\x1c.postroad.queue.v1.AllowanceR\vconnections\x12L\n" +
+	"\x13messages_per_minute\x18\x04 \x01(\v2\x1c.postroad.queue.v1.AllowanceR\x11messagesPerMinute\x12F\n" +
+	"\x10messages_per_day\x18\x05 \x01(\v2\x1c.postroad.queue.v1.AllowanceR\x0emessagesPerDay\x12J\n" +
+	"\x12recipients_per_day\x18\x06 \x01(\v2\x1c.postroad.queue.v1.AllowanceR\x10recipientsPerDay\x12\x14\n" +
+	"\x05group\x18\a \x01(\tR\x05group\"5\n" +
+	"\tAllowance\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\x03R\x05limit\x12\x12\n" +
+	"\x04used\x18\x02 \x01(\x03R\x04used\"\xa5\x01\n" +
 	"\x0fMessagesRequest\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x05R\x05limit\x12\x16\n" +
@@ -3659,7 +4118,25 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x0e\n" +
 	"\x02by\x18\x03 \x01(\tR\x02by\"$\n" +
 	"\x0eExportResponse\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\"\x9c\x05\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\"O\n" +
+	"\x0ePreviewRequest\x12\x19\n" +
+	"\bqueue_id\x18\x01 \x01(\tR\aqueueId\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x0e\n" +
+	"\x02by\x18\x03 \x01(\tR\x02by\"\xd2\x01\n" +
+	"\x0fPreviewResponse\x127\n" +
+	"\x06fields\x18\x01 \x03(\v2\x1f.postroad.queue.v1.PreviewFieldR\x06fields\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x1b\n" +
+	"\tfrom_html\x18\x03 \x01(\bR\bfromHtml\x12?\n" +
+	"\vattachments\x18\x04 \x03(\v2\x1d.postroad.queue.v1.AttachmentR\vattachments\x12\x14\n" +
+	"\x05notes\x18\x05 \x03(\tR\x05notes\"8\n" +
+	"\fPreviewField\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"H\n" +
+	"\n" +
+	"Attachment\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\x9c\x05\n" +
 	"\aOutlook\x124\n" +
 	"\amessage\x18\x01 \x01(\v2\x1a.postroad.queue.v1.MessageR\amessage\x12$\n" +
 	"\x0eleaves_unix_ms\x18\x02 \x01(\x03R\fleavesUnixMs\x12\x1b\n" +
@@ -3774,7 +4251,7 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\rACTION_DELETE\x10\x03\x12\x13\n" +
 	"\x0fACTION_REDIRECT\x10\x04\x12\x10\n" +
 	"\fACTION_RETRY\x10\x05\x12\x11\n" +
-	"\rACTION_RESEND\x10\x062\xf5\x06\n" +
+	"\rACTION_RESEND\x10\x062\xc7\a\n" +
 	"\fQueueService\x12G\n" +
 	"\x04List\x12\x1e.postroad.queue.v1.ListRequest\x1a\x1f.postroad.queue.v1.ListResponse\x12S\n" +
 	"\bMessages\x12\".postroad.queue.v1.MessagesRequest\x1a#.postroad.queue.v1.MessagesResponse\x12J\n" +
@@ -3782,7 +4259,8 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x05Retry\x12\x1f.postroad.queue.v1.RetryRequest\x1a .postroad.queue.v1.RetryResponse\x12G\n" +
 	"\x04Show\x12\x1e.postroad.queue.v1.ShowRequest\x1a\x1f.postroad.queue.v1.ShowResponse\x12M\n" +
 	"\x06Header\x12 .postroad.queue.v1.HeaderRequest\x1a!.postroad.queue.v1.HeaderResponse\x12O\n" +
-	"\x06Export\x12 .postroad.queue.v1.ExportRequest\x1a!.postroad.queue.v1.ExportResponse0\x01\x12Y\n" +
+	"\x06Export\x12 .postroad.queue.v1.ExportRequest\x1a!.postroad.queue.v1.ExportResponse0\x01\x12P\n" +
+	"\aPreview\x12!.postroad.queue.v1.PreviewRequest\x1a\".postroad.queue.v1.PreviewResponse\x12Y\n" +
 	"\n" +
 	"Quarantine\x12$.postroad.queue.v1.QuarantineRequest\x1a%.postroad.queue.v1.QuarantineResponse\x12P\n" +
 	"\aDequeue\x12!.postroad.queue.v1.DequeueRequest\x1a\".postroad.queue.v1.DequeueResponse\x12D\n" +
@@ -3802,7 +4280,7 @@ func file_postroad_queue_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_queue_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	(State)(0),                  // 0: postroad.queue.v1.State
 	(Action)(0),                 // 1: postroad.queue.v1.Action
@@ -3818,104 +4296,121 @@ var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	(*QuarantineResponse)(nil),  // 11: postroad.queue.v1.QuarantineResponse
 	(*ListRequest)(nil),         // 12: postroad.queue.v1.ListRequest
 	(*ListResponse)(nil),        // 13: postroad.queue.v1.ListResponse
-	(*MessagesRequest)(nil),     // 14: postroad.queue.v1.MessagesRequest
-	(*MessagesResponse)(nil),    // 15: postroad.queue.v1.MessagesResponse
-	(*ShapeRequest)(nil),        // 16: postroad.queue.v1.ShapeRequest
-	(*ShapeResponse)(nil),       // 17: postroad.queue.v1.ShapeResponse
-	(*ShapeRow)(nil),            // 18: postroad.queue.v1.ShapeRow
-	(*RetryRequest)(nil),        // 19: postroad.queue.v1.RetryRequest
-	(*RetryResponse)(nil),       // 20: postroad.queue.v1.RetryResponse
-	(*ShowRequest)(nil),         // 21: postroad.queue.v1.ShowRequest
-	(*ShowResponse)(nil),        // 22: postroad.queue.v1.ShowResponse
-	(*KeptCopy)(nil),            // 23: postroad.queue.v1.KeptCopy
-	(*HeaderRequest)(nil),       // 24: postroad.queue.v1.HeaderRequest
-	(*HeaderResponse)(nil),      // 25: postroad.queue.v1.HeaderResponse
-	(*ExportRequest)(nil),       // 26: postroad.queue.v1.ExportRequest
-	(*ExportResponse)(nil),      // 27: postroad.queue.v1.ExportResponse
-	(*Outlook)(nil),             // 28: postroad.queue.v1.Outlook
-	(*Block)(nil),               // 29: postroad.queue.v1.Block
-	(*LastAttempt)(nil),         // 30: postroad.queue.v1.LastAttempt
-	(*ActRequest)(nil),          // 31: postroad.queue.v1.ActRequest
-	(*ActResponse)(nil),         // 32: postroad.queue.v1.ActResponse
-	(*ActResult)(nil),           // 33: postroad.queue.v1.ActResult
-	(*OutboundRequest)(nil),     // 34: postroad.queue.v1.OutboundRequest
-	(*OutboundResponse)(nil),    // 35: postroad.queue.v1.OutboundResponse
-	(*OutboundResult)(nil),      // 36: postroad.queue.v1.OutboundResult
-	nil,                         // 37: postroad.queue.v1.QuarantineResponse.FailedEntry
-	nil,                         // 38: postroad.queue.v1.ListResponse.MissingEntry
-	nil,                         // 39: postroad.queue.v1.ListResponse.SecondCopiesEntry
-	nil,                         // 40: postroad.queue.v1.ListResponse.WebhookEventsEntry
-	nil,                         // 41: postroad.queue.v1.MessagesResponse.MissingEntry
-	nil,                         // 42: postroad.queue.v1.ShapeResponse.MissingEntry
-	nil,                         // 43: postroad.queue.v1.RetryResponse.MissingEntry
-	nil,                         // 44: postroad.queue.v1.RetryResponse.LinksOfEntry
-	nil,                         // 45: postroad.queue.v1.ShowResponse.MissingEntry
-	nil,                         // 46: postroad.queue.v1.ActResponse.MissingEntry
-	nil,                         // 47: postroad.queue.v1.ActResult.RefusedEntry
-	nil,                         // 48: postroad.queue.v1.ActResult.StaysEntry
-	nil,                         // 49: postroad.queue.v1.OutboundResponse.MissingEntry
-	(*v1.SecondCopyStatus)(nil), // 50: postroad.node.v1.SecondCopyStatus
+	(*ProviderAccount)(nil),     // 14: postroad.queue.v1.ProviderAccount
+	(*Allowance)(nil),           // 15: postroad.queue.v1.Allowance
+	(*MessagesRequest)(nil),     // 16: postroad.queue.v1.MessagesRequest
+	(*MessagesResponse)(nil),    // 17: postroad.queue.v1.MessagesResponse
+	(*ShapeRequest)(nil),        // 18: postroad.queue.v1.ShapeRequest
+	(*ShapeResponse)(nil),       // 19: postroad.queue.v1.ShapeResponse
+	(*ShapeRow)(nil),            // 20: postroad.queue.v1.ShapeRow
+	(*RetryRequest)(nil),        // 21: postroad.queue.v1.RetryRequest
+	(*RetryResponse)(nil),       // 22: postroad.queue.v1.RetryResponse
+	(*ShowRequest)(nil),         // 23: postroad.queue.v1.ShowRequest
+	(*ShowResponse)(nil),        // 24: postroad.queue.v1.ShowResponse
+	(*KeptCopy)(nil),            // 25: postroad.queue.v1.KeptCopy
+	(*HeaderRequest)(nil),       // 26: postroad.queue.v1.HeaderRequest
+	(*HeaderResponse)(nil),      // 27: postroad.queue.v1.HeaderResponse
+	(*ExportRequest)(nil),       // 28: postroad.queue.v1.ExportRequest
+	(*ExportResponse)(nil),      // 29: postroad.queue.v1.ExportResponse
+	(*PreviewRequest)(nil),      // 30: postroad.queue.v1.PreviewRequest
+	(*PreviewResponse)(nil),     // 31: postroad.queue.v1.PreviewResponse
+	(*PreviewField)(nil),        // 32: postroad.queue.v1.PreviewField
+	(*Attachment)(nil),          // 33: postroad.queue.v1.Attachment
+	(*Outlook)(nil),             // 34: postroad.queue.v1.Outlook
+	(*Block)(nil),               // 35: postroad.queue.v1.Block
+	(*LastAttempt)(nil),         // 36: postroad.queue.v1.LastAttempt
+	(*ActRequest)(nil),          // 37: postroad.queue.v1.ActRequest
+	(*ActResponse)(nil),         // 38: postroad.queue.v1.ActResponse
+	(*ActResult)(nil),           // 39: postroad.queue.v1.ActResult
+	(*OutboundRequest)(nil),     // 40: postroad.queue.v1.OutboundRequest
+	(*OutboundResponse)(nil),    // 41: postroad.queue.v1.OutboundResponse
+	(*OutboundResult)(nil),      // 42: postroad.queue.v1.OutboundResult
+	nil,                         // 43: postroad.queue.v1.QuarantineResponse.FailedEntry
+	nil,                         // 44: postroad.queue.v1.ListResponse.MissingEntry
+	nil,                         // 45: postroad.queue.v1.ListResponse.SecondCopiesEntry
+	nil,                         // 46: postroad.queue.v1.ListResponse.WebhookEventsEntry
+	nil,                         // 47: postroad.queue.v1.ListResponse.StoredEntry
+	nil,                         // 48: postroad.queue.v1.MessagesResponse.MissingEntry
+	nil,                         // 49: postroad.queue.v1.ShapeResponse.MissingEntry
+	nil,                         // 50: postroad.queue.v1.RetryResponse.MissingEntry
+	nil,                         // 51: postroad.queue.v1.RetryResponse.LinksOfEntry
+	nil,                         // 52: postroad.queue.v1.ShowResponse.MissingEntry
+	nil,                         // 53: postroad.queue.v1.ActResponse.MissingEntry
+	nil,                         // 54: postroad.queue.v1.ActResult.RefusedEntry
+	nil,                         // 55: postroad.queue.v1.ActResult.StaysEntry
+	nil,                         // 56: postroad.queue.v1.OutboundResponse.MissingEntry
+	(*v1.SecondCopyStatus)(nil), // 57: postroad.node.v1.SecondCopyStatus
 }
 var file_postroad_queue_v1_queue_proto_depIdxs = []int32{
 	0,  // 0: postroad.queue.v1.Queue.state:type_name -> postroad.queue.v1.State
 	3,  // 1: postroad.queue.v1.Queue.site:type_name -> postroad.queue.v1.Site
 	4,  // 2: postroad.queue.v1.StandingFreeze.like:type_name -> postroad.queue.v1.Likeness
 	9,  // 3: postroad.queue.v1.DequeueResponse.answers:type_name -> postroad.queue.v1.DequeueAnswer
-	37, // 4: postroad.queue.v1.QuarantineResponse.failed:type_name -> postroad.queue.v1.QuarantineResponse.FailedEntry
+	43, // 4: postroad.queue.v1.QuarantineResponse.failed:type_name -> postroad.queue.v1.QuarantineResponse.FailedEntry
 	2,  // 5: postroad.queue.v1.ListResponse.queues:type_name -> postroad.queue.v1.Queue
-	38, // 6: postroad.queue.v1.ListResponse.missing:type_name -> postroad.queue.v1.ListResponse.MissingEntry
+	44, // 6: postroad.queue.v1.ListResponse.missing:type_name -> postroad.queue.v1.ListResponse.MissingEntry
 	5,  // 7: postroad.queue.v1.ListResponse.freezes:type_name -> postroad.queue.v1.StandingFreeze
-	39, // 8: postroad.queue.v1.ListResponse.second_copies:type_name -> postroad.queue.v1.ListResponse.SecondCopiesEntry
-	40, // 9: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
-	6,  // 10: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
-	41, // 11: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
-	18, // 12: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
-	18, // 13: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
-	42, // 14: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
-	43, // 15: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
-	44, // 16: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
-	28, // 17: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
-	45, // 18: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
-	23, // 19: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
-	6,  // 20: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
-	29, // 21: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
-	30, // 22: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
-	1,  // 23: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
-	4,  // 24: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
-	33, // 25: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
-	46, // 26: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
-	47, // 27: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
-	48, // 28: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
-	36, // 29: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
-	49, // 30: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
-	50, // 31: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
-	12, // 32: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
-	14, // 33: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
-	16, // 34: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
-	19, // 35: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
-	21, // 36: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
-	24, // 37: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
-	26, // 38: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
-	10, // 39: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
-	7,  // 40: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
-	31, // 41: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
-	34, // 42: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
-	13, // 43: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
-	15, // 44: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
-	17, // 45: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
-	20, // 46: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
-	22, // 47: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
-	25, // 48: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
-	27, // 49: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
-	11, // 50: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
-	8,  // 51: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
-	32, // 52: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
-	35, // 53: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
-	43, // [43:54] is the sub-list for method output_type
-	32, // [32:43] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	45, // 8: postroad.queue.v1.ListResponse.second_copies:type_name -> postroad.queue.v1.ListResponse.SecondCopiesEntry
+	46, // 9: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
+	47, // 10: postroad.queue.v1.ListResponse.stored:type_name -> postroad.queue.v1.ListResponse.StoredEntry
+	14, // 11: postroad.queue.v1.ListResponse.accounts:type_name -> postroad.queue.v1.ProviderAccount
+	15, // 12: postroad.queue.v1.ProviderAccount.connections:type_name -> postroad.queue.v1.Allowance
+	15, // 13: postroad.queue.v1.ProviderAccount.messages_per_minute:type_name -> postroad.queue.v1.Allowance
+	15, // 14: postroad.queue.v1.ProviderAccount.messages_per_day:type_name -> postroad.queue.v1.Allowance
+	15, // 15: postroad.queue.v1.ProviderAccount.recipients_per_day:type_name -> postroad.queue.v1.Allowance
+	6,  // 16: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
+	48, // 17: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
+	20, // 18: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
+	20, // 19: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
+	49, // 20: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
+	50, // 21: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
+	51, // 22: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
+	34, // 23: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
+	52, // 24: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
+	25, // 25: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
+	32, // 26: postroad.queue.v1.PreviewResponse.fields:type_name -> postroad.queue.v1.PreviewField
+	33, // 27: postroad.queue.v1.PreviewResponse.attachments:type_name -> postroad.queue.v1.Attachment
+	6,  // 28: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
+	35, // 29: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
+	36, // 30: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
+	1,  // 31: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
+	4,  // 32: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
+	39, // 33: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
+	53, // 34: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
+	54, // 35: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
+	55, // 36: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
+	42, // 37: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
+	56, // 38: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
+	57, // 39: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
+	12, // 40: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
+	16, // 41: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
+	18, // 42: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
+	21, // 43: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
+	23, // 44: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
+	26, // 45: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
+	28, // 46: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
+	30, // 47: postroad.queue.v1.QueueService.Preview:input_type -> postroad.queue.v1.PreviewRequest
+	10, // 48: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
+	7,  // 49: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
+	37, // 50: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
+	40, // 51: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
+	13, // 52: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
+	17, // 53: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
+	19, // 54: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
+	22, // 55: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
+	24, // 56: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
+	27, // 57: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
+	29, // 58: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
+	31, // 59: postroad.queue.v1.QueueService.Preview:output_type -> postroad.queue.v1.PreviewResponse
+	11, // 60: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
+	8,  // 61: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
+	38, // 62: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
+	41, // 63: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
+	52, // [52:64] is the sub-list for method output_type
+	40, // [40:52] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_postroad_queue_v1_queue_proto_init() }
@@ -3929,7 +4424,7 @@ func file_postroad_queue_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_queue_v1_queue_proto_rawDesc), len(file_postroad_queue_v1_queue_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   48,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

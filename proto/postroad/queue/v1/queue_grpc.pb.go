@@ -28,6 +28,7 @@ const (
 	QueueService_Show_FullMethodName       = "/postroad.queue.v1.QueueService/Show"
 	QueueService_Header_FullMethodName     = "/postroad.queue.v1.QueueService/Header"
 	QueueService_Export_FullMethodName     = "/postroad.queue.v1.QueueService/Export"
+	QueueService_Preview_FullMethodName    = "/postroad.queue.v1.QueueService/Preview"
 	QueueService_Quarantine_FullMethodName = "/postroad.queue.v1.QueueService/Quarantine"
 	QueueService_Dequeue_FullMethodName    = "/postroad.queue.v1.QueueService/Dequeue"
 	QueueService_Act_FullMethodName        = "/postroad.queue.v1.QueueService/Act"
@@ -56,6 +57,10 @@ type QueueServiceClient interface {
 	// Export streams a waiting or quarantined message exactly as it is stored. The call needs the
 	// same rights as Header, and is logged too.
 	Export(ctx context.Context, in *ExportRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportResponse], error)
+	// Preview returns the header and the beginning of the text of a message that is held, so that a
+	// person can judge it. It refuses mail that is not frozen, and returns no attachments. The call
+	// needs the same rights as Header, and is logged too.
+	Preview(ctx context.Context, in *PreviewRequest, opts ...grpc.CallOption) (*PreviewResponse, error)
 	// Quarantine releases or deletes messages of this node that were set aside because they cannot be
 	// read. The call Messages lists them for the queue "quarantine".
 	Quarantine(ctx context.Context, in *QuarantineRequest, opts ...grpc.CallOption) (*QuarantineResponse, error)
@@ -155,6 +160,16 @@ func (c *queueServiceClient) Export(ctx context.Context, in *ExportRequest, opts
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueService_ExportClient = grpc.ServerStreamingClient[ExportResponse]
 
+func (c *queueServiceClient) Preview(ctx context.Context, in *PreviewRequest, opts ...grpc.CallOption) (*PreviewResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PreviewResponse)
+	err := c.cc.Invoke(ctx, QueueService_Preview_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *queueServiceClient) Quarantine(ctx context.Context, in *QuarantineRequest, opts ...grpc.CallOption) (*QuarantineResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(QuarantineResponse)
@@ -217,6 +232,10 @@ type QueueServiceServer interface {
 	// Export streams a waiting or quarantined message exactly as it is stored. The call needs the
 	// same rights as Header, and is logged too.
 	Export(*ExportRequest, grpc.ServerStreamingServer[ExportResponse]) error
+	// Preview returns the header and the beginning of the text of a message that is held, so that a
+	// person can judge it. It refuses mail that is not frozen, and returns no attachments. The call
+	// needs the same rights as Header, and is logged too.
+	Preview(context.Context, *PreviewRequest) (*PreviewResponse, error)
 	// Quarantine releases or deletes messages of this node that were set aside because they cannot be
 	// read. The call Messages lists them for the queue "quarantine".
 	Quarantine(context.Context, *QuarantineRequest) (*QuarantineResponse, error)
@@ -257,6 +276,9 @@ func (UnimplementedQueueServiceServer) Header(context.Context, *HeaderRequest) (
 }
 func (UnimplementedQueueServiceServer) Export(*ExportRequest, grpc.ServerStreamingServer[ExportResponse]) error {
 	return status.Error(codes.Unimplemented, "method Export not implemented")
+}
+func (UnimplementedQueueServiceServer) Preview(context.Context, *PreviewRequest) (*PreviewResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Preview not implemented")
 }
 func (UnimplementedQueueServiceServer) Quarantine(context.Context, *QuarantineRequest) (*QuarantineResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Quarantine not implemented")
@@ -410,6 +432,24 @@ func _QueueService_Export_Handler(srv interface{}, stream grpc.ServerStream) err
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type QueueService_ExportServer = grpc.ServerStreamingServer[ExportResponse]
 
+func _QueueService_Preview_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PreviewRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(QueueServiceServer).Preview(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: QueueService_Preview_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(QueueServiceServer).Preview(ctx, req.(*PreviewRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _QueueService_Quarantine_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(QuarantineRequest)
 	if err := dec(in); err != nil {
@@ -512,6 +552,10 @@ var QueueService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Header",
 			Handler:    _QueueService_Header_Handler,
+		},
+		{
+			MethodName: "Preview",
+			Handler:    _QueueService_Preview_Handler,
 		},
 		{
 			MethodName: "Quarantine",
