@@ -1972,6 +1972,7 @@ type Object struct {
 	//	*Object_DkimKey
 	//	*Object_Srs
 	//	*Object_Channel
+	//	*Object_Device
 	//	*Object_Webhook
 	Spec          isObject_Spec `protobuf_oneof:"spec"`
 	unknownFields protoimpl.UnknownFields
@@ -2184,6 +2185,15 @@ func (x *Object) GetChannel() *Channel {
 	return nil
 }
 
+func (x *Object) GetDevice() *Device {
+	if x != nil {
+		if x, ok := x.Spec.(*Object_Device); ok {
+			return x.Device
+		}
+	}
+	return nil
+}
+
 func (x *Object) GetWebhook() *Webhook {
 	if x != nil {
 		if x, ok := x.Spec.(*Object_Webhook); ok {
@@ -2269,6 +2279,10 @@ type Object_Channel struct {
 	Channel *Channel `protobuf:"bytes,27,opt,name=channel,proto3,oneof"`
 }
 
+type Object_Device struct {
+	Device *Device `protobuf:"bytes,28,opt,name=device,proto3,oneof"`
+}
+
 type Object_Webhook struct {
 	Webhook *Webhook `protobuf:"bytes,29,opt,name=webhook,proto3,oneof"`
 }
@@ -2308,6 +2322,8 @@ func (*Object_DkimKey) isObject_Spec() {}
 func (*Object_Srs) isObject_Spec() {}
 
 func (*Object_Channel) isObject_Spec() {}
+
+func (*Object_Device) isObject_Spec() {}
 
 func (*Object_Webhook) isObject_Spec() {}
 
@@ -6042,6 +6058,89 @@ func (x *RelayPolicy) GetOnly() bool {
 	return false
 }
 
+// A printer, a scanner or an application that may relay without a password. Its addresses have the
+// same rights as those in relay.networks. `postroadctl device list` shows when it last sent mail.
+// Example: {addresses: [10.1.0.40], owner: Facilities}.
+type Device struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The IP addresses of the device, as addresses, networks or ranges written "first-last". An
+	// address can belong to only one device.
+	// Required. Range: at most 100 entries. Example: [10.1.0.40].
+	Addresses []string `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	// The person or team to ask before the device is removed.
+	// Default: none. Range: at most 100 characters. Example: Facilities.
+	Owner string `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Free text, such as the room or a ticket number.
+	// Default: none. Range: at most 200 characters. Example: Second floor.
+	Note string `protobuf:"bytes,3,opt,name=note,proto3" json:"note,omitempty"`
+	// The virtual servers at which the device may relay. If one of them has clients, the device counts
+	// as one of those clients. A virtual server that requires a sign-in, or that has relay.scanner or
+	// relay.allExcept, takes no devices.
+	// Default: all virtual servers with the preset relay or with relay.only, except on perimeter
+	// servers. Example: [mx].
+	VirtualServers []string `protobuf:"bytes,4,rep,name=virtual_servers,json=virtualServers,proto3" json:"virtual_servers,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Device) Reset() {
+	*x = Device{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Device) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Device) ProtoMessage() {}
+
+func (x *Device) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Device.ProtoReflect.Descriptor instead.
+func (*Device) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *Device) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *Device) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *Device) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
+func (x *Device) GetVirtualServers() []string {
+	if x != nil {
+		return x.VirtualServers
+	}
+	return nil
+}
+
 // Limits on incoming connections and messages. A number in parentheses is the SMTP reply that a
 // client gets when it exceeds the limit.
 type InboundLimits struct {
@@ -6119,7 +6218,7 @@ type InboundLimits struct {
 
 func (x *InboundLimits) Reset() {
 	*x = InboundLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6131,7 +6230,7 @@ func (x *InboundLimits) String() string {
 func (*InboundLimits) ProtoMessage() {}
 
 func (x *InboundLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6144,7 +6243,7 @@ func (x *InboundLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundLimits.ProtoReflect.Descriptor instead.
 func (*InboundLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *InboundLimits) GetMaxMessageSize() int64 {
@@ -6330,7 +6429,7 @@ type RetryClock struct {
 
 func (x *RetryClock) Reset() {
 	*x = RetryClock{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6342,7 +6441,7 @@ func (x *RetryClock) String() string {
 func (*RetryClock) ProtoMessage() {}
 
 func (x *RetryClock) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6355,7 +6454,7 @@ func (x *RetryClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryClock.ProtoReflect.Descriptor instead.
 func (*RetryClock) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RetryClock) GetFirst() *durationpb.Duration {
@@ -6450,7 +6549,7 @@ type PriorityTimes struct {
 
 func (x *PriorityTimes) Reset() {
 	*x = PriorityTimes{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6462,7 +6561,7 @@ func (x *PriorityTimes) String() string {
 func (*PriorityTimes) ProtoMessage() {}
 
 func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6475,7 +6574,7 @@ func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PriorityTimes.ProtoReflect.Descriptor instead.
 func (*PriorityTimes) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PriorityTimes) GetDelayNotice() *durationpb.Duration {
@@ -6563,7 +6662,7 @@ type Outbound struct {
 
 func (x *Outbound) Reset() {
 	*x = Outbound{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6575,7 +6674,7 @@ func (x *Outbound) String() string {
 func (*Outbound) ProtoMessage() {}
 
 func (x *Outbound) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6588,7 +6687,7 @@ func (x *Outbound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outbound.ProtoReflect.Descriptor instead.
 func (*Outbound) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Outbound) GetMaxConnections() int32 {
@@ -6770,7 +6869,7 @@ type OutboundTimeouts struct {
 
 func (x *OutboundTimeouts) Reset() {
 	*x = OutboundTimeouts{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6782,7 +6881,7 @@ func (x *OutboundTimeouts) String() string {
 func (*OutboundTimeouts) ProtoMessage() {}
 
 func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6795,7 +6894,7 @@ func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundTimeouts.ProtoReflect.Descriptor instead.
 func (*OutboundTimeouts) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *OutboundTimeouts) GetConnect() *durationpb.Duration {
@@ -6874,7 +6973,7 @@ type SiteLimits struct {
 
 func (x *SiteLimits) Reset() {
 	*x = SiteLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6886,7 +6985,7 @@ func (x *SiteLimits) String() string {
 func (*SiteLimits) ProtoMessage() {}
 
 func (x *SiteLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6899,7 +6998,7 @@ func (x *SiteLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteLimits.ProtoReflect.Descriptor instead.
 func (*SiteLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SiteLimits) GetMx() string {
@@ -6959,7 +7058,7 @@ type Detection struct {
 
 func (x *Detection) Reset() {
 	*x = Detection{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6971,7 +7070,7 @@ func (x *Detection) String() string {
 func (*Detection) ProtoMessage() {}
 
 func (x *Detection) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6984,7 +7083,7 @@ func (x *Detection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detection.ProtoReflect.Descriptor instead.
 func (*Detection) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Detection) GetGlitchRetries() int32 {
@@ -7057,7 +7156,7 @@ type Damping struct {
 
 func (x *Damping) Reset() {
 	*x = Damping{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7069,7 +7168,7 @@ func (x *Damping) String() string {
 func (*Damping) ProtoMessage() {}
 
 func (x *Damping) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7082,7 +7181,7 @@ func (x *Damping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damping.ProtoReflect.Descriptor instead.
 func (*Damping) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Damping) GetDisabled() bool {
@@ -7158,7 +7257,7 @@ type Restrictions struct {
 
 func (x *Restrictions) Reset() {
 	*x = Restrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7170,7 +7269,7 @@ func (x *Restrictions) String() string {
 func (*Restrictions) ProtoMessage() {}
 
 func (x *Restrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7183,7 +7282,7 @@ func (x *Restrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restrictions.ProtoReflect.Descriptor instead.
 func (*Restrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Restrictions) GetMaxMessageSize() int64 {
@@ -7243,7 +7342,7 @@ type BridgeheadWeight struct {
 
 func (x *BridgeheadWeight) Reset() {
 	*x = BridgeheadWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7255,7 +7354,7 @@ func (x *BridgeheadWeight) String() string {
 func (*BridgeheadWeight) ProtoMessage() {}
 
 func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7268,7 +7367,7 @@ func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadWeight.ProtoReflect.Descriptor instead.
 func (*BridgeheadWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *BridgeheadWeight) GetServer() string {
@@ -7301,7 +7400,7 @@ type BridgeheadVirtualServer struct {
 
 func (x *BridgeheadVirtualServer) Reset() {
 	*x = BridgeheadVirtualServer{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7313,7 +7412,7 @@ func (x *BridgeheadVirtualServer) String() string {
 func (*BridgeheadVirtualServer) ProtoMessage() {}
 
 func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7326,7 +7425,7 @@ func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadVirtualServer.ProtoReflect.Descriptor instead.
 func (*BridgeheadVirtualServer) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BridgeheadVirtualServer) GetServer() string {
@@ -7409,7 +7508,7 @@ type RoutingGroupConnector struct {
 
 func (x *RoutingGroupConnector) Reset() {
 	*x = RoutingGroupConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7421,7 +7520,7 @@ func (x *RoutingGroupConnector) String() string {
 func (*RoutingGroupConnector) ProtoMessage() {}
 
 func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7434,7 +7533,7 @@ func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingGroupConnector.ProtoReflect.Descriptor instead.
 func (*RoutingGroupConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RoutingGroupConnector) GetSourceGroup() string {
@@ -7596,7 +7695,7 @@ type AddressSpace struct {
 
 func (x *AddressSpace) Reset() {
 	*x = AddressSpace{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7608,7 +7707,7 @@ func (x *AddressSpace) String() string {
 func (*AddressSpace) ProtoMessage() {}
 
 func (x *AddressSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7621,7 +7720,7 @@ func (x *AddressSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressSpace.ProtoReflect.Descriptor instead.
 func (*AddressSpace) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AddressSpace) GetType() string {
@@ -7772,7 +7871,7 @@ type SMTPConnector struct {
 
 func (x *SMTPConnector) Reset() {
 	*x = SMTPConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7784,7 +7883,7 @@ func (x *SMTPConnector) String() string {
 func (*SMTPConnector) ProtoMessage() {}
 
 func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7797,7 +7896,7 @@ func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SMTPConnector.ProtoReflect.Descriptor instead.
 func (*SMTPConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SMTPConnector) GetRoutingGroup() string {
@@ -8099,7 +8198,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8111,7 +8210,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8124,7 +8223,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ClientCertificate) GetCertificateFile() string {
@@ -8173,7 +8272,7 @@ type ConnectorLimits struct {
 
 func (x *ConnectorLimits) Reset() {
 	*x = ConnectorLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8185,7 +8284,7 @@ func (x *ConnectorLimits) String() string {
 func (*ConnectorLimits) ProtoMessage() {}
 
 func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8198,7 +8297,7 @@ func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorLimits.ProtoReflect.Descriptor instead.
 func (*ConnectorLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ConnectorLimits) GetMaxConnections() int32 {
@@ -8251,7 +8350,7 @@ type SmartHostWeight struct {
 
 func (x *SmartHostWeight) Reset() {
 	*x = SmartHostWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8263,7 +8362,7 @@ func (x *SmartHostWeight) String() string {
 func (*SmartHostWeight) ProtoMessage() {}
 
 func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8276,7 +8375,7 @@ func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmartHostWeight.ProtoReflect.Descriptor instead.
 func (*SmartHostWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SmartHostWeight) GetHost() string {
@@ -8327,7 +8426,7 @@ type Dequeue struct {
 
 func (x *Dequeue) Reset() {
 	*x = Dequeue{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8339,7 +8438,7 @@ func (x *Dequeue) String() string {
 func (*Dequeue) ProtoMessage() {}
 
 func (x *Dequeue) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8352,7 +8451,7 @@ func (x *Dequeue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dequeue.ProtoReflect.Descriptor instead.
 func (*Dequeue) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Dequeue) GetMethod() DequeueMethod {
@@ -8426,7 +8525,7 @@ type ConnectedGroup struct {
 
 func (x *ConnectedGroup) Reset() {
 	*x = ConnectedGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8438,7 +8537,7 @@ func (x *ConnectedGroup) String() string {
 func (*ConnectedGroup) ProtoMessage() {}
 
 func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8451,7 +8550,7 @@ func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectedGroup.ProtoReflect.Descriptor instead.
 func (*ConnectedGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ConnectedGroup) GetGroup() string {
@@ -8490,7 +8589,7 @@ type OutboundCredentials struct {
 
 func (x *OutboundCredentials) Reset() {
 	*x = OutboundCredentials{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8502,7 +8601,7 @@ func (x *OutboundCredentials) String() string {
 func (*OutboundCredentials) ProtoMessage() {}
 
 func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8515,7 +8614,7 @@ func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundCredentials.ProtoReflect.Descriptor instead.
 func (*OutboundCredentials) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OutboundCredentials) GetUser() string {
@@ -8582,7 +8681,7 @@ type OAuth struct {
 
 func (x *OAuth) Reset() {
 	*x = OAuth{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8594,7 +8693,7 @@ func (x *OAuth) String() string {
 func (*OAuth) ProtoMessage() {}
 
 func (x *OAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8607,7 +8706,7 @@ func (x *OAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OAuth.ProtoReflect.Descriptor instead.
 func (*OAuth) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OAuth) GetTenant() string {
@@ -8734,7 +8833,7 @@ type ForeignConnector struct {
 
 func (x *ForeignConnector) Reset() {
 	*x = ForeignConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8746,7 +8845,7 @@ func (x *ForeignConnector) String() string {
 func (*ForeignConnector) ProtoMessage() {}
 
 func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8759,7 +8858,7 @@ func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForeignConnector.ProtoReflect.Descriptor instead.
 func (*ForeignConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ForeignConnector) GetRoutingGroup() string {
@@ -8979,7 +9078,7 @@ type RecipientPolicy struct {
 
 func (x *RecipientPolicy) Reset() {
 	*x = RecipientPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8991,7 +9090,7 @@ func (x *RecipientPolicy) String() string {
 func (*RecipientPolicy) ProtoMessage() {}
 
 func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9004,7 +9103,7 @@ func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientPolicy.ProtoReflect.Descriptor instead.
 func (*RecipientPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RecipientPolicy) GetDomains() []*PolicyDomain {
@@ -9078,7 +9177,7 @@ type PolicyDomain struct {
 
 func (x *PolicyDomain) Reset() {
 	*x = PolicyDomain{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9090,7 +9189,7 @@ func (x *PolicyDomain) String() string {
 func (*PolicyDomain) ProtoMessage() {}
 
 func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9103,7 +9202,7 @@ func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyDomain.ProtoReflect.Descriptor instead.
 func (*PolicyDomain) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PolicyDomain) GetDomain() string {
@@ -9156,7 +9255,7 @@ type Recipient struct {
 
 func (x *Recipient) Reset() {
 	*x = Recipient{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9168,7 +9267,7 @@ func (x *Recipient) String() string {
 func (*Recipient) ProtoMessage() {}
 
 func (x *Recipient) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9181,7 +9280,7 @@ func (x *Recipient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recipient.ProtoReflect.Descriptor instead.
 func (*Recipient) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Recipient) GetAddresses() []string {
@@ -9318,7 +9417,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9330,7 +9429,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9343,7 +9442,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Person) GetGivenName() string {
@@ -9440,7 +9539,7 @@ type RecipientRestrictions struct {
 
 func (x *RecipientRestrictions) Reset() {
 	*x = RecipientRestrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9452,7 +9551,7 @@ func (x *RecipientRestrictions) String() string {
 func (*RecipientRestrictions) ProtoMessage() {}
 
 func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9465,7 +9564,7 @@ func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientRestrictions.ProtoReflect.Descriptor instead.
 func (*RecipientRestrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RecipientRestrictions) GetAuthenticatedSendersOnly() bool {
@@ -9528,7 +9627,7 @@ type Mailbox struct {
 
 func (x *Mailbox) Reset() {
 	*x = Mailbox{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9540,7 +9639,7 @@ func (x *Mailbox) String() string {
 func (*Mailbox) ProtoMessage() {}
 
 func (x *Mailbox) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9553,7 +9652,7 @@ func (x *Mailbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mailbox.ProtoReflect.Descriptor instead.
 func (*Mailbox) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Mailbox) GetHomeServer() string {
@@ -9601,7 +9700,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9613,7 +9712,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9626,7 +9725,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Quota) GetSize() int64 {
@@ -9665,7 +9764,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9677,7 +9776,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9690,7 +9789,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Contact) GetTargetAddress() string {
@@ -9737,7 +9836,7 @@ type DistributionGroup struct {
 
 func (x *DistributionGroup) Reset() {
 	*x = DistributionGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9749,7 +9848,7 @@ func (x *DistributionGroup) String() string {
 func (*DistributionGroup) ProtoMessage() {}
 
 func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9762,7 +9861,7 @@ func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DistributionGroup.ProtoReflect.Descriptor instead.
 func (*DistributionGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DistributionGroup) GetMembers() []string {
@@ -9815,7 +9914,7 @@ type MessageFilter struct {
 
 func (x *MessageFilter) Reset() {
 	*x = MessageFilter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9827,7 +9926,7 @@ func (x *MessageFilter) String() string {
 func (*MessageFilter) ProtoMessage() {}
 
 func (x *MessageFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9840,7 +9939,7 @@ func (x *MessageFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFilter.ProtoReflect.Descriptor instead.
 func (*MessageFilter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MessageFilter) GetSenders() []string {
@@ -9889,7 +9988,7 @@ type MessageFormat struct {
 
 func (x *MessageFormat) Reset() {
 	*x = MessageFormat{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9901,7 +10000,7 @@ func (x *MessageFormat) String() string {
 func (*MessageFormat) ProtoMessage() {}
 
 func (x *MessageFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9914,7 +10013,7 @@ func (x *MessageFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFormat.ProtoReflect.Descriptor instead.
 func (*MessageFormat) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MessageFormat) GetDomain() string {
@@ -9961,7 +10060,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9973,7 +10072,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9986,7 +10085,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Account) GetPassword() string {
@@ -10047,7 +10146,7 @@ type ScramKeys struct {
 
 func (x *ScramKeys) Reset() {
 	*x = ScramKeys{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10059,7 +10158,7 @@ func (x *ScramKeys) String() string {
 func (*ScramKeys) ProtoMessage() {}
 
 func (x *ScramKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10072,7 +10171,7 @@ func (x *ScramKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramKeys.ProtoReflect.Descriptor instead.
 func (*ScramKeys) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ScramKeys) GetSalt() []byte {
@@ -10139,7 +10238,7 @@ type DKIMKey struct {
 
 func (x *DKIMKey) Reset() {
 	*x = DKIMKey{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10151,7 +10250,7 @@ func (x *DKIMKey) String() string {
 func (*DKIMKey) ProtoMessage() {}
 
 func (x *DKIMKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10164,7 +10263,7 @@ func (x *DKIMKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DKIMKey.ProtoReflect.Descriptor instead.
 func (*DKIMKey) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DKIMKey) GetDomain() string {
@@ -10245,7 +10344,7 @@ type SRS struct {
 
 func (x *SRS) Reset() {
 	*x = SRS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10257,7 +10356,7 @@ func (x *SRS) String() string {
 func (*SRS) ProtoMessage() {}
 
 func (x *SRS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10270,7 +10369,7 @@ func (x *SRS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SRS.ProtoReflect.Descriptor instead.
 func (*SRS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SRS) GetDomain() string {
@@ -10328,7 +10427,7 @@ type Channel struct {
 
 func (x *Channel) Reset() {
 	*x = Channel{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10340,7 +10439,7 @@ func (x *Channel) String() string {
 func (*Channel) ProtoMessage() {}
 
 func (x *Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10353,7 +10452,7 @@ func (x *Channel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Channel.ProtoReflect.Descriptor instead.
 func (*Channel) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Channel) GetType() ChannelType {
@@ -10409,7 +10508,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10421,7 +10520,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10434,7 +10533,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Schedule) GetTimeZone() string {
@@ -10503,7 +10602,7 @@ type MailRule struct {
 
 func (x *MailRule) Reset() {
 	*x = MailRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10515,7 +10614,7 @@ func (x *MailRule) String() string {
 func (*MailRule) ProtoMessage() {}
 
 func (x *MailRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10528,7 +10627,7 @@ func (x *MailRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailRule.ProtoReflect.Descriptor instead.
 func (*MailRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *MailRule) GetMatch() string {
@@ -10646,7 +10745,7 @@ type AddressRewrite struct {
 
 func (x *AddressRewrite) Reset() {
 	*x = AddressRewrite{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10658,7 +10757,7 @@ func (x *AddressRewrite) String() string {
 func (*AddressRewrite) ProtoMessage() {}
 
 func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10671,7 +10770,7 @@ func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRewrite.ProtoReflect.Descriptor instead.
 func (*AddressRewrite) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AddressRewrite) GetAddress() string {
@@ -10730,7 +10829,7 @@ type HeaderEdit struct {
 
 func (x *HeaderEdit) Reset() {
 	*x = HeaderEdit{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10742,7 +10841,7 @@ func (x *HeaderEdit) String() string {
 func (*HeaderEdit) ProtoMessage() {}
 
 func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10755,7 +10854,7 @@ func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderEdit.ProtoReflect.Descriptor instead.
 func (*HeaderEdit) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *HeaderEdit) GetAdd() string {
@@ -10822,7 +10921,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10834,7 +10933,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10847,7 +10946,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Webhook) GetUrl() string {
@@ -10957,7 +11056,7 @@ type DirectorySource struct {
 
 func (x *DirectorySource) Reset() {
 	*x = DirectorySource{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10969,7 +11068,7 @@ func (x *DirectorySource) String() string {
 func (*DirectorySource) ProtoMessage() {}
 
 func (x *DirectorySource) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10982,7 +11081,7 @@ func (x *DirectorySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySource.ProtoReflect.Descriptor instead.
 func (*DirectorySource) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{86}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *DirectorySource) GetUrls() []string {
@@ -11129,7 +11228,7 @@ type HomeServerRule struct {
 
 func (x *HomeServerRule) Reset() {
 	*x = HomeServerRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11141,7 +11240,7 @@ func (x *HomeServerRule) String() string {
 func (*HomeServerRule) ProtoMessage() {}
 
 func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11154,7 +11253,7 @@ func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeServerRule.ProtoReflect.Descriptor instead.
 func (*HomeServerRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{87}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *HomeServerRule) GetFilter() string {
@@ -11191,7 +11290,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x0e\n" +
 	"\x02dn\x18\x03 \x01(\tR\x02dn\x12\x16\n" +
 	"\x06edited\x18\x04 \x03(\tR\x06edited\x12\x18\n" +
-	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xa5\v\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xde\v\n" +
 	"\x06Object\x12;\n" +
 	"\bmetadata\x18\x01 \x01(\v2\x1f.postroad.directory.v1.MetadataR\bmetadata\x12I\n" +
 	"\forganization\x18\n" +
@@ -11212,7 +11311,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x10directory_source\x18\x18 \x01(\v2&.postroad.directory.v1.DirectorySourceH\x00R\x0fdirectorySource\x12;\n" +
 	"\bdkim_key\x18\x19 \x01(\v2\x1e.postroad.directory.v1.DKIMKeyH\x00R\adkimKey\x12.\n" +
 	"\x03srs\x18\x1a \x01(\v2\x1a.postroad.directory.v1.SRSH\x00R\x03srs\x12:\n" +
-	"\achannel\x18\x1b \x01(\v2\x1e.postroad.directory.v1.ChannelH\x00R\achannel\x12:\n" +
+	"\achannel\x18\x1b \x01(\v2\x1e.postroad.directory.v1.ChannelH\x00R\achannel\x127\n" +
+	"\x06device\x18\x1c \x01(\v2\x1d.postroad.directory.v1.DeviceH\x00R\x06device\x12:\n" +
 	"\awebhook\x18\x1d \x01(\v2\x1e.postroad.directory.v1.WebhookH\x00R\awebhookB\x06\n" +
 	"\x04spec\"\xd5\x06\n" +
 	"\fOrganization\x12\x1e\n" +
@@ -11511,7 +11611,12 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\adomains\x18\n" +
 	" \x03(\tR\adomains\x128\n" +
 	"\ascanner\x18_ \x01(\x0e2\x1e.postroad.directory.v1.ScannerR\ascanner\x12\x13\n" +
-	"\x04only\x18\xd2\x01 \x01(\bR\x04only\"\xa2\b\n" +
+	"\x04only\x18\xd2\x01 \x01(\bR\x04only\"y\n" +
+	"\x06Device\x12\x1c\n" +
+	"\taddresses\x18\x01 \x03(\tR\taddresses\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04note\x18\x03 \x01(\tR\x04note\x12'\n" +
+	"\x0fvirtual_servers\x18\x04 \x03(\tR\x0evirtualServers\"\xa2\b\n" +
 	"\rInboundLimits\x12(\n" +
 	"\x10max_message_size\x18\x01 \x01(\x03R\x0emaxMessageSize\x12(\n" +
 	"\x10max_session_size\x18\x02 \x01(\x03R\x0emaxSessionSize\x12=\n" +
@@ -12120,7 +12225,7 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 29)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(Security)(0),                   // 0: postroad.directory.v1.Security
 	(SecondCopyMode)(0),             // 1: postroad.directory.v1.SecondCopyMode
@@ -12194,52 +12299,53 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(*ServerAuthentication)(nil),    // 69: postroad.directory.v1.ServerAuthentication
 	(*LDAPAuthentication)(nil),      // 70: postroad.directory.v1.LDAPAuthentication
 	(*RelayPolicy)(nil),             // 71: postroad.directory.v1.RelayPolicy
-	(*InboundLimits)(nil),           // 72: postroad.directory.v1.InboundLimits
-	(*RetryClock)(nil),              // 73: postroad.directory.v1.RetryClock
-	(*PriorityTimes)(nil),           // 74: postroad.directory.v1.PriorityTimes
-	(*Outbound)(nil),                // 75: postroad.directory.v1.Outbound
-	(*OutboundTimeouts)(nil),        // 76: postroad.directory.v1.OutboundTimeouts
-	(*SiteLimits)(nil),              // 77: postroad.directory.v1.SiteLimits
-	(*Detection)(nil),               // 78: postroad.directory.v1.Detection
-	(*Damping)(nil),                 // 79: postroad.directory.v1.Damping
-	(*Restrictions)(nil),            // 80: postroad.directory.v1.Restrictions
-	(*BridgeheadWeight)(nil),        // 81: postroad.directory.v1.BridgeheadWeight
-	(*BridgeheadVirtualServer)(nil), // 82: postroad.directory.v1.BridgeheadVirtualServer
-	(*RoutingGroupConnector)(nil),   // 83: postroad.directory.v1.RoutingGroupConnector
-	(*AddressSpace)(nil),            // 84: postroad.directory.v1.AddressSpace
-	(*SMTPConnector)(nil),           // 85: postroad.directory.v1.SMTPConnector
-	(*ClientCertificate)(nil),       // 86: postroad.directory.v1.ClientCertificate
-	(*ConnectorLimits)(nil),         // 87: postroad.directory.v1.ConnectorLimits
-	(*SmartHostWeight)(nil),         // 88: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 89: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 90: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 91: postroad.directory.v1.OutboundCredentials
-	(*OAuth)(nil),                   // 92: postroad.directory.v1.OAuth
-	(*ForeignConnector)(nil),        // 93: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 94: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 95: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 96: postroad.directory.v1.Recipient
-	(*Person)(nil),                  // 97: postroad.directory.v1.Person
-	(*RecipientRestrictions)(nil),   // 98: postroad.directory.v1.RecipientRestrictions
-	(*Mailbox)(nil),                 // 99: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 100: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 101: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 102: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 103: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 104: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 105: postroad.directory.v1.Account
-	(*ScramKeys)(nil),               // 106: postroad.directory.v1.ScramKeys
-	(*DKIMKey)(nil),                 // 107: postroad.directory.v1.DKIMKey
-	(*SRS)(nil),                     // 108: postroad.directory.v1.SRS
-	(*Channel)(nil),                 // 109: postroad.directory.v1.Channel
-	(*Schedule)(nil),                // 110: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 111: postroad.directory.v1.MailRule
-	(*AddressRewrite)(nil),          // 112: postroad.directory.v1.AddressRewrite
-	(*HeaderEdit)(nil),              // 113: postroad.directory.v1.HeaderEdit
-	(*Webhook)(nil),                 // 114: postroad.directory.v1.Webhook
-	(*DirectorySource)(nil),         // 115: postroad.directory.v1.DirectorySource
-	(*HomeServerRule)(nil),          // 116: postroad.directory.v1.HomeServerRule
-	(*durationpb.Duration)(nil),     // 117: google.protobuf.Duration
+	(*Device)(nil),                  // 72: postroad.directory.v1.Device
+	(*InboundLimits)(nil),           // 73: postroad.directory.v1.InboundLimits
+	(*RetryClock)(nil),              // 74: postroad.directory.v1.RetryClock
+	(*PriorityTimes)(nil),           // 75: postroad.directory.v1.PriorityTimes
+	(*Outbound)(nil),                // 76: postroad.directory.v1.Outbound
+	(*OutboundTimeouts)(nil),        // 77: postroad.directory.v1.OutboundTimeouts
+	(*SiteLimits)(nil),              // 78: postroad.directory.v1.SiteLimits
+	(*Detection)(nil),               // 79: postroad.directory.v1.Detection
+	(*Damping)(nil),                 // 80: postroad.directory.v1.Damping
+	(*Restrictions)(nil),            // 81: postroad.directory.v1.Restrictions
+	(*BridgeheadWeight)(nil),        // 82: postroad.directory.v1.BridgeheadWeight
+	(*BridgeheadVirtualServer)(nil), // 83: postroad.directory.v1.BridgeheadVirtualServer
+	(*RoutingGroupConnector)(nil),   // 84: postroad.directory.v1.RoutingGroupConnector
+	(*AddressSpace)(nil),            // 85: postroad.directory.v1.AddressSpace
+	(*SMTPConnector)(nil),           // 86: postroad.directory.v1.SMTPConnector
+	(*ClientCertificate)(nil),       // 87: postroad.directory.v1.ClientCertificate
+	(*ConnectorLimits)(nil),         // 88: postroad.directory.v1.ConnectorLimits
+	(*SmartHostWeight)(nil),         // 89: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 90: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 91: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 92: postroad.directory.v1.OutboundCredentials
+	(*OAuth)(nil),                   // 93: postroad.directory.v1.OAuth
+	(*ForeignConnector)(nil),        // 94: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 95: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 96: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 97: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 98: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 99: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 100: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 101: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 102: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 103: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 104: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 105: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 106: postroad.directory.v1.Account
+	(*ScramKeys)(nil),               // 107: postroad.directory.v1.ScramKeys
+	(*DKIMKey)(nil),                 // 108: postroad.directory.v1.DKIMKey
+	(*SRS)(nil),                     // 109: postroad.directory.v1.SRS
+	(*Channel)(nil),                 // 110: postroad.directory.v1.Channel
+	(*Schedule)(nil),                // 111: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 112: postroad.directory.v1.MailRule
+	(*AddressRewrite)(nil),          // 113: postroad.directory.v1.AddressRewrite
+	(*HeaderEdit)(nil),              // 114: postroad.directory.v1.HeaderEdit
+	(*Webhook)(nil),                 // 115: postroad.directory.v1.Webhook
+	(*DirectorySource)(nil),         // 116: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 117: postroad.directory.v1.HomeServerRule
+	(*durationpb.Duration)(nil),     // 118: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	30,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
@@ -12248,206 +12354,207 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	38,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
 	40,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
 	47,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
-	83,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
-	85,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	93,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	94,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	96,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	103, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	104, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	105, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	110, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	111, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	115, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
-	107, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
-	108, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
-	109, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
-	114, // 20: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
-	37,  // 21: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
-	36,  // 22: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
-	35,  // 23: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	117, // 24: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
-	34,  // 25: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
-	0,   // 26: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
-	117, // 27: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
-	33,  // 28: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
-	117, // 29: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
-	117, // 30: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
-	1,   // 31: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
-	117, // 32: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
-	117, // 33: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	117, // 34: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	117, // 35: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	117, // 36: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	117, // 37: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
-	35,  // 38: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	44,  // 39: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
-	2,   // 40: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
-	42,  // 41: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
-	39,  // 42: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
-	43,  // 43: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
-	41,  // 44: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
-	45,  // 45: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
-	46,  // 46: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	65,  // 47: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	69,  // 48: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	71,  // 49: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	72,  // 50: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	73,  // 51: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	75,  // 52: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
-	5,   // 53: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
-	6,   // 54: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	51,  // 55: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	52,  // 56: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	53,  // 57: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	54,  // 58: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
-	55,  // 59: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	56,  // 60: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	57,  // 61: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	59,  // 62: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
-	63,  // 63: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	64,  // 64: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	61,  // 65: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
-	35,  // 66: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	49,  // 67: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
-	50,  // 68: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
-	48,  // 69: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
-	3,   // 70: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	117, // 71: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	4,   // 72: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
-	7,   // 73: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	7,   // 74: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	117, // 75: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	117, // 76: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	8,   // 77: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	117, // 78: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	117, // 79: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	58,  // 80: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	117, // 81: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	9,   // 82: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
-	60,  // 83: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
-	10,  // 84: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
-	117, // 85: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
-	62,  // 86: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	11,  // 87: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	117, // 88: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	117, // 89: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	117, // 90: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	12,  // 91: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	68,  // 92: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	66,  // 93: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	67,  // 94: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	70,  // 95: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	13,  // 96: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	117, // 97: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	117, // 98: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	117, // 99: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	117, // 100: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	117, // 101: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	117, // 102: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	117, // 103: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	117, // 104: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	117, // 105: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	117, // 106: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	117, // 107: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	117, // 108: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	117, // 109: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	117, // 110: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	74,  // 111: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	74,  // 112: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	117, // 113: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	117, // 114: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	117, // 115: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	14,  // 116: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	76,  // 117: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	77,  // 118: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	91,  // 119: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	117, // 120: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	117, // 121: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	117, // 122: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	117, // 123: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	117, // 124: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	117, // 125: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	117, // 126: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	117, // 127: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	117, // 128: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	79,  // 129: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	117, // 130: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	117, // 131: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	117, // 132: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	80,  // 133: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	78,  // 134: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 135: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 136: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	43,  // 137: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 138: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	81,  // 139: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	82,  // 140: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	17,  // 141: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	84,  // 142: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 143: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	90,  // 144: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	80,  // 145: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	78,  // 146: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 147: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 148: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	14,  // 149: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	91,  // 150: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 151: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	43,  // 152: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 153: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	81,  // 154: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	82,  // 155: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	89,  // 156: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	61,  // 157: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	21,  // 158: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	88,  // 159: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	20,  // 160: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	86,  // 161: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	87,  // 162: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	22,  // 163: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	91,  // 164: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	117, // 165: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	92,  // 166: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	84,  // 167: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 168: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	46,  // 169: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	80,  // 170: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	78,  // 171: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 172: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	43,  // 173: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 174: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	81,  // 175: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	82,  // 176: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	61,  // 177: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	16,  // 178: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 179: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	95,  // 180: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	99,  // 181: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	101, // 182: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	102, // 183: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	97,  // 184: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	98,  // 185: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	100, // 186: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	23,  // 187: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	106, // 188: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	24,  // 189: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	25,  // 190: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	27,  // 191: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	26,  // 192: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	112, // 193: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	113, // 194: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	28,  // 195: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	91,  // 196: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	116, // 197: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	117, // 198: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	117, // 199: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	117, // 200: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	201, // [201:201] is the sub-list for method output_type
-	201, // [201:201] is the sub-list for method input_type
-	201, // [201:201] is the sub-list for extension type_name
-	201, // [201:201] is the sub-list for extension extendee
-	0,   // [0:201] is the sub-list for field type_name
+	84,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
+	86,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
+	94,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	95,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	97,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	104, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	105, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	106, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	111, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	112, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	116, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	108, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
+	109, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
+	110, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
+	72,  // 20: postroad.directory.v1.Object.device:type_name -> postroad.directory.v1.Device
+	115, // 21: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
+	37,  // 22: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
+	36,  // 23: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
+	35,  // 24: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	118, // 25: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
+	34,  // 26: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
+	0,   // 27: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
+	118, // 28: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
+	33,  // 29: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
+	118, // 30: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
+	118, // 31: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
+	1,   // 32: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
+	118, // 33: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
+	118, // 34: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	118, // 35: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	118, // 36: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	118, // 37: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	118, // 38: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	35,  // 39: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	44,  // 40: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
+	2,   // 41: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
+	42,  // 42: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
+	39,  // 43: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
+	43,  // 44: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
+	41,  // 45: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
+	45,  // 46: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
+	46,  // 47: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
+	65,  // 48: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	69,  // 49: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	71,  // 50: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	73,  // 51: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	74,  // 52: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	76,  // 53: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	5,   // 54: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
+	6,   // 55: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
+	51,  // 56: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	52,  // 57: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	53,  // 58: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	54,  // 59: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
+	55,  // 60: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	56,  // 61: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	57,  // 62: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	59,  // 63: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
+	63,  // 64: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	64,  // 65: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	61,  // 66: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	35,  // 67: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	49,  // 68: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
+	50,  // 69: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
+	48,  // 70: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
+	3,   // 71: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
+	118, // 72: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	4,   // 73: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
+	7,   // 74: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	7,   // 75: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	118, // 76: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	118, // 77: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	8,   // 78: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
+	118, // 79: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	118, // 80: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	58,  // 81: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	118, // 82: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	9,   // 83: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
+	60,  // 84: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
+	10,  // 85: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
+	118, // 86: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
+	62,  // 87: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	11,  // 88: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	118, // 89: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	118, // 90: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	118, // 91: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	12,  // 92: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	68,  // 93: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	66,  // 94: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	67,  // 95: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	70,  // 96: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	13,  // 97: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	118, // 98: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	118, // 99: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	118, // 100: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	118, // 101: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	118, // 102: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	118, // 103: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	118, // 104: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	118, // 105: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	118, // 106: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	118, // 107: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	118, // 108: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	118, // 109: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	118, // 110: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	118, // 111: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	75,  // 112: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	75,  // 113: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	118, // 114: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	118, // 115: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	118, // 116: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	14,  // 117: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	77,  // 118: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	78,  // 119: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	92,  // 120: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	118, // 121: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	118, // 122: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	118, // 123: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	118, // 124: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	118, // 125: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	118, // 126: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	118, // 127: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	118, // 128: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	118, // 129: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	80,  // 130: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	118, // 131: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	118, // 132: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	118, // 133: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	81,  // 134: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	79,  // 135: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 136: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 137: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	43,  // 138: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 139: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	82,  // 140: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	83,  // 141: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	17,  // 142: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	85,  // 143: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 144: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	91,  // 145: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	81,  // 146: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	79,  // 147: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 148: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 149: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	14,  // 150: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	92,  // 151: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 152: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	43,  // 153: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 154: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	82,  // 155: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	83,  // 156: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	90,  // 157: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	61,  // 158: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	21,  // 159: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	89,  // 160: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	20,  // 161: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	87,  // 162: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	88,  // 163: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	22,  // 164: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	92,  // 165: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	118, // 166: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	93,  // 167: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	85,  // 168: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 169: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	46,  // 170: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	81,  // 171: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	79,  // 172: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 173: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	43,  // 174: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 175: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	82,  // 176: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	83,  // 177: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	61,  // 178: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	16,  // 179: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 180: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	96,  // 181: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	100, // 182: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	102, // 183: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	103, // 184: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	98,  // 185: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	99,  // 186: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	101, // 187: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	23,  // 188: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	107, // 189: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	24,  // 190: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	25,  // 191: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	27,  // 192: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	26,  // 193: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	113, // 194: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	114, // 195: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	28,  // 196: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	92,  // 197: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	117, // 198: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	118, // 199: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	118, // 200: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	118, // 201: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	202, // [202:202] is the sub-list for method output_type
+	202, // [202:202] is the sub-list for method input_type
+	202, // [202:202] is the sub-list for extension type_name
+	202, // [202:202] is the sub-list for extension extendee
+	0,   // [0:202] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -12474,6 +12581,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*Object_DkimKey)(nil),
 		(*Object_Srs)(nil),
 		(*Object_Channel)(nil),
+		(*Object_Device)(nil),
 		(*Object_Webhook)(nil),
 	}
 	file_postroad_directory_v1_directory_proto_msgTypes[3].OneofWrappers = []any{}
@@ -12482,12 +12590,12 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*LocalDelivery_Maildir)(nil),
 		(*LocalDelivery_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[49].OneofWrappers = []any{}
-	file_postroad_directory_v1_directory_proto_msgTypes[64].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[50].OneofWrappers = []any{}
+	file_postroad_directory_v1_directory_proto_msgTypes[65].OneofWrappers = []any{
 		(*ForeignConnector_DropDirectory)(nil),
 		(*ForeignConnector_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[67].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[68].OneofWrappers = []any{
 		(*Recipient_Mailbox)(nil),
 		(*Recipient_Contact)(nil),
 		(*Recipient_Group)(nil),
@@ -12498,7 +12606,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      29,
-			NumMessages:   88,
+			NumMessages:   89,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -608,7 +608,9 @@ type TopRow struct {
 	// True if the counts may be too low, because there were too many names to keep them all.
 	Approximate bool `protobuf:"varint,3,opt,name=approximate,proto3" json:"approximate,omitempty"`
 	// The count in the sorted column is too low by at most this much.
-	Margin        int64 `protobuf:"varint,4,opt,name=margin,proto3" json:"margin,omitempty"`
+	Margin int64 `protobuf:"varint,4,opt,name=margin,proto3" json:"margin,omitempty"`
+	// The Device that has the row's IP address today.
+	Device        string `protobuf:"bytes,330,opt,name=device,proto3" json:"device,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -669,6 +671,13 @@ func (x *TopRow) GetMargin() int64 {
 		return x.Margin
 	}
 	return 0
+}
+
+func (x *TopRow) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
 }
 
 // TopCounts are the columns of a row.
@@ -804,12 +813,13 @@ const file_postroad_tracking_v1_top_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\x0e2\".postroad.tracking.v1.TopTableKindR\x04kind\x120\n" +
 	"\x04rows\x18\x02 \x03(\v2\x1c.postroad.tracking.v1.TopRowR\x04rows\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12(\n" +
-	"\x10unlisted_at_most\x18\x04 \x01(\x03R\x0eunlistedAtMost\"\x8f\x01\n" +
+	"\x10unlisted_at_most\x18\x04 \x01(\x03R\x0eunlistedAtMost\"\xa8\x01\n" +
 	"\x06TopRow\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06counts\x18\x02 \x01(\v2\x1f.postroad.tracking.v1.TopCountsR\x06counts\x12 \n" +
 	"\vapproximate\x18\x03 \x01(\bR\vapproximate\x12\x16\n" +
-	"\x06margin\x18\x04 \x01(\x03R\x06margin\"\xab\x01\n" +
+	"\x06margin\x18\x04 \x01(\x03R\x06margin\x12\x17\n" +
+	"\x06device\x18\xca\x02 \x01(\tR\x06device\"\xab\x01\n" +
 	"\tTopCounts\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\x03R\bmessages\x12\x1e\n" +
 	"\n" +

@@ -251,6 +251,8 @@ type Event struct {
 	Command string `protobuf:"bytes,19,opt,name=command,proto3" json:"command,omitempty"`
 	// The virtual server that refused the client, or that accepted the message of a RECEIVE event.
 	VirtualServer string `protobuf:"bytes,20,opt,name=virtual_server,json=virtualServer,proto3" json:"virtual_server,omitempty"`
+	// The Device that has the client's address today. RECEIVE and REFUSE events have it.
+	Device        string `protobuf:"bytes,330,opt,name=device,proto3" json:"device,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -421,6 +423,13 @@ func (x *Event) GetCommand() string {
 func (x *Event) GetVirtualServer() string {
 	if x != nil {
 		return x.VirtualServer
+	}
+	return ""
+}
+
+func (x *Event) GetDevice() string {
+	if x != nil {
+		return x.Device
 	}
 	return ""
 }
@@ -1048,7 +1057,9 @@ type MessageSummary struct {
 	// The client that brought the message.
 	Client string `protobuf:"bytes,6,opt,name=client,proto3" json:"client,omitempty"`
 	// The last state of each recipient, worst first. Aliases and distribution groups are resolved.
-	Outcomes      []*Outcome `protobuf:"bytes,7,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	Outcomes []*Outcome `protobuf:"bytes,7,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	// The Device that has the client's address today.
+	Device        string `protobuf:"bytes,330,opt,name=device,proto3" json:"device,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1132,6 +1143,13 @@ func (x *MessageSummary) GetOutcomes() []*Outcome {
 	return nil
 }
 
+func (x *MessageSummary) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
 // The last state of the recipients that share one event.
 type Outcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1191,7 +1209,7 @@ var File_postroad_tracking_v1_tracking_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\n" +
-	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\xc6\x04\n" +
+	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\xdf\x04\n" +
 	"\x05Event\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x12\n" +
@@ -1217,7 +1235,8 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\aaccount\x18\x11 \x01(\tR\aaccount\x12\x18\n" +
 	"\asubject\x18\x12 \x01(\tR\asubject\x12\x18\n" +
 	"\acommand\x18\x13 \x01(\tR\acommand\x12%\n" +
-	"\x0evirtual_server\x18\x14 \x01(\tR\rvirtualServer\"\xc8\x01\n" +
+	"\x0evirtual_server\x18\x14 \x01(\tR\rvirtualServer\x12\x17\n" +
+	"\x06device\x18\xca\x02 \x01(\tR\x06device\"\xc8\x01\n" +
 	"\vFindRequest\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x16\n" +
 	"\x06sender\x18\x02 \x01(\tR\x06sender\x12\x1c\n" +
@@ -1294,7 +1313,7 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fIncompleteEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf3\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8c\x02\n" +
 	"\x0eMessageSummary\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x1b\n" +
@@ -1304,7 +1323,8 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x06sender\x18\x04 \x01(\tR\x06sender\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x16\n" +
 	"\x06client\x18\x06 \x01(\tR\x06client\x129\n" +
-	"\boutcomes\x18\a \x03(\v2\x1d.postroad.tracking.v1.OutcomeR\boutcomes\"o\n" +
+	"\boutcomes\x18\a \x03(\v2\x1d.postroad.tracking.v1.OutcomeR\boutcomes\x12\x17\n" +
+	"\x06device\x18\xca\x02 \x01(\tR\x06device\"o\n" +
 	"\aOutcome\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.postroad.tracking.v1.StateR\x05state\x121\n" +
 	"\x05event\x18\x02 \x01(\v2\x1b.postroad.tracking.v1.EventR\x05event*\xff\x02\n" +
