@@ -67,7 +67,7 @@ func editPage(r *request) (*content, error) {
 			return nil, status.Error(codes.FailedPrecondition, e.ComesFrom)
 		}
 		if answer.GetFromCatalog() {
-			return nil, status.Error(codes.Unavailable, "etcd does not answer, so nothing can be changed now. The overview shows why.")
+			return nil, errNoEtcd
 		}
 		e.text, err = editableYAML(e.original)
 	}

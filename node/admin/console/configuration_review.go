@@ -26,6 +26,7 @@ type review struct {
 	Button, Reason string
 	Problem        string // why the change was not made
 	err            error  // the node's refusal, if that is the problem
+	revision       int64  // of the change, once it is made
 }
 
 // configChange asks the node for a change, or with dryRun what the change would do.
@@ -59,6 +60,7 @@ func (v *review) run(r *request, typed string, change configChange) (done string
 	default:
 		made, err := change(false, v.Reason)
 		if err == nil {
+			v.revision = made.GetRevision()
 			return link(loggedChangeLink(made.GetRevision()), "applied", "1")
 		}
 		v.refuse(err)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"crypto/cipher"
 	"fmt"
 	"maps"
 	"runtime/debug"
@@ -15,6 +16,7 @@ type shared struct {
 	answers   map[string]*answer
 	inquiries map[string]*inquiry
 	probes    probeRun
+	seal      cipher.AEAD // for the passwords in forms
 }
 
 type answer struct {
@@ -29,7 +31,7 @@ type answer struct {
 const maxAnswers = 256
 
 func newShared() *shared {
-	return &shared{answers: map[string]*answer{}, inquiries: map[string]*inquiry{}}
+	return &shared{answers: map[string]*answer{}, inquiries: map[string]*inquiry{}, seal: newSeal()}
 }
 
 // share returns the answer that a person of the same role got for key within the last age, or
