@@ -4060,8 +4060,12 @@ type OldDevices struct {
 	// messages. The message is stored and passed on with correct line ends. It is refused on a virtual
 	// server to which any client may send.
 	BareLineFeeds bool `protobuf:"varint,3,opt,name=bare_line_feeds,json=bareLineFeeds,proto3" json:"bare_line_feeds,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The domain that is appended to a recipient address without one, such as RCPT TO:<root>. For
+	// clients that may relay or have signed in, it is also appended in the header fields To and Cc.
+	// Default: none; such recipients are refused, except for postmaster. Example: example.test.
+	RecipientDomain string `protobuf:"bytes,350,opt,name=recipient_domain,json=recipientDomain,proto3" json:"recipient_domain,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *OldDevices) Reset() {
@@ -4113,6 +4117,13 @@ func (x *OldDevices) GetBareLineFeeds() bool {
 		return x.BareLineFeeds
 	}
 	return false
+}
+
+func (x *OldDevices) GetRecipientDomain() string {
+	if x != nil {
+		return x.RecipientDomain
+	}
+	return ""
 }
 
 // Limits how much mail each client or each account may send within a period. Every entry that
@@ -7864,9 +7875,17 @@ type SMTPConnector struct {
 	// address, "@example.com" for a domain, "@*.example.com" for its subdomains, or "<>" for bounces
 	// and other reports. If several connectors list a sender, the most specific entry wins.
 	// Default: the connector serves all senders. Example: [billing@example.test, "@shop.example"].
-	Senders       []string `protobuf:"bytes,205,rep,name=senders,proto3" json:"senders,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Senders []string `protobuf:"bytes,205,rep,name=senders,proto3" json:"senders,omitempty"`
+	// The names of which a host's certificate must have one, like Postfix's smtp_tls_secure_cert_match.
+	// An entry is a name, ".example.net" for any name below that domain, or one of three words.
+	// "nexthop" is the smart host as written, or without one the recipient's domain. "dot-nexthop" is
+	// any name below that. "hostname" is the host's own name, which a forged MX record can choose.
+	// With this field, a smart host without brackets or a port is looked up as an MX record. It
+	// requires tls: verified.
+	// Default: the host's own name. Example: [nexthop, dot-nexthop].
+	CertificateNames []string `protobuf:"bytes,350,rep,name=certificate_names,json=certificateNames,proto3" json:"certificate_names,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SMTPConnector) Reset() {
@@ -8175,6 +8194,13 @@ func (x *SMTPConnector) GetLimits() *ConnectorLimits {
 func (x *SMTPConnector) GetSenders() []string {
 	if x != nil {
 		return x.Senders
+	}
+	return nil
+}
+
+func (x *SMTPConnector) GetCertificateNames() []string {
+	if x != nil {
+		return x.CertificateNames
 	}
 	return nil
 }
@@ -9249,8 +9275,11 @@ type Recipient struct {
 	// Recipient policies do not change this recipient's addresses.
 	ExemptFromPolicies bool                   `protobuf:"varint,8,opt,name=exempt_from_policies,json=exemptFromPolicies,proto3" json:"exempt_from_policies,omitempty"`
 	Restrictions       *RecipientRestrictions `protobuf:"bytes,9,opt,name=restrictions,proto3" json:"restrictions,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Passes the tag of an address on to the targets of a contact or of a distribution group's contacts.
+	// Mail to info+shop@example.test then goes to ada+shop@example.net instead of ada@example.net.
+	KeepTag       bool `protobuf:"varint,350,opt,name=keep_tag,json=keepTag,proto3" json:"keep_tag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Recipient) Reset() {
@@ -9357,6 +9386,13 @@ func (x *Recipient) GetRestrictions() *RecipientRestrictions {
 		return x.Restrictions
 	}
 	return nil
+}
+
+func (x *Recipient) GetKeepTag() bool {
+	if x != nil {
+		return x.KeepTag
+	}
+	return false
 }
 
 type isRecipient_Type interface {
@@ -10594,8 +10630,14 @@ type MailRule struct {
 	// rule rewrites. Without it, a recipient of the organisation whose address is rewritten only at
 	// departure still gets them.
 	// Default: the new sender address. Example: helpdesk@example.test.
-	ReportsTo     string        `protobuf:"bytes,14,opt,name=reports_to,json=reportsTo,proto3" json:"reports_to,omitempty"`
-	Headers       []*HeaderEdit `protobuf:"bytes,15,rep,name=headers,proto3" json:"headers,omitempty"`
+	ReportsTo string        `protobuf:"bytes,14,opt,name=reports_to,json=reportsTo,proto3" json:"reports_to,omitempty"`
+	Headers   []*HeaderEdit `protobuf:"bytes,15,rep,name=headers,proto3" json:"headers,omitempty"`
+	// The characters that begin a tag, like Postfix's recipient_delimiter. An entry of addresses for
+	// ada@example.test then also matches ada+shop@example.test, and the new address gets the tag.
+	// Default: none; an entry matches only the address itself. Range: some of + - = _ and #. Example: "+".
+	TagSeparators string `protobuf:"bytes,350,opt,name=tag_separators,json=tagSeparators,proto3" json:"tag_separators,omitempty"`
+	// Leaves the tag out of the new address. It requires tagSeparators.
+	DropTags      bool `protobuf:"varint,351,opt,name=drop_tags,json=dropTags,proto3" json:"drop_tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10719,6 +10761,20 @@ func (x *MailRule) GetHeaders() []*HeaderEdit {
 		return x.Headers
 	}
 	return nil
+}
+
+func (x *MailRule) GetTagSeparators() string {
+	if x != nil {
+		return x.TagSeparators
+	}
+	return ""
+}
+
+func (x *MailRule) GetDropTags() bool {
+	if x != nil {
+		return x.DropTags
+	}
+	return false
 }
 
 // The addresses that a rewrite rule replaces. Set at most one of address, domain and pattern. An
@@ -11461,12 +11517,13 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"rateLimits\x127\n" +
 	"\x03api\x18\xd2\x01 \x01(\v2$.postroad.directory.v1.SubmissionAPIR\x03api\"+\n" +
 	"\rSubmissionAPI\x12\x1a\n" +
-	"\bbindings\x18\x01 \x03(\tR\bbindings\"k\n" +
+	"\bbindings\x18\x01 \x03(\tR\bbindings\"\x97\x01\n" +
 	"\n" +
 	"OldDevices\x12\x10\n" +
 	"\x03tls\x18\x01 \x01(\bR\x03tls\x12#\n" +
 	"\rsender_domain\x18\x02 \x01(\tR\fsenderDomain\x12&\n" +
-	"\x0fbare_line_feeds\x18\x03 \x01(\bR\rbareLineFeeds\"\xb6\x02\n" +
+	"\x0fbare_line_feeds\x18\x03 \x01(\bR\rbareLineFeeds\x12*\n" +
+	"\x10recipient_domain\x18\xde\x02 \x01(\tR\x0frecipientDomain\"\xb6\x02\n" +
 	"\tRateLimit\x125\n" +
 	"\x03per\x18\x01 \x01(\x0e2#.postroad.directory.v1.RateLimitKeyR\x03per\x12\x1a\n" +
 	"\bmessages\x18\x02 \x01(\x05R\bmessages\x12\x1e\n" +
@@ -11762,7 +11819,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\fAddressSpace\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\apattern\x18\x02 \x01(\tR\apattern\x12\x12\n" +
-	"\x04cost\x18\x03 \x01(\x05R\x04cost\"\xf5\x10\n" +
+	"\x04cost\x18\x03 \x01(\x05R\x04cost\"\xa3\x11\n" +
 	"\rSMTPConnector\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12+\n" +
 	"\x11local_bridgeheads\x18\x02 \x03(\tR\x10localBridgeheads\x12\x1f\n" +
@@ -11808,7 +11865,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x06region\x18\xca\x01 \x01(\tR\x06region\x12X\n" +
 	"\x12client_certificate\x18\xcb\x01 \x01(\v2(.postroad.directory.v1.ClientCertificateR\x11clientCertificate\x12?\n" +
 	"\x06limits\x18\xcc\x01 \x01(\v2&.postroad.directory.v1.ConnectorLimitsR\x06limits\x12\x19\n" +
-	"\asenders\x18\xcd\x01 \x03(\tR\asenders\"v\n" +
+	"\asenders\x18\xcd\x01 \x03(\tR\asenders\x12,\n" +
+	"\x11certificate_names\x18\xde\x02 \x03(\tR\x10certificateNames\"v\n" +
 	"\x11ClientCertificate\x12)\n" +
 	"\x10certificate_file\x18\x01 \x01(\tR\x0fcertificateFile\x12\x19\n" +
 	"\bkey_file\x18\x02 \x01(\tR\akeyFile\x12\x1b\n" +
@@ -11885,7 +11943,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x04note\x18\b \x01(\tR\x04note\">\n" +
 	"\fPolicyDomain\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
-	"\x06shared\x18\x02 \x01(\bR\x06shared\"\xdf\x03\n" +
+	"\x06shared\x18\x02 \x01(\bR\x06shared\"\xfb\x03\n" +
 	"\tRecipient\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12:\n" +
@@ -11895,7 +11953,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x05alias\x18\x06 \x01(\tR\x05alias\x125\n" +
 	"\x06person\x18\a \x01(\v2\x1d.postroad.directory.v1.PersonR\x06person\x120\n" +
 	"\x14exempt_from_policies\x18\b \x01(\bR\x12exemptFromPolicies\x12P\n" +
-	"\frestrictions\x18\t \x01(\v2,.postroad.directory.v1.RecipientRestrictionsR\frestrictionsB\x06\n" +
+	"\frestrictions\x18\t \x01(\v2,.postroad.directory.v1.RecipientRestrictionsR\frestrictions\x12\x1a\n" +
+	"\bkeep_tag\x18\xde\x02 \x01(\bR\akeepTagB\x06\n" +
 	"\x04type\"\xf3\x01\n" +
 	"\x06Person\x12\x1d\n" +
 	"\n" +
@@ -11987,7 +12046,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\aservers\x18\x05 \x03(\tR\aservers\";\n" +
 	"\bSchedule\x12\x1b\n" +
 	"\ttime_zone\x18\x01 \x01(\tR\btimeZone\x12\x12\n" +
-	"\x04open\x18\x02 \x03(\tR\x04open\"\xf6\x03\n" +
+	"\x04open\x18\x02 \x03(\tR\x04open\"\xbc\x04\n" +
 	"\bMailRule\x12\x14\n" +
 	"\x05match\x18\x01 \x01(\tR\x05match\x12=\n" +
 	"\x06action\x18\x02 \x01(\x0e2%.postroad.directory.v1.MailRuleActionR\x06action\x12\x0e\n" +
@@ -12003,7 +12062,9 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x10keep_in_reply_to\x18\r \x01(\bR\rkeepInReplyTo\x12\x1d\n" +
 	"\n" +
 	"reports_to\x18\x0e \x01(\tR\treportsTo\x12;\n" +
-	"\aheaders\x18\x0f \x03(\v2!.postroad.directory.v1.HeaderEditR\aheaders\"l\n" +
+	"\aheaders\x18\x0f \x03(\v2!.postroad.directory.v1.HeaderEditR\aheaders\x12&\n" +
+	"\x0etag_separators\x18\xde\x02 \x01(\tR\rtagSeparators\x12\x1c\n" +
+	"\tdrop_tags\x18\xdf\x02 \x01(\bR\bdropTags\"l\n" +
 	"\x0eAddressRewrite\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x18\n" +
