@@ -91,7 +91,7 @@ func (c *connection) compare(ctx context.Context, files []*directoryv1.Object, l
 	for _, ch := range changes {
 		resp.Changes = append(resp.Changes, &directoryv1.Change{Action: ch.Action, Before: ch.Before, After: ch.After})
 	}
-	if slices.ContainsFunc(files, func(o *directoryv1.Object) bool { return o.GetAccount().GetPassword() != "" || directory.HasSecrets(o) }) {
+	if slices.ContainsFunc(files, func(o *directoryv1.Object) bool { return directory.HasPassword(o) || directory.HasSecrets(o) }) {
 		resp.Warnings = []string{"the secrets in the files were not compared, because that needs the role admin"}
 	}
 	return resp, nil

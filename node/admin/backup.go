@@ -81,6 +81,10 @@ func haveKeys(objs []*directoryv1.Object) error {
 				"back up through a node that sends mail to the Internet, or without --kept use an administrator's context (`--context`)",
 				o.GetMetadata().GetName())
 		}
+		if u := o.GetConsoleUser(); u != nil && u.GetKeys() == nil {
+			return fmt.Errorf("this server lacks the password hash of ConsoleUser/%s; "+
+				"back up through a node that has signIn, or without --kept use an administrator's context (`--context`)", o.GetMetadata().GetName())
+		}
 		if a := o.GetAccount(); a != nil && a.GetKeys() == nil {
 			return fmt.Errorf("etcd keeps the keys of Account/%s from this server, which is in the perimeter (--perimeter, or the field of its Server); "+
 				"back up through another node, or without --kept use an administrator's context (`--context`)", o.GetMetadata().GetName())

@@ -25,7 +25,7 @@ func TestNoPasswordsOfOthers(t *testing.T) {
 			name := strings.ToLower(f.JSONName())
 			secret := strings.Contains(name, "password") || strings.Contains(name, "secret")
 			canHold := f.Kind() != protoreflect.BoolKind // passwordsOnly is a switch
-			if secret && canHold && !strings.HasSuffix(strings.TrimSuffix(name, "s"), "file") && m.Name() != "Account" && m.Name() != "SRS" {
+			if secret && canHold && !strings.HasSuffix(strings.TrimSuffix(name, "s"), "file") && m.Name() != "Account" && m.Name() != "ConsoleUser" && m.Name() != "SRS" {
 				t.Errorf("%s.%s is a secret in the directory", m.Name(), f.Name())
 			}
 			if f.Message() != nil {

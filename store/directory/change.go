@@ -110,6 +110,11 @@ func merge(next, current *directoryv1.Object) (Change, error) {
 			return Change{}, Invalid([]Problem{{key.Kind, key.Name, "password", err.Error() + "; choose another"}})
 		}
 	}
+	if u := next.GetConsoleUser(); u != nil {
+		if err := mergeConsolePassword(key, u, current.GetConsoleUser()); err != nil {
+			return Change{}, err
+		}
+	}
 	if err := completeKey(next.GetDkimKey(), current.GetDkimKey()); err != nil {
 		return Change{}, Invalid([]Problem{{key.Kind, key.Name, "privateKey", err.Error()}})
 	}
@@ -429,6 +434,8 @@ func References(o *directoryv1.Object) []Key {
 		add(KindRoutingGroup, s.ForeignConnector.GetRoutingGroup())
 	case *directoryv1.Object_Channel:
 		add(KindServer, s.Channel.GetServers()...)
+	case *directoryv1.Object_SignIn:
+		add(KindDirectorySource, s.SignIn.GetLdap().GetSource())
 	case *directoryv1.Object_MailRule:
 		add(KindServer, s.MailRule.GetServers()...)
 	case *directoryv1.Object_Recipient:

@@ -20,13 +20,13 @@ func Compare(stored, want []*Object, label string, prune bool) (changes []Change
 		return nil, err
 	}
 	all, recipients := map[Key]*Object{}, map[string]*Object{}
-	hasPassword := map[string]bool{}
+	hasPassword := map[Key]bool{}
 	for _, o := range stored {
 		all[KeyOf(o)] = o
 		if name := o.GetMetadata().GetName(); o.GetRecipient() != nil {
 			recipients[name] = o
-		} else if o.GetAccount() != nil {
-			hasPassword[name] = true
+		} else if o.GetAccount() != nil || o.GetConsoleUser() != nil {
+			hasPassword[KeyOf(o)] = true
 		}
 	}
 	for _, o := range want {
@@ -36,8 +36,8 @@ func Compare(stored, want []*Object, label string, prune bool) (changes []Change
 		if err != nil {
 			return nil, err
 		}
-		if ch.After.GetAccount().GetKeys() != nil {
-			hasPassword[o.Metadata.Name] = true
+		if passwordKeys(ch.After) != nil {
+			hasPassword[KeyOf(o)] = true
 		}
 		HideSecrets(ch.After)
 		changes = append(changes, changeOf(ch.Before, ch.After))
@@ -56,7 +56,7 @@ func Compare(stored, want []*Object, label string, prune bool) (changes []Change
 	c := check(afterChanges(all, changes), false)
 	c.exposure(changes)
 	return changes, Invalid(slices.DeleteFunc(c.sorted(), func(p Problem) bool {
-		return p.Kind == KindAccount && p.Field == "password" && hasPassword[p.Name]
+		return p.Field == "password" && hasPassword[Key{p.Kind, p.Name}]
 	}))
 }
 

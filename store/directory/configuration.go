@@ -62,6 +62,8 @@ type Configuration struct {
 	sources        set[*directoryv1.DirectorySource]
 	dkimKeys       set[*directoryv1.DKIMKey]
 	webhooks       set[*directoryv1.Webhook]
+	signIns        set[*directoryv1.SignIn]
+	consoleUsers   set[*directoryv1.ConsoleUser]
 	srs            *directoryv1.SRS
 	channels       set[*directoryv1.Channel]
 
@@ -100,6 +102,7 @@ func NewConfiguration(revision int64, objs []*Object) (*Configuration, error) {
 	for _, s := range []interface{ index() error }{
 		&c.groups, &c.servers, &c.virtualServers, &c.rgcs, &c.smtpConnectors, &c.foreign,
 		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules, &c.sources, &c.dkimKeys, &c.mailRules, &c.channels, &c.webhooks,
+		&c.signIns, &c.consoleUsers,
 	} {
 		if err := s.index(); err != nil {
 			return nil, err
@@ -162,6 +165,10 @@ func (c *Configuration) add(o *Object, guids map[GUID]Key) error {
 		c.dkimKeys.add(guid, o, o.GetDkimKey())
 	case *directoryv1.Object_Srs:
 		c.srs = o.GetSrs()
+	case *directoryv1.Object_SignIn:
+		c.signIns.add(guid, o, o.GetSignIn())
+	case *directoryv1.Object_ConsoleUser:
+		c.consoleUsers.add(guid, o, o.GetConsoleUser())
 	case *directoryv1.Object_Webhook:
 		c.webhooks.add(guid, o, o.GetWebhook())
 	case *directoryv1.Object_Channel:

@@ -78,7 +78,7 @@ func flatten(o *Object) flatSpec {
 			f.values["the primary address"] = AddressKey(r.Addresses[0])
 		}
 	}
-	if keys := o.GetAccount().GetKeys(); keys != nil {
+	if keys := passwordKeys(o); keys != nil {
 		f.values["password"] = keys.String()
 	}
 	if secrets := SigningSecrets(o); len(secrets) > 0 {

@@ -22,17 +22,7 @@ func (c *checker) ldapAuthentication(v *directoryv1.VirtualServer) {
 	if a.GetLdap() == nil {
 		return
 	}
-	name := a.GetLdap().GetSource()
-	c.references(at+".source", KindDirectorySource, name, c.exists(KindDirectorySource, name))
-	if slices.ContainsFunc(c.byKind[KindDirectorySource], func(o *Object) bool {
-		return o.GetMetadata().GetName() == name && o.GetDirectorySource().GetPlaintext()
-	}) {
-		c.warnf(at+".source",
-			"DirectorySource/%s has plaintext, so the passwords of users reach it unencrypted; remove plaintext if the LDAP server has a certificate", name)
-	}
-	if f := UserFilter(a.GetLdap()); f != "" {
-		c.ldapFilter(at+".filter", a.GetLdap().GetFilter(), "(memberOf=CN=Senders,OU=Groups,DC=corp,DC=example)")
-	}
+	c.ldapUsers(at, a.GetLdap())
 	switch {
 	case v.GetPreset() == directoryv1.Preset_PRESET_RELAY:
 		c.failf(at, "preset relay is for machines that cannot authenticate; remove ldap, or use preset submission")
@@ -44,6 +34,20 @@ func (c *checker) ldapAuthentication(v *directoryv1.VirtualServer) {
 		c.warnf("authentication.channelBinding", "is not used: SCRAM is not offered with ldap; remove it")
 	}
 	c.needsDetails(at, "check passwords against an LDAP directory", v.GetServer())
+}
+
+func (c *checker) ldapUsers(at string, l *directoryv1.LDAPAuthentication) {
+	name := l.GetSource()
+	c.references(at+".source", KindDirectorySource, name, c.exists(KindDirectorySource, name))
+	if slices.ContainsFunc(c.byKind[KindDirectorySource], func(o *Object) bool {
+		return o.GetMetadata().GetName() == name && o.GetDirectorySource().GetPlaintext()
+	}) {
+		c.warnf(at+".source",
+			"DirectorySource/%s has plaintext, so the passwords of users reach it unencrypted; remove plaintext if the LDAP server has a certificate", name)
+	}
+	if f := UserFilter(l); f != "" {
+		c.ldapFilter(at+".filter", l.GetFilter(), "(memberOf=CN=Senders,OU=Groups,DC=corp,DC=example)")
+	}
 }
 
 // passwordsOnly refuses a filter on a source that imports nothing. An administrator would expect it

@@ -38,6 +38,8 @@ const (
 	KindDKIMKey               = "DKIMKey"
 	KindSRS                   = "SRS"
 	KindChannel               = "Channel"
+	KindSignIn                = "SignIn"
+	KindConsoleUser           = "ConsoleUser"
 	KindWebhook               = "Webhook"
 )
 

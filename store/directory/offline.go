@@ -21,7 +21,7 @@ func CheckOffline(objs []*Object) (problems, warnings []Problem) {
 	c.exposure(changes)
 	for _, o := range objs {
 		c.at = KeyOf(o)
-		if o.GetAccount().GetPassword() != "" || HasSecrets(o) {
+		if HasPassword(o) || HasSecrets(o) {
 			c.warnf("", "holds a secret, so do not commit this file; once it is applied, take the secret out, and the stored one is kept")
 		}
 		if key := o.GetDkimKey().GetPrivateKey(); key != "" {

@@ -1,10 +1,13 @@
 package directory
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
 // hiddenValue stands in an error for a value that may hold a password. Errors are logged.
@@ -38,6 +41,9 @@ func HideSecrets(o *Object) {
 	if a := o.GetAccount(); a != nil {
 		a.Keys, a.Password = nil, ""
 	}
+	if u := o.GetConsoleUser(); u != nil {
+		u.Keys, u.Password = nil, ""
+	}
 	if k := o.GetDkimKey(); k != nil {
 		k.PrivateKey = ""
 	}
@@ -47,7 +53,16 @@ func HideSecrets(o *Object) {
 }
 
 // HasSecrets says whether [HideSecrets] would take something out of an object.
-func HasSecrets(o *Object) bool { return o.GetAccount().GetKeys() != nil || len(SigningSecrets(o)) > 0 }
+func HasSecrets(o *Object) bool { return passwordKeys(o) != nil || len(SigningSecrets(o)) > 0 }
+
+// HasPassword reports whether an object holds a password in the clear, as one from a file may.
+func HasPassword(o *Object) bool {
+	return o.GetAccount().GetPassword()+o.GetConsoleUser().GetPassword() != ""
+}
+
+func passwordKeys(o *Object) *directoryv1.ScramKeys {
+	return cmp.Or(o.GetAccount().GetKeys(), o.GetConsoleUser().GetKeys())
+}
 
 // SigningSecrets are the private part of a DKIMKey, or the secrets of SRS.
 func SigningSecrets(o *Object) []string {

@@ -89,6 +89,7 @@ func (c *checker) postmaster(a string, exists bool) {
 
 func (c *checker) server(s *directoryv1.Server) {
 	c.group("routingGroup", s.GetRoutingGroup())
+	c.serverSignIn(s)
 	if s.GetFqdn() == "" {
 		c.failf("fqdn", "is missing; write the fully qualified domain name of the host")
 	} else {

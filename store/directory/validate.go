@@ -142,6 +142,8 @@ func (c *checker) configuration() {
 	each(c, KindDirectorySource, (*Object).GetDirectorySource, c.source)
 	each(c, KindDKIMKey, (*Object).GetDkimKey, c.dkimKey)
 	each(c, KindSRS, (*Object).GetSrs, c.srs)
+	each(c, KindSignIn, (*Object).GetSignIn, c.signIn)
+	each(c, KindConsoleUser, (*Object).GetConsoleUser, c.consoleUser)
 	each(c, KindWebhook, (*Object).GetWebhook, c.webhook)
 	each(c, KindChannel, (*Object).GetChannel, c.channel)
 	c.dkimRecords()

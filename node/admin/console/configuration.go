@@ -167,7 +167,7 @@ func objectPage(r *request) (*content, error) {
 }
 
 func holdsSecret(kind string) bool {
-	return kind == directory.KindAccount || kind == directory.KindDKIMKey || kind == directory.KindSRS
+	return kind == directory.KindAccount || kind == directory.KindConsoleUser || kind == directory.KindDKIMKey || kind == directory.KindSRS
 }
 
 func requestedObject(r *request) directory.Key {

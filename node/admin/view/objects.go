@@ -62,6 +62,10 @@ func ObjectSummary(o *directoryv1.Object) string {
 			return s.Srs.GetDomain() + ", disabled"
 		}
 		return s.Srs.GetDomain()
+	case *directoryv1.Object_SignIn:
+		return s.SignIn.GetOidc().GetIssuer() + clause("LDAP directory ", s.SignIn.GetLdap().GetSource())
+	case *directoryv1.Object_ConsoleUser:
+		return Word(s.ConsoleUser.GetRole().String(), "CONSOLE_ROLE_")
 	case *directoryv1.Object_Webhook:
 		return s.Webhook.GetUrl() + s.Webhook.GetUrlFile() + clause(", for ", s.Webhook.GetFilter())
 	case *directoryv1.Object_Channel:

@@ -207,6 +207,7 @@ func (l *Log) rewrite() error {
 func Routed(o *directoryv1.Object) bool {
 	switch o.GetSpec().(type) {
 	case *directoryv1.Object_Account, *directoryv1.Object_DkimKey, *directoryv1.Object_Srs, *directoryv1.Object_Channel, *directoryv1.Object_Webhook,
+		*directoryv1.Object_SignIn, *directoryv1.Object_ConsoleUser,
 		*directoryv1.Object_Recipient, *directoryv1.Object_MessageFilter, *directoryv1.Object_MessageFormat, *directoryv1.Object_RecipientPolicy:
 		return false
 	}

@@ -123,7 +123,9 @@ func (v *hashedView) read(ctx context.Context, r *pb.RangeRequest, h *pb.Respons
 
 // shown says whether the view has the objects of a kind as they are.
 func shown(kind string) bool {
-	return directory.IsKind(kind) && kind != directory.KindRecipient && kind != directory.KindAccount && kind != directory.KindDirectorySource
+	return directory.IsKind(kind) && !slices.Contains([]string{
+		directory.KindRecipient, directory.KindAccount, directory.KindDirectorySource, directory.KindSignIn, directory.KindConsoleUser,
+	}, kind)
 }
 
 func (v *hashedView) configuration(ctx context.Context, from, to string, revision int64) (all []*mvccpb.KeyValue, err error) {

@@ -91,11 +91,14 @@ func ForLog(ch directory.Change) *directoryv1.Change {
 // ofAccounts is in the keys of all accounts, whatever organisation has them.
 var ofAccounts = []byte("/object/config/" + directory.KindAccount + "/")
 
+// OfConsoleUsers is in the keys of the people who have a password for the web console.
+var OfConsoleUsers = []byte("/object/config/" + directory.KindConsoleUser + "/")
+
 // OfUndo is in the keys under which the log has objects, accounts among them.
 var OfUndo = []byte("/log/undo/")
 
 func HasAccountKeys(key []byte) bool {
-	return bytes.Contains(key, ofAccounts) || bytes.Contains(key, OfUndo)
+	return bytes.Contains(key, ofAccounts) || bytes.Contains(key, OfConsoleUsers) || bytes.Contains(key, OfUndo)
 }
 
 // WithoutAccountKeys is an account, or an entry of the log, without its secrets.

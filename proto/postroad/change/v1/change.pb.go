@@ -452,6 +452,188 @@ func (x *Warning) GetRule() string {
 	return ""
 }
 
+// GrantRequest has a name and a password, an ID token with its seed, or a ticket.
+type GrantRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name that the person has typed.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The password that the person has typed.
+	Password string `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
+	// The name of the SignIn whose provider has issued the ID token.
+	SignIn string `protobuf:"bytes,3,opt,name=sign_in,json=signIn,proto3" json:"sign_in,omitempty"`
+	// The ID token. A ticket of an OpenID Connect session needs one too.
+	IdToken string `protobuf:"bytes,4,opt,name=id_token,json=idToken,proto3" json:"id_token,omitempty"`
+	// The secret from which, with the node's name and the next field, the token's nonce was derived.
+	Seed string `protobuf:"bytes,5,opt,name=seed,proto3" json:"seed,omitempty"`
+	// The time at which the person was sent to the provider, in seconds since 1970.
+	BeganUnix int64 `protobuf:"varint,6,opt,name=began_unix,json=beganUnix,proto3" json:"began_unix,omitempty"`
+	// The ticket of a session whose grant is to be renewed.
+	Ticket []byte `protobuf:"bytes,7,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// Asks only whether the member can reach the provider or the LDAP directory of sign_in.
+	Check         bool `protobuf:"varint,8,opt,name=check,proto3" json:"check,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantRequest) Reset() {
+	*x = GrantRequest{}
+	mi := &file_postroad_change_v1_change_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantRequest) ProtoMessage() {}
+
+func (x *GrantRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_change_v1_change_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantRequest.ProtoReflect.Descriptor instead.
+func (*GrantRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_change_v1_change_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GrantRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GrantRequest) GetPassword() string {
+	if x != nil {
+		return x.Password
+	}
+	return ""
+}
+
+func (x *GrantRequest) GetSignIn() string {
+	if x != nil {
+		return x.SignIn
+	}
+	return ""
+}
+
+func (x *GrantRequest) GetIdToken() string {
+	if x != nil {
+		return x.IdToken
+	}
+	return ""
+}
+
+func (x *GrantRequest) GetSeed() string {
+	if x != nil {
+		return x.Seed
+	}
+	return ""
+}
+
+func (x *GrantRequest) GetBeganUnix() int64 {
+	if x != nil {
+		return x.BeganUnix
+	}
+	return 0
+}
+
+func (x *GrantRequest) GetTicket() []byte {
+	if x != nil {
+		return x.Ticket
+	}
+	return nil
+}
+
+func (x *GrantRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
+// GrantResponse is a grant, a refusal or a fault.
+type GrantResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Says who has signed in, and until when the grant may be renewed. It allows no action.
+	Ticket []byte `protobuf:"bytes,1,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// The member's short-lived signatures for the node, by the full name of a method.
+	Delegations map[string][]byte `protobuf:"bytes,2,rep,name=delegations,proto3" json:"delegations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Why the person may not sign in.
+	Refusal string `protobuf:"bytes,3,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// Why the member cannot tell now.
+	Fault         string `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GrantResponse) Reset() {
+	*x = GrantResponse{}
+	mi := &file_postroad_change_v1_change_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GrantResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GrantResponse) ProtoMessage() {}
+
+func (x *GrantResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_change_v1_change_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GrantResponse.ProtoReflect.Descriptor instead.
+func (*GrantResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_change_v1_change_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *GrantResponse) GetTicket() []byte {
+	if x != nil {
+		return x.Ticket
+	}
+	return nil
+}
+
+func (x *GrantResponse) GetDelegations() map[string][]byte {
+	if x != nil {
+		return x.Delegations
+	}
+	return nil
+}
+
+func (x *GrantResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *GrantResponse) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
 var File_postroad_change_v1_change_proto protoreflect.FileDescriptor
 
 const file_postroad_change_v1_change_proto_rawDesc = "" +
@@ -494,9 +676,29 @@ const file_postroad_change_v1_change_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05field\x18\x03 \x01(\tR\x05field\x12\x12\n" +
-	"\x04rule\x18\x04 \x01(\tR\x04rule2d\n" +
+	"\x04rule\x18\x04 \x01(\tR\x04rule\"\xd3\x01\n" +
+	"\fGrantRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\bpassword\x18\x02 \x01(\tR\bpassword\x12\x17\n" +
+	"\asign_in\x18\x03 \x01(\tR\x06signIn\x12\x19\n" +
+	"\bid_token\x18\x04 \x01(\tR\aidToken\x12\x12\n" +
+	"\x04seed\x18\x05 \x01(\tR\x04seed\x12\x1d\n" +
+	"\n" +
+	"began_unix\x18\x06 \x01(\x03R\tbeganUnix\x12\x16\n" +
+	"\x06ticket\x18\a \x01(\fR\x06ticket\x12\x14\n" +
+	"\x05check\x18\b \x01(\bR\x05check\"\xed\x01\n" +
+	"\rGrantResponse\x12\x16\n" +
+	"\x06ticket\x18\x01 \x01(\fR\x06ticket\x12T\n" +
+	"\vdelegations\x18\x02 \x03(\v22.postroad.change.v1.GrantResponse.DelegationsEntryR\vdelegations\x12\x18\n" +
+	"\arefusal\x18\x03 \x01(\tR\arefusal\x12\x14\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\x1a>\n" +
+	"\x10DelegationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x012d\n" +
 	"\rChangeService\x12S\n" +
-	"\x06Change\x12!.postroad.change.v1.ChangeRequest\x1a\".postroad.change.v1.ChangeResponse(\x010\x01B@Z>github.com/postroad/postroad/proto/postroad/change/v1;changev1b\x06proto3"
+	"\x06Change\x12!.postroad.change.v1.ChangeRequest\x1a\".postroad.change.v1.ChangeResponse(\x010\x012^\n" +
+	"\fGrantService\x12N\n" +
+	"\x05Grant\x12 .postroad.change.v1.GrantRequest\x1a!.postroad.change.v1.GrantResponse0\x01B@Z>github.com/postroad/postroad/proto/postroad/change/v1;changev1b\x06proto3"
 
 var (
 	file_postroad_change_v1_change_proto_rawDescOnce sync.Once
@@ -510,35 +712,41 @@ func file_postroad_change_v1_change_proto_rawDescGZIP() []byte {
 	return file_postroad_change_v1_change_proto_rawDescData
 }
 
-var file_postroad_change_v1_change_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_postroad_change_v1_change_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_postroad_change_v1_change_proto_goTypes = []any{
 	(*ChangeRequest)(nil),     // 0: postroad.change.v1.ChangeRequest
 	(*ChangeResponse)(nil),    // 1: postroad.change.v1.ChangeResponse
 	(*Proposal)(nil),          // 2: postroad.change.v1.Proposal
 	(*Outcome)(nil),           // 3: postroad.change.v1.Outcome
 	(*Warning)(nil),           // 4: postroad.change.v1.Warning
-	nil,                       // 5: postroad.change.v1.Proposal.SeenKeysEntry
-	(*v1.Object)(nil),         // 6: postroad.directory.v1.Object
-	(*v1.ImportRequest)(nil),  // 7: postroad.directory.v1.ImportRequest
-	(*v1.Change)(nil),         // 8: postroad.directory.v1.Change
-	(*v1.ImportResponse)(nil), // 9: postroad.directory.v1.ImportResponse
-	(*v1.Unconfirmed)(nil),    // 10: postroad.directory.v1.Unconfirmed
+	(*GrantRequest)(nil),      // 5: postroad.change.v1.GrantRequest
+	(*GrantResponse)(nil),     // 6: postroad.change.v1.GrantResponse
+	nil,                       // 7: postroad.change.v1.Proposal.SeenKeysEntry
+	nil,                       // 8: postroad.change.v1.GrantResponse.DelegationsEntry
+	(*v1.Object)(nil),         // 9: postroad.directory.v1.Object
+	(*v1.ImportRequest)(nil),  // 10: postroad.directory.v1.ImportRequest
+	(*v1.Change)(nil),         // 11: postroad.directory.v1.Change
+	(*v1.ImportResponse)(nil), // 12: postroad.directory.v1.ImportResponse
+	(*v1.Unconfirmed)(nil),    // 13: postroad.directory.v1.Unconfirmed
 }
 var file_postroad_change_v1_change_proto_depIdxs = []int32{
-	6,  // 0: postroad.change.v1.Proposal.objects:type_name -> postroad.directory.v1.Object
-	5,  // 1: postroad.change.v1.Proposal.seen_keys:type_name -> postroad.change.v1.Proposal.SeenKeysEntry
-	7,  // 2: postroad.change.v1.Proposal.source:type_name -> postroad.directory.v1.ImportRequest
-	8,  // 3: postroad.change.v1.Outcome.changes:type_name -> postroad.directory.v1.Change
+	9,  // 0: postroad.change.v1.Proposal.objects:type_name -> postroad.directory.v1.Object
+	7,  // 1: postroad.change.v1.Proposal.seen_keys:type_name -> postroad.change.v1.Proposal.SeenKeysEntry
+	10, // 2: postroad.change.v1.Proposal.source:type_name -> postroad.directory.v1.ImportRequest
+	11, // 3: postroad.change.v1.Outcome.changes:type_name -> postroad.directory.v1.Change
 	4,  // 4: postroad.change.v1.Outcome.warnings:type_name -> postroad.change.v1.Warning
-	9,  // 5: postroad.change.v1.Outcome.imported:type_name -> postroad.directory.v1.ImportResponse
-	10, // 6: postroad.change.v1.Outcome.confirmed:type_name -> postroad.directory.v1.Unconfirmed
-	0,  // 7: postroad.change.v1.ChangeService.Change:input_type -> postroad.change.v1.ChangeRequest
-	1,  // 8: postroad.change.v1.ChangeService.Change:output_type -> postroad.change.v1.ChangeResponse
-	8,  // [8:9] is the sub-list for method output_type
-	7,  // [7:8] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	12, // 5: postroad.change.v1.Outcome.imported:type_name -> postroad.directory.v1.ImportResponse
+	13, // 6: postroad.change.v1.Outcome.confirmed:type_name -> postroad.directory.v1.Unconfirmed
+	8,  // 7: postroad.change.v1.GrantResponse.delegations:type_name -> postroad.change.v1.GrantResponse.DelegationsEntry
+	0,  // 8: postroad.change.v1.ChangeService.Change:input_type -> postroad.change.v1.ChangeRequest
+	5,  // 9: postroad.change.v1.GrantService.Grant:input_type -> postroad.change.v1.GrantRequest
+	1,  // 10: postroad.change.v1.ChangeService.Change:output_type -> postroad.change.v1.ChangeResponse
+	6,  // 11: postroad.change.v1.GrantService.Grant:output_type -> postroad.change.v1.GrantResponse
+	10, // [10:12] is the sub-list for method output_type
+	8,  // [8:10] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_postroad_change_v1_change_proto_init() }
@@ -552,9 +760,9 @@ func file_postroad_change_v1_change_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_change_v1_change_proto_rawDesc), len(file_postroad_change_v1_change_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   9,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_postroad_change_v1_change_proto_goTypes,
 		DependencyIndexes: file_postroad_change_v1_change_proto_depIdxs,

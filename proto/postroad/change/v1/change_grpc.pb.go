@@ -125,3 +125,116 @@ var ChangeService_ServiceDesc = grpc.ServiceDesc{
 	},
 	Metadata: "postroad/change/v1/change.proto",
 }
+
+const (
+	GrantService_Grant_FullMethodName = "/postroad.change.v1.GrantService/Grant"
+)
+
+// GrantServiceClient is the client API for GrantService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// GrantService is served on the client port of `postroad etcd`, to the servers that have signIn.
+type GrantServiceClient interface {
+	// Grant verifies a person's credential, and signs what the node may do for that person. The member
+	// first sends an empty response when it has a majority, and then the answer.
+	Grant(ctx context.Context, in *GrantRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GrantResponse], error)
+}
+
+type grantServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewGrantServiceClient(cc grpc.ClientConnInterface) GrantServiceClient {
+	return &grantServiceClient{cc}
+}
+
+func (c *grantServiceClient) Grant(ctx context.Context, in *GrantRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[GrantResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &GrantService_ServiceDesc.Streams[0], GrantService_Grant_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[GrantRequest, GrantResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type GrantService_GrantClient = grpc.ServerStreamingClient[GrantResponse]
+
+// GrantServiceServer is the server API for GrantService service.
+// All implementations must embed UnimplementedGrantServiceServer
+// for forward compatibility.
+//
+// GrantService is served on the client port of `postroad etcd`, to the servers that have signIn.
+type GrantServiceServer interface {
+	// Grant verifies a person's credential, and signs what the node may do for that person. The member
+	// first sends an empty response when it has a majority, and then the answer.
+	Grant(*GrantRequest, grpc.ServerStreamingServer[GrantResponse]) error
+	mustEmbedUnimplementedGrantServiceServer()
+}
+
+// UnimplementedGrantServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedGrantServiceServer struct{}
+
+func (UnimplementedGrantServiceServer) Grant(*GrantRequest, grpc.ServerStreamingServer[GrantResponse]) error {
+	return status.Error(codes.Unimplemented, "method Grant not implemented")
+}
+func (UnimplementedGrantServiceServer) mustEmbedUnimplementedGrantServiceServer() {}
+func (UnimplementedGrantServiceServer) testEmbeddedByValue()                      {}
+
+// UnsafeGrantServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to GrantServiceServer will
+// result in compilation errors.
+type UnsafeGrantServiceServer interface {
+	mustEmbedUnimplementedGrantServiceServer()
+}
+
+func RegisterGrantServiceServer(s grpc.ServiceRegistrar, srv GrantServiceServer) {
+	// If the following call panics, it indicates UnimplementedGrantServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&GrantService_ServiceDesc, srv)
+}
+
+func _GrantService_Grant_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(GrantRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(GrantServiceServer).Grant(m, &grpc.GenericServerStream[GrantRequest, GrantResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type GrantService_GrantServer = grpc.ServerStreamingServer[GrantResponse]
+
+// GrantService_ServiceDesc is the grpc.ServiceDesc for GrantService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var GrantService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "postroad.change.v1.GrantService",
+	HandlerType: (*GrantServiceServer)(nil),
+	Methods:     []grpc.MethodDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "Grant",
+			Handler:       _GrantService_Grant_Handler,
+			ServerStreams: true,
+		},
+	},
+	Metadata: "postroad/change/v1/change.proto",
+}

@@ -1747,6 +1747,63 @@ func (WebhookEvent) EnumDescriptor() ([]byte, []int) {
 	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
+// The role of a ConsoleUser.
+type ConsoleRole int32
+
+const (
+	// No role is set, which is refused.
+	ConsoleRole_CONSOLE_ROLE_UNSPECIFIED ConsoleRole = 0
+	// May look, but not at secrets or the content of mail.
+	ConsoleRole_CONSOLE_ROLE_VIEWER ConsoleRole = 1
+	// May also act on queues and send probes.
+	ConsoleRole_CONSOLE_ROLE_OPERATOR ConsoleRole = 2
+	// May also change the configuration, apart from who may sign in.
+	ConsoleRole_CONSOLE_ROLE_ADMIN ConsoleRole = 3
+)
+
+// Enum value maps for ConsoleRole.
+var (
+	ConsoleRole_name = map[int32]string{
+		0: "CONSOLE_ROLE_UNSPECIFIED",
+		1: "CONSOLE_ROLE_VIEWER",
+		2: "CONSOLE_ROLE_OPERATOR",
+		3: "CONSOLE_ROLE_ADMIN",
+	}
+	ConsoleRole_value = map[string]int32{
+		"CONSOLE_ROLE_UNSPECIFIED": 0,
+		"CONSOLE_ROLE_VIEWER":      1,
+		"CONSOLE_ROLE_OPERATOR":    2,
+		"CONSOLE_ROLE_ADMIN":       3,
+	}
+)
+
+func (x ConsoleRole) Enum() *ConsoleRole {
+	p := new(ConsoleRole)
+	*p = x
+	return p
+}
+
+func (x ConsoleRole) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ConsoleRole) Descriptor() protoreflect.EnumDescriptor {
+	return file_postroad_directory_v1_directory_proto_enumTypes[29].Descriptor()
+}
+
+func (ConsoleRole) Type() protoreflect.EnumType {
+	return &file_postroad_directory_v1_directory_proto_enumTypes[29]
+}
+
+func (x ConsoleRole) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ConsoleRole.Descriptor instead.
+func (ConsoleRole) EnumDescriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{29}
+}
+
 // The fields that every object has.
 type Metadata struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1974,6 +2031,8 @@ type Object struct {
 	//	*Object_Channel
 	//	*Object_Device
 	//	*Object_Webhook
+	//	*Object_SignIn
+	//	*Object_ConsoleUser
 	Spec          isObject_Spec `protobuf_oneof:"spec"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2203,6 +2262,24 @@ func (x *Object) GetWebhook() *Webhook {
 	return nil
 }
 
+func (x *Object) GetSignIn() *SignIn {
+	if x != nil {
+		if x, ok := x.Spec.(*Object_SignIn); ok {
+			return x.SignIn
+		}
+	}
+	return nil
+}
+
+func (x *Object) GetConsoleUser() *ConsoleUser {
+	if x != nil {
+		if x, ok := x.Spec.(*Object_ConsoleUser); ok {
+			return x.ConsoleUser
+		}
+	}
+	return nil
+}
+
 type isObject_Spec interface {
 	isObject_Spec()
 }
@@ -2287,6 +2364,14 @@ type Object_Webhook struct {
 	Webhook *Webhook `protobuf:"bytes,29,opt,name=webhook,proto3,oneof"`
 }
 
+type Object_SignIn struct {
+	SignIn *SignIn `protobuf:"bytes,30,opt,name=sign_in,json=signIn,proto3,oneof"`
+}
+
+type Object_ConsoleUser struct {
+	ConsoleUser *ConsoleUser `protobuf:"bytes,31,opt,name=console_user,json=consoleUser,proto3,oneof"`
+}
+
 func (*Object_Organization) isObject_Spec() {}
 
 func (*Object_RoutingGroup) isObject_Spec() {}
@@ -2326,6 +2411,10 @@ func (*Object_Channel) isObject_Spec() {}
 func (*Object_Device) isObject_Spec() {}
 
 func (*Object_Webhook) isObject_Spec() {}
+
+func (*Object_SignIn) isObject_Spec() {}
+
+func (*Object_ConsoleUser) isObject_Spec() {}
 
 // The settings that apply to all servers of the organisation. There is exactly one Organization.
 // Example: {postmaster: postmaster@example.test, maxMessageSize: 50MiB}.
@@ -3113,7 +3202,10 @@ type Server struct {
 	// In a strict organisation, only servers that send mail to outside hosts get the private DKIM
 	// keys. This setting gives them to the server in any case, for example so that it can sign mail
 	// that you redirect to a host.
-	KeepDkimKeys  bool `protobuf:"varint,171,opt,name=keep_dkim_keys,json=keepDkimKeys,proto3" json:"keep_dkim_keys,omitempty"`
+	KeepDkimKeys bool `protobuf:"varint,171,opt,name=keep_dkim_keys,json=keepDkimKeys,proto3" json:"keep_dkim_keys,omitempty"`
+	// Lets people sign in to this server's web console as a SignIn or a ConsoleUser allows. The server
+	// sees their passwords and acts in their names, so it must not be in the perimeter.
+	SignIn        bool `protobuf:"varint,300,opt,name=sign_in,json=signIn,proto3" json:"sign_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3249,6 +3341,13 @@ func (x *Server) GetLocalSenders() []*LocalSender {
 func (x *Server) GetKeepDkimKeys() bool {
 	if x != nil {
 		return x.KeepDkimKeys
+	}
+	return false
+}
+
+func (x *Server) GetSignIn() bool {
+	if x != nil {
+		return x.SignIn
 	}
 	return false
 }
@@ -11326,6 +11425,325 @@ func (x *HomeServerRule) GetServer() string {
 	return ""
 }
 
+// Lets people sign in to the web console with an account that they already have, at an OpenID
+// Connect provider or in an LDAP directory. A person gets the highest role that matches, and
+// cannot sign in without one. It applies on the servers that have signIn.
+// Example: {oidc: {issuer: "https://id.example.test", clientId: postroad}, admins: {groups: [mail-admins]}}.
+type SignIn struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Oidc          *OpenIDProvider        `protobuf:"bytes,1,opt,name=oidc,proto3" json:"oidc,omitempty"`
+	Ldap          *LDAPAuthentication    `protobuf:"bytes,2,opt,name=ldap,proto3" json:"ldap,omitempty"`
+	Admins        *RoleHolders           `protobuf:"bytes,3,opt,name=admins,proto3" json:"admins,omitempty"`
+	Operators     *RoleHolders           `protobuf:"bytes,4,opt,name=operators,proto3" json:"operators,omitempty"`
+	Viewers       *RoleHolders           `protobuf:"bytes,5,opt,name=viewers,proto3" json:"viewers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignIn) Reset() {
+	*x = SignIn{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignIn) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignIn) ProtoMessage() {}
+
+func (x *SignIn) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignIn.ProtoReflect.Descriptor instead.
+func (*SignIn) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{89}
+}
+
+func (x *SignIn) GetOidc() *OpenIDProvider {
+	if x != nil {
+		return x.Oidc
+	}
+	return nil
+}
+
+func (x *SignIn) GetLdap() *LDAPAuthentication {
+	if x != nil {
+		return x.Ldap
+	}
+	return nil
+}
+
+func (x *SignIn) GetAdmins() *RoleHolders {
+	if x != nil {
+		return x.Admins
+	}
+	return nil
+}
+
+func (x *SignIn) GetOperators() *RoleHolders {
+	if x != nil {
+		return x.Operators
+	}
+	return nil
+}
+
+func (x *SignIn) GetViewers() *RoleHolders {
+	if x != nil {
+		return x.Viewers
+	}
+	return nil
+}
+
+// An OpenID Connect provider, such as Microsoft Entra, Google or Keycloak. Register the redirect URI
+// https://CONSOLE/oidc/callback there. The console's servers and the members of etcd connect to it.
+type OpenIDProvider struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The provider's issuer URL, exactly as its tokens name it.
+	// Required. Example: https://id.example.test/realms/staff.
+	Issuer string `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	// The application (client) ID.
+	// Required. Example: postroad.
+	ClientId string `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	// The file that contains the client secret. It must exist on each server that has signIn.
+	// Default: none, for a public client. Range: an absolute path. Example: /etc/postroad/oidc.secret.
+	SecretFile string `protobuf:"bytes,3,opt,name=secret_file,json=secretFile,proto3" json:"secret_file,omitempty"`
+	// The date on which the client secret expires. `postroadctl doctor` warns 30 days ahead.
+	// Default: none. Example: "2028-06-30".
+	Expires string `protobuf:"bytes,4,opt,name=expires,proto3" json:"expires,omitempty"`
+	// The Google Workspace domain to which an account must belong (the claim hd). Google requires it.
+	// Default: none. Example: example.test.
+	HostedDomain string `protobuf:"bytes,5,opt,name=hosted_domain,json=hostedDomain,proto3" json:"hosted_domain,omitempty"`
+	// The file with the CA certificates against which the provider's certificate is verified. It must
+	// exist on each server that has signIn, and on each host with a member of etcd.
+	// Default: the CA certificates of the host. Range: an absolute path. Example:
+	// /etc/postroad/corp-ca.pem.
+	CaFile string `protobuf:"bytes,6,opt,name=ca_file,json=caFile,proto3" json:"ca_file,omitempty"`
+	// The scopes that are requested beside openid.
+	// Default: email and profile, and also groups and offline_access if the provider lists them.
+	// Example: [email].
+	Scopes        []string `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenIDProvider) Reset() {
+	*x = OpenIDProvider{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenIDProvider) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenIDProvider) ProtoMessage() {}
+
+func (x *OpenIDProvider) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenIDProvider.ProtoReflect.Descriptor instead.
+func (*OpenIDProvider) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *OpenIDProvider) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *OpenIDProvider) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *OpenIDProvider) GetSecretFile() string {
+	if x != nil {
+		return x.SecretFile
+	}
+	return ""
+}
+
+func (x *OpenIDProvider) GetExpires() string {
+	if x != nil {
+		return x.Expires
+	}
+	return ""
+}
+
+func (x *OpenIDProvider) GetHostedDomain() string {
+	if x != nil {
+		return x.HostedDomain
+	}
+	return ""
+}
+
+func (x *OpenIDProvider) GetCaFile() string {
+	if x != nil {
+		return x.CaFile
+	}
+	return ""
+}
+
+func (x *OpenIDProvider) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+// The people who have a role in the web console.
+type RoleHolders struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For LDAP, the distinguished names of groups. For OpenID Connect, values of the ID token's claims
+	// roles, groups or realm_access.roles.
+	// Default: none. Example: [mail-admins].
+	Groups []string `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	// For LDAP, login names or mail addresses. For OpenID Connect, mail addresses that the provider has
+	// verified, or values of the claim sub.
+	// Default: none. Example: [ada@example.test].
+	Users         []string `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoleHolders) Reset() {
+	*x = RoleHolders{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoleHolders) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoleHolders) ProtoMessage() {}
+
+func (x *RoleHolders) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoleHolders.ProtoReflect.Descriptor instead.
+func (*RoleHolders) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *RoleHolders) GetGroups() []string {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *RoleHolders) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+// A person who signs in to the web console with a password, on the servers that have signIn. The
+// name of the object is the user name. `postroadctl user password` creates it. Any change of the
+// object ends the person's sessions.
+// Example: {role: operator, password: YOUR-RANDOM-PASSWORD}.
+type ConsoleUser struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What the person may do.
+	// Required. Example: operator.
+	Role ConsoleRole `protobuf:"varint,1,opt,name=role,proto3,enum=postroad.directory.v1.ConsoleRole" json:"role,omitempty"`
+	// The password. Only a password hash is stored. If you apply an existing user without this field,
+	// the password stays the same. A password of under 12 characters, or a well-known one, is refused.
+	// Required. Example: YOUR-RANDOM-PASSWORD.
+	Password      string     `protobuf:"bytes,2,opt,name=password,proto3" json:"password,omitempty"`
+	Keys          *ScramKeys `protobuf:"bytes,3,opt,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsoleUser) Reset() {
+	*x = ConsoleUser{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsoleUser) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsoleUser) ProtoMessage() {}
+
+func (x *ConsoleUser) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsoleUser.ProtoReflect.Descriptor instead.
+func (*ConsoleUser) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *ConsoleUser) GetRole() ConsoleRole {
+	if x != nil {
+		return x.Role
+	}
+	return ConsoleRole_CONSOLE_ROLE_UNSPECIFIED
+}
+
+func (x *ConsoleUser) GetPassword() string {
+	if x != nil {
+		return x.Password
+	}
+	return ""
+}
+
+func (x *ConsoleUser) GetKeys() *ScramKeys {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
 var File_postroad_directory_v1_directory_proto protoreflect.FileDescriptor
 
 const file_postroad_directory_v1_directory_proto_rawDesc = "" +
@@ -11346,7 +11764,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x0e\n" +
 	"\x02dn\x18\x03 \x01(\tR\x02dn\x12\x16\n" +
 	"\x06edited\x18\x04 \x03(\tR\x06edited\x12\x18\n" +
-	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xde\v\n" +
+	"\aaddress\x18\x05 \x01(\tR\aaddress\"\xe1\f\n" +
 	"\x06Object\x12;\n" +
 	"\bmetadata\x18\x01 \x01(\v2\x1f.postroad.directory.v1.MetadataR\bmetadata\x12I\n" +
 	"\forganization\x18\n" +
@@ -11369,7 +11787,9 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x03srs\x18\x1a \x01(\v2\x1a.postroad.directory.v1.SRSH\x00R\x03srs\x12:\n" +
 	"\achannel\x18\x1b \x01(\v2\x1e.postroad.directory.v1.ChannelH\x00R\achannel\x127\n" +
 	"\x06device\x18\x1c \x01(\v2\x1d.postroad.directory.v1.DeviceH\x00R\x06device\x12:\n" +
-	"\awebhook\x18\x1d \x01(\v2\x1e.postroad.directory.v1.WebhookH\x00R\awebhookB\x06\n" +
+	"\awebhook\x18\x1d \x01(\v2\x1e.postroad.directory.v1.WebhookH\x00R\awebhook\x128\n" +
+	"\asign_in\x18\x1e \x01(\v2\x1d.postroad.directory.v1.SignInH\x00R\x06signIn\x12G\n" +
+	"\fconsole_user\x18\x1f \x01(\v2\".postroad.directory.v1.ConsoleUserH\x00R\vconsoleUserB\x06\n" +
 	"\x04spec\"\xd5\x06\n" +
 	"\fOrganization\x12\x1e\n" +
 	"\n" +
@@ -11437,7 +11857,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vmemory_high\x18\x06 \x01(\x05R\n" +
 	"memoryHigh\x12'\n" +
 	"\x0fmessages_medium\x18\a \x01(\x03R\x0emessagesMedium\x12#\n" +
-	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\xe7\x05\n" +
+	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\x81\x06\n" +
 	"\x06Server\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12\x12\n" +
 	"\x04fqdn\x18\x02 \x01(\tR\x04fqdn\x12!\n" +
@@ -11454,7 +11874,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\n" +
 	"drain_note\x18< \x01(\v2 .postroad.directory.v1.DrainNoteR\tdrainNote\x12H\n" +
 	"\rlocal_senders\x18\xaa\x01 \x03(\v2\".postroad.directory.v1.LocalSenderR\flocalSenders\x12%\n" +
-	"\x0ekeep_dkim_keys\x18\xab\x01 \x01(\bR\fkeepDkimKeys\":\n" +
+	"\x0ekeep_dkim_keys\x18\xab\x01 \x01(\bR\fkeepDkimKeys\x12\x18\n" +
+	"\asign_in\x18\xac\x02 \x01(\bR\x06signIn\":\n" +
 	"\vLocalSender\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x17\n" +
 	"\asend_as\x18\x02 \x03(\tR\x06sendAs\"9\n" +
@@ -12108,7 +12529,29 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x0epasswords_only\x18\xc8\x01 \x01(\bR\rpasswordsOnly\"@\n" +
 	"\x0eHomeServerRule\x12\x16\n" +
 	"\x06filter\x18\x01 \x01(\tR\x06filter\x12\x16\n" +
-	"\x06server\x18\x02 \x01(\tR\x06server*9\n" +
+	"\x06server\x18\x02 \x01(\tR\x06server\"\xbe\x02\n" +
+	"\x06SignIn\x129\n" +
+	"\x04oidc\x18\x01 \x01(\v2%.postroad.directory.v1.OpenIDProviderR\x04oidc\x12=\n" +
+	"\x04ldap\x18\x02 \x01(\v2).postroad.directory.v1.LDAPAuthenticationR\x04ldap\x12:\n" +
+	"\x06admins\x18\x03 \x01(\v2\".postroad.directory.v1.RoleHoldersR\x06admins\x12@\n" +
+	"\toperators\x18\x04 \x01(\v2\".postroad.directory.v1.RoleHoldersR\toperators\x12<\n" +
+	"\aviewers\x18\x05 \x01(\v2\".postroad.directory.v1.RoleHoldersR\aviewers\"\xd6\x01\n" +
+	"\x0eOpenIDProvider\x12\x16\n" +
+	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x1b\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x1f\n" +
+	"\vsecret_file\x18\x03 \x01(\tR\n" +
+	"secretFile\x12\x18\n" +
+	"\aexpires\x18\x04 \x01(\tR\aexpires\x12#\n" +
+	"\rhosted_domain\x18\x05 \x01(\tR\fhostedDomain\x12\x17\n" +
+	"\aca_file\x18\x06 \x01(\tR\x06caFile\x12\x16\n" +
+	"\x06scopes\x18\a \x03(\tR\x06scopes\";\n" +
+	"\vRoleHolders\x12\x16\n" +
+	"\x06groups\x18\x01 \x03(\tR\x06groups\x12\x14\n" +
+	"\x05users\x18\x02 \x03(\tR\x05users\"\x97\x01\n" +
+	"\vConsoleUser\x126\n" +
+	"\x04role\x18\x01 \x01(\x0e2\".postroad.directory.v1.ConsoleRoleR\x04role\x12\x1a\n" +
+	"\bpassword\x18\x02 \x01(\tR\bpassword\x124\n" +
+	"\x04keys\x18\x03 \x01(\v2 .postroad.directory.v1.ScramKeysR\x04keys*9\n" +
 	"\bSecurity\x12\x18\n" +
 	"\x14SECURITY_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSECURITY_STRICT\x10\x01*\x87\x01\n" +
@@ -12271,7 +12714,12 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x16WEBHOOK_EVENT_DEFERRED\x10\x02\x12\x1b\n" +
 	"\x17WEBHOOK_EVENT_DELIVERED\x10\x03\x12\x19\n" +
 	"\x15WEBHOOK_EVENT_BOUNCED\x10\x04\x12\x16\n" +
-	"\x12WEBHOOK_EVENT_HELD\x10\x05BFZDgithub.com/postroad/postroad/proto/postroad/directory/v1;directoryv1b\x06proto3"
+	"\x12WEBHOOK_EVENT_HELD\x10\x05*w\n" +
+	"\vConsoleRole\x12\x1c\n" +
+	"\x18CONSOLE_ROLE_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13CONSOLE_ROLE_VIEWER\x10\x01\x12\x19\n" +
+	"\x15CONSOLE_ROLE_OPERATOR\x10\x02\x12\x16\n" +
+	"\x12CONSOLE_ROLE_ADMIN\x10\x03BFZDgithub.com/postroad/postroad/proto/postroad/directory/v1;directoryv1b\x06proto3"
 
 var (
 	file_postroad_directory_v1_directory_proto_rawDescOnce sync.Once
@@ -12285,8 +12733,8 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 	return file_postroad_directory_v1_directory_proto_rawDescData
 }
 
-var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 29)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
+var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 30)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(Security)(0),                   // 0: postroad.directory.v1.Security
 	(SecondCopyMode)(0),             // 1: postroad.directory.v1.SecondCopyMode
@@ -12317,305 +12765,319 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(RewriteStage)(0),               // 26: postroad.directory.v1.RewriteStage
 	(MailRuleAction)(0),             // 27: postroad.directory.v1.MailRuleAction
 	(WebhookEvent)(0),               // 28: postroad.directory.v1.WebhookEvent
-	(*Metadata)(nil),                // 29: postroad.directory.v1.Metadata
-	(*Provenance)(nil),              // 30: postroad.directory.v1.Provenance
-	(*Object)(nil),                  // 31: postroad.directory.v1.Object
-	(*Organization)(nil),            // 32: postroad.directory.v1.Organization
-	(*FailedMail)(nil),              // 33: postroad.directory.v1.FailedMail
-	(*Tracking)(nil),                // 34: postroad.directory.v1.Tracking
-	(*SecondCopy)(nil),              // 35: postroad.directory.v1.SecondCopy
-	(*ReportLimits)(nil),            // 36: postroad.directory.v1.ReportLimits
-	(*LinkStateTimings)(nil),        // 37: postroad.directory.v1.LinkStateTimings
-	(*RoutingGroup)(nil),            // 38: postroad.directory.v1.RoutingGroup
-	(*BackPressure)(nil),            // 39: postroad.directory.v1.BackPressure
-	(*Server)(nil),                  // 40: postroad.directory.v1.Server
-	(*LocalSender)(nil),             // 41: postroad.directory.v1.LocalSender
-	(*ServerOutbound)(nil),          // 42: postroad.directory.v1.ServerOutbound
-	(*DrainNote)(nil),               // 43: postroad.directory.v1.DrainNote
-	(*LocalDelivery)(nil),           // 44: postroad.directory.v1.LocalDelivery
-	(*Maildir)(nil),                 // 45: postroad.directory.v1.Maildir
-	(*LMTP)(nil),                    // 46: postroad.directory.v1.LMTP
-	(*VirtualServer)(nil),           // 47: postroad.directory.v1.VirtualServer
-	(*SubmissionAPI)(nil),           // 48: postroad.directory.v1.SubmissionAPI
-	(*OldDevices)(nil),              // 49: postroad.directory.v1.OldDevices
-	(*RateLimit)(nil),               // 50: postroad.directory.v1.RateLimit
-	(*ConnectionControl)(nil),       // 51: postroad.directory.v1.ConnectionControl
-	(*ProtocolPolicy)(nil),          // 52: postroad.directory.v1.ProtocolPolicy
-	(*SenderPolicy)(nil),            // 53: postroad.directory.v1.SenderPolicy
-	(*SenderAuthentication)(nil),    // 54: postroad.directory.v1.SenderAuthentication
-	(*RecipientFilter)(nil),         // 55: postroad.directory.v1.RecipientFilter
-	(*FilterUse)(nil),               // 56: postroad.directory.v1.FilterUse
-	(*BlockLists)(nil),              // 57: postroad.directory.v1.BlockLists
-	(*BlockList)(nil),               // 58: postroad.directory.v1.BlockList
-	(*Check)(nil),                   // 59: postroad.directory.v1.Check
-	(*PolicyService)(nil),           // 60: postroad.directory.v1.PolicyService
-	(*Milter)(nil),                  // 61: postroad.directory.v1.Milter
-	(*MilterTimeouts)(nil),          // 62: postroad.directory.v1.MilterTimeouts
-	(*ProtocolLog)(nil),             // 63: postroad.directory.v1.ProtocolLog
-	(*DisplayNames)(nil),            // 64: postroad.directory.v1.DisplayNames
-	(*ServerTLS)(nil),               // 65: postroad.directory.v1.ServerTLS
-	(*ACME)(nil),                    // 66: postroad.directory.v1.ACME
-	(*DNSUpdate)(nil),               // 67: postroad.directory.v1.DNSUpdate
-	(*CertificateFiles)(nil),        // 68: postroad.directory.v1.CertificateFiles
-	(*ServerAuthentication)(nil),    // 69: postroad.directory.v1.ServerAuthentication
-	(*LDAPAuthentication)(nil),      // 70: postroad.directory.v1.LDAPAuthentication
-	(*RelayPolicy)(nil),             // 71: postroad.directory.v1.RelayPolicy
-	(*Device)(nil),                  // 72: postroad.directory.v1.Device
-	(*InboundLimits)(nil),           // 73: postroad.directory.v1.InboundLimits
-	(*RetryClock)(nil),              // 74: postroad.directory.v1.RetryClock
-	(*PriorityTimes)(nil),           // 75: postroad.directory.v1.PriorityTimes
-	(*Outbound)(nil),                // 76: postroad.directory.v1.Outbound
-	(*OutboundTimeouts)(nil),        // 77: postroad.directory.v1.OutboundTimeouts
-	(*SiteLimits)(nil),              // 78: postroad.directory.v1.SiteLimits
-	(*Detection)(nil),               // 79: postroad.directory.v1.Detection
-	(*Damping)(nil),                 // 80: postroad.directory.v1.Damping
-	(*Restrictions)(nil),            // 81: postroad.directory.v1.Restrictions
-	(*BridgeheadWeight)(nil),        // 82: postroad.directory.v1.BridgeheadWeight
-	(*BridgeheadVirtualServer)(nil), // 83: postroad.directory.v1.BridgeheadVirtualServer
-	(*RoutingGroupConnector)(nil),   // 84: postroad.directory.v1.RoutingGroupConnector
-	(*AddressSpace)(nil),            // 85: postroad.directory.v1.AddressSpace
-	(*SMTPConnector)(nil),           // 86: postroad.directory.v1.SMTPConnector
-	(*ClientCertificate)(nil),       // 87: postroad.directory.v1.ClientCertificate
-	(*ConnectorLimits)(nil),         // 88: postroad.directory.v1.ConnectorLimits
-	(*SmartHostWeight)(nil),         // 89: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 90: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 91: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 92: postroad.directory.v1.OutboundCredentials
-	(*OAuth)(nil),                   // 93: postroad.directory.v1.OAuth
-	(*ForeignConnector)(nil),        // 94: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 95: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 96: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 97: postroad.directory.v1.Recipient
-	(*Person)(nil),                  // 98: postroad.directory.v1.Person
-	(*RecipientRestrictions)(nil),   // 99: postroad.directory.v1.RecipientRestrictions
-	(*Mailbox)(nil),                 // 100: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 101: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 102: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 103: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 104: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 105: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 106: postroad.directory.v1.Account
-	(*ScramKeys)(nil),               // 107: postroad.directory.v1.ScramKeys
-	(*DKIMKey)(nil),                 // 108: postroad.directory.v1.DKIMKey
-	(*SRS)(nil),                     // 109: postroad.directory.v1.SRS
-	(*Channel)(nil),                 // 110: postroad.directory.v1.Channel
-	(*Schedule)(nil),                // 111: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 112: postroad.directory.v1.MailRule
-	(*AddressRewrite)(nil),          // 113: postroad.directory.v1.AddressRewrite
-	(*HeaderEdit)(nil),              // 114: postroad.directory.v1.HeaderEdit
-	(*Webhook)(nil),                 // 115: postroad.directory.v1.Webhook
-	(*DirectorySource)(nil),         // 116: postroad.directory.v1.DirectorySource
-	(*HomeServerRule)(nil),          // 117: postroad.directory.v1.HomeServerRule
-	(*durationpb.Duration)(nil),     // 118: google.protobuf.Duration
+	(ConsoleRole)(0),                // 29: postroad.directory.v1.ConsoleRole
+	(*Metadata)(nil),                // 30: postroad.directory.v1.Metadata
+	(*Provenance)(nil),              // 31: postroad.directory.v1.Provenance
+	(*Object)(nil),                  // 32: postroad.directory.v1.Object
+	(*Organization)(nil),            // 33: postroad.directory.v1.Organization
+	(*FailedMail)(nil),              // 34: postroad.directory.v1.FailedMail
+	(*Tracking)(nil),                // 35: postroad.directory.v1.Tracking
+	(*SecondCopy)(nil),              // 36: postroad.directory.v1.SecondCopy
+	(*ReportLimits)(nil),            // 37: postroad.directory.v1.ReportLimits
+	(*LinkStateTimings)(nil),        // 38: postroad.directory.v1.LinkStateTimings
+	(*RoutingGroup)(nil),            // 39: postroad.directory.v1.RoutingGroup
+	(*BackPressure)(nil),            // 40: postroad.directory.v1.BackPressure
+	(*Server)(nil),                  // 41: postroad.directory.v1.Server
+	(*LocalSender)(nil),             // 42: postroad.directory.v1.LocalSender
+	(*ServerOutbound)(nil),          // 43: postroad.directory.v1.ServerOutbound
+	(*DrainNote)(nil),               // 44: postroad.directory.v1.DrainNote
+	(*LocalDelivery)(nil),           // 45: postroad.directory.v1.LocalDelivery
+	(*Maildir)(nil),                 // 46: postroad.directory.v1.Maildir
+	(*LMTP)(nil),                    // 47: postroad.directory.v1.LMTP
+	(*VirtualServer)(nil),           // 48: postroad.directory.v1.VirtualServer
+	(*SubmissionAPI)(nil),           // 49: postroad.directory.v1.SubmissionAPI
+	(*OldDevices)(nil),              // 50: postroad.directory.v1.OldDevices
+	(*RateLimit)(nil),               // 51: postroad.directory.v1.RateLimit
+	(*ConnectionControl)(nil),       // 52: postroad.directory.v1.ConnectionControl
+	(*ProtocolPolicy)(nil),          // 53: postroad.directory.v1.ProtocolPolicy
+	(*SenderPolicy)(nil),            // 54: postroad.directory.v1.SenderPolicy
+	(*SenderAuthentication)(nil),    // 55: postroad.directory.v1.SenderAuthentication
+	(*RecipientFilter)(nil),         // 56: postroad.directory.v1.RecipientFilter
+	(*FilterUse)(nil),               // 57: postroad.directory.v1.FilterUse
+	(*BlockLists)(nil),              // 58: postroad.directory.v1.BlockLists
+	(*BlockList)(nil),               // 59: postroad.directory.v1.BlockList
+	(*Check)(nil),                   // 60: postroad.directory.v1.Check
+	(*PolicyService)(nil),           // 61: postroad.directory.v1.PolicyService
+	(*Milter)(nil),                  // 62: postroad.directory.v1.Milter
+	(*MilterTimeouts)(nil),          // 63: postroad.directory.v1.MilterTimeouts
+	(*ProtocolLog)(nil),             // 64: postroad.directory.v1.ProtocolLog
+	(*DisplayNames)(nil),            // 65: postroad.directory.v1.DisplayNames
+	(*ServerTLS)(nil),               // 66: postroad.directory.v1.ServerTLS
+	(*ACME)(nil),                    // 67: postroad.directory.v1.ACME
+	(*DNSUpdate)(nil),               // 68: postroad.directory.v1.DNSUpdate
+	(*CertificateFiles)(nil),        // 69: postroad.directory.v1.CertificateFiles
+	(*ServerAuthentication)(nil),    // 70: postroad.directory.v1.ServerAuthentication
+	(*LDAPAuthentication)(nil),      // 71: postroad.directory.v1.LDAPAuthentication
+	(*RelayPolicy)(nil),             // 72: postroad.directory.v1.RelayPolicy
+	(*Device)(nil),                  // 73: postroad.directory.v1.Device
+	(*InboundLimits)(nil),           // 74: postroad.directory.v1.InboundLimits
+	(*RetryClock)(nil),              // 75: postroad.directory.v1.RetryClock
+	(*PriorityTimes)(nil),           // 76: postroad.directory.v1.PriorityTimes
+	(*Outbound)(nil),                // 77: postroad.directory.v1.Outbound
+	(*OutboundTimeouts)(nil),        // 78: postroad.directory.v1.OutboundTimeouts
+	(*SiteLimits)(nil),              // 79: postroad.directory.v1.SiteLimits
+	(*Detection)(nil),               // 80: postroad.directory.v1.Detection
+	(*Damping)(nil),                 // 81: postroad.directory.v1.Damping
+	(*Restrictions)(nil),            // 82: postroad.directory.v1.Restrictions
+	(*BridgeheadWeight)(nil),        // 83: postroad.directory.v1.BridgeheadWeight
+	(*BridgeheadVirtualServer)(nil), // 84: postroad.directory.v1.BridgeheadVirtualServer
+	(*RoutingGroupConnector)(nil),   // 85: postroad.directory.v1.RoutingGroupConnector
+	(*AddressSpace)(nil),            // 86: postroad.directory.v1.AddressSpace
+	(*SMTPConnector)(nil),           // 87: postroad.directory.v1.SMTPConnector
+	(*ClientCertificate)(nil),       // 88: postroad.directory.v1.ClientCertificate
+	(*ConnectorLimits)(nil),         // 89: postroad.directory.v1.ConnectorLimits
+	(*SmartHostWeight)(nil),         // 90: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 91: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 92: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 93: postroad.directory.v1.OutboundCredentials
+	(*OAuth)(nil),                   // 94: postroad.directory.v1.OAuth
+	(*ForeignConnector)(nil),        // 95: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 96: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 97: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 98: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 99: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 100: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 101: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 102: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 103: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 104: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 105: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 106: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 107: postroad.directory.v1.Account
+	(*ScramKeys)(nil),               // 108: postroad.directory.v1.ScramKeys
+	(*DKIMKey)(nil),                 // 109: postroad.directory.v1.DKIMKey
+	(*SRS)(nil),                     // 110: postroad.directory.v1.SRS
+	(*Channel)(nil),                 // 111: postroad.directory.v1.Channel
+	(*Schedule)(nil),                // 112: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 113: postroad.directory.v1.MailRule
+	(*AddressRewrite)(nil),          // 114: postroad.directory.v1.AddressRewrite
+	(*HeaderEdit)(nil),              // 115: postroad.directory.v1.HeaderEdit
+	(*Webhook)(nil),                 // 116: postroad.directory.v1.Webhook
+	(*DirectorySource)(nil),         // 117: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 118: postroad.directory.v1.HomeServerRule
+	(*SignIn)(nil),                  // 119: postroad.directory.v1.SignIn
+	(*OpenIDProvider)(nil),          // 120: postroad.directory.v1.OpenIDProvider
+	(*RoleHolders)(nil),             // 121: postroad.directory.v1.RoleHolders
+	(*ConsoleUser)(nil),             // 122: postroad.directory.v1.ConsoleUser
+	(*durationpb.Duration)(nil),     // 123: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
-	30,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
-	29,  // 1: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
-	32,  // 2: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
-	38,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
-	40,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
-	47,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
-	84,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
-	86,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	94,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	95,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	97,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	104, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	105, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	106, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	111, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	112, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	116, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
-	108, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
-	109, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
-	110, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
-	72,  // 20: postroad.directory.v1.Object.device:type_name -> postroad.directory.v1.Device
-	115, // 21: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
-	37,  // 22: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
-	36,  // 23: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
-	35,  // 24: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	118, // 25: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
-	34,  // 26: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
-	0,   // 27: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
-	118, // 28: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
-	33,  // 29: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
-	118, // 30: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
-	118, // 31: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
-	1,   // 32: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
-	118, // 33: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
-	118, // 34: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	118, // 35: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	118, // 36: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	118, // 37: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	118, // 38: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
-	35,  // 39: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	44,  // 40: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
-	2,   // 41: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
-	42,  // 42: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
-	39,  // 43: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
-	43,  // 44: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
-	41,  // 45: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
-	45,  // 46: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
-	46,  // 47: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	65,  // 48: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	69,  // 49: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	71,  // 50: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	73,  // 51: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	74,  // 52: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	76,  // 53: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
-	5,   // 54: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
-	6,   // 55: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	51,  // 56: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	52,  // 57: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	53,  // 58: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	54,  // 59: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
-	55,  // 60: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	56,  // 61: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	57,  // 62: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	59,  // 63: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
-	63,  // 64: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	64,  // 65: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	61,  // 66: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
-	35,  // 67: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	49,  // 68: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
-	50,  // 69: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
-	48,  // 70: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
-	3,   // 71: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	118, // 72: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	4,   // 73: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
-	7,   // 74: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	7,   // 75: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	118, // 76: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	118, // 77: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	8,   // 78: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	118, // 79: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	118, // 80: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	58,  // 81: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	118, // 82: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	9,   // 83: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
-	60,  // 84: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
-	10,  // 85: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
-	118, // 86: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
-	62,  // 87: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	11,  // 88: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	118, // 89: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	118, // 90: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	118, // 91: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	12,  // 92: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	68,  // 93: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	66,  // 94: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	67,  // 95: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	70,  // 96: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	13,  // 97: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	118, // 98: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	118, // 99: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	118, // 100: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	118, // 101: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	118, // 102: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	118, // 103: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	118, // 104: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	118, // 105: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	118, // 106: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	118, // 107: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	118, // 108: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	118, // 109: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	118, // 110: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	118, // 111: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	75,  // 112: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	75,  // 113: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	118, // 114: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	118, // 115: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	118, // 116: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	14,  // 117: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	77,  // 118: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	78,  // 119: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	92,  // 120: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	118, // 121: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	118, // 122: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	118, // 123: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	118, // 124: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	118, // 125: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	118, // 126: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	118, // 127: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	118, // 128: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	118, // 129: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	80,  // 130: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	118, // 131: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	118, // 132: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	118, // 133: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	81,  // 134: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	79,  // 135: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 136: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 137: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	43,  // 138: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 139: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	82,  // 140: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	83,  // 141: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	17,  // 142: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	85,  // 143: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 144: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	91,  // 145: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	81,  // 146: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	79,  // 147: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 148: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 149: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	14,  // 150: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	92,  // 151: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 152: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	43,  // 153: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 154: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	82,  // 155: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	83,  // 156: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	90,  // 157: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	61,  // 158: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	21,  // 159: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	89,  // 160: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	20,  // 161: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	87,  // 162: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	88,  // 163: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	22,  // 164: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	92,  // 165: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	118, // 166: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	93,  // 167: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	85,  // 168: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 169: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	46,  // 170: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	81,  // 171: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	79,  // 172: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 173: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	43,  // 174: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 175: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	82,  // 176: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	83,  // 177: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	61,  // 178: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	16,  // 179: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 180: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	96,  // 181: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	100, // 182: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	102, // 183: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	103, // 184: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	98,  // 185: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	99,  // 186: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	101, // 187: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	23,  // 188: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	107, // 189: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	24,  // 190: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	25,  // 191: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	27,  // 192: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	26,  // 193: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	113, // 194: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	114, // 195: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	28,  // 196: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	92,  // 197: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	117, // 198: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	118, // 199: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	118, // 200: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	118, // 201: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	202, // [202:202] is the sub-list for method output_type
-	202, // [202:202] is the sub-list for method input_type
-	202, // [202:202] is the sub-list for extension type_name
-	202, // [202:202] is the sub-list for extension extendee
-	0,   // [0:202] is the sub-list for field type_name
+	31,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
+	30,  // 1: postroad.directory.v1.Object.metadata:type_name -> postroad.directory.v1.Metadata
+	33,  // 2: postroad.directory.v1.Object.organization:type_name -> postroad.directory.v1.Organization
+	39,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
+	41,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
+	48,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
+	85,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
+	87,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
+	95,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	96,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	98,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	105, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	106, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	107, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	112, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	113, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	117, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	109, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
+	110, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
+	111, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
+	73,  // 20: postroad.directory.v1.Object.device:type_name -> postroad.directory.v1.Device
+	116, // 21: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
+	119, // 22: postroad.directory.v1.Object.sign_in:type_name -> postroad.directory.v1.SignIn
+	122, // 23: postroad.directory.v1.Object.console_user:type_name -> postroad.directory.v1.ConsoleUser
+	38,  // 24: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
+	37,  // 25: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
+	36,  // 26: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	123, // 27: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
+	35,  // 28: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
+	0,   // 29: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
+	123, // 30: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
+	34,  // 31: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
+	123, // 32: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
+	123, // 33: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
+	1,   // 34: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
+	123, // 35: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
+	123, // 36: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	123, // 37: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	123, // 38: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	123, // 39: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	123, // 40: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	36,  // 41: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	45,  // 42: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
+	2,   // 43: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
+	43,  // 44: postroad.directory.v1.Server.outbound:type_name -> postroad.directory.v1.ServerOutbound
+	40,  // 45: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
+	44,  // 46: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
+	42,  // 47: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
+	46,  // 48: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
+	47,  // 49: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
+	66,  // 50: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	70,  // 51: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	72,  // 52: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	74,  // 53: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	75,  // 54: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	77,  // 55: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	5,   // 56: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
+	6,   // 57: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
+	52,  // 58: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	53,  // 59: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	54,  // 60: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	55,  // 61: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
+	56,  // 62: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	57,  // 63: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	58,  // 64: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	60,  // 65: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
+	64,  // 66: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	65,  // 67: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	62,  // 68: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	36,  // 69: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	50,  // 70: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
+	51,  // 71: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
+	49,  // 72: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
+	3,   // 73: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
+	123, // 74: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	4,   // 75: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
+	7,   // 76: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	7,   // 77: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	123, // 78: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	123, // 79: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	8,   // 80: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
+	123, // 81: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	123, // 82: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	59,  // 83: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	123, // 84: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	9,   // 85: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
+	61,  // 86: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
+	10,  // 87: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
+	123, // 88: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
+	63,  // 89: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	11,  // 90: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	123, // 91: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	123, // 92: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	123, // 93: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	12,  // 94: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	69,  // 95: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	67,  // 96: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	68,  // 97: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	71,  // 98: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	13,  // 99: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	123, // 100: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	123, // 101: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	123, // 102: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	123, // 103: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	123, // 104: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	123, // 105: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	123, // 106: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	123, // 107: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	123, // 108: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	123, // 109: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	123, // 110: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	123, // 111: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	123, // 112: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	123, // 113: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	76,  // 114: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	76,  // 115: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	123, // 116: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	123, // 117: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	123, // 118: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	14,  // 119: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	78,  // 120: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	79,  // 121: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	93,  // 122: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	123, // 123: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	123, // 124: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	123, // 125: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	123, // 126: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	123, // 127: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	123, // 128: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	123, // 129: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	123, // 130: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	123, // 131: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	81,  // 132: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	123, // 133: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	123, // 134: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	123, // 135: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	82,  // 136: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	80,  // 137: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 138: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 139: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 140: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 141: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	83,  // 142: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	84,  // 143: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	17,  // 144: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	86,  // 145: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 146: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	92,  // 147: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	82,  // 148: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	80,  // 149: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 150: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 151: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	14,  // 152: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	93,  // 153: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 154: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 155: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 156: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	83,  // 157: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	84,  // 158: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	91,  // 159: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	62,  // 160: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	21,  // 161: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	90,  // 162: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	20,  // 163: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	88,  // 164: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	89,  // 165: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	22,  // 166: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	93,  // 167: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	123, // 168: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	94,  // 169: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	86,  // 170: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 171: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	47,  // 172: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	82,  // 173: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	80,  // 174: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 175: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 176: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 177: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	83,  // 178: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	84,  // 179: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	62,  // 180: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	16,  // 181: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 182: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	97,  // 183: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	101, // 184: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	103, // 185: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	104, // 186: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	99,  // 187: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	100, // 188: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	102, // 189: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	23,  // 190: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	108, // 191: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	24,  // 192: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	25,  // 193: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	27,  // 194: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	26,  // 195: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	114, // 196: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	115, // 197: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	28,  // 198: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	93,  // 199: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	118, // 200: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	123, // 201: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	123, // 202: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	123, // 203: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	120, // 204: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
+	71,  // 205: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	121, // 206: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
+	121, // 207: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
+	121, // 208: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
+	29,  // 209: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
+	108, // 210: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
+	211, // [211:211] is the sub-list for method output_type
+	211, // [211:211] is the sub-list for method input_type
+	211, // [211:211] is the sub-list for extension type_name
+	211, // [211:211] is the sub-list for extension extendee
+	0,   // [0:211] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -12644,6 +13106,8 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*Object_Channel)(nil),
 		(*Object_Device)(nil),
 		(*Object_Webhook)(nil),
+		(*Object_SignIn)(nil),
+		(*Object_ConsoleUser)(nil),
 	}
 	file_postroad_directory_v1_directory_proto_msgTypes[3].OneofWrappers = []any{}
 	file_postroad_directory_v1_directory_proto_msgTypes[4].OneofWrappers = []any{}
@@ -12666,8 +13130,8 @@ func file_postroad_directory_v1_directory_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
-			NumEnums:      29,
-			NumMessages:   89,
+			NumEnums:      30,
+			NumMessages:   93,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
