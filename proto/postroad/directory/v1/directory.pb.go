@@ -5915,8 +5915,9 @@ type ServerAuthentication struct {
 	DovecotSocket string `protobuf:"bytes,12,opt,name=dovecot_socket,json=dovecotSocket,proto3" json:"dovecot_socket,omitempty"`
 	// Also offers SCRAM-SHA-256-PLUS, which binds the authentication to the TLS connection. Debian's
 	// mutt cannot sign in with this setting: it chooses this mechanism, fails, and tries no other.
-	ChannelBinding bool                `protobuf:"varint,13,opt,name=channel_binding,json=channelBinding,proto3" json:"channel_binding,omitempty"`
-	Ldap           *LDAPAuthentication `protobuf:"bytes,200,opt,name=ldap,proto3" json:"ldap,omitempty"`
+	ChannelBinding bool                   `protobuf:"varint,13,opt,name=channel_binding,json=channelBinding,proto3" json:"channel_binding,omitempty"`
+	Ldap           *LDAPAuthentication    `protobuf:"bytes,200,opt,name=ldap,proto3" json:"ldap,omitempty"`
+	Windows        *WindowsAuthentication `protobuf:"bytes,370,opt,name=windows,proto3" json:"windows,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -6000,6 +6001,84 @@ func (x *ServerAuthentication) GetLdap() *LDAPAuthentication {
 	return nil
 }
 
+func (x *ServerAuthentication) GetWindows() *WindowsAuthentication {
+	if x != nil {
+		return x.Windows
+	}
+	return nil
+}
+
+// Lets users, services and computers of a Windows domain sign in with Kerberos or NTLM (integrated
+// Windows authentication). A client is accepted only if an Account lists its name in principals,
+// or if authentication.ldap finds it as a user.
+type WindowsAuthentication struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The keytab with the AES keys of the service names SMTPSVC/HOST and smtp/HOST. It turns on AUTH
+	// GSSAPI. A replaced file needs no restart.
+	// Default: none; GSSAPI is not offered. Range: an absolute path. Example:
+	// /etc/postroad/smtp.keytab.
+	KeytabFile string `protobuf:"bytes,1,opt,name=keytab_file,json=keytabFile,proto3" json:"keytab_file,omitempty"`
+	// Offers AUTH NTLM, and accepts NTLM inside GSSAPI. Only a virtual server with oldDevices can have
+	// this setting. Samba's ntlm_auth checks each sign-in, so the host must be a member of the domain.
+	Ntlm bool `protobuf:"varint,2,opt,name=ntlm,proto3" json:"ntlm,omitempty"`
+	// Offers GSSAPI and NTLM on connections without TLS too. Anyone who can capture the network
+	// traffic can then take over a session, and can try to guess the password behind an NTLM sign-in.
+	InClear       bool `protobuf:"varint,3,opt,name=in_clear,json=inClear,proto3" json:"in_clear,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WindowsAuthentication) Reset() {
+	*x = WindowsAuthentication{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WindowsAuthentication) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WindowsAuthentication) ProtoMessage() {}
+
+func (x *WindowsAuthentication) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WindowsAuthentication.ProtoReflect.Descriptor instead.
+func (*WindowsAuthentication) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *WindowsAuthentication) GetKeytabFile() string {
+	if x != nil {
+		return x.KeytabFile
+	}
+	return ""
+}
+
+func (x *WindowsAuthentication) GetNtlm() bool {
+	if x != nil {
+		return x.Ntlm
+	}
+	return false
+}
+
+func (x *WindowsAuthentication) GetInClear() bool {
+	if x != nil {
+		return x.InClear
+	}
+	return false
+}
+
 // Checks the passwords of users who have no Account against an LDAP directory, such as Active
 // Directory. With this setting only PLAIN and LOGIN are offered.
 type LDAPAuthentication struct {
@@ -6017,7 +6096,7 @@ type LDAPAuthentication struct {
 
 func (x *LDAPAuthentication) Reset() {
 	*x = LDAPAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6029,7 +6108,7 @@ func (x *LDAPAuthentication) String() string {
 func (*LDAPAuthentication) ProtoMessage() {}
 
 func (x *LDAPAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6042,7 +6121,7 @@ func (x *LDAPAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LDAPAuthentication.ProtoReflect.Descriptor instead.
 func (*LDAPAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *LDAPAuthentication) GetSource() string {
@@ -6091,7 +6170,7 @@ type RelayPolicy struct {
 
 func (x *RelayPolicy) Reset() {
 	*x = RelayPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6103,7 +6182,7 @@ func (x *RelayPolicy) String() string {
 func (*RelayPolicy) ProtoMessage() {}
 
 func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6116,7 +6195,7 @@ func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayPolicy.ProtoReflect.Descriptor instead.
 func (*RelayPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RelayPolicy) GetNetworks() []string {
@@ -6195,7 +6274,7 @@ type Device struct {
 
 func (x *Device) Reset() {
 	*x = Device{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6207,7 +6286,7 @@ func (x *Device) String() string {
 func (*Device) ProtoMessage() {}
 
 func (x *Device) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6220,7 +6299,7 @@ func (x *Device) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Device.ProtoReflect.Descriptor instead.
 func (*Device) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Device) GetAddresses() []string {
@@ -6328,7 +6407,7 @@ type InboundLimits struct {
 
 func (x *InboundLimits) Reset() {
 	*x = InboundLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6340,7 +6419,7 @@ func (x *InboundLimits) String() string {
 func (*InboundLimits) ProtoMessage() {}
 
 func (x *InboundLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6353,7 +6432,7 @@ func (x *InboundLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundLimits.ProtoReflect.Descriptor instead.
 func (*InboundLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *InboundLimits) GetMaxMessageSize() int64 {
@@ -6539,7 +6618,7 @@ type RetryClock struct {
 
 func (x *RetryClock) Reset() {
 	*x = RetryClock{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6551,7 +6630,7 @@ func (x *RetryClock) String() string {
 func (*RetryClock) ProtoMessage() {}
 
 func (x *RetryClock) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6564,7 +6643,7 @@ func (x *RetryClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryClock.ProtoReflect.Descriptor instead.
 func (*RetryClock) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RetryClock) GetFirst() *durationpb.Duration {
@@ -6659,7 +6738,7 @@ type PriorityTimes struct {
 
 func (x *PriorityTimes) Reset() {
 	*x = PriorityTimes{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6671,7 +6750,7 @@ func (x *PriorityTimes) String() string {
 func (*PriorityTimes) ProtoMessage() {}
 
 func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6684,7 +6763,7 @@ func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PriorityTimes.ProtoReflect.Descriptor instead.
 func (*PriorityTimes) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PriorityTimes) GetDelayNotice() *durationpb.Duration {
@@ -6772,7 +6851,7 @@ type Outbound struct {
 
 func (x *Outbound) Reset() {
 	*x = Outbound{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6784,7 +6863,7 @@ func (x *Outbound) String() string {
 func (*Outbound) ProtoMessage() {}
 
 func (x *Outbound) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6797,7 +6876,7 @@ func (x *Outbound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outbound.ProtoReflect.Descriptor instead.
 func (*Outbound) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Outbound) GetMaxConnections() int32 {
@@ -6979,7 +7058,7 @@ type OutboundTimeouts struct {
 
 func (x *OutboundTimeouts) Reset() {
 	*x = OutboundTimeouts{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6991,7 +7070,7 @@ func (x *OutboundTimeouts) String() string {
 func (*OutboundTimeouts) ProtoMessage() {}
 
 func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7004,7 +7083,7 @@ func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundTimeouts.ProtoReflect.Descriptor instead.
 func (*OutboundTimeouts) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *OutboundTimeouts) GetConnect() *durationpb.Duration {
@@ -7083,7 +7162,7 @@ type SiteLimits struct {
 
 func (x *SiteLimits) Reset() {
 	*x = SiteLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7095,7 +7174,7 @@ func (x *SiteLimits) String() string {
 func (*SiteLimits) ProtoMessage() {}
 
 func (x *SiteLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7108,7 +7187,7 @@ func (x *SiteLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteLimits.ProtoReflect.Descriptor instead.
 func (*SiteLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SiteLimits) GetMx() string {
@@ -7168,7 +7247,7 @@ type Detection struct {
 
 func (x *Detection) Reset() {
 	*x = Detection{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7180,7 +7259,7 @@ func (x *Detection) String() string {
 func (*Detection) ProtoMessage() {}
 
 func (x *Detection) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7193,7 +7272,7 @@ func (x *Detection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detection.ProtoReflect.Descriptor instead.
 func (*Detection) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Detection) GetGlitchRetries() int32 {
@@ -7266,7 +7345,7 @@ type Damping struct {
 
 func (x *Damping) Reset() {
 	*x = Damping{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7278,7 +7357,7 @@ func (x *Damping) String() string {
 func (*Damping) ProtoMessage() {}
 
 func (x *Damping) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7291,7 +7370,7 @@ func (x *Damping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damping.ProtoReflect.Descriptor instead.
 func (*Damping) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Damping) GetDisabled() bool {
@@ -7367,7 +7446,7 @@ type Restrictions struct {
 
 func (x *Restrictions) Reset() {
 	*x = Restrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7379,7 +7458,7 @@ func (x *Restrictions) String() string {
 func (*Restrictions) ProtoMessage() {}
 
 func (x *Restrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7392,7 +7471,7 @@ func (x *Restrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restrictions.ProtoReflect.Descriptor instead.
 func (*Restrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Restrictions) GetMaxMessageSize() int64 {
@@ -7452,7 +7531,7 @@ type BridgeheadWeight struct {
 
 func (x *BridgeheadWeight) Reset() {
 	*x = BridgeheadWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7464,7 +7543,7 @@ func (x *BridgeheadWeight) String() string {
 func (*BridgeheadWeight) ProtoMessage() {}
 
 func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7477,7 +7556,7 @@ func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadWeight.ProtoReflect.Descriptor instead.
 func (*BridgeheadWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BridgeheadWeight) GetServer() string {
@@ -7510,7 +7589,7 @@ type BridgeheadVirtualServer struct {
 
 func (x *BridgeheadVirtualServer) Reset() {
 	*x = BridgeheadVirtualServer{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7522,7 +7601,7 @@ func (x *BridgeheadVirtualServer) String() string {
 func (*BridgeheadVirtualServer) ProtoMessage() {}
 
 func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7535,7 +7614,7 @@ func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadVirtualServer.ProtoReflect.Descriptor instead.
 func (*BridgeheadVirtualServer) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BridgeheadVirtualServer) GetServer() string {
@@ -7618,7 +7697,7 @@ type RoutingGroupConnector struct {
 
 func (x *RoutingGroupConnector) Reset() {
 	*x = RoutingGroupConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7630,7 +7709,7 @@ func (x *RoutingGroupConnector) String() string {
 func (*RoutingGroupConnector) ProtoMessage() {}
 
 func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7643,7 +7722,7 @@ func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingGroupConnector.ProtoReflect.Descriptor instead.
 func (*RoutingGroupConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RoutingGroupConnector) GetSourceGroup() string {
@@ -7805,7 +7884,7 @@ type AddressSpace struct {
 
 func (x *AddressSpace) Reset() {
 	*x = AddressSpace{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7817,7 +7896,7 @@ func (x *AddressSpace) String() string {
 func (*AddressSpace) ProtoMessage() {}
 
 func (x *AddressSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7830,7 +7909,7 @@ func (x *AddressSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressSpace.ProtoReflect.Descriptor instead.
 func (*AddressSpace) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AddressSpace) GetType() string {
@@ -7989,7 +8068,7 @@ type SMTPConnector struct {
 
 func (x *SMTPConnector) Reset() {
 	*x = SMTPConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8001,7 +8080,7 @@ func (x *SMTPConnector) String() string {
 func (*SMTPConnector) ProtoMessage() {}
 
 func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8014,7 +8093,7 @@ func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SMTPConnector.ProtoReflect.Descriptor instead.
 func (*SMTPConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SMTPConnector) GetRoutingGroup() string {
@@ -8323,7 +8402,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8335,7 +8414,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8348,7 +8427,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ClientCertificate) GetCertificateFile() string {
@@ -8397,7 +8476,7 @@ type ConnectorLimits struct {
 
 func (x *ConnectorLimits) Reset() {
 	*x = ConnectorLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8409,7 +8488,7 @@ func (x *ConnectorLimits) String() string {
 func (*ConnectorLimits) ProtoMessage() {}
 
 func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8422,7 +8501,7 @@ func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorLimits.ProtoReflect.Descriptor instead.
 func (*ConnectorLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ConnectorLimits) GetMaxConnections() int32 {
@@ -8475,7 +8554,7 @@ type SmartHostWeight struct {
 
 func (x *SmartHostWeight) Reset() {
 	*x = SmartHostWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8487,7 +8566,7 @@ func (x *SmartHostWeight) String() string {
 func (*SmartHostWeight) ProtoMessage() {}
 
 func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8500,7 +8579,7 @@ func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmartHostWeight.ProtoReflect.Descriptor instead.
 func (*SmartHostWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SmartHostWeight) GetHost() string {
@@ -8551,7 +8630,7 @@ type Dequeue struct {
 
 func (x *Dequeue) Reset() {
 	*x = Dequeue{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8563,7 +8642,7 @@ func (x *Dequeue) String() string {
 func (*Dequeue) ProtoMessage() {}
 
 func (x *Dequeue) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8576,7 +8655,7 @@ func (x *Dequeue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dequeue.ProtoReflect.Descriptor instead.
 func (*Dequeue) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Dequeue) GetMethod() DequeueMethod {
@@ -8650,7 +8729,7 @@ type ConnectedGroup struct {
 
 func (x *ConnectedGroup) Reset() {
 	*x = ConnectedGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8662,7 +8741,7 @@ func (x *ConnectedGroup) String() string {
 func (*ConnectedGroup) ProtoMessage() {}
 
 func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8675,7 +8754,7 @@ func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectedGroup.ProtoReflect.Descriptor instead.
 func (*ConnectedGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ConnectedGroup) GetGroup() string {
@@ -8714,7 +8793,7 @@ type OutboundCredentials struct {
 
 func (x *OutboundCredentials) Reset() {
 	*x = OutboundCredentials{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8726,7 +8805,7 @@ func (x *OutboundCredentials) String() string {
 func (*OutboundCredentials) ProtoMessage() {}
 
 func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8739,7 +8818,7 @@ func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundCredentials.ProtoReflect.Descriptor instead.
 func (*OutboundCredentials) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OutboundCredentials) GetUser() string {
@@ -8806,7 +8885,7 @@ type OAuth struct {
 
 func (x *OAuth) Reset() {
 	*x = OAuth{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8818,7 +8897,7 @@ func (x *OAuth) String() string {
 func (*OAuth) ProtoMessage() {}
 
 func (x *OAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8831,7 +8910,7 @@ func (x *OAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OAuth.ProtoReflect.Descriptor instead.
 func (*OAuth) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *OAuth) GetTenant() string {
@@ -8958,7 +9037,7 @@ type ForeignConnector struct {
 
 func (x *ForeignConnector) Reset() {
 	*x = ForeignConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8970,7 +9049,7 @@ func (x *ForeignConnector) String() string {
 func (*ForeignConnector) ProtoMessage() {}
 
 func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8983,7 +9062,7 @@ func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForeignConnector.ProtoReflect.Descriptor instead.
 func (*ForeignConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ForeignConnector) GetRoutingGroup() string {
@@ -9203,7 +9282,7 @@ type RecipientPolicy struct {
 
 func (x *RecipientPolicy) Reset() {
 	*x = RecipientPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9215,7 +9294,7 @@ func (x *RecipientPolicy) String() string {
 func (*RecipientPolicy) ProtoMessage() {}
 
 func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9228,7 +9307,7 @@ func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientPolicy.ProtoReflect.Descriptor instead.
 func (*RecipientPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RecipientPolicy) GetDomains() []*PolicyDomain {
@@ -9302,7 +9381,7 @@ type PolicyDomain struct {
 
 func (x *PolicyDomain) Reset() {
 	*x = PolicyDomain{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9314,7 +9393,7 @@ func (x *PolicyDomain) String() string {
 func (*PolicyDomain) ProtoMessage() {}
 
 func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9327,7 +9406,7 @@ func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyDomain.ProtoReflect.Descriptor instead.
 func (*PolicyDomain) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PolicyDomain) GetDomain() string {
@@ -9383,7 +9462,7 @@ type Recipient struct {
 
 func (x *Recipient) Reset() {
 	*x = Recipient{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9395,7 +9474,7 @@ func (x *Recipient) String() string {
 func (*Recipient) ProtoMessage() {}
 
 func (x *Recipient) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9408,7 +9487,7 @@ func (x *Recipient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recipient.ProtoReflect.Descriptor instead.
 func (*Recipient) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Recipient) GetAddresses() []string {
@@ -9552,7 +9631,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9564,7 +9643,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9577,7 +9656,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Person) GetGivenName() string {
@@ -9674,7 +9753,7 @@ type RecipientRestrictions struct {
 
 func (x *RecipientRestrictions) Reset() {
 	*x = RecipientRestrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9686,7 +9765,7 @@ func (x *RecipientRestrictions) String() string {
 func (*RecipientRestrictions) ProtoMessage() {}
 
 func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9699,7 +9778,7 @@ func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientRestrictions.ProtoReflect.Descriptor instead.
 func (*RecipientRestrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RecipientRestrictions) GetAuthenticatedSendersOnly() bool {
@@ -9762,7 +9841,7 @@ type Mailbox struct {
 
 func (x *Mailbox) Reset() {
 	*x = Mailbox{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9774,7 +9853,7 @@ func (x *Mailbox) String() string {
 func (*Mailbox) ProtoMessage() {}
 
 func (x *Mailbox) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9787,7 +9866,7 @@ func (x *Mailbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mailbox.ProtoReflect.Descriptor instead.
 func (*Mailbox) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Mailbox) GetHomeServer() string {
@@ -9835,7 +9914,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9847,7 +9926,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9860,7 +9939,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Quota) GetSize() int64 {
@@ -9899,7 +9978,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9911,7 +9990,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9924,7 +10003,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Contact) GetTargetAddress() string {
@@ -9971,7 +10050,7 @@ type DistributionGroup struct {
 
 func (x *DistributionGroup) Reset() {
 	*x = DistributionGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9983,7 +10062,7 @@ func (x *DistributionGroup) String() string {
 func (*DistributionGroup) ProtoMessage() {}
 
 func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9996,7 +10075,7 @@ func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DistributionGroup.ProtoReflect.Descriptor instead.
 func (*DistributionGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DistributionGroup) GetMembers() []string {
@@ -10049,7 +10128,7 @@ type MessageFilter struct {
 
 func (x *MessageFilter) Reset() {
 	*x = MessageFilter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10061,7 +10140,7 @@ func (x *MessageFilter) String() string {
 func (*MessageFilter) ProtoMessage() {}
 
 func (x *MessageFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10074,7 +10153,7 @@ func (x *MessageFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFilter.ProtoReflect.Descriptor instead.
 func (*MessageFilter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MessageFilter) GetSenders() []string {
@@ -10105,8 +10184,8 @@ func (x *MessageFilter) GetArchive() bool {
 	return false
 }
 
-// Which delivery reports are sent to an outside domain. If several objects match a domain, the most
-// specific one applies.
+// Which delivery reports are sent to an outside domain, and in which form it gets Outlook's rich
+// text. If several objects match a domain, the most specific one applies.
 // Example: {domain: "*", noDeliveryReports: true}.
 type MessageFormat struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -10117,13 +10196,17 @@ type MessageFormat struct {
 	// Senders in the domain get no confirmation that a message was delivered, relayed or expanded,
 	// even if they ask for one. Bounces and delay notices are still sent.
 	NoDeliveryReports bool `protobuf:"varint,2,opt,name=no_delivery_reports,json=noDeliveryReports,proto3" json:"no_delivery_reports,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Unpacks Outlook's winmail.dat (TNEF) into ordinary attachments in mail to the domain, before the
+	// message gets its DKIM signature. A part that cannot be unpacked completely passes unchanged, and
+	// so does mail that is already signed.
+	UnpackTnef    bool `protobuf:"varint,370,opt,name=unpack_tnef,json=unpackTnef,proto3" json:"unpack_tnef,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MessageFormat) Reset() {
 	*x = MessageFormat{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10135,7 +10218,7 @@ func (x *MessageFormat) String() string {
 func (*MessageFormat) ProtoMessage() {}
 
 func (x *MessageFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10148,7 +10231,7 @@ func (x *MessageFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFormat.ProtoReflect.Descriptor instead.
 func (*MessageFormat) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MessageFormat) GetDomain() string {
@@ -10165,6 +10248,13 @@ func (x *MessageFormat) GetNoDeliveryReports() bool {
 	return false
 }
 
+func (x *MessageFormat) GetUnpackTnef() bool {
+	if x != nil {
+		return x.UnpackTnef
+	}
+	return false
+}
+
 // A login with which a user or a program sends mail (SMTP AUTH). The name of the object is the user
 // name.
 // Example: {password: YOUR-RANDOM-PASSWORD, recipient: bruno}.
@@ -10174,7 +10264,7 @@ type Account struct {
 	// nor the hash. If you apply an existing account without this field, its password stays the same.
 	// Changing the password closes the connections that signed in with the old one. Use a random
 	// password of at least 12 characters, such as the output of `openssl rand -base64 15`.
-	// Required. Example: YOUR-RANDOM-PASSWORD.
+	// Default: none, which only an account with principals can have. Example: YOUR-RANDOM-PASSWORD.
 	Password string     `protobuf:"bytes,1,opt,name=password,proto3" json:"password,omitempty"`
 	Keys     *ScramKeys `protobuf:"bytes,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	// The sender addresses that the account may use, or whole domains written as "@domain". The single
@@ -10188,14 +10278,19 @@ type Account struct {
 	// Example: alice.
 	Recipient string `protobuf:"bytes,10,opt,name=recipient,proto3" json:"recipient,omitempty"`
 	// Locks the account. The lock also applies to connections that have already signed in.
-	Disabled      bool `protobuf:"varint,11,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Disabled bool `protobuf:"varint,11,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	// The users and computers of a Windows domain that sign in as this account, on virtual servers
+	// with authentication.windows. Write NAME@REALM for Kerberos and DOMAIN\NAME for NTLM. The name of
+	// a computer ends with $. Case does not matter. An account with principals needs no password.
+	// Default: none. Example: [APP01$@CORP.EXAMPLE].
+	Principals    []string `protobuf:"bytes,370,rep,name=principals,proto3" json:"principals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10207,7 +10302,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10220,7 +10315,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Account) GetPassword() string {
@@ -10258,6 +10353,13 @@ func (x *Account) GetDisabled() bool {
 	return false
 }
 
+func (x *Account) GetPrincipals() []string {
+	if x != nil {
+		return x.Principals
+	}
+	return nil
+}
+
 // The password hash that is stored instead of the password (SCRAM-SHA-256, RFC 5803). It appears
 // only in backups, and `postroadctl get` does not print it. You can apply these fields instead of
 // password to copy an account from a backup.
@@ -10281,7 +10383,7 @@ type ScramKeys struct {
 
 func (x *ScramKeys) Reset() {
 	*x = ScramKeys{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10293,7 +10395,7 @@ func (x *ScramKeys) String() string {
 func (*ScramKeys) ProtoMessage() {}
 
 func (x *ScramKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10306,7 +10408,7 @@ func (x *ScramKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramKeys.ProtoReflect.Descriptor instead.
 func (*ScramKeys) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ScramKeys) GetSalt() []byte {
@@ -10373,7 +10475,7 @@ type DKIMKey struct {
 
 func (x *DKIMKey) Reset() {
 	*x = DKIMKey{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10385,7 +10487,7 @@ func (x *DKIMKey) String() string {
 func (*DKIMKey) ProtoMessage() {}
 
 func (x *DKIMKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10398,7 +10500,7 @@ func (x *DKIMKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DKIMKey.ProtoReflect.Descriptor instead.
 func (*DKIMKey) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DKIMKey) GetDomain() string {
@@ -10479,7 +10581,7 @@ type SRS struct {
 
 func (x *SRS) Reset() {
 	*x = SRS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10491,7 +10593,7 @@ func (x *SRS) String() string {
 func (*SRS) ProtoMessage() {}
 
 func (x *SRS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10504,7 +10606,7 @@ func (x *SRS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SRS.ProtoReflect.Descriptor instead.
 func (*SRS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SRS) GetDomain() string {
@@ -10562,7 +10664,7 @@ type Channel struct {
 
 func (x *Channel) Reset() {
 	*x = Channel{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10574,7 +10676,7 @@ func (x *Channel) String() string {
 func (*Channel) ProtoMessage() {}
 
 func (x *Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10587,7 +10689,7 @@ func (x *Channel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Channel.ProtoReflect.Descriptor instead.
 func (*Channel) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Channel) GetType() ChannelType {
@@ -10643,7 +10745,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10655,7 +10757,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10668,7 +10770,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Schedule) GetTimeZone() string {
@@ -10743,7 +10845,7 @@ type MailRule struct {
 
 func (x *MailRule) Reset() {
 	*x = MailRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10755,7 +10857,7 @@ func (x *MailRule) String() string {
 func (*MailRule) ProtoMessage() {}
 
 func (x *MailRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10768,7 +10870,7 @@ func (x *MailRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailRule.ProtoReflect.Descriptor instead.
 func (*MailRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *MailRule) GetMatch() string {
@@ -10900,7 +11002,7 @@ type AddressRewrite struct {
 
 func (x *AddressRewrite) Reset() {
 	*x = AddressRewrite{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10912,7 +11014,7 @@ func (x *AddressRewrite) String() string {
 func (*AddressRewrite) ProtoMessage() {}
 
 func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10925,7 +11027,7 @@ func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRewrite.ProtoReflect.Descriptor instead.
 func (*AddressRewrite) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AddressRewrite) GetAddress() string {
@@ -10984,7 +11086,7 @@ type HeaderEdit struct {
 
 func (x *HeaderEdit) Reset() {
 	*x = HeaderEdit{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10996,7 +11098,7 @@ func (x *HeaderEdit) String() string {
 func (*HeaderEdit) ProtoMessage() {}
 
 func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11009,7 +11111,7 @@ func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderEdit.ProtoReflect.Descriptor instead.
 func (*HeaderEdit) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *HeaderEdit) GetAdd() string {
@@ -11076,7 +11178,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11088,7 +11190,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11101,7 +11203,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{86}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Webhook) GetUrl() string {
@@ -11211,7 +11313,7 @@ type DirectorySource struct {
 
 func (x *DirectorySource) Reset() {
 	*x = DirectorySource{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11223,7 +11325,7 @@ func (x *DirectorySource) String() string {
 func (*DirectorySource) ProtoMessage() {}
 
 func (x *DirectorySource) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11236,7 +11338,7 @@ func (x *DirectorySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySource.ProtoReflect.Descriptor instead.
 func (*DirectorySource) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{87}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DirectorySource) GetUrls() []string {
@@ -11383,7 +11485,7 @@ type HomeServerRule struct {
 
 func (x *HomeServerRule) Reset() {
 	*x = HomeServerRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11395,7 +11497,7 @@ func (x *HomeServerRule) String() string {
 func (*HomeServerRule) ProtoMessage() {}
 
 func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11408,7 +11510,7 @@ func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeServerRule.ProtoReflect.Descriptor instead.
 func (*HomeServerRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{88}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *HomeServerRule) GetFilter() string {
@@ -11442,7 +11544,7 @@ type SignIn struct {
 
 func (x *SignIn) Reset() {
 	*x = SignIn{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11454,7 +11556,7 @@ func (x *SignIn) String() string {
 func (*SignIn) ProtoMessage() {}
 
 func (x *SignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11467,7 +11569,7 @@ func (x *SignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignIn.ProtoReflect.Descriptor instead.
 func (*SignIn) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{89}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SignIn) GetOidc() *OpenIDProvider {
@@ -11539,7 +11641,7 @@ type OpenIDProvider struct {
 
 func (x *OpenIDProvider) Reset() {
 	*x = OpenIDProvider{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11551,7 +11653,7 @@ func (x *OpenIDProvider) String() string {
 func (*OpenIDProvider) ProtoMessage() {}
 
 func (x *OpenIDProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11564,7 +11666,7 @@ func (x *OpenIDProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenIDProvider.ProtoReflect.Descriptor instead.
 func (*OpenIDProvider) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{90}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *OpenIDProvider) GetIssuer() string {
@@ -11633,7 +11735,7 @@ type RoleHolders struct {
 
 func (x *RoleHolders) Reset() {
 	*x = RoleHolders{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11645,7 +11747,7 @@ func (x *RoleHolders) String() string {
 func (*RoleHolders) ProtoMessage() {}
 
 func (x *RoleHolders) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11658,7 +11760,7 @@ func (x *RoleHolders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleHolders.ProtoReflect.Descriptor instead.
 func (*RoleHolders) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{91}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *RoleHolders) GetGroups() []string {
@@ -11695,7 +11797,7 @@ type ConsoleUser struct {
 
 func (x *ConsoleUser) Reset() {
 	*x = ConsoleUser{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11707,7 +11809,7 @@ func (x *ConsoleUser) String() string {
 func (*ConsoleUser) ProtoMessage() {}
 
 func (x *ConsoleUser) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11720,7 +11822,7 @@ func (x *ConsoleUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleUser.ProtoReflect.Descriptor instead.
 func (*ConsoleUser) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{92}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ConsoleUser) GetRole() ConsoleRole {
@@ -12067,7 +12169,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\tresolvers\x18\x03 \x03(\tR\tresolvers\"X\n" +
 	"\x10CertificateFiles\x12)\n" +
 	"\x10certificate_file\x18\x01 \x01(\tR\x0fcertificateFile\x12\x19\n" +
-	"\bkey_file\x18\x02 \x01(\tR\akeyFile\"\xa8\x02\n" +
+	"\bkey_file\x18\x02 \x01(\tR\akeyFile\"\xf1\x02\n" +
 	"\x14ServerAuthentication\x12\x1a\n" +
 	"\brequired\x18\x01 \x01(\bR\brequired\x12\x19\n" +
 	"\bno_basic\x18\x02 \x01(\bR\anoBasic\x12#\n" +
@@ -12076,7 +12178,13 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x0ebasic_in_clear\x18\v \x01(\bR\fbasicInClear\x12%\n" +
 	"\x0edovecot_socket\x18\f \x01(\tR\rdovecotSocket\x12'\n" +
 	"\x0fchannel_binding\x18\r \x01(\bR\x0echannelBinding\x12>\n" +
-	"\x04ldap\x18\xc8\x01 \x01(\v2).postroad.directory.v1.LDAPAuthenticationR\x04ldap\"D\n" +
+	"\x04ldap\x18\xc8\x01 \x01(\v2).postroad.directory.v1.LDAPAuthenticationR\x04ldap\x12G\n" +
+	"\awindows\x18\xf2\x02 \x01(\v2,.postroad.directory.v1.WindowsAuthenticationR\awindows\"g\n" +
+	"\x15WindowsAuthentication\x12\x1f\n" +
+	"\vkeytab_file\x18\x01 \x01(\tR\n" +
+	"keytabFile\x12\x12\n" +
+	"\x04ntlm\x18\x02 \x01(\bR\x04ntlm\x12\x19\n" +
+	"\bin_clear\x18\x03 \x01(\bR\ainClear\"D\n" +
 	"\x12LDAPAuthentication\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
 	"\x06filter\x18\x02 \x01(\tR\x06filter\"\xfb\x01\n" +
@@ -12424,17 +12532,22 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\rblank_senders\x18\n" +
 	" \x01(\bR\fblankSenders\x12;\n" +
 	"\x06action\x18\v \x01(\x0e2#.postroad.directory.v1.FilterActionR\x06action\x12\x18\n" +
-	"\aarchive\x18\f \x01(\bR\aarchive\"W\n" +
+	"\aarchive\x18\f \x01(\bR\aarchive\"y\n" +
 	"\rMessageFormat\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12.\n" +
-	"\x13no_delivery_reports\x18\x02 \x01(\bR\x11noDeliveryReports\"\xae\x01\n" +
+	"\x13no_delivery_reports\x18\x02 \x01(\bR\x11noDeliveryReports\x12 \n" +
+	"\vunpack_tnef\x18\xf2\x02 \x01(\bR\n" +
+	"unpackTnef\"\xcf\x01\n" +
 	"\aAccount\x12\x1a\n" +
 	"\bpassword\x18\x01 \x01(\tR\bpassword\x124\n" +
 	"\x04keys\x18\x02 \x01(\v2 .postroad.directory.v1.ScramKeysR\x04keys\x12\x17\n" +
 	"\asend_as\x18\x03 \x03(\tR\x06sendAs\x12\x1c\n" +
 	"\trecipient\x18\n" +
 	" \x01(\tR\trecipient\x12\x1a\n" +
-	"\bdisabled\x18\v \x01(\bR\bdisabled\"}\n" +
+	"\bdisabled\x18\v \x01(\bR\bdisabled\x12\x1f\n" +
+	"\n" +
+	"principals\x18\xf2\x02 \x03(\tR\n" +
+	"principals\"}\n" +
 	"\tScramKeys\x12\x12\n" +
 	"\x04salt\x18\x01 \x01(\fR\x04salt\x12\x1e\n" +
 	"\n" +
@@ -12734,7 +12847,7 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 30)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(Security)(0),                   // 0: postroad.directory.v1.Security
 	(SecondCopyMode)(0),             // 1: postroad.directory.v1.SecondCopyMode
@@ -12807,59 +12920,60 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(*DNSUpdate)(nil),               // 68: postroad.directory.v1.DNSUpdate
 	(*CertificateFiles)(nil),        // 69: postroad.directory.v1.CertificateFiles
 	(*ServerAuthentication)(nil),    // 70: postroad.directory.v1.ServerAuthentication
-	(*LDAPAuthentication)(nil),      // 71: postroad.directory.v1.LDAPAuthentication
-	(*RelayPolicy)(nil),             // 72: postroad.directory.v1.RelayPolicy
-	(*Device)(nil),                  // 73: postroad.directory.v1.Device
-	(*InboundLimits)(nil),           // 74: postroad.directory.v1.InboundLimits
-	(*RetryClock)(nil),              // 75: postroad.directory.v1.RetryClock
-	(*PriorityTimes)(nil),           // 76: postroad.directory.v1.PriorityTimes
-	(*Outbound)(nil),                // 77: postroad.directory.v1.Outbound
-	(*OutboundTimeouts)(nil),        // 78: postroad.directory.v1.OutboundTimeouts
-	(*SiteLimits)(nil),              // 79: postroad.directory.v1.SiteLimits
-	(*Detection)(nil),               // 80: postroad.directory.v1.Detection
-	(*Damping)(nil),                 // 81: postroad.directory.v1.Damping
-	(*Restrictions)(nil),            // 82: postroad.directory.v1.Restrictions
-	(*BridgeheadWeight)(nil),        // 83: postroad.directory.v1.BridgeheadWeight
-	(*BridgeheadVirtualServer)(nil), // 84: postroad.directory.v1.BridgeheadVirtualServer
-	(*RoutingGroupConnector)(nil),   // 85: postroad.directory.v1.RoutingGroupConnector
-	(*AddressSpace)(nil),            // 86: postroad.directory.v1.AddressSpace
-	(*SMTPConnector)(nil),           // 87: postroad.directory.v1.SMTPConnector
-	(*ClientCertificate)(nil),       // 88: postroad.directory.v1.ClientCertificate
-	(*ConnectorLimits)(nil),         // 89: postroad.directory.v1.ConnectorLimits
-	(*SmartHostWeight)(nil),         // 90: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 91: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 92: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 93: postroad.directory.v1.OutboundCredentials
-	(*OAuth)(nil),                   // 94: postroad.directory.v1.OAuth
-	(*ForeignConnector)(nil),        // 95: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 96: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 97: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 98: postroad.directory.v1.Recipient
-	(*Person)(nil),                  // 99: postroad.directory.v1.Person
-	(*RecipientRestrictions)(nil),   // 100: postroad.directory.v1.RecipientRestrictions
-	(*Mailbox)(nil),                 // 101: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 102: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 103: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 104: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 105: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 106: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 107: postroad.directory.v1.Account
-	(*ScramKeys)(nil),               // 108: postroad.directory.v1.ScramKeys
-	(*DKIMKey)(nil),                 // 109: postroad.directory.v1.DKIMKey
-	(*SRS)(nil),                     // 110: postroad.directory.v1.SRS
-	(*Channel)(nil),                 // 111: postroad.directory.v1.Channel
-	(*Schedule)(nil),                // 112: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 113: postroad.directory.v1.MailRule
-	(*AddressRewrite)(nil),          // 114: postroad.directory.v1.AddressRewrite
-	(*HeaderEdit)(nil),              // 115: postroad.directory.v1.HeaderEdit
-	(*Webhook)(nil),                 // 116: postroad.directory.v1.Webhook
-	(*DirectorySource)(nil),         // 117: postroad.directory.v1.DirectorySource
-	(*HomeServerRule)(nil),          // 118: postroad.directory.v1.HomeServerRule
-	(*SignIn)(nil),                  // 119: postroad.directory.v1.SignIn
-	(*OpenIDProvider)(nil),          // 120: postroad.directory.v1.OpenIDProvider
-	(*RoleHolders)(nil),             // 121: postroad.directory.v1.RoleHolders
-	(*ConsoleUser)(nil),             // 122: postroad.directory.v1.ConsoleUser
-	(*durationpb.Duration)(nil),     // 123: google.protobuf.Duration
+	(*WindowsAuthentication)(nil),   // 71: postroad.directory.v1.WindowsAuthentication
+	(*LDAPAuthentication)(nil),      // 72: postroad.directory.v1.LDAPAuthentication
+	(*RelayPolicy)(nil),             // 73: postroad.directory.v1.RelayPolicy
+	(*Device)(nil),                  // 74: postroad.directory.v1.Device
+	(*InboundLimits)(nil),           // 75: postroad.directory.v1.InboundLimits
+	(*RetryClock)(nil),              // 76: postroad.directory.v1.RetryClock
+	(*PriorityTimes)(nil),           // 77: postroad.directory.v1.PriorityTimes
+	(*Outbound)(nil),                // 78: postroad.directory.v1.Outbound
+	(*OutboundTimeouts)(nil),        // 79: postroad.directory.v1.OutboundTimeouts
+	(*SiteLimits)(nil),              // 80: postroad.directory.v1.SiteLimits
+	(*Detection)(nil),               // 81: postroad.directory.v1.Detection
+	(*Damping)(nil),                 // 82: postroad.directory.v1.Damping
+	(*Restrictions)(nil),            // 83: postroad.directory.v1.Restrictions
+	(*BridgeheadWeight)(nil),        // 84: postroad.directory.v1.BridgeheadWeight
+	(*BridgeheadVirtualServer)(nil), // 85: postroad.directory.v1.BridgeheadVirtualServer
+	(*RoutingGroupConnector)(nil),   // 86: postroad.directory.v1.RoutingGroupConnector
+	(*AddressSpace)(nil),            // 87: postroad.directory.v1.AddressSpace
+	(*SMTPConnector)(nil),           // 88: postroad.directory.v1.SMTPConnector
+	(*ClientCertificate)(nil),       // 89: postroad.directory.v1.ClientCertificate
+	(*ConnectorLimits)(nil),         // 90: postroad.directory.v1.ConnectorLimits
+	(*SmartHostWeight)(nil),         // 91: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 92: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 93: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 94: postroad.directory.v1.OutboundCredentials
+	(*OAuth)(nil),                   // 95: postroad.directory.v1.OAuth
+	(*ForeignConnector)(nil),        // 96: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 97: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 98: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 99: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 100: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 101: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 102: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 103: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 104: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 105: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 106: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 107: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 108: postroad.directory.v1.Account
+	(*ScramKeys)(nil),               // 109: postroad.directory.v1.ScramKeys
+	(*DKIMKey)(nil),                 // 110: postroad.directory.v1.DKIMKey
+	(*SRS)(nil),                     // 111: postroad.directory.v1.SRS
+	(*Channel)(nil),                 // 112: postroad.directory.v1.Channel
+	(*Schedule)(nil),                // 113: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 114: postroad.directory.v1.MailRule
+	(*AddressRewrite)(nil),          // 115: postroad.directory.v1.AddressRewrite
+	(*HeaderEdit)(nil),              // 116: postroad.directory.v1.HeaderEdit
+	(*Webhook)(nil),                 // 117: postroad.directory.v1.Webhook
+	(*DirectorySource)(nil),         // 118: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 119: postroad.directory.v1.HomeServerRule
+	(*SignIn)(nil),                  // 120: postroad.directory.v1.SignIn
+	(*OpenIDProvider)(nil),          // 121: postroad.directory.v1.OpenIDProvider
+	(*RoleHolders)(nil),             // 122: postroad.directory.v1.RoleHolders
+	(*ConsoleUser)(nil),             // 123: postroad.directory.v1.ConsoleUser
+	(*durationpb.Duration)(nil),     // 124: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	31,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
@@ -12868,41 +12982,41 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	39,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
 	41,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
 	48,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
-	85,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
-	87,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	95,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	96,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	98,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	105, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	106, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	107, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	112, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	113, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	117, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
-	109, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
-	110, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
-	111, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
-	73,  // 20: postroad.directory.v1.Object.device:type_name -> postroad.directory.v1.Device
-	116, // 21: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
-	119, // 22: postroad.directory.v1.Object.sign_in:type_name -> postroad.directory.v1.SignIn
-	122, // 23: postroad.directory.v1.Object.console_user:type_name -> postroad.directory.v1.ConsoleUser
+	86,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
+	88,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
+	96,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	97,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	99,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	106, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	107, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	108, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	113, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	114, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	118, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	110, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
+	111, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
+	112, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
+	74,  // 20: postroad.directory.v1.Object.device:type_name -> postroad.directory.v1.Device
+	117, // 21: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
+	120, // 22: postroad.directory.v1.Object.sign_in:type_name -> postroad.directory.v1.SignIn
+	123, // 23: postroad.directory.v1.Object.console_user:type_name -> postroad.directory.v1.ConsoleUser
 	38,  // 24: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
 	37,  // 25: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
 	36,  // 26: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	123, // 27: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
+	124, // 27: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
 	35,  // 28: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
 	0,   // 29: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
-	123, // 30: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
+	124, // 30: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
 	34,  // 31: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
-	123, // 32: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
-	123, // 33: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
+	124, // 32: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
+	124, // 33: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
 	1,   // 34: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
-	123, // 35: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
-	123, // 36: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	123, // 37: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	123, // 38: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	123, // 39: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	123, // 40: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	124, // 35: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
+	124, // 36: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	124, // 37: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	124, // 38: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	124, // 39: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	124, // 40: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
 	36,  // 41: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
 	45,  // 42: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
 	2,   // 43: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
@@ -12914,10 +13028,10 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	47,  // 49: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
 	66,  // 50: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
 	70,  // 51: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	72,  // 52: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	74,  // 53: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	75,  // 54: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	77,  // 55: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	73,  // 52: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	75,  // 53: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	76,  // 54: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	78,  // 55: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
 	5,   // 56: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
 	6,   // 57: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
 	52,  // 58: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
@@ -12936,148 +13050,149 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	51,  // 71: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
 	49,  // 72: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
 	3,   // 73: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	123, // 74: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	124, // 74: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
 	4,   // 75: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
 	7,   // 76: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
 	7,   // 77: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	123, // 78: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	123, // 79: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	124, // 78: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	124, // 79: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
 	8,   // 80: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	123, // 81: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	123, // 82: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	124, // 81: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	124, // 82: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
 	59,  // 83: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	123, // 84: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	124, // 84: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
 	9,   // 85: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
 	61,  // 86: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
 	10,  // 87: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
-	123, // 88: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
+	124, // 88: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
 	63,  // 89: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
 	11,  // 90: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	123, // 91: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	123, // 92: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	123, // 93: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	124, // 91: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	124, // 92: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	124, // 93: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
 	12,  // 94: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
 	69,  // 95: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
 	67,  // 96: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
 	68,  // 97: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	71,  // 98: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	13,  // 99: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	123, // 100: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	123, // 101: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	123, // 102: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	123, // 103: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	123, // 104: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	123, // 105: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	123, // 106: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	123, // 107: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	123, // 108: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	123, // 109: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	123, // 110: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	123, // 111: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	123, // 112: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	123, // 113: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	76,  // 114: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	76,  // 115: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	123, // 116: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	123, // 117: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	123, // 118: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	14,  // 119: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	78,  // 120: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	79,  // 121: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	93,  // 122: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	123, // 123: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	123, // 124: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	123, // 125: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	123, // 126: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	123, // 127: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	123, // 128: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	123, // 129: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	123, // 130: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	123, // 131: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	81,  // 132: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	123, // 133: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	123, // 134: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	123, // 135: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	82,  // 136: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	80,  // 137: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 138: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 139: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 140: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 141: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	83,  // 142: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	84,  // 143: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	17,  // 144: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	86,  // 145: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 146: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	92,  // 147: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	82,  // 148: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	80,  // 149: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 150: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 151: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	14,  // 152: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	93,  // 153: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 154: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 155: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 156: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	83,  // 157: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	84,  // 158: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	91,  // 159: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	62,  // 160: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	21,  // 161: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	90,  // 162: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	20,  // 163: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	88,  // 164: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	89,  // 165: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	22,  // 166: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	93,  // 167: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	123, // 168: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	94,  // 169: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	86,  // 170: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 171: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	47,  // 172: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	82,  // 173: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	80,  // 174: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 175: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 176: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 177: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	83,  // 178: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	84,  // 179: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	62,  // 180: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	16,  // 181: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 182: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	97,  // 183: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	101, // 184: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	103, // 185: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	104, // 186: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	99,  // 187: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	100, // 188: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	102, // 189: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	23,  // 190: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	108, // 191: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	24,  // 192: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	25,  // 193: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	27,  // 194: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	26,  // 195: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	114, // 196: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	115, // 197: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	28,  // 198: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	93,  // 199: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	118, // 200: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	123, // 201: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	123, // 202: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	123, // 203: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	120, // 204: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
-	71,  // 205: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	121, // 206: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
-	121, // 207: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
-	121, // 208: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
-	29,  // 209: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
-	108, // 210: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
-	211, // [211:211] is the sub-list for method output_type
-	211, // [211:211] is the sub-list for method input_type
-	211, // [211:211] is the sub-list for extension type_name
-	211, // [211:211] is the sub-list for extension extendee
-	0,   // [0:211] is the sub-list for field type_name
+	72,  // 98: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	71,  // 99: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
+	13,  // 100: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	124, // 101: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	124, // 102: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	124, // 103: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	124, // 104: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	124, // 105: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	124, // 106: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	124, // 107: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	124, // 108: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	124, // 109: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	124, // 110: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	124, // 111: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	124, // 112: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	124, // 113: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	124, // 114: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	77,  // 115: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	77,  // 116: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	124, // 117: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	124, // 118: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	124, // 119: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	14,  // 120: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	79,  // 121: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	80,  // 122: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	94,  // 123: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	124, // 124: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	124, // 125: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	124, // 126: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	124, // 127: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	124, // 128: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	124, // 129: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	124, // 130: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	124, // 131: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	124, // 132: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	82,  // 133: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	124, // 134: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	124, // 135: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	124, // 136: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	83,  // 137: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	81,  // 138: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 139: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 140: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 141: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 142: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	84,  // 143: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	85,  // 144: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	17,  // 145: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	87,  // 146: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 147: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	93,  // 148: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	83,  // 149: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	81,  // 150: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 151: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 152: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	14,  // 153: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	94,  // 154: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 155: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 156: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 157: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	84,  // 158: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	85,  // 159: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	92,  // 160: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	62,  // 161: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	21,  // 162: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	91,  // 163: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	20,  // 164: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	89,  // 165: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	90,  // 166: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	22,  // 167: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	94,  // 168: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	124, // 169: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	95,  // 170: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	87,  // 171: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 172: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	47,  // 173: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	83,  // 174: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	81,  // 175: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 176: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 177: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 178: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	84,  // 179: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	85,  // 180: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	62,  // 181: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	16,  // 182: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 183: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	98,  // 184: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	102, // 185: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	104, // 186: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	105, // 187: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	100, // 188: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	101, // 189: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	103, // 190: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	23,  // 191: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	109, // 192: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	24,  // 193: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	25,  // 194: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	27,  // 195: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	26,  // 196: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	115, // 197: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	116, // 198: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	28,  // 199: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	94,  // 200: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	119, // 201: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	124, // 202: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	124, // 203: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	124, // 204: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	121, // 205: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
+	72,  // 206: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	122, // 207: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
+	122, // 208: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
+	122, // 209: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
+	29,  // 210: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
+	109, // 211: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
+	212, // [212:212] is the sub-list for method output_type
+	212, // [212:212] is the sub-list for method input_type
+	212, // [212:212] is the sub-list for extension type_name
+	212, // [212:212] is the sub-list for extension extendee
+	0,   // [0:212] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -13115,12 +13230,12 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*LocalDelivery_Maildir)(nil),
 		(*LocalDelivery_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[50].OneofWrappers = []any{}
-	file_postroad_directory_v1_directory_proto_msgTypes[65].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[51].OneofWrappers = []any{}
+	file_postroad_directory_v1_directory_proto_msgTypes[66].OneofWrappers = []any{
 		(*ForeignConnector_DropDirectory)(nil),
 		(*ForeignConnector_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[68].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[69].OneofWrappers = []any{
 		(*Recipient_Mailbox)(nil),
 		(*Recipient_Contact)(nil),
 		(*Recipient_Group)(nil),
@@ -13131,7 +13246,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      30,
-			NumMessages:   93,
+			NumMessages:   94,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
