@@ -432,6 +432,8 @@ func References(o *directoryv1.Object) []Key {
 		}
 	case *directoryv1.Object_ForeignConnector:
 		add(KindRoutingGroup, s.ForeignConnector.GetRoutingGroup())
+	case *directoryv1.Object_Device:
+		add(KindVirtualServer, s.Device.GetVirtualServers()...)
 	case *directoryv1.Object_Channel:
 		add(KindServer, s.Channel.GetServers()...)
 	case *directoryv1.Object_SignIn:

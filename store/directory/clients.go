@@ -122,14 +122,18 @@ func SharedBinding(bindings, others []string) string {
 type Chooser struct {
 	bindings [][]netip.AddrPort
 	entries  []clientEntry // the narrowest first
+	devices  []*DeviceSet  // of the virtual servers that have clients
 }
 
 // NewChooser prepares the choice among virtual servers of one server, such as those that
 // [Configuration.VirtualServersOf] lists. Stopped and paused ones belong in the list: their clients
 // are turned away, and do not fall to another virtual server.
 func NewChooser(servers []VirtualServer) *Chooser {
-	c := &Chooser{bindings: make([][]netip.AddrPort, len(servers))}
+	c := &Chooser{bindings: make([][]netip.AddrPort, len(servers)), devices: make([]*DeviceSet, len(servers))}
 	for i, v := range servers {
+		if len(v.Spec.GetClients()) > 0 {
+			c.devices[i] = v.Devices
+		}
 		for _, b := range Bindings(v.Spec) {
 			c.bindings[i] = append(c.bindings[i], ParseBinding(b))
 		}
@@ -141,15 +145,40 @@ func NewChooser(servers []VirtualServer) *Chooser {
 
 // Choose returns the index of the virtual server for a client that connects to local, or -1 if
 // there is none. If the address of local is zero, all bindings of its port count. The entry is the
-// element of clients that decided; it is empty for a virtual server without clients.
+// element of clients that decided; it is empty for a virtual server without clients. A device
+// counts as an entry of the virtual server that it names, and wins against an equally wide entry.
 func (c *Chooser) Choose(local netip.AddrPort, client netip.Addr) (index int, entry string) {
 	client = client.Unmap().WithZone("")
+	best := clientEntry{width: width{1}, owner: -1}
 	for i := range c.entries {
 		if e := &c.entries[i]; (e.text == "" || e.Contains(client)) && c.Listens(e.owner, local) {
-			return e.owner, e.text
+			best = *e
+			break
 		}
 	}
-	return -1, ""
+	for i, devices := range c.devices {
+		if r := devices.listed(client); r != nil && c.Listens(i, local) && r.width().compare(best.width) <= 0 {
+			return i, Key{KindDevice, r.device.Name}.String()
+		}
+	}
+	return best.owner, best.text
+}
+
+// lists says whether the virtual server at an index would take a client if it shared no port.
+func (c *Chooser) lists(index int, client netip.Addr) bool {
+	return c.devices[index].Lists(client) ||
+		slices.ContainsFunc(c.entries, func(e clientEntry) bool { return e.owner == index && (e.text == "" || e.Contains(client)) })
+}
+
+// reaches says whether the virtual server at an index takes a client on any of its bindings.
+func (c *Chooser) reaches(index int, client netip.Addr) bool {
+	return slices.ContainsFunc(c.bindings[index], func(at netip.AddrPort) bool {
+		if !at.Addr().IsValid() { // this stands for the host's addresses that no binding names
+			at = netip.AddrPortFrom(netip.IPv6Unspecified(), at.Port())
+		}
+		chosen, _ := c.Choose(at, client)
+		return chosen == index
+	})
 }
 
 // Listens says whether the virtual server at an index has a binding for local.
@@ -161,13 +190,7 @@ func (c *Chooser) Listens(index int, local netip.AddrPort) bool {
 func ReachedBy(servers []VirtualServer, client netip.Addr) (reached []VirtualServer) {
 	c := NewChooser(servers)
 	for i, v := range servers {
-		if slices.ContainsFunc(c.bindings[i], func(at netip.AddrPort) bool {
-			if !at.Addr().IsValid() { // this stands for the host's addresses that no binding names
-				at = netip.AddrPortFrom(netip.IPv6Unspecified(), at.Port())
-			}
-			chosen, _ := c.Choose(at, client)
-			return chosen == i
-		}) {
+		if c.reaches(i, client) {
 			reached = append(reached, v)
 		}
 	}

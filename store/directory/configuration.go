@@ -21,6 +21,7 @@ type Entry[S any] struct {
 	Revision int64 // etcd revision of the last change
 	Added    int64 // of virtual servers: greater for later ones, 0 for the first
 	Spec     S
+	Devices  *DeviceSet // of virtual servers
 }
 
 // Entries of the kinds.
@@ -66,6 +67,8 @@ type Configuration struct {
 	consoleUsers   set[*directoryv1.ConsoleUser]
 	srs            *directoryv1.SRS
 	channels       set[*directoryv1.Channel]
+	devices        set[*directoryv1.Device]
+	deviceIndex    deviceIndex
 
 	// connectors holds all three kinds, one kind after the other. Two kinds may use the same
 	// name, so this set has no index by name.
@@ -100,7 +103,7 @@ func NewConfiguration(revision int64, objs []*Object) (*Configuration, error) {
 		}
 	}
 	for _, s := range []interface{ index() error }{
-		&c.groups, &c.servers, &c.virtualServers, &c.rgcs, &c.smtpConnectors, &c.foreign,
+		&c.groups, &c.servers, &c.virtualServers, &c.devices, &c.rgcs, &c.smtpConnectors, &c.foreign,
 		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules, &c.sources, &c.dkimKeys, &c.mailRules, &c.channels, &c.webhooks,
 		&c.signIns, &c.consoleUsers,
 	} {
@@ -171,6 +174,8 @@ func (c *Configuration) add(o *Object, guids map[GUID]Key) error {
 		c.consoleUsers.add(guid, o, o.GetConsoleUser())
 	case *directoryv1.Object_Webhook:
 		c.webhooks.add(guid, o, o.GetWebhook())
+	case *directoryv1.Object_Device:
+		c.devices.add(guid, o, o.GetDevice())
 	case *directoryv1.Object_Channel:
 		c.channels.add(guid, o, o.GetChannel())
 	}
@@ -191,6 +196,11 @@ func (c *Configuration) derive() {
 	addConnectors(&c.connectors, c.smtpConnectors.list)
 	addConnectors(&c.connectors, c.foreign.list)
 
+	c.deviceIndex = newDeviceIndex(c.devices.list)
+	grantDevices(c.virtualServers.list, c.deviceIndex, func(name string) *directoryv1.Server {
+		s, _ := c.Server(name)
+		return s.Spec
+	})
 	c.virtualServersOf = make(map[string][]VirtualServer)
 	for _, v := range c.virtualServers.list {
 		c.virtualServersOf[v.Spec.GetServer()] = append(c.virtualServersOf[v.Spec.GetServer()], v)

@@ -40,6 +40,7 @@ const (
 	KindChannel               = "Channel"
 	KindSignIn                = "SignIn"
 	KindConsoleUser           = "ConsoleUser"
+	KindDevice                = "Device"
 	KindWebhook               = "Webhook"
 )
 

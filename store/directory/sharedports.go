@@ -71,7 +71,7 @@ func (c *checker) bindings() {
 					tie.Own, tie.Other, other.Name, tie.Binding)
 			}
 		}
-		byServer[v.GetServer()] = append(byServer[v.GetServer()], VirtualServer{Name: c.at.Name, Spec: v})
+		byServer[v.GetServer()] = append(byServer[v.GetServer()], VirtualServer{Name: c.at.Name, Spec: v, Devices: c.devicesOf(c.at.Name)})
 	}
 	for _, o := range c.byKind[KindServer] {
 		c.nodesDeliver(KeyOf(o).Name, byServer[KeyOf(o).Name])

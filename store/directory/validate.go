@@ -70,6 +70,9 @@ type checker struct {
 	servers map[string]*directoryv1.Server
 	// virtualServers are those of all servers.
 	virtualServers map[string]*directoryv1.VirtualServer
+	// withDevices has them with their presets and devices. It is empty if there is no device.
+	withDevices set[*directoryv1.VirtualServer]
+	deviceIndex deviceIndex
 
 	keys    map[Key]bool
 	domains map[string]bool // DomainKey -> shared
@@ -127,6 +130,7 @@ func (c *checker) configuration() {
 		c.at = KeyOf(o)
 		c.failf("spec", "is missing; write the spec of the kind")
 	}
+	c.indexDevices()
 	each(c, KindOrganization, (*Object).GetOrganization, c.organization)
 	each(c, KindServer, (*Object).GetServer, c.server)
 	each(c, KindVirtualServer, (*Object).GetVirtualServer, c.virtualServer)
@@ -146,6 +150,7 @@ func (c *checker) configuration() {
 	each(c, KindConsoleUser, (*Object).GetConsoleUser, c.consoleUser)
 	each(c, KindWebhook, (*Object).GetWebhook, c.webhook)
 	each(c, KindChannel, (*Object).GetChannel, c.channel)
+	c.devices()
 	c.dkimRecords()
 	c.serverAddresses()
 	c.bindings()

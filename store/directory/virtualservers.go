@@ -64,8 +64,8 @@ func (c *checker) preset(v *directoryv1.VirtualServer) {
 			c.failf("authentication", "preset %s offers passwords, under TLS only; take noBasic and basicInClear out", name)
 		}
 	case directoryv1.Preset_PRESET_RELAY:
-		if len(r.GetNetworks()) == 0 && len(r.GetDomains()) == 0 && len(v.GetClients()) == 0 {
-			c.failf("relay", "preset relay serves the clients of relay.networks and relay.domains, and there are none; write them, or clients")
+		if len(r.GetNetworks()) == 0 && len(r.GetDomains()) == 0 && len(v.GetClients()) == 0 && len(c.devicesOf(c.at.Name).Ranges()) == 0 {
+			c.failf("relay", "preset relay serves the clients of relay.networks and relay.domains, and there are none; write them, or clients, or add a Device")
 		}
 		if r.GetAllExcept() || r.GetForce() {
 			c.failf("relay", "preset relay knows no open relay; take allExcept and force out")

@@ -66,6 +66,8 @@ func ObjectSummary(o *directoryv1.Object) string {
 		return s.SignIn.GetOidc().GetIssuer() + clause("LDAP directory ", s.SignIn.GetLdap().GetSource())
 	case *directoryv1.Object_ConsoleUser:
 		return Word(s.ConsoleUser.GetRole().String(), "CONSOLE_ROLE_")
+	case *directoryv1.Object_Device:
+		return Few(s.Device.GetAddresses()) + clause(", of ", s.Device.GetOwner())
 	case *directoryv1.Object_Webhook:
 		return s.Webhook.GetUrl() + s.Webhook.GetUrlFile() + clause(", for ", s.Webhook.GetFilter())
 	case *directoryv1.Object_Channel:

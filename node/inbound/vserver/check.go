@@ -49,7 +49,7 @@ func (s Strangers) MaySend(ip netip.Addr) bool {
 			return false
 		}
 	}
-	return (!s.rules.listed || inNetworks(s.rules.clients, ip)) && !s.rules.authRequired && s.rules.admission.admit(client{ip: ip}) == nil
+	return s.rules.inClients(ip) && !s.rules.authRequired && s.rules.admission.admit(client{ip: ip}) == nil
 }
 
 // MayRelay says whether the client at an address may send to a domain that is not ours.

@@ -13,6 +13,7 @@ import (
 type clientList struct {
 	networks []netip.Prefix
 	domains  []string // as DomainKey writes them
+	devices  *directory.DeviceSet
 }
 
 func newClientList(networks, domains []string) clientList {
@@ -20,6 +21,13 @@ func newClientList(networks, domains []string) clientList {
 	for _, d := range domains {
 		l.domains = append(l.domains, directory.DomainKey(d))
 	}
+	return l
+}
+
+// relayClients are the clients that may relay at a virtual server without signing in.
+func relayClients(v directory.VirtualServer) clientList {
+	l := newClientList(v.Spec.GetRelay().GetNetworks(), v.Spec.GetRelay().GetDomains())
+	l.devices = v.Devices
 	return l
 }
 
@@ -38,10 +46,14 @@ func inNetworks(list []netip.Prefix, ip netip.Addr) bool {
 	return slices.ContainsFunc(list, func(n netip.Prefix) bool { return n.Contains(ip) })
 }
 
+func (l *clientList) hasAddress(ip netip.Addr) bool {
+	return inNetworks(l.networks, ip) || l.devices.Has(ip)
+}
+
 // has says whether the client is on the list. The name of its address is asked
 // for only where the address does not decide. err tells that DNS could not say.
 func (l *clientList) has(c client) (bool, error) {
-	if inNetworks(l.networks, c.ip) {
+	if l.hasAddress(c.ip) {
 		return true, nil
 	}
 	if len(l.domains) == 0 || c.host == nil {
@@ -64,12 +76,11 @@ type admission struct {
 	also *clientList
 }
 
-func newAdmission(v *directoryv1.VirtualServer) admission {
-	c := v.GetConnectionControl()
+func newAdmission(v directory.VirtualServer) admission {
+	c := v.Spec.GetConnectionControl()
 	a := admission{list: newClientList(c.GetNetworks(), c.GetDomains()), only: c.GetOnly()}
-	if v.GetPreset() == directoryv1.Preset_PRESET_RELAY {
-		l := newClientList(v.GetRelay().GetNetworks(), v.GetRelay().GetDomains())
-		a.also = &l
+	if v.Spec.GetPreset() == directoryv1.Preset_PRESET_RELAY {
+		a.also = new(relayClients(v))
 	}
 	return a
 }

@@ -22,7 +22,8 @@ type relayRules struct {
 	anyTo []string
 }
 
-func newRelayRules(p *directoryv1.RelayPolicy, conf *directory.Configuration) relayRules {
+func newRelayRules(v directory.VirtualServer, conf *directory.Configuration) relayRules {
+	p := v.Spec.GetRelay()
 	r := relayRules{
 		// The directory refuses all_except without force; should one stand there
 		// all the same, an open relay is the worse mistake.
@@ -33,7 +34,7 @@ func newRelayRules(p *directoryv1.RelayPolicy, conf *directory.Configuration) re
 	}
 	// all_except without force has no clients that may relay either.
 	if p.GetAllExcept() == r.allExcept {
-		r.list = newClientList(p.GetNetworks(), p.GetDomains())
+		r.list = relayClients(v)
 	}
 	for _, c := range conf.SMTPConnectors() {
 		if !c.Spec.GetAllowRelay() || c.Spec.GetDisabled() {

@@ -34,7 +34,7 @@ func TestRelayRules(t *testing.T) {
 		{"all except, not forced: those listed neither", &directoryv1.RelayPolicy{Networks: []string{"192.0.2.0/24"}, AllExcept: true}, in, false},
 		{"nonsense", &directoryv1.RelayPolicy{Networks: []string{"everybody"}}, out, false},
 	} {
-		r := newRelayRules(c.policy, &directory.Configuration{})
+		r := newRelayRules(directory.VirtualServer{Spec: &directoryv1.VirtualServer{Relay: c.policy}}, &directory.Configuration{})
 		if got, err := r.allows(c.who, "outside.test"); got != c.want || err != nil {
 			t.Errorf("%s: %v", c.name, got)
 		}
@@ -65,7 +65,7 @@ func TestConnectorsThatLetAnybodyRelay(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := newRelayRules(nil, conf)
+		r := newRelayRules(directory.VirtualServer{}, conf)
 		if got, err := r.allows(client{}, c.domain); got != c.want || err != nil {
 			t.Errorf("%v, %s: %v", c.connector, c.domain, got)
 		}

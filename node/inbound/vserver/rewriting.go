@@ -32,7 +32,7 @@ func Rewritable(conf *directory.Configuration, server string, e *mail.Envelope, 
 			return true
 		}
 		if relay == nil {
-			relay = new(newRelayRules(entry.Spec.GetRelay(), conf))
+			relay = new(newRelayRules(entry, conf))
 			relay.list, relay.allExcept = clientList{}, false // e.Trusted has their answer
 		}
 		allowed, _ := relay.allows(client{account: e.Account}, a.Domain)
@@ -68,16 +68,16 @@ func RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, 
 // Trusts says whether a virtual server lets the client at an address relay. known is false if that
 // depends on the name of the client's host.
 func Trusts(conf *directory.Configuration, v directory.VirtualServer, ip netip.Addr) (trusted, known bool) {
-	r := newRelayRules(v.Spec.GetRelay(), conf)
+	r := newRelayRules(v, conf)
 	trusted, _ = r.trusts(client{ip: ip})
-	return trusted, len(r.list.domains) == 0 || inNetworks(r.list.networks, ip)
+	return trusted, len(r.list.domains) == 0 || r.list.hasAddress(ip)
 }
 
 // MayTrust says whether a virtual server may trust any client of a network: by its address, by the
 // name of its host, or by a password that is checked elsewhere than in the Accounts.
 func MayTrust(conf *directory.Configuration, v directory.VirtualServer, network netip.Prefix) bool {
-	r, auth := newRelayRules(v.Spec.GetRelay(), conf), v.Spec.GetAuthentication()
-	return r.allExcept || len(r.list.domains) > 0 || slices.ContainsFunc(r.list.networks, network.Overlaps) ||
+	r, auth := newRelayRules(v, conf), v.Spec.GetAuthentication()
+	return r.allExcept || len(r.list.domains) > 0 || slices.ContainsFunc(r.list.networks, network.Overlaps) || v.Devices.Overlaps(network) ||
 		auth.GetDovecotSocket() != "" || auth.GetLdap() != nil
 }
 

@@ -85,7 +85,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		listed:         len(v.Spec.GetClients()) > 0,
 		clients:        parseNetworks(directory.ClientNetworks(v.Spec)),
 		old:            v.Spec.GetOldDevices(),
-		admission:      newAdmission(v.Spec),
+		admission:      newAdmission(v),
 		senderAuth:     newSenderAuthentication(v.Spec.GetSenderAuthentication(), conf),
 		implicitTLS:    v.Spec.GetTls().GetImplicit(),
 		tlsRequired:    v.Spec.GetTls().GetRequired(),
@@ -102,7 +102,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		maxRecipients:  cmp.Or(int(v.Spec.GetLimits().GetMaxRecipients()), defaultMaxRecipients),
 
 		senderRecipients: directory.MaxRecipients(conf.Organization().Spec),
-		relay:            newRelayRules(v.Spec.GetRelay(), conf),
+		relay:            newRelayRules(v, conf),
 		filters:          newFilters(v.Spec.GetFiltering(), conf),
 		sender:           newSenderRules(v.Spec.GetSenderPolicy()),
 		recipient:        newRecipientRules(v.Spec),
@@ -112,6 +112,11 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		fieldLimits:      sync.OnceValue(func() mailrule.FieldLimits { return mailrule.FieldLimitsOf(conf) }),
 		names:            newDisplayNames(v.Spec.GetDisplayNames()),
 	}
+}
+
+// inClients says whether the field clients lets a client in.
+func (r *rules) inClients(ip netip.Addr) bool {
+	return !r.listed || inNetworks(r.clients, ip) || r.relay.list.devices.Lists(ip)
 }
 
 // engine is the part of the settings that the protocol engine keeps itself.

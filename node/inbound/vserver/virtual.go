@@ -182,7 +182,7 @@ func (v *virtual) Greet(c *smtpd.Conn) (err error) {
 		err = paused()
 	case bySMTP && r.noIntegrated && v.deps.drained() && !c.Turned(): // where nodes may come in, only MAIL tells who is none
 		err = drained()
-	case !bySMTP && r.listed && !inNetworks(r.clients, c.ClientIP()): // for SMTP, the socket has seen to this
+	case !bySMTP && !r.inClients(c.ClientIP()): // for SMTP, the socket has seen to this
 		err = notListed()
 	case !c.Turned(): // whom this side called may speak
 		err = r.admission.admit(v.clientOf(c))

@@ -18,7 +18,7 @@ func Kinds() []string {
 	return []string{
 		directory.KindOrganization, directory.KindRoutingGroup, directory.KindServer, directory.KindVirtualServer,
 		directory.KindRoutingGroupConnector, directory.KindSMTPConnector, directory.KindForeignConnector,
-		directory.KindMailRule, directory.KindDirectorySource, directory.KindChannel,
+		directory.KindMailRule, directory.KindDirectorySource, directory.KindChannel, directory.KindDevice,
 	}
 }
 

@@ -51,6 +51,13 @@ func (l Layout) RemoveServer(server string) (Edit, error) {
 		e.change(o, func(o *directory.Object) { without(&o.GetChannel().Servers) })
 	}
 	e.Delete = append(l.virtualServersOf(nameOf(s)), s)
+	gone := namesOf(e.Delete[:len(e.Delete)-1])
+	for _, o := range l.Of(directory.KindDevice) {
+		rest := slices.DeleteFunc(slices.Clone(o.GetDevice().GetVirtualServers()), func(name string) bool { return slices.Contains(gone, name) })
+		if len(rest) > 0 {
+			e.change(o, func(o *directory.Object) { o.GetDevice().VirtualServers = rest })
+		}
+	}
 	l.noteEmptied(&e, s)
 	if err := l.unused(e); err != nil {
 		return Edit{}, err

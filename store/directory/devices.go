@@ -1,0 +1,220 @@
+package directory
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"go4.org/netipx"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// Device is a printer or an application that may relay by its address.
+type Device = Entry[*directoryv1.Device]
+
+// Devices lists the devices.
+func (c *Configuration) Devices() []Device { return c.devices.list }
+
+// Device finds a device by its name, in any case.
+func (c *Configuration) Device(name string) (Device, bool) {
+	if d, ok := c.devices.named(name); ok {
+		return d, true
+	}
+	if i := slices.IndexFunc(c.devices.list, func(d Device) bool { return strings.EqualFold(d.Name, name) }); i >= 0 {
+		return c.devices.list[i], true
+	}
+	return Device{}, false
+}
+
+// DeviceAt finds the device that has an address.
+func (c *Configuration) DeviceAt(ip netip.Addr) (Device, bool) {
+	if r := c.deviceIndex.at(ip); r != nil {
+		return *r.device, true
+	}
+	return Device{}, false
+}
+
+// DeviceRanges gives the addresses of a device. It leaves out the entries that cannot be read.
+func DeviceRanges(d *directoryv1.Device) (list []ClientRange) {
+	for _, text := range d.GetAddresses() {
+		if r, err := ParseClientRange(text); err == nil {
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+// deviceIndex has the addresses of all devices, in ascending order. Validation keeps the ranges
+// apart. If two overlap all the same, a search can miss an address, but never finds a wrong one.
+type deviceIndex []deviceRange
+
+type deviceRange struct {
+	ClientRange
+	device *Device
+}
+
+func newDeviceIndex(devices []Device) (x deviceIndex) {
+	for i := range devices {
+		for _, r := range DeviceRanges(devices[i].Spec) {
+			x = append(x, deviceRange{r, &devices[i]})
+		}
+	}
+	slices.SortStableFunc(x, func(a, b deviceRange) int { return a.First.Compare(b.First) })
+	return x
+}
+
+// upTo returns the last range that begins at an address or before it, or nil.
+func (x deviceIndex) upTo(ip netip.Addr) *deviceRange {
+	i, exact := slices.BinarySearchFunc(x, ip, func(r deviceRange, ip netip.Addr) int { return r.First.Compare(ip) })
+	if exact {
+		return &x[i]
+	} else if i > 0 {
+		return &x[i-1]
+	}
+	return nil
+}
+
+func (x deviceIndex) at(ip netip.Addr) *deviceRange {
+	ip = ip.Unmap().WithZone("")
+	if r := x.upTo(ip); r != nil && r.Contains(ip) {
+		return r
+	}
+	return nil
+}
+
+// DeviceSet has the devices that may relay at one virtual server. A nil set is empty.
+type DeviceSet struct {
+	index         deviceIndex
+	virtualServer string
+	byDefault     bool // the devices that name no virtual server belong to it
+}
+
+// grantDevices gives each virtual server its devices. The virtual servers have their presets applied.
+func grantDevices(list []VirtualServer, x deviceIndex, server func(name string) *directoryv1.Server) {
+	for i, v := range list {
+		if len(x) > 0 && WhyNoDevices(v.Spec) == "" {
+			list[i].Devices = &DeviceSet{x, v.Name, TakesDevicesByDefault(v.Spec, server(v.Spec.GetServer()))}
+		}
+	}
+}
+
+// WhyNoDevices says why no device can relay at a virtual server that has its preset applied, or
+// returns "".
+func WhyNoDevices(v *directoryv1.VirtualServer) string {
+	switch {
+	case v.GetAuthentication().GetRequired():
+		return "requires a sign-in"
+	case v.GetRelay().GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED:
+		return "takes its relay clients for content scanners"
+	case v.GetRelay().GetAllExcept():
+		return "has relay.allExcept"
+	}
+	return ""
+}
+
+// TakesDevicesByDefault says whether a virtual server serves the devices that name none. It must
+// be meant for relay clients alone. Having relay.networks is not enough: a port for Internet mail
+// may have them too, and removing the last network must not shut the devices out.
+func TakesDevicesByDefault(v *directoryv1.VirtualServer, on *directoryv1.Server) bool {
+	return (v.GetPreset() == directoryv1.Preset_PRESET_RELAY || v.GetRelay().GetOnly()) &&
+		WhyNoDevices(v) == "" && !on.GetPerimeter() && !on.GetHashedRecipients()
+}
+
+func (s *DeviceSet) grants(d *Device) bool {
+	named := d.Spec.GetVirtualServers()
+	return len(named) == 0 && s.byDefault || slices.Contains(named, s.virtualServer)
+}
+
+// Has says whether the client at an address is one of the devices.
+func (s *DeviceSet) Has(ip netip.Addr) bool {
+	if s == nil {
+		return false
+	}
+	r := s.index.at(ip)
+	return r != nil && s.grants(r.device)
+}
+
+// Lists says whether the client is a device that names the virtual server, and so counts as an
+// entry of its clients.
+func (s *DeviceSet) Lists(ip netip.Addr) bool { return s.listed(ip) != nil }
+
+func (s *DeviceSet) listed(ip netip.Addr) *deviceRange {
+	if s == nil {
+		return nil
+	}
+	if r := s.index.at(ip); r != nil && slices.Contains(r.device.Spec.GetVirtualServers(), s.virtualServer) {
+		return r
+	}
+	return nil
+}
+
+// Ranges lists the addresses of the devices, in ascending order.
+func (s *DeviceSet) Ranges() (list []ClientRange) {
+	if s == nil {
+		return nil
+	}
+	for _, r := range s.index {
+		if s.grants(r.device) {
+			list = append(list, r.ClientRange)
+		}
+	}
+	return list
+}
+
+// Overlaps says whether one of the devices has an address in a network.
+func (s *DeviceSet) Overlaps(network netip.Prefix) bool {
+	return slices.ContainsFunc(s.Ranges(), func(r ClientRange) bool {
+		return netipx.IPRangeFrom(r.First, r.Last).Overlaps(netipx.RangeOfPrefix(network))
+	})
+}
+
+// Entrances tells which virtual servers a client can get into, for many clients in a row.
+type Entrances struct {
+	list []entrance
+}
+
+type entrance struct {
+	VirtualServer
+	chooser *Chooser
+	place   int           // in the chooser
+	control *netipx.IPSet // connectionControl.networks
+}
+
+// NewEntrances prepares the answers for virtual servers of any number of servers.
+func NewEntrances(all []VirtualServer) Entrances {
+	byServer := map[string][]VirtualServer{}
+	for _, v := range all {
+		byServer[v.Spec.GetServer()] = append(byServer[v.Spec.GetServer()], v)
+	}
+	var e Entrances
+	for _, list := range byServer {
+		chooser := NewChooser(list)
+		for i, v := range list {
+			e.list = append(e.list, entrance{v, chooser, i, setOf(v.Spec.GetConnectionControl().GetNetworks()...)})
+		}
+	}
+	slices.SortFunc(e.list, func(a, b entrance) int { return strings.Compare(a.Name, b.Name) })
+	return e
+}
+
+// Serving names the virtual servers at which a device really can relay: they have it among their
+// devices, get its connections, and admit it. The first address of each entry stands for the entry.
+func (e Entrances) Serving(d *directoryv1.Device) (names []string) {
+	ranges := DeviceRanges(d)
+	for i := range e.list {
+		if v := &e.list[i]; slices.ContainsFunc(ranges, func(r ClientRange) bool { return v.Devices.Has(r.First) && v.admits(r.First) }) {
+			names = append(names, v.Name)
+		}
+	}
+	return names
+}
+
+// admits takes a client to be in connectionControl.domains if that would let it in.
+func (v *entrance) admits(ip netip.Addr) bool {
+	cc := v.Spec.GetConnectionControl()
+	if cc.GetOnly() != v.control.Contains(ip) && (!cc.GetOnly() || len(cc.GetDomains()) == 0) {
+		return false
+	}
+	return v.chooser.reaches(v.place, ip) || len(v.Spec.GetApi().GetBindings()) > 0 && v.chooser.lists(v.place, ip)
+}
