@@ -24,7 +24,7 @@ import (
 )
 
 func convertCommand(c *cli) *cobra.Command {
-	return group("convert", "Convert the configuration of Postfix or Exchange", convertPostfixCommand(c), convertExchangeCommand(c))
+	return group("convert", "Convert the configuration of Postfix or Exchange", collectPostfixCommand(c), convertPostfixCommand(c), convertExchangeCommand(c))
 }
 
 // convertHelp ends the help of every converter.

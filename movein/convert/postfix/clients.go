@@ -201,7 +201,7 @@ func (v view) items(name string) (items []item) {
 					it.unknown = true
 					items = append(items, it)
 					v.NotPossible(v.label(name)+", "+text, "The file's entries are missing, because "+err.Error()+".",
-						"Put the file into the folder, and convert again.")
+						v.source.missingFile())
 				}
 				for _, l := range physicalLines(file) {
 					l, _, _ = strings.Cut(l, "#")
@@ -218,6 +218,9 @@ func (v view) items(name string) (items []item) {
 func (v view) ownAddresses() clients {
 	own := clients{}
 	for _, word := range v.list("inet_interfaces") {
+		for _, a := range v.source.host.Addresses[word] {
+			own = own.plus(clientsOf(netip.PrefixFrom(a, a.BitLen())))
+		}
 		if address, ok := parseNetwork(word); ok && address.IsSingleIP() {
 			own = own.plus(clientsOf(address))
 		} else if word == "all" || word == "loopback-only" || word == "localhost" {
@@ -230,6 +233,10 @@ func (v view) ownAddresses() clients {
 // myNetworks are the trusted clients. Without the parameter, they depend on the host's network interfaces.
 func (v view) myNetworks() clients {
 	if v.setting("mynetworks") != nil {
+		return v.addressList("mynetworks")
+	}
+	if v.source.collected {
+		v.converted("mynetworks_style", "relay.networks, with the networks that Postfix found on its host")
 		return v.addressList("mynetworks")
 	}
 	own, style := v.ownAddresses(), v.get("mynetworks_style")
@@ -245,7 +252,7 @@ func (v view) myNetworks() clients {
 	} else {
 		v.notPossible("mynetworks_style",
 			"Postfix trusted the "+style+" of each of its network interfaces, and the files do not say which these are. Only the host itself may relay now.",
-			"Add the line that `postconf mynetworks` prints to your copy of main.cf, and convert again.")
+			v.source.missingFile())
 	}
 	if !own.within(networksOf("127.0.0.0/8")).empty() {
 		own = own.plus(networksOf("127.0.0.0/8"))

@@ -110,6 +110,8 @@ func (l *listener) bind(s *service) (port string) {
 			addresses = append(addresses, netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback())
 		case ok && network.IsSingleIP():
 			addresses = append(addresses, network.Addr())
+		case len(l.source.host.Addresses[host]) > 0:
+			addresses = append(addresses, l.source.host.Addresses[host]...)
 		default:
 			l.NotPossible(setting+", "+host, "This is no IP address, so the virtual server does not listen there.", "Add the address to bindings.")
 		}

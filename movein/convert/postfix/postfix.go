@@ -29,13 +29,17 @@ type converter struct {
 	rules       []rule
 }
 
-// Convert reads Postfix's configuration folder, or a file with the output of postconf. It returns
+// Convert reads an archive of [Collect], Postfix's configuration folder, or a file with the output of postconf. It returns
 // a [*convert.OpenRelayError] if that Postfix relays for strangers.
 func Convert(path string, target convert.Target) (*convert.Result, error) {
 	s, err := readSource(path)
 	if err != nil {
 		return nil, err
 	}
+	return s.convert(target)
+}
+
+func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c := &converter{source: s, tables: map[string]*table{}, unconverted: map[*entry]bool{}}
 	c.main = view{converter: c}
 	c.host = strings.ToLower(c.main.get("myhostname"))
@@ -66,9 +70,9 @@ func Convert(path string, target convert.Target) (*convert.Result, error) {
 func (c *converter) fail(err error) { c.err = cmp.Or(c.err, err) }
 
 func (c *converter) readNames() {
-	if c.main.setting("myhostname") == nil {
+	if c.main.setting("myhostname") == nil && !c.source.collected {
 		c.main.notPossible("myhostname", "Postfix takes its name from the host, so the files do not have it. The name "+c.host+" stands in for it.",
-			"Add the line that `postconf myhostname` prints to your copy of main.cf, and convert again.")
+			c.source.missingFile())
 	} else if c.servers > 0 {
 		c.NotNeeded("myhostname", "The server keeps its own name. Set fqdn of the virtual servers if it should greet as "+c.host+".")
 	} else {
@@ -83,16 +87,12 @@ func (c *converter) readNames() {
 			c.origin = c.host
 			c.main.notPossible("myorigin",
 				fmt.Sprintf("The file with the name cannot be read: %v. Addresses without a domain get @%s.", cmp.Or(err, errEmpty), c.host),
-				"Copy the file into the folder, and convert again.")
+				c.source.missingFile())
 		}
 	}
 	if c.origin = strings.ToLower(c.origin); !isDomain(c.origin) {
 		c.fail(fmt.Errorf("myorigin is %q, which is no domain; correct it", c.origin))
 	}
-}
-
-func (c *converter) open(path string) ([]byte, error) {
-	return c.source.open(path, c.main.get("config_directory"))
 }
 
 // skip reports an entry of a table that is left out.

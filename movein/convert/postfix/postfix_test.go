@@ -240,8 +240,8 @@ func TestTablesOutsideTheFolder(t *testing.T) {
 func TestLongTables(t *testing.T) {
 	const n = 3000
 	var text strings.Builder
-	text.WriteString(usual + "relay_domains = example.test\nrelay_recipient_maps = hash:/users\ntransport_maps = hash:/ways\n" +
-		"smtpd_client_restrictions = check_client_access cidr:/clients, check_sender_access hash:/senders\n")
+	text.WriteString(usual + "relay_domains = example.test\nrelay_recipient_maps = hash:/etc/postfix/users\ntransport_maps = hash:/etc/postfix/ways\n" +
+		"smtpd_client_restrictions = check_client_access cidr:/etc/postfix/clients, check_sender_access hash:/etc/postfix/senders\n")
 	for name, format := range map[string]string{"users": "u%d.%d@example.test OK", "ways": "d%d.%d.example :[192.0.2.1]", "clients": "10.%d.%d.1 REJECT", "senders": "s%d.%d.example REJECT"} {
 		text.WriteString("-- " + name + " --\n")
 		for i := range n {

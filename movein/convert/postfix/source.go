@@ -1,20 +1,10 @@
 package postfix
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
-	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 )
-
-// maxFileSize is the size of the largest file that is read. A table of that size has a million entries.
-const maxFileSize = 64 << 20
 
 // setting is a parameter that main.cf, or an option -o in master.cf, gives a value.
 type setting struct {
@@ -42,48 +32,15 @@ func (s *service) String() string { return "service " + s.name + " in master.cf"
 
 // source is a configuration of Postfix.
 type source struct {
-	folder   string
+	// A collected source knows its host, and reads files by their original paths. Any other has a folder.
+	collected bool
+	host      host
+	read      func(path string) ([]byte, error)
+	folder    string
+
 	main     map[string]*setting
 	settings []*setting // in the order of the files
 	services []*service
-}
-
-// readSource reads a folder with main.cf, or a file with the output of postconf.
-func readSource(name string) (*source, error) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return nil, err
-	}
-	s := &source{folder: name, main: map[string]*setting{}}
-	file := filepath.Join(name, "main.cf")
-	if !info.IsDir() {
-		s.folder, file = filepath.Dir(name), name
-	}
-	if err := s.parseFile(file); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s has no main.cf; name Postfix's configuration folder, such as /etc/postfix, or a file with the output of postconf", name)
-	} else if err != nil {
-		return nil, err
-	}
-	if len(s.main) == 0 {
-		return nil, fmt.Errorf("%s sets no parameter; name Postfix's main.cf, or a file with the output of postconf", file)
-	}
-	if len(s.services) == 0 {
-		if err := s.parseFile(filepath.Join(s.folder, "master.cf")); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
-	}
-	return s, nil
-}
-
-func (s *source) parseFile(name string) error {
-	file, err := readFile(name)
-	if err != nil {
-		return err
-	}
-	if err := s.parse(file); err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	return nil
 }
 
 // parse reads the lines of main.cf and master.cf, and those of postconf -P, in any mixture.
@@ -158,40 +115,4 @@ func (s *source) service(name, kind string) *service {
 		return s.services[i]
 	}
 	return nil
-}
-
-// open reads the file that has the given path on the Postfix host. The folder may be a copy from
-// another host, so a file outside it is read only if the folder has its original path, below any root.
-func (s *source) open(name, configDirectory string) ([]byte, error) {
-	name, configDirectory = path.Clean("/"+name), path.Clean("/"+configDirectory)
-	var places []string
-	if folder, err := filepath.Abs(s.folder); err == nil {
-		if root, ok := strings.CutSuffix(folder, configDirectory); ok {
-			places = append(places, filepath.Join(cmp.Or(root, "/"), name))
-		}
-	}
-	for rest, more := name, true; more; {
-		if _, rest, more = strings.Cut(rest, "/"); more {
-			places = append(places, filepath.Join(s.folder, rest))
-		}
-	}
-	for _, place := range places {
-		if info, err := os.Stat(place); err == nil && !info.IsDir() || errors.Is(err, fs.ErrPermission) {
-			return readFile(place)
-		}
-	}
-	return nil, fmt.Errorf("the folder has no file %s", path.Base(name))
-}
-
-func readFile(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	file, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
-	if len(file) > maxFileSize {
-		return nil, fmt.Errorf("%s is larger than %d MiB, which is the limit for one file", name, maxFileSize>>20)
-	}
-	return file, err
 }

@@ -29,15 +29,35 @@ func (v view) setting(name string) *setting {
 func (v view) raw(name string) string {
 	if s := v.setting(name); s != nil {
 		s.referenced = true
+	}
+	return v.peek(name)
+}
+
+// peek is raw without counting as a use of the parameter.
+func (v view) peek(name string) string {
+	if s := v.setting(name); s != nil {
 		return s.value
 	}
+	return v.usual(name)
+}
+
+// usual is the value that a parameter has if no line sets it.
+func (v view) usual(name string) string {
+	h := &v.source.host
 	switch {
+	case h.Values[name] != "" && v.source.main[name] == nil:
+		return h.Values[name]
+	case name == "config_directory" && v.source.collected:
+		return h.ConfigDirectory
 	case name == "myhostname" && v.setting("mydomain") != nil:
 		return "postfix.$mydomain"
 	case name == "mydomain":
 		if _, domain, ok := strings.Cut(v.get("myhostname"), "."); ok {
 			return domain
 		}
+	}
+	if value, ok := h.Defaults[name]; ok && name != "mynetworks" {
+		return value
 	}
 	return defaults[name]
 }
@@ -48,7 +68,7 @@ func (v view) get(name string) string {
 		s.read = true
 	}
 	lookup := v.raw
-	if name == "myhostname" && v.setting("mydomain") == nil { // each is the other's default
+	if name == "myhostname" && v.setting("mydomain") == nil && !v.source.collected { // each is the other's default
 		lookup = func(name string) string {
 			if name == "mydomain" {
 				return defaults[name]
@@ -95,7 +115,7 @@ func (v view) changed(name string) bool {
 	if v.setting(name) == nil {
 		return false
 	}
-	usual, _ := (&expansion{lookup: v.raw}).expand(defaults[name])
+	usual, _ := (&expansion{lookup: v.raw}).expand(v.usual(name))
 	return !slices.EqualFunc(list(usual), v.list(name), strings.EqualFold)
 }
 
@@ -143,7 +163,7 @@ func (v view) table(name, spec string) *table {
 	if t := v.tables[key]; t != nil {
 		return t
 	}
-	t, err := parseTable(spec, aliases, v.open)
+	t, err := v.readTable(spec, aliases)
 	v.tables[key] = t
 	switch {
 	case err == nil:
@@ -155,7 +175,7 @@ func (v view) table(name, spec string) *table {
 	default:
 		t.incomplete = true
 		v.NotPossible(v.label(name)+", "+t.name, fmt.Sprintf("The table's entries are missing, because %v.", err),
-			"Put its text file into the folder, and convert again. `postmap -s TABLE` prints a table whose text is lost.")
+			v.source.missingFile())
 	}
 	for i := 0; i < len(t.entries); i++ {
 		if e := t.entries[i]; e.err != nil {
@@ -168,6 +188,18 @@ func (v view) table(name, spec string) *table {
 	}
 	t.entries = slices.DeleteFunc(t.entries, func(e *entry) bool { return e.err != nil })
 	return t
+}
+
+// readTable prefers the entries that the archive has for a table to the table's file.
+func (v view) readTable(spec string, aliases bool) (*table, error) {
+	spec = strings.TrimPrefix(spec, "proxy:")
+	text, exported := v.source.host.Tables[spec]
+	if !exported {
+		return parseTable(spec, aliases, v.open)
+	}
+	v.Converted(spec, "read from the entries that Postfix used, which are in "+hostFile+", and not from a text file")
+	_, name, _ := strings.Cut(spec, ":")
+	return parseTable("hash:"+name, aliases, func(string) ([]byte, error) { return []byte(text), nil })
 }
 
 // cutOff removes an entry that cannot be converted. If the order of the table counts, the entries

@@ -1,0 +1,64 @@
+package postfix
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/movein/convert"
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The host has two tables of one name, a table that only another one names, and one whose text is lost.
+func TestArchive(t *testing.T) {
+	other := folderOf(t, "-- access --\n10.7.200 REJECT\n-- inner --\n10.7.201 REJECT\n-- lost --\n10.7.202 REJECT\n")
+	etc := folderOf(t, usual+"mynetworks = 10.7.200.0/22\nsmtpd_client_restrictions = check_client_access hash:"+other+"/access, "+
+		"check_client_access hash:"+other+"/lost, check_client_access hash:$config_directory/access\n"+
+		"-- master.cf --\n"+standardServices+"-- access --\n10.7 check_client_access texthash:"+other+"/inner\n")
+	must(t, os.Chtimes(filepath.Join(etc, "main.cf"), time.Time{}, time.Now().Add(-time.Hour)))
+	must(t, exec.Command("/usr/sbin/postmap", "-c", etc, other+"/lost").Run())
+	must(t, os.Remove(other+"/lost"))
+	a, err := Collect(t.Context(), etc)
+	must(t, err)
+	file, err := a.Bytes()
+	must(t, err)
+	must(t, os.RemoveAll(other))
+	must(t, os.RemoveAll(etc))
+	archive, unpacked := filepath.Join(t.TempDir(), "old.tar.gz"), t.TempDir()
+	must(t, os.WriteFile(archive, file, 0o600))
+	must(t, exec.Command("tar", "-C", unpacked, "-xf", archive).Run())
+	for _, source := range []string{archive, unpacked} {
+		r := converted(t, source)
+		if got := r.Objects()[2].GetVirtualServer().GetRelay().GetNetworks(); !slices.Equal(got, []string{"10.7.203.0/24"}) || missing(r) != nil {
+			t.Errorf("%s: %q may relay, and %q is missing", source, got, missing(r))
+		}
+	}
+	if !slices.ContainsFunc(a.host.Users, func(u user) bool { return u.Name == "root" }) || a.host.Version == "" {
+		t.Errorf("the host has the version %q and the users %v", a.host.Version, a.host.Users)
+	}
+	must(t, os.WriteFile(archive, file[:len(file)-4], 0o600))
+	if _, err := Convert(archive, convert.Target{}); err == nil || !strings.Contains(err.Error(), "no whole archive") {
+		t.Errorf("an archive without its end gives %v", err)
+	}
+}
+
+func FuzzArchive(f *testing.F) {
+	file, err := (&Archive{files: map[string][]byte{"/etc/postfix/main.cf": []byte(usual)}}).Bytes()
+	must(f, err)
+	f.Add(file)
+	f.Fuzz(func(t *testing.T, file []byte) {
+		if a, err := parseArchive(file); err == nil && slices.ContainsFunc(a.Paths(), func(p string) bool { return p != filepath.Clean("/"+p) }) {
+			t.Errorf("the paths are %q", a.Paths())
+		}
+	})
+}
