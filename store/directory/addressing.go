@@ -58,6 +58,11 @@ func domainsOf(p *directoryv1.RecipientPolicy) []*directoryv1.PolicyDomain {
 	return list
 }
 
+// DomainsOf lists the keys of the domains that some policies make the organisation's own, in order.
+func DomainsOf(policies []*Object) []string {
+	return slices.Sorted(maps.Keys(newChecker(policies).domains))
+}
+
 // NewAddressing reads the policies of a configuration.
 func NewAddressing(config []*Object) *Addressing {
 	c := newChecker(config)

@@ -20,6 +20,7 @@ func (c *checker) recipients(list []*Object, find func(name string) (*directoryv
 			c.failf("addresses", "are missing; write at least one, the first is the primary one, or have a RecipientPolicy make one")
 		}
 		c.recipient(o.GetRecipient(), find)
+		c.aliasWithoutAddress(o)
 	}
 	c.loops(list, find)
 }

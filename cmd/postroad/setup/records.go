@@ -74,7 +74,7 @@ func (a Answers) printRecords(out io.Writer, addresses []netip.Addr, keys []*dir
 		fmt.Fprintf(w, "%s.\tIN TXT\t%q\n", a.Domain, doctor.FirstSPF)
 	}
 	if !has.dmarc {
-		fmt.Fprintf(w, "_dmarc.%s.\tIN TXT\t\"v=DMARC1; p=none; rua=mailto:postmaster@%[1]s\"\n", a.Domain)
+		fmt.Fprintf(w, "_dmarc.%s.\tIN TXT\t%q\n", a.Domain, doctor.FirstDMARC(a.Domain))
 	}
 	if has.otherMX {
 		fmt.Fprintf(w, "; Another host receives the mail of %s today. Change the MX record last.\n", a.Domain)

@@ -138,6 +138,7 @@ type shownObject struct {
 	File      *directoryv1.File
 	ComesFrom string
 	Editable  bool
+	Tasks     []formLink
 }
 
 // yamlLine is a line of YAML, divided so that the names of fields can have a colour of their own.
@@ -158,6 +159,7 @@ func objectPage(r *request) (*content, error) {
 		Kept: answer.GetFromCatalog(), Secret: holdsSecret(directory.KindOf(o)), File: answer.GetFile(),
 		ComesFrom: view.ComesFrom(directory.KindOf(o), answer.GetFile()), Editable: view.MayEdit(directory.KindOf(o), answer.GetFile()),
 	}
+	shown.Tasks = objectTasks(o, answer.GetFile())
 	fieldName := regexp.MustCompile(`^[ -]*\w+:\s`)
 	for line := range strings.Lines(text) {
 		field := strings.TrimRight(fieldName.FindString(line), ": \n")

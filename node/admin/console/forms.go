@@ -27,6 +27,8 @@ type task struct {
 	fill func(*form) error
 	// atOnce is true for a task whose address says everything, so that it begins with the review.
 	atOnce bool
+	// ForAll is true for an entry of the page Tasks that only shows something, and so has no form.
+	ForAll bool
 }
 
 func (t task) pages() (pages []page) {
@@ -44,6 +46,10 @@ type form struct {
 	Fields      []*field
 	// Outcome says in plain sentences what the change does.
 	Outcome []string
+	// Links lead to the pages that help with a problem or a decision.
+	Links []formLink
+	// Nothing says why the form has no fields.
+	Nothing string
 	// Lists stand below the fields, and show how things are now.
 	Lists []formList
 	// Reviewed is true if the page shows the review in place of the fields.
@@ -58,6 +64,10 @@ type form struct {
 	// then does the part of a task that is no change of the configuration, and returns the page that follows.
 	then func(revision int64) *content
 }
+
+type formLink struct{ Text, Address string }
+
+func (f *form) link(text, address string) { f.Links = append(f.Links, formLink{text, address}) }
 
 type formList struct {
 	Title string
@@ -74,7 +84,6 @@ func (t task) load(r *request) (*content, error) {
 		f.keepUnasked()
 	}
 	c := &content{title: f.title, template: "forms_form", data: f}
-	f.Reason = r.PostForm.Get("reason")
 	if f.ready() {
 		done := f.run(r, f.typed(), f.apply)
 		switch {
@@ -85,7 +94,7 @@ func (t task) load(r *request) (*content, error) {
 		default:
 			c.redirect = done
 		}
-		f.Reviewed, f.Reason = len(f.Diffs.Objects) > 0, cmp.Or(f.Reason, f.reason)
+		f.Reviewed, f.Reason = len(f.Diffs.Objects) > 0, cmp.Or(f.Reason, fmt.Sprintf("%.100s", f.reason))
 		f.Unchanged = !f.Reviewed && f.err == nil
 		f.blameFields()
 	}
@@ -104,7 +113,7 @@ func withApplied(target string, revision int64) string {
 }
 
 // ready reports whether the person has sent the form, and nothing is wrong with it so far.
-func (f *form) ready() bool { return f.sent && f.err == nil && !f.Faulty() }
+func (f *form) ready() bool { return f.sent && f.err == nil && f.Nothing == "" && !f.Faulty() }
 
 // Faulty reports whether a field has a problem.
 func (f *form) Faulty() bool {

@@ -1,6 +1,12 @@
 package console
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
 
 // taskGroup is one card of the page Tasks.
 type taskGroup struct {
@@ -9,19 +15,69 @@ type taskGroup struct {
 }
 
 func taskGroups() []taskGroup {
-	return []taskGroup{}
+	return []taskGroup{
+		{"People and groups", []task{
+			{Path: "/tasks/person", Title: "Add a person", About: "Give somebody an address, a mailbox and a password.", fill: addPerson},
+			{Path: "/tasks/alias", Title: "Add an alias", About: "Give a person or a group a further address, such as info@.", fill: addAlias},
+			{Path: "/tasks/group", Title: "Change a distribution group", About: "Add or remove members, or create a group.", fill: changeGroup},
+		}},
+		{"Passwords and locks", []task{
+			{Path: "/tasks/password", Title: "Set a password", About: "Replace a forgotten or stolen password for sending mail.", fill: setPassword},
+			{Path: "/tasks/lock", Title: "Lock an account", About: "Stop an account from sending, and delete its waiting mail if you wish.", fill: lockAccount},
+			{Path: "/tasks/unlock", Title: "Unlock an account", About: "Let a locked account sign in again.", fill: unlockAccount},
+		}},
+		{"Unwanted senders", []task{
+			{Path: "/tasks/sender", Title: "Hold or block a sender", About: "Keep back or refuse the mail of an address or a domain.", fill: stopSender},
+			{Path: "/tasks/end-rule", Title: "End a hold or a block", About: "Let the mail of a sender pass again.", fill: endRule},
+		}},
+		{"Domains and routes", []task{
+			{Path: "/tasks/domain", Title: "Add a domain", About: "Receive mail for a further domain.", fill: addDomain},
+			{Path: "/tasks/dns", Title: "See the DNS records of a domain", About: "Look up the MX, SPF, DMARC and DKIM records to publish.", ForAll: true},
+			{Path: "/tasks/cost", Title: "Change a cost", About: "Make mail prefer or avoid a connector.", fill: changeCost},
+		}},
+	}
 }
 
 func tasksSection() section {
 	pages := []page{{pattern: "GET /tasks", load: func(*request) (*content, error) {
 		return &content{title: "Tasks", template: "forms", data: taskGroups()}, nil
-	}}}
+	}}, {pattern: "GET /tasks/dns", load: dnsPage}}
+	pages = append(pages, task{Path: "/tasks/settings", Title: "Settings", About: "An empty field has its default.", fill: changeSettings}.pages()...)
 	for _, g := range taskGroups() {
 		for _, t := range g.Tasks {
-			if strings.HasPrefix(t.Path, "/tasks/") { // the other tasks belong to their own sections
+			if !t.ForAll && strings.HasPrefix(t.Path, "/tasks/") { // the other tasks belong to their own sections
 				pages = append(pages, t.pages()...)
 			}
 		}
 	}
 	return section{Name: "Tasks", Path: "/tasks", Icon: "M4 20l1-4L16 5l3 3L8 19zM14 7l3 3", pages: pages}
+}
+
+// objectTasks returns the links to the forms that fit an object.
+func objectTasks(o *directoryv1.Object, file *directoryv1.File) (links []formLink) {
+	key := directory.KeyOf(o)
+	add := func(fits bool, text, path, field, value string) {
+		if fits {
+			links = append(links, formLink{text, link(path, field, value)})
+		}
+	}
+	free, r, account := !file.GetMounted(), o.GetRecipient(), o.GetAccount()
+	add(free && r != nil, "Add an alias", "/tasks/alias", "recipient", key.Name)
+	add(free && r.GetGroup() != nil, "Change the members", "/tasks/group", "group", key.Name)
+	add(free && account != nil || r.GetMailbox() != nil, "Set a password", "/tasks/password", "account", key.Name)
+	add(account != nil && !account.GetDisabled() || r.GetMailbox() != nil, "Lock the account", "/tasks/lock", "account", key.Name)
+	add(account.GetDisabled(), "Unlock the account", "/tasks/unlock", "account", key.Name)
+	add(free && stopsMail(o.GetMailRule()), "End this rule", "/tasks/end-rule", "rule", key.Name)
+	add(free && o.GetRoutingGroupConnector() != nil, "Change the cost", "/tasks/cost", "connector", key.String())
+	if spaces := addressSpaces(o); len(spaces) > 0 {
+		add(free, "Change a cost", "/tasks/cost", "connector", costValue(key, spaces[0]))
+	}
+	if domains := directory.DomainsOf([]*directoryv1.Object{o}); o.GetRecipientPolicy() != nil {
+		add(true, "Add a domain", "/tasks/domain", "", "")
+		add(len(domains) > 0, "See the DNS records", "/tasks/dns", "domain", cmp.Or(domains...))
+	}
+	if free && !holdsSecret(key.Kind) {
+		links = append(links, formLink{"Change settings", link("/tasks/settings", "kind", key.Kind, "name", key.Name)})
+	}
+	return links
 }

@@ -266,6 +266,9 @@ func (d Domain) judgeSPF(faces Faces) []Finding {
 // softly, because other hosts may send for the domain that nobody has thought of.
 const FirstSPF = "v=spf1 mx ~all"
 
+// FirstDMARC is the record with which a domain gets reports, and asks receivers to refuse nothing.
+func FirstDMARC(domain string) string { return "v=DMARC1; p=none; rua=mailto:postmaster@" + domain }
+
 // sendsFromMX says whether each sender is an MX host, or is the host that doctor proposes as the first one.
 func (d Domain) sendsFromMX(faces Faces) bool {
 	return !slices.ContainsFunc(d.SPF, func(r SPFResult) bool {
@@ -335,7 +338,7 @@ func (d Domain) judgeDKIM(faces Faces) (found []Finding) {
 }
 
 func (d Domain) judgeDMARC() []Finding {
-	f := Finding{Code: DMARC, Result: Warn, Object: d.Name, Paste: txtRecord("_dmarc."+d.Name, "v=DMARC1; p=none; rua=mailto:postmaster@"+d.Name)}
+	f := Finding{Code: DMARC, Result: Warn, Object: d.Name, Paste: txtRecord("_dmarc."+d.Name, FirstDMARC(d.Name))}
 	switch d.DMARC {
 	case "none":
 		f.Text, f.Cure = "The domain has no DMARC record. Large providers demand one of bulk senders.",

@@ -1,0 +1,226 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/verify"
+	"github.com/postroad/postroad/node/admin/view"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+func newAccount(name, password string) *directoryv1.Object {
+	return &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name}, Spec: &directoryv1.Object_Account{Account: &directoryv1.Account{Password: password}}}
+}
+
+func (f *form) askAccount() string {
+	return f.ask(field{Name: "account", Label: "Account", Path: "name", Required: true, Example: "carla", Help: "The sign-in name, or the person's mail address."})
+}
+
+// account finds an Account by its own name, or by the name or an address of its person. For a
+// person who has none, it returns only the person.
+func (f *form) account(typed string) (account, person *directoryv1.Object, err error) {
+	if account, _, err = f.find(directory.Key{Kind: directory.KindAccount, Name: typed}); account != nil || err != nil {
+		return account, nil, err
+	}
+	if person, err = f.recipient("account", typed); person == nil {
+		return nil, nil, err
+	}
+	name := person.GetMetadata().GetName()
+	var names []string
+	addresses := person.GetRecipient().GetAddresses()
+	for _, word := range append([]string{name}, addresses[:min(len(addresses), 10)]...) {
+		if word != name && strings.Contains(word, name) {
+			continue // the search for the name has covered this address
+		}
+		found, err := f.search(directory.KindAccount, word, largestObjectPage)
+		if err != nil {
+			return nil, nil, err
+		}
+		for _, o := range found {
+			own := cmp.Or(o.GetAccount().GetRecipient(), o.GetMetadata().GetName())
+			if (strings.EqualFold(own, name) || directory.HasAddress(person.GetRecipient(), own)) && !slices.Contains(names, o.GetMetadata().GetName()) {
+				names = append(names, o.GetMetadata().GetName())
+			}
+		}
+	}
+	if len(names) > 1 {
+		f.fail("account", "%s has several accounts: %s. Type the name of one.", name, someOf(names))
+		return nil, nil, nil
+	}
+	if len(names) == 1 {
+		account, _, err = f.find(directory.Key{Kind: directory.KindAccount, Name: names[0]})
+	}
+	return account, person, err
+}
+
+func setPassword(f *form) error {
+	typed := f.askAccount()
+	password := f.askPassword(field{Label: "New password", Required: true, Help: passwordHelp})
+	if !f.ready() {
+		return nil
+	}
+	o, person, err := f.account(typed)
+	if err != nil || !f.ready() {
+		return err
+	}
+	if o == nil {
+		name := person.GetMetadata().GetName()
+		ldap, _, err := f.find(directory.Key{Kind: directory.KindDirectorySource, Name: person.GetMetadata().GetSource().GetName()})
+		if ldap != nil {
+			f.fail("account", "%s comes from the LDAP directory %s, and has no password in Postroad. Set the password there.", name, ldap.GetMetadata().GetName())
+		} else if person.GetRecipient().GetGroup() != nil {
+			f.fail("account", "%s is a distribution group, which does not sign in. Give the name of a person.", name)
+		}
+		f.create(newAccount(name, password))
+		f.say("%s has no account yet and gets one, to sign in as %[1]s and send mail. A password in Dovecot stays as it is.", name)
+		f.reason = "Set the password of " + name
+		return err
+	}
+	if o, err = f.open("account", directory.KeyOf(o)); o == nil {
+		return err
+	}
+	name := o.GetMetadata().GetName()
+	o.GetAccount().Password = password
+	f.change(o)
+	f.say("%s signs in with the new password. Connections that have signed in with the old one are closed.", name)
+	if o.GetAccount().GetDisabled() {
+		f.say("The account stays locked until you unlock it.")
+	}
+	f.reason = "Set the password of " + name
+	return nil
+}
+
+// setLock plans a lock or its end, which even an account from a mounted file allows.
+func (f *form) setLock(typed string, locked bool) (name string, err error) {
+	o, person, err := f.account(typed)
+	if err != nil || !f.ready() {
+		return "", err
+	}
+	if o == nil {
+		name = person.GetMetadata().GetName()
+		where := "If Dovecot or an LDAP directory checks the password"
+		if source := person.GetMetadata().GetSource().GetName(); source != "" {
+			where = "The person is imported from " + source + ". If that directory checks the password"
+		}
+		f.fail("account", "%s has no account in Postroad. %s, lock or unlock the user there.", name, where)
+		f.link("See or delete the waiting mail of "+name,
+			link("/queues/messages", "filter", equals(filter.Sender, directory.PrimaryKey(person.GetRecipient()))))
+		return "", nil
+	}
+	name = o.GetMetadata().GetName()
+	if locked && o.GetAccount().GetDisabled() {
+		f.fail("account", "%s is locked already.", name)
+		f.link("See or delete the waiting mail of "+name, link("/queues/messages", "filter", equals(filter.Account, name)))
+	}
+	o.GetAccount().Disabled = locked
+	f.change(o)
+	return name, nil
+}
+
+func equals(field filter.Field, text string) string {
+	return filter.Compare{Field: field, Op: filter.Equal, Text: text}.String()
+}
+
+func unlockAccount(f *form) error {
+	typed := f.askAccount()
+	if !f.ready() {
+		return nil
+	}
+	name, err := f.setLock(typed, false)
+	f.say("%s can sign in again with the same password. If that password was stolen, set a new one first.", name)
+	f.reason = "Unlock " + name
+	return err
+}
+
+func lockAccount(f *form) error {
+	typed := f.askAccount()
+	purge := f.ask(field{Name: "delete", Label: "Also delete the waiting mail that this account has sent", Check: true,
+		Help: "Choose this if the password was stolen. Nobody gets a bounce, and the person's mailbox is not touched."}) != ""
+	if !f.ready() {
+		return nil
+	}
+	name, err := f.setLock(typed, true)
+	if err != nil || !f.ready() {
+		return err
+	}
+	f.say("%s can no longer sign in to send mail, and open connections are closed. Mail for the person still arrives.", name)
+	f.reason = "Lock " + name
+	waiting, remarks := deleteMailOf(f.r, name, "dry run", true)
+	if purge {
+		f.say("The waiting mail of the account is deleted, which an undo cannot take back. At present that is %s.", syntax.Count(waiting, "message"))
+		f.then = func(revision int64) *content { return purgeLocked(f.r, name, f.Reason, revision) }
+	} else if waiting > 0 {
+		f.say("The waiting mail of the account is still delivered. At present that is %s.", syntax.Count(waiting, "message"))
+	}
+	f.edit.Notes = append(f.edit.Notes, remarks...)
+	return nil
+}
+
+// deleteMailOf deletes or counts the waiting mail of an account on all nodes. The remarks say what was missed.
+func deleteMailOf(r *request, account, reason string, dryRun bool) (messages int64, remarks []string) {
+	m, err := queuev1.NewQueueServiceClient(r.conn).Act(r.Context(), &queuev1.ActRequest{Action: queuev1.Action_ACTION_DELETE,
+		OnMessages: true, AllNodes: true, Filter: equals(filter.Account, account), Reason: reason, DryRun: dryRun})
+	if err != nil {
+		return 0, []string{"The waiting mail could not be reached: " + status.Convert(err).Message()}
+	}
+	for _, n := range m.GetResults() {
+		messages += int64(n.GetMessages())
+	}
+	remarks = append(silence(m.GetMissing()), view.Exceptions(m)...)
+	if err := verify.Unfinished(m); err != nil {
+		remarks = append(remarks, err.Error())
+	}
+	return messages, remarks
+}
+
+// lockResult is the data of the page that follows a lock.
+type lockResult struct {
+	Revision      int64
+	Summary, Mail string
+	Remarks       []string
+}
+
+// purgeLocked waits until the nodes know of the lock, because until then they accept more mail from
+// the account. It goes on if the browser leaves, since the lock is made already.
+func purgeLocked(r *request, account, reason string, revision int64) *content {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), queueActionWithin)
+	defer cancel()
+	r = r.within(ctx)
+	informed := awaitRevision(r, revision)
+	deleted, remarks := deleteMailOf(r, account, reason, false)
+	if !informed {
+		remarks = append(remarks, "Some nodes have not confirmed the lock yet, and may have accepted more mail. Look at the waiting mail again.")
+	}
+	return &content{title: "Account locked", template: "forms_locked", data: lockResult{Revision: revision, Remarks: remarks,
+		Summary: fmt.Sprintf("%s is locked, and %s deleted.", account, syntax.CountOf(deleted, "waiting message was", "waiting messages were")),
+		Mail:    link("/queues/messages", "filter", equals(filter.Account, account))}}
+}
+
+// awaitRevision reports whether all nodes that answer use a revision within ten seconds.
+func awaitRevision(r *request, revision int64) bool {
+	ctx, cancel := context.WithTimeout(r.Context(), pageTimeout)
+	defer cancel()
+	for {
+		m, err := nodev1.NewNodeServiceClient(r.conn).Nodes(ctx, &nodev1.NodesRequest{})
+		if err != nil || !slices.ContainsFunc(m.GetNodes(), func(n *nodev1.StatusResponse) bool { return n.GetDirectoryRevision() < revision }) {
+			return err == nil
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}

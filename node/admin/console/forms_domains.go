@@ -1,0 +1,136 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/mail"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// domains lists the keys of the organisation's domains.
+func (r *request) domains() ([]string, error) {
+	policies, err := r.objects(directory.KindRecipientPolicy)
+	return directory.DomainsOf(policies), err
+}
+
+func addDomain(f *form) error {
+	domain := f.ask(field{Name: "domain", Label: "Domain", Path: "domains", Required: true, Example: "example.org"})
+	shared := f.ask(field{Name: "shared", Label: "Another mail system also has mailboxes in this domain", Check: true,
+		Help: "Mail for unknown addresses is then relayed instead of refused."}) != ""
+	if !f.ready() {
+		return nil
+	}
+	domain = strings.ToLower(strings.Trim(domain, "@."))
+	domains, err := f.r.domains()
+	switch {
+	case mail.CheckDomain(domain) != nil:
+		f.fail("domain", "“%s” is not a domain. Write it like example.org.", domain)
+	case slices.Contains(domains, directory.DomainKey(domain)):
+		f.fail("domain", "%s is one of your domains already.", domain)
+		f.link("See its DNS records", link("/tasks/dns", "domain", domain))
+	}
+	if err != nil || !f.ready() {
+		return err
+	}
+	key := directory.Key{Kind: directory.KindRecipientPolicy, Name: "default"}
+	o, file, err := f.find(key)
+	if o == nil || file != nil {
+		// A policy of its own leaves the file of the usual policy true.
+		o = &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: domain},
+			Spec: &directoryv1.Object_RecipientPolicy{RecipientPolicy: &directoryv1.RecipientPolicy{}}}
+		f.create(o)
+	} else {
+		f.change(o)
+	}
+	policy := o.GetRecipientPolicy()
+	policy.Domains = append(policy.Domains, &directoryv1.PolicyDomain{Domain: domain, Shared: shared})
+	f.say("Postroad accepts mail for the addresses in %s that you give to people and groups.", domain)
+	if !shared {
+		f.say("It refuses mail for all other addresses in the domain, also from your own users.")
+	}
+	if file != nil {
+		f.say("The domain gets a RecipientPolicy of its own, because the policy “default” comes from the file %s.", file.GetName())
+	}
+	f.say("The next page shows the DNS records to publish.")
+	f.reason, f.done = "Add the domain "+domain, link("/tasks/dns", "domain", domain)
+	return err
+}
+
+// domainRecords is the data of the page with the DNS records of a domain.
+type domainRecords struct {
+	Domain       string
+	Domains      []string
+	Table        table
+	NoMX, NoDKIM bool
+}
+
+func dnsPage(r *request) (*content, error) {
+	domains, err := r.domains()
+	if err != nil {
+		return nil, err
+	}
+	if len(domains) == 0 {
+		return nil, status.Error(codes.NotFound, "The organisation has no domain yet. An administrator can add one on the page Tasks.")
+	}
+	d := domainRecords{Domain: directory.DomainKey(cmp.Or(r.Form.Get("domain"), domains[0])), Domains: domains}
+	if !slices.Contains(domains, d.Domain) {
+		return nil, status.Errorf(codes.NotFound, "%s is not one of your domains, which are %s.", d.Domain, someOf(domains))
+	}
+	hosts, err := mailHosts(r)
+	if err != nil {
+		return nil, err
+	}
+	t := view.NewTable("NAME", "TYPE", "VALUE", "PURPOSE")
+	for _, host := range hosts {
+		t.Add(d.Domain, "MX", "10 "+host+".", "Brings the domain's mail to this host.")
+	}
+	if d.NoMX = len(hosts) == 0; !d.NoMX {
+		t.Add(d.Domain, "TXT", doctor.FirstSPF, "SPF: the MX hosts may send for the domain.")
+		t.Add("_dmarc."+d.Domain, "TXT", doctor.FirstDMARC(d.Domain), "DMARC: receivers send you reports.")
+	}
+	c := &content{title: "DNS records of " + d.Domain, template: "forms_dns", data: &d}
+	keys, err := directoryv1.NewKeyServiceClient(r.conn).ListKeys(r.Context(), &directoryv1.ListKeysRequest{Names: []string{d.Domain}})
+	if err != nil && status.Code(err) != codes.NotFound {
+		c.missing = []string{"The DKIM keys are not known: " + status.Convert(err).Message()}
+	}
+	for _, k := range keys.GetKeys() {
+		t.Add(k.GetRecordName(), "TXT", k.GetRecordValue(), "DKIM: the public key for your signatures.")
+	}
+	d.Table, d.NoDKIM = plainTable(t), len(keys.GetKeys()) == 0 && c.missing == nil
+	return c, nil
+}
+
+// mailHosts names the hosts that take mail from any client on port 25: those of the perimeter, if it has any.
+func mailHosts(r *request) ([]string, error) {
+	servers, err := r.objects(directory.KindServer)
+	if err != nil {
+		return nil, err
+	}
+	listeners, err := r.objects(directory.KindVirtualServer)
+	var all, perimeter []string
+	for _, o := range listeners {
+		v := o.GetVirtualServer()
+		i := slices.IndexFunc(servers, func(s *directoryv1.Object) bool { return s.GetMetadata().GetName() == v.GetServer() })
+		port25 := len(v.GetBindings()) == 0 || slices.ContainsFunc(v.GetBindings(), func(b string) bool { return directory.ParseBinding(b).Port() == 25 })
+		if i < 0 || !port25 || v.GetPreset() != directoryv1.Preset_PRESET_UNSPECIFIED || len(v.GetClients()) > 0 {
+			continue
+		}
+		host := cmp.Or(v.GetFqdn(), servers[i].GetServer().GetFqdn())
+		if all = append(all, host); servers[i].GetServer().GetPerimeter() {
+			perimeter = append(perimeter, host)
+		}
+	}
+	if len(perimeter) > 0 {
+		all = perimeter
+	}
+	slices.Sort(all)
+	return slices.Compact(all), err
+}

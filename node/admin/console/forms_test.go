@@ -1,0 +1,219 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"html"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/node/cluster/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
+)
+
+const formsOffice = `
+{kind: RecipientPolicy, name: default, spec: {domains: [{domain: example.test}]}}
+---
+{kind: Server, name: mail, spec: {routingGroup: a, fqdn: mail.example.test}}
+---
+{kind: VirtualServer, name: mx, spec: {server: mail}}
+---
+{kind: RoutingGroupConnector, name: a-b, spec: {sourceGroup: a, targetGroup: b, cost: 10, localBridgeheads: [mail]}}
+---
+{kind: Recipient, name: ann, spec: {addresses: [a.berg@example.test], mailbox: {homeServer: mail}}}
+---
+{kind: Account, name: ann}
+---
+{kind: DirectorySource, name: corp}
+---
+{kind: Recipient, name: lee, source: {name: corp}, spec: {addresses: [lee@example.test], mailbox: {homeServer: mail}}}
+---
+{kind: Recipient, name: staff, source: {name: corp}, spec: {addresses: [staff@example.test], group: {members: [lee]}}}
+`
+
+// formsRig is a configuration whose objects are merged by the rules of the real one.
+type formsRig struct {
+	*rig
+	stored     map[directory.Key]*directoryv1.Object
+	file       *directoryv1.File
+	beforeSave func() // runs between the last dry run and the change
+	down       bool
+}
+
+func newFormsRig(t *testing.T) *formsRig {
+	objs, err := document.DecodeYAML(strings.NewReader(formsOffice), "office")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := newFake()
+	c := &formsRig{rig: newRig(t, f), stored: map[directory.Key]*directoryv1.Object{}, beforeSave: func() {}}
+	for _, o := range objs {
+		o.Metadata.Revision, o.Metadata.Guid = 1, "00000000-0000-4000-8000-000000000001"
+		c.stored[directory.KeyOf(o)] = o
+	}
+	respond(f, directoryv1.DirectoryService_List_FullMethodName, func(req *directoryv1.ListRequest) (*directoryv1.ListResponse, error) {
+		part := &directoryv1.GetResponse{File: c.file, FromCatalog: c.down}
+		for key, o := range c.stored {
+			if key.Kind == req.GetGet().GetKind() && key.Name == cmp.Or(req.GetGet().GetName(), key.Name) && strings.Contains(o.String(), req.GetPage().GetSearch()) {
+				part.Objects = append(part.Objects, o)
+			}
+		}
+		return &directoryv1.ListResponse{Part: part}, nil
+	})
+	respond(f, directoryv1.DirectoryService_ApplyAll_FullMethodName, func(req *directoryv1.ApplyAllRequest) (*directoryv1.ApplyAllResponse, error) {
+		if !req.GetPart().GetDryRun() {
+			c.beforeSave()
+		}
+		resp := &directoryv1.ApplyResponse{Revision: 20}
+		for _, o := range req.GetPart().GetObjects() {
+			ch, err := directory.Merge(o, c.stored[directory.KeyOf(o)])
+			if err != nil {
+				return nil, status.Error(codes.InvalidArgument, err.Error())
+			}
+			if !req.GetPart().GetDryRun() {
+				c.stored[ch.Key()] = ch.At(20).After
+			}
+			shown := &directoryv1.Change{Action: ch.Action, Before: proto.CloneOf(ch.Before), After: proto.CloneOf(ch.After)}
+			directory.HideSecrets(shown.After)
+			resp.Changes = append(resp.Changes, shown)
+		}
+		return &directoryv1.ApplyAllResponse{Part: resp}, nil
+	})
+	return c
+}
+
+// send posts what a browser would, after the person has typed pairs of field and value.
+func (c *formsRig) send(target string, p reply, pairs ...string) reply {
+	form := url.Values{}
+	controls := regexp.MustCompile(`<(?:input|button)[^>]* name="([^"]*)" value="([^"]*)"[^>]*>|<textarea name="([^"]*)"[^>]*>\n([^<]*)`)
+	for _, m := range controls.FindAllStringSubmatch(p.body, -1) {
+		if m[1] != "back" && (!strings.Contains(m[0], "checkbox") || strings.Contains(m[0], " checked")) {
+			form.Set(m[1]+m[3], html.UnescapeString(m[2]+m[4]))
+		}
+	}
+	for pair := range slices.Chunk(pairs, 2) {
+		form.Set(pair[0], pair[1])
+	}
+	return c.post(trust.RoleAdmin, target, form)
+}
+
+func TestFormsNeedAnAdministrator(t *testing.T) {
+	c := newFormsRig(t)
+	c.get(trust.RoleOperator, "/tasks").has("needs the role admin", "Add a person", "/tasks/dns").lacks("/tasks/person")
+	c.get(trust.RoleViewer, "/tasks/dns").is(http.StatusOK).has("10 mail.example.test.", "v=spf1", "_dmarc.example.test")
+	for _, g := range taskGroups() {
+		for _, task := range g.Tasks {
+			if !task.ForAll {
+				c.post(trust.RoleOperator, task.Path, nil).is(http.StatusForbidden)
+			}
+		}
+	}
+}
+
+func TestFormsPutProblemsAtTheField(t *testing.T) {
+	for _, tc := range []struct {
+		task, field, problem string
+		typed                []string
+	}{
+		{"person", "address", "not a mail address", []string{"address", hostile, "server", "mail"}},
+		{"person", "name", "Recipient/ann exists already", []string{"address", "ann@example.test", "server", "mail"}},
+		{"person", "server", "not among the choices", []string{"address", "bo@example.test", "server", "gone"}},
+		{"alias", "alias", "not one of your domains", []string{"recipient", "a.berg@example.test", "alias", "ann@example.org"}},
+		{"alias", "recipient", "if it fits: ann", []string{"recipient", "berg", "alias", "info"}},
+		{"group", "remove", "imported from corp", []string{"group", "staff", "remove", "lee"}},
+		{"group", "group", "not a distribution group", []string{"group", "ann", "add", "lee"}},
+		{"password", "account", "LDAP directory corp", []string{"account", "lee", "password", "long enough, really"}},
+		{"lock", "account", "imported from corp", []string{"account", "lee"}},
+		{"sender", "sender", "neither an address nor a domain", []string{"sender", "x or size > 0", "action", "hold"}},
+		{"domain", "domain", "already", []string{"domain", "EXAMPLE.test"}},
+		{"cost", "cost", "from 1 to 100", []string{"connector", "RoutingGroupConnector/a-b", "cost", "0"}},
+	} {
+		p := newFormsRig(t).send("/tasks/"+tc.task, reply{}, tc.typed...).is(http.StatusBadRequest).lacks("<img src=x", `name="seen"`)
+		if !regexp.MustCompile(`id="about-` + tc.field + `"><p class="field-problem[^<]*` + tc.problem).MatchString(p.body) {
+			t.Errorf("%v: the field lacks its problem:\n%s", tc, p.body)
+		}
+	}
+}
+
+func TestFormsCarryAPasswordUnseen(t *testing.T) {
+	const target, password = "/tasks/password", " plum tree 4711 "
+	c := newFormsRig(t)
+	p := c.send(target, reply{}, "account", "nobody", "password", password).is(http.StatusBadRequest).lacks("plum")
+	c.down = true
+	p = c.send(target, p, "account", "a.berg@example.test").has("etcd does not answer").lacks("plum")
+	c.down = false
+	p = c.send(target, p).is(http.StatusOK).has("Account/ann").lacks("plum")
+	newFormsRig(t).send(target, p).is(http.StatusBadRequest).has("Type it again")
+	c.send(target, p).is(http.StatusSeeOther)
+	if !directory.VerifyPassword(c.stored[directory.Key{Kind: "Account", Name: "ann"}].GetAccount().GetKeys(), password) {
+		t.Error("the account has another password")
+	}
+}
+
+func TestANewPersonReplacesNobody(t *testing.T) {
+	c, key := newFormsRig(t), directory.Key{Kind: "Recipient", Name: "bo"}
+	p := c.send("/tasks/person", reply{}, "address", "bo@example.test", "server", "mail").is(http.StatusOK)
+	theirs := configRecipient("bo", "Another Bo", 9)
+	c.beforeSave = func() { c.stored[key] = theirs }
+	if c.send("/tasks/person", p).has("Recipient/bo exists already"); c.stored[key] != theirs {
+		t.Error("the other person was replaced")
+	}
+}
+
+func TestSettingsKeepTheChangesOfOthers(t *testing.T) {
+	const target = "/tasks/settings?kind=RoutingGroupConnector&name=a-b"
+	c, key := newFormsRig(t), directory.Key{Kind: "RoutingGroupConnector", Name: "a-b"}
+	others := func(cost int32) {
+		c.stored[key].GetRoutingGroupConnector().Cost, c.stored[key].Metadata.Revision = cost, int64(cost)
+	}
+	opened := c.get(trust.RoleAdmin, target).is(http.StatusOK)
+	c.send(target, opened).has("Nothing would change")
+	others(11)
+	c.send(target, c.send(target, opened, "set.cost", "12").has("Somebody else has changed this to “11”")).is(http.StatusOK).has("cost: 12")
+	p := c.send(target, opened, "set.disabled", "true").is(http.StatusOK)
+	others(13)
+	c.send(target, c.send(target, p).is(http.StatusConflict)).is(http.StatusSeeOther)
+	if got := c.stored[key].GetRoutingGroupConnector(); got.GetCost() != 13 || !got.GetDisabled() {
+		t.Errorf("stored %v", got)
+	}
+}
+
+func TestEveryKindHasItsSettings(t *testing.T) {
+	c := newFormsRig(t)
+	for _, kind := range slices.DeleteFunc(directory.Kinds(), holdsSecret) {
+		o := &directoryv1.Object{Metadata: &directoryv1.Metadata{Kind: kind, Name: "x"}}
+		o.ProtoReflect().Mutable(directory.SpecField(kind))
+		c.stored[directory.KeyOf(o)] = o
+		target := link("/tasks/settings", "kind", kind, "name", "x")
+		c.send(target, c.get(trust.RoleAdmin, target).is(http.StatusOK)).is(http.StatusOK).has("Nothing would change")
+	}
+}
+
+func TestFormsAndMountedFiles(t *testing.T) {
+	c := newFormsRig(t)
+	c.file = &directoryv1.File{Name: "people.yaml", Mounted: true}
+	c.send("/tasks/alias", reply{}, "recipient", "ann", "alias", "info").is(http.StatusBadRequest).has("mounted file people.yaml")
+	c.send("/tasks/password", reply{}, "account", "ann", "password", "plum tree 4711").is(http.StatusBadRequest).has("mounted file people.yaml")
+	c.send("/tasks/lock", reply{}, "account", "ann").is(http.StatusOK).has("disabled: true", "could not be reached")
+	c.send("/tasks/domain", reply{}, "domain", "example.org").is(http.StatusOK).has("RecipientPolicy/example.org")
+}
+
+func TestALargeGroupMakesASmallPage(t *testing.T) {
+	c := newFormsRig(t)
+	g := c.stored[directory.Key{Kind: "Recipient", Name: "staff"}].GetRecipient().GetGroup()
+	for i := range 5000 {
+		g.Members = append(g.Members, fmt.Sprint("user", i))
+	}
+	p := c.get(trust.RoleAdmin, "/tasks/group?group=staff").has("5001 members").lacks("user4999")
+	c.send("/tasks/group?group=staff", p, "add", "ann").is(http.StatusOK).has("- ann</ins>").lacks("user2500")
+}
