@@ -19,6 +19,7 @@ type run struct {
 	env    *mail.Envelope
 	conf   *directory.Configuration
 	author *author
+	tag    string // that the recipient being resolved passes on to its targets
 
 	mailboxes  map[mail.GUID]bool // got a copy
 	foreign    map[string]bool    // addresses that got a copy, by key
@@ -93,6 +94,8 @@ func (r *run) address(a mail.Address) (reached bool, err error) {
 		return true, r.relay(o, a)
 	}
 	if found {
+		defer func(outer string) { r.tag = outer }(r.tag)
+		r.tag = r.conf.KeptTag(o.GetRecipient(), a)
 		return r.object(o, a)
 	}
 	if r.isPostmaster(a) {
@@ -115,7 +118,7 @@ func (r *run) address(a mail.Address) (reached bool, err error) {
 		r.fail(r.index, a, mail.Fail(mail.StatusUnknownUser, fmt.Sprintf("%s does not exist in this organisation.", a)))
 		return true, nil
 	}
-	if server, ok := r.conf.ServerByDomain(a.Domain); ok {
+	if server, ok := r.conf.ServerByDomain(a.Domain); ok && !r.conf.PassesOn(a.Domain) {
 		r.tell("%s is at the name of server %s, which is no mail domain", a, server.Name)
 		r.fail(r.index, a,
 			mail.Fail(mail.StatusServerName, fmt.Sprintf("%s is the name of server %s of this organisation, and no mail domain.", a.Domain, server.Name)))
@@ -248,6 +251,12 @@ func (r *run) redirect(name, to string, from mail.Address) (bool, error) {
 	if err != nil {
 		r.fail(r.index, from, mail.Fail(mail.StatusBadSyntax, fmt.Sprintf("Mail for %s is redirected to %q, which is no address.", name, to)))
 		return true, nil
+	}
+	if tagged := (mail.Address{Local: a.Local + r.tag, Domain: a.Domain}); r.tag != "" {
+		// A target whose domain has another separator, or none, would be unknown with the tag.
+		if ours, shared := r.conf.Domain(a.Domain); !ours || shared || r.conf.HasTag(tagged) {
+			a = tagged
+		}
 	}
 	return r.address(a)
 }

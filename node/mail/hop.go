@@ -83,6 +83,8 @@ type HopOptions struct {
 	AmazonSES      bool               // the smart host is Amazon SES, whatever its name
 	Port           int                // HopMX and smart hosts without a port; 0: 25
 	MaxConnections int
+	// CertificateNames replace the host's own name under TLSVerified, in the words of the connector.
+	CertificateNames []string
 	// Glitch is how many failed connections are retried, GlitchWait apart,
 	// before the link counts as failed.
 	Glitch     int
@@ -168,6 +170,9 @@ func (h Hop) channel() string {
 			b = append(append(b, ';'), text...)
 		}
 		b = append(b, '|')
+	}
+	for _, name := range o.CertificateNames {
+		b = append(append(b, name...), ',')
 	}
 	return string(o.appendSignIn(b))
 }

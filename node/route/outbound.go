@@ -91,7 +91,7 @@ func (by *sender) smtpOptions(s *directoryv1.SMTPConnector) mail.HopOptions {
 	} else if s.GetCredentials().GetOauth() != nil {
 		o.TLS = mail.TLSVerified // The virtual server's policy was not chosen with a token in mind.
 	}
-	o.UseHELO, o.ImplicitTLS = s.GetUseHelo(), s.GetImplicitTls()
+	o.UseHELO, o.ImplicitTLS, o.CertificateNames = s.GetUseHelo(), s.GetImplicitTls(), s.GetCertificateNames()
 	signIn(&o, s.GetCredentials())
 	o.Certificate = directory.ClientCertificate(s)
 	if o.Certificate != nil && len(s.GetSmartHosts()) > 0 && s.GetTls() == directoryv1.TLSPolicy_TLS_POLICY_UNSPECIFIED {

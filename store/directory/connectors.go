@@ -88,6 +88,7 @@ func (c *checker) smtpConnector(s *directoryv1.SMTPConnector) {
 		c.credentials("credentials", cr, s.GetTls())
 	}
 	c.tokenHosts(s)
+	c.certificateNames(s)
 	c.clientCertificate(s, senders)
 	c.triggers(s)
 	c.dequeue(s)

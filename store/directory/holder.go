@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/node/mail"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
 // Holder is the recipient who has an address, or else has it without its tag; nil if nobody
@@ -64,4 +65,15 @@ func ReplyAddress(o *Object) (mail.Address, bool) {
 		}
 	}
 	return mail.Address{}, false
+}
+
+// HasTag says whether an address has the separator of its domain.
+func (c *Configuration) HasTag(a mail.Address) bool { return c.tagAt(a) > 0 }
+
+// KeptTag is the tag, with its separator, that a recipient passes on to its targets when it is found under a.
+func (c *Configuration) KeptTag(r *directoryv1.Recipient, a mail.Address) string {
+	if !r.GetKeepTag() || !c.HasTag(a) || HasAddress(r, a.String()) {
+		return ""
+	}
+	return a.Local[c.tagAt(a):]
 }

@@ -71,6 +71,7 @@ func (c *checker) rewriteRule(r *directoryv1.MailRule, f *filter.Filter) {
 		own := &directoryv1.MailRule{
 			Stage: r.GetStage(), Addresses: r.GetAddresses(), Fields: r.GetFields(),
 			KeepInReplyTo: r.GetKeepInReplyTo(), ReportsTo: r.GetReportsTo(), Headers: r.GetHeaders(),
+			TagSeparators: r.GetTagSeparators(), DropTags: r.GetDropTags(),
 		}
 		if proto.Size(own) > 0 {
 			c.failf("action",

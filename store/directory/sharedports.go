@@ -106,6 +106,9 @@ func (c *checker) oldDevices(v *directoryv1.VirtualServer) {
 	if d := old.GetSenderDomain(); d != "" {
 		c.hostname("oldDevices.senderDomain", d)
 	}
+	if d := old.GetRecipientDomain(); d != "" {
+		c.hostname("oldDevices.recipientDomain", d)
+	}
 	cc := v.GetConnectionControl()
 	open := len(v.GetClients()) == 0 && !cc.GetOnly() && v.GetPreset() != directoryv1.Preset_PRESET_RELAY
 	switch {

@@ -142,3 +142,12 @@ func (c *checker) clientCertificate(s *directoryv1.SMTPConnector, bridgeheads []
 		}
 	}
 }
+
+func (c *checker) certificateNames(s *directoryv1.SMTPConnector) {
+	if len(s.GetCertificateNames()) > 0 && s.GetTls() != directoryv1.TLSPolicy_TLS_POLICY_VERIFIED {
+		c.failf("certificateNames", "counts only if certificates are checked; set tls to verified, or leave it out")
+	}
+	for i, name := range s.GetCertificateNames() {
+		c.hostname(item("certificateNames", i), strings.TrimPrefix(name, "."))
+	}
+}

@@ -275,7 +275,11 @@ func proofs(h mail.Hop) (lines []string) {
 	}
 	switch o.TLS {
 	case mail.TLSVerified:
-		lines = append(lines, "TLS is required, and the host's certificate must be valid for its name")
+		name := "its name"
+		if o.CertificateNames != nil {
+			name = "one of the connector's certificateNames: " + strings.Join(o.CertificateNames, ", ")
+		}
+		lines = append(lines, "TLS is required, and the host's certificate must be valid for "+name)
 	case mail.TLSRequired:
 		lines = append(lines, "TLS is required")
 	}

@@ -33,7 +33,12 @@ func (c *Conn) mayHaveParams(ps *params) reply {
 }
 
 func (c *Conn) parseRecipient(s string) (p path, rest string, err error) {
-	return parsePath(s, c.cfg.StrictPaths, c.cfg.LocalDomain)
+	p, rest, err = parsePath(s, c.cfg.StrictPaths, c.cfg.LocalDomain)
+	if domain := c.cfg.Old.RecipientDomain; err != nil && domain != "" {
+		p, rest, err = parsePath(s, c.cfg.StrictPaths, domain)
+		p.allowed = NoRecipientDomain
+	}
+	return p, rest, err
 }
 
 // readPath parses a path, which an old device may write as an address of a header field.

@@ -13,6 +13,8 @@ type OldDevices struct {
 	Certificate func(*tls.ClientHelloInfo) *tls.Certificate
 	// SenderDomain completes a sender address that has no domain.
 	SenderDomain string
+	// RecipientDomain completes a recipient address that has no domain, except for postmaster.
+	RecipientDomain string
 	// BareLineFeeds lets LF end a line, except for nodes. See [looseDots] for the end of the content.
 	BareLineFeeds bool
 	// LooseCommands gives the allowances [NoEHLO] and [WrappedPath].
@@ -29,6 +31,7 @@ const (
 	BareLineFeeds
 	NoEHLO      // commands and parameters without the greeting that they need
 	WrappedPath // a display name or a second pair of brackets around an address
+	NoRecipientDomain
 )
 
 // Allowances are those that the connection and its present transaction have used.

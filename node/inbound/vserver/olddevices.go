@@ -26,7 +26,10 @@ import (
 
 // oldDialogue is oldDevices without TLS. Loose commands harm nobody, so they need no setting of their own.
 func oldDialogue(spec *directoryv1.OldDevices) smtpd.OldDevices {
-	return smtpd.OldDevices{SenderDomain: mail.DomainKey(spec.GetSenderDomain()), BareLineFeeds: spec.GetBareLineFeeds(), LooseCommands: spec != nil}
+	return smtpd.OldDevices{
+		SenderDomain: mail.DomainKey(spec.GetSenderDomain()), RecipientDomain: mail.DomainKey(spec.GetRecipientDomain()),
+		BareLineFeeds: spec.GetBareLineFeeds(), LooseCommands: spec != nil,
+	}
 }
 
 // oldDevices gives the engine's part of oldDevices.
@@ -89,16 +92,24 @@ func selfSigned(folder, name string, now time.Time) (*tls.Certificate, error) {
 	return &c, err
 }
 
-// withSenderDomain completes the addresses without a domain in the header fields that name the sender.
-func (s *session) withSenderDomain(content io.Reader, domain string) io.Reader {
+// withDomains completes the addresses without a domain in the header. A stranger's To and Cc stay, because
+// they would then seem to name somebody of ours.
+func (s *session) withDomains(content io.Reader, old *directoryv1.OldDevices) io.Reader {
 	return rewriteHeader(content, func(field, value string) (string, bool) {
-		if f := strings.ToLower(field); f != "from" && f != "sender" && f != "reply-to" {
+		domain, used := "", smtpd.NoSenderDomain
+		switch f := strings.ToLower(field); {
+		case f == "from" || f == "sender" || f == "reply-to":
+			domain = old.GetSenderDomain()
+		case (f == "to" || f == "cc") && s.complete:
+			domain, used = old.GetRecipientDomain(), smtpd.NoRecipientDomain
+		}
+		if domain == "" {
 			return "", false
 		}
 		value = strings.TrimSpace(value)
-		whole := header.Qualify(value, domain)
+		whole := header.Qualify(value, mail.DomainKey(domain))
 		if whole != value {
-			s.allowed |= smtpd.NoSenderDomain
+			s.allowed |= used
 		}
 		return whole, whole != value
 	})
@@ -114,6 +125,7 @@ func allowances() []allowance {
 	return []allowance{
 		{smtpd.OldTLS, "tls", "tls: true"},
 		{smtpd.NoSenderDomain, "senderDomain", "senderDomain: DOMAIN"},
+		{smtpd.NoRecipientDomain, "recipientDomain", "recipientDomain: DOMAIN"},
 		{smtpd.BareLineFeeds, "bareLineFeeds", "bareLineFeeds: true"},
 		{smtpd.NoEHLO, "no EHLO", ""},
 		{smtpd.WrappedPath, "brackets", ""},

@@ -326,8 +326,8 @@ func (s *session) Data(content io.Reader) error {
 	if s.client.node {
 		sub.HopLimit = directory.MaxHopCount
 	}
-	if s.allowed = 0; r.old.GetSenderDomain() != "" && !s.client.node {
-		content = s.withSenderDomain(content, mail.DomainKey(r.old.GetSenderDomain()))
+	if s.allowed = 0; (r.old.GetSenderDomain() != "" || r.old.GetRecipientDomain() != "") && !s.client.node {
+		content = s.withDomains(content, r.old)
 		sub.MaxSize = 0 // the engine counts what the client sends
 	}
 	if r.strict && s.client.account != "" && !s.client.node {

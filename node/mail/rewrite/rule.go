@@ -76,6 +76,11 @@ func Compile(name string, spec *directoryv1.MailRule, match *filter.Filter, unti
 	var bad faults
 	r.setStage(spec.GetStage(), &bad)
 	r.setFields(spec, &bad)
+	if r.table.separators, r.table.dropTags = spec.GetTagSeparators(), spec.GetDropTags(); strings.Trim(r.table.separators, "+-=_#") != "" {
+		bad.add("tagSeparators", "is %q, must consist of the characters + - = _ and #", r.table.separators)
+	} else if r.table.dropTags && r.table.separators == "" {
+		bad.add("dropTags", `counts only with tagSeparators; write one, such as "+", or leave it out`)
+	}
 	for i, e := range spec.GetAddresses() {
 		r.table.add(e, fmt.Sprintf("addresses[%d]", i), &bad)
 	}

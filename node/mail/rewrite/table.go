@@ -18,8 +18,10 @@ type table struct {
 	entries []entry
 	// first has the index of the first entry for "local@domain", for "@domain", for ".domain" with its
 	// subdomains, and for "", which is every address.
-	first    map[string]int
-	patterns []int // the indexes of the entries with a pattern
+	first      map[string]int
+	patterns   []int  // the indexes of the entries with a pattern
+	separators string // begin a tag
+	dropTags   bool
 }
 
 // entry makes a new address of to, or of captures if these are set.
@@ -27,6 +29,7 @@ type entry struct {
 	pattern  *regexp.Regexp
 	to       mail.Address // without a local part, the old one stays
 	captures template
+	tags     bool // it is for one address, so it also matches that address with a tag
 }
 
 func (t *table) add(spec *directoryv1.AddressRewrite, path string, bad *faults) {
@@ -37,6 +40,7 @@ func (t *table) add(spec *directoryv1.AddressRewrite, path string, bad *faults) 
 	case count(address, domain, pattern) > 1:
 		bad.add(path, "has more than one of address, domain and pattern; write an entry for each")
 	case address != "":
+		e.tags = !strings.HasPrefix(strings.TrimPrefix(address, "*"), "@")
 		if key, err = addressKey(address); err != nil {
 			bad.add(path+".address", "%v; write one address, or @example.com for all addresses of a domain", err)
 		}
@@ -142,8 +146,17 @@ func cause(err error) error {
 	return cmp.Or(errors.Unwrap(err), err)
 }
 
-// find returns the first entry that matches an address, or nil.
-func (t *table) find(a mail.Address) *entry {
+// untagged splits an address at the first separator.
+func (t *table) untagged(a mail.Address) (_ mail.Address, tag string) {
+	if i := strings.IndexAny(a.Local, t.separators); i > 0 {
+		a.Local, tag = a.Local[:i], a.Local[i:]
+	}
+	return a, tag
+}
+
+// find returns the first entry that matches an address, or nil, and the tag that the entry does not name.
+func (t *table) find(a mail.Address) (_ *entry, tag string) {
+	bare, tag := t.untagged(a)
 	best := len(t.entries)
 	try := func(key string) {
 		if i, ok := t.first[key]; ok {
@@ -152,7 +165,9 @@ func (t *table) find(a mail.Address) *entry {
 	}
 	try("")
 	if domain := mail.DomainKey(a.Domain); domain != "" {
-		try(a.Key())
+		if try(a.Key()); tag != "" {
+			try(bare.Key())
+		}
 		try("@" + domain)
 		for more := true; more; _, domain, more = strings.Cut(domain, ".") {
 			try("." + domain)
@@ -168,9 +183,14 @@ func (t *table) find(a mail.Address) *entry {
 		}
 	}
 	if best == len(t.entries) {
-		return nil
+		return nil, ""
 	}
-	return &t.entries[best]
+	if tag != "" {
+		if i, named := t.first[a.Key()]; named && i == best || !t.entries[best].tags {
+			tag = ""
+		}
+	}
+	return &t.entries[best], tag
 }
 
 // forAll is the one address that replaces every other, or zero.
@@ -187,7 +207,7 @@ func (t *table) lookup(a mail.Address) (to mail.Address, derived bool, err error
 	if a.IsZero() { // only an entry for all addresses gives one to a message that has none
 		return t.forAll(), false, nil
 	}
-	switch e := t.find(a); {
+	switch e, tag := t.find(a); {
 	case e == nil:
 		return a, false, nil
 	case e.captures != nil:
@@ -200,8 +220,16 @@ func (t *table) lookup(a mail.Address) (to mail.Address, derived bool, err error
 			return a, false, fmt.Errorf("the result %q is no valid address", text)
 		}
 		return to, true, nil
+	case e.to.Local == "" && t.dropTags:
+		return mail.Address{Local: strings.TrimSuffix(a.Local, tag), Domain: e.to.Domain}, true, nil
 	case e.to.Local == "":
 		return mail.Address{Local: a.Local, Domain: e.to.Domain}, true, nil
+	case tag != "" && !t.dropTags:
+		to, err = mail.ParseAddress(mail.Address{Local: e.to.Local + tag, Domain: e.to.Domain}.String())
+		if err != nil { // the tag has made it too long
+			to = e.to
+		}
+		return to, false, nil
 	default:
 		return e.to, false, nil
 	}

@@ -172,9 +172,10 @@ func (a *Agent) inOrder(hop mail.Hop) []string {
 
 // byMX reports whether to look up MX records for a smart host, which is done for a name without brackets
 // or a port. It is not done if the certificate is to be verified, because a forged MX record would choose
-// the name to verify.
+// the name to verify, unless the connector says which names count.
 func byMX(dns Resolver, hop mail.Hop, host string) (name string, ok bool) {
-	if hop.Kind != mail.HopSmartHost || dns == nil || hop.Options.RequireTLS || hop.Options.TLS == mail.TLSVerified {
+	if hop.Kind != mail.HopSmartHost || dns == nil || hop.Options.RequireTLS ||
+		hop.Options.TLS == mail.TLSVerified && hop.Options.CertificateNames == nil {
 		return "", false
 	}
 	return host, !strings.ContainsAny(host, "[]:/") && !isIP(host)

@@ -245,6 +245,9 @@ var errWithdrawn = errors.New("the host is no longer a node of this organization
 // verifyHost checks a server's certificate as crypto/tls would with these settings.
 func verifyHost(conf *tls.Config, s tls.ConnectionState) error {
 	if conf.InsecureSkipVerify {
+		if conf.VerifyConnection != nil { // see [verifyNames]
+			return conf.VerifyConnection(s)
+		}
 		return nil
 	}
 	opts := x509.VerifyOptions{Roots: conf.RootCAs, DNSName: conf.ServerName, Intermediates: x509.NewCertPool()}
@@ -319,7 +322,7 @@ func (a *Agent) handshake(ctx context.Context, p *peer, conf *tls.Config, plain 
 	if p.node {
 		under.Watch(a.opts.Connections, conn.ConnectionState().PeerCertificates)
 	}
-	p.tls, p.verified = true, p.node || p.verified || !conf.InsecureSkipVerify
+	p.tls, p.verified = true, p.node || p.verified || !conf.InsecureSkipVerify || p.hop.Options.TLS == mail.TLSVerified
 	p.wrap()
 	return nil
 }
@@ -360,6 +363,9 @@ func (a *Agent) tlsFor(p *peer) (*tls.Config, bool, error) {
 	case mail.TLSNone:
 		return nil, false, nil
 	case mail.TLSVerified:
+		if names := wantedNames(p); names != nil {
+			verifyNames(conf, names)
+		}
 		return conf, true, nil
 	}
 	// Without DANE or a policy there is no name worth verifying; encryption alone

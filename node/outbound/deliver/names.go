@@ -1,0 +1,54 @@
+package deliver
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"strings"
+)
+
+// wantedNames spells out the connector's certificateNames for an endpoint. A leading dot stands for any name below.
+func wantedNames(p *peer) (names []string) {
+	nextHop := p.hop.Domain
+	if p.at.listed != "" {
+		nextHop = parseHost(p.at.listed, portSMTP).host
+	}
+	for _, name := range p.hop.Options.CertificateNames {
+		switch name {
+		case "hostname":
+			name = p.at.host
+		case "nexthop":
+			name = nextHop
+		case "dot-nexthop":
+			name = "." + nextHop
+		}
+		names = append(names, strings.ToLower(strings.TrimSuffix(name, ".")))
+	}
+	return names
+}
+
+// verifyNames makes conf accept a trusted certificate for any of the names, in place of one for the host.
+func verifyNames(conf *tls.Config, names []string) {
+	conf.InsecureSkipVerify = true
+	conf.VerifyConnection = func(s tls.ConnectionState) error {
+		if err := verifyHost(&tls.Config{RootCAs: conf.RootCAs}, s); err != nil || hasName(s.PeerCertificates[0], names) {
+			return err
+		}
+		return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates,
+			Err: fmt.Errorf("the certificate has none of the names that the connector asks for: %s", strings.Join(names, ", "))}
+	}
+}
+
+func hasName(c *x509.Certificate, names []string) bool {
+	for _, name := range names {
+		if !strings.HasPrefix(name, ".") && c.VerifyHostname(name) == nil {
+			return true
+		}
+		for _, has := range c.DNSNames {
+			if strings.HasPrefix(name, ".") && strings.HasSuffix(strings.ToLower(has), name) {
+				return true
+			}
+		}
+	}
+	return false
+}
