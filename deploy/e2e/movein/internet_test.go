@@ -1,12 +1,14 @@
 package movein
 
 import (
+	"bytes"
 	"crypto/tls"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/mail"
-	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -21,7 +23,7 @@ import (
 
 // The clients are in 10/8 and 203.0.113/24, and the hosts that take mail in 198.51.100/24.
 func TestMain(m *testing.M) {
-	harness.Isolate(m, "nameserver 127.0.0.1\n", "10.0.0.1/8", "203.0.113.1/24", "198.51.100.1/24")
+	harness.Isolate(m, "nameserver 127.0.0.1\n")
 }
 
 // hosts take mail on the ports 25, 465, 587 and 2526. Only providers offer AUTH.
@@ -35,6 +37,8 @@ isp.example.test. MX 10 mx.isp.example.test.
 corp.example.test. MX 10 mx.corp.example.test.
 lab.corp.example.test. MX 10 mx.corp.example.test.
 other.corp.example.test. MX 10 mx.corp.example.test.
+secure.example.test. MX 10 mx.world.example.test.
+world.example.test. MX 10 mx.world.example.test.
 66.113.0.203.bl.example.test. A 127.0.0.2
 `
 
@@ -46,6 +50,7 @@ type delivery struct {
 	Host, Login, Sender, Recipient string
 	Header                         string // the fields that rules may change
 	TLS                            bool
+	Shown                          map[string]string // what only some probes compare
 }
 
 // internet is every host that mail can go to.
@@ -56,33 +61,35 @@ type internet struct {
 
 func startInternet(t *testing.T) *internet {
 	in := &internet{mail: map[string][]delivery{}}
-	crt, key := filepath.Join(t.TempDir(), "crt"), filepath.Join(t.TempDir(), "key")
-	harness.Certificate(t, "mx.example.test", crt, key)
-	pair, err := tls.LoadX509KeyPair(crt, key)
-	harness.Must(t, err)
-	config := &tls.Config{Certificates: []tls.Certificate{pair}}
-	records := zone
+	ca, records, configs := newAuthority(t), zone, map[string]*tls.Config{}
 	for _, domain := range worldDomains {
 		records += domain + ".example.test. MX 10 mx.world.example.test.\n"
 	}
 	for i, host := range hosts {
-		address := fmt.Sprint("198.51.100.", 10+i)
-		records += host + ".example.test. A " + address + "\n"
-		for _, port := range []string{"25", "465", "587", "2526"} {
-			l, err := net.Listen("tcp", address+":"+port)
-			harness.Must(t, err)
-			if port == "465" {
-				l = tls.NewListener(l, config)
-			}
-			server := smtp.NewServer(smtp.BackendFunc(func(c *smtp.Conn) (smtp.Session, error) {
-				_, secure := c.TLSConnectionState()
-				return &session{in: in, provider: slices.Contains(providers, host), delivery: delivery{Host: host + ":" + port, TLS: secure}}, nil
-			}))
-			server.Domain, server.TLSConfig, server.AllowInsecureAuth = host+".example.test", config, true
-			go server.Serve(l)
-			t.Cleanup(func() { server.Close() })
-		}
+		records += fmt.Sprint(host, ".example.test. A 198.51.100.", 10+i, "\n")
+		configs[host] = &tls.Config{Certificates: []tls.Certificate{ca.issue(t, host+".example.test")}, ClientAuth: tls.RequestClientCert}
 	}
+	elsewhere(t, func() error {
+		for i, host := range hosts {
+			for _, port := range []string{"25", "465", "587", "2526"} {
+				l, err := net.Listen("tcp", fmt.Sprint("198.51.100.", 10+i, ":", port))
+				if err != nil {
+					return err
+				}
+				if port == "465" {
+					l = tls.NewListener(l, configs[host])
+				}
+				server := smtp.NewServer(smtp.BackendFunc(func(c *smtp.Conn) (smtp.Session, error) {
+					_, secure := c.TLSConnectionState()
+					return &session{in: in, conn: c, provider: slices.Contains(providers, host), delivery: delivery{Host: host + ":" + port, TLS: secure}}, nil
+				}))
+				server.Domain, server.TLSConfig, server.AllowInsecureAuth = host+".example.test", configs[host], true
+				server.ErrorLog = log.New(io.Discard, "", 0)
+				go server.Serve(l)
+			}
+		}
+		return nil
+	})
 	// Postfix asks the name server in resolv.conf, which has no port.
 	packets, err := net.ListenPacket("udp", "127.0.0.1:53")
 	harness.Must(t, err)
@@ -102,6 +109,7 @@ func (in *internet) got(probe string) []delivery {
 type session struct {
 	delivery
 	in         *internet
+	conn       *smtp.Conn
 	provider   bool
 	recipients []string
 }
@@ -134,20 +142,35 @@ func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
 }
 
 func (s *session) Data(r io.Reader) error {
-	m, err := mail.ReadMessage(r)
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	m, err := mail.ReadMessage(bytes.NewReader(text))
 	if err != nil {
 		return err
 	}
 	d := s.delivery
-	for _, name := range []string{"From", "Reply-To", "To", "Cc", "Subject", "X-Originating-Ip", "X-Mailer", "X-Relayed"} {
+	for _, name := range []string{"From", "Reply-To", "To", "Cc", "Subject", "X-Originating-Ip", "X-Mailer", "X-Relayed", "Mime-Version"} {
 		for _, value := range m.Header[name] {
 			d.Header += name + ": " + strings.Join(strings.Fields(value), " ") + "\n"
 		}
 	}
+	trace := strings.Join(m.Header["Received"], " ")
+	source, _, _ := net.SplitHostPort(s.conn.Conn().RemoteAddr().String())
+	d.Shown = map[string]string{
+		"helo": s.conn.Hostname(), "source": source, "batch": fmt.Sprint(len(s.recipients)),
+		"trace": fmt.Sprint(regexp.MustCompile(`\[[\d.]+\]`).FindAllString(trace, -1)), "cipher": fmt.Sprint(strings.Contains(trace, "TLS_")),
+		"complete": fmt.Sprint(m.Header.Get("Date") != "" && m.Header.Get("Message-Id") != ""),
+	}
+	if state, _ := s.conn.TLSConnectionState(); len(state.PeerCertificates) > 0 {
+		d.Shown["certificate"] = state.PeerCertificates[0].Subject.CommonName
+	}
+	id := strings.TrimPrefix(string(regexp.MustCompile(`X-Probe: \S+`).Find(text)), "X-Probe: ") // a journal report has it in an attachment
 	s.in.mu.Lock()
 	defer s.in.mu.Unlock()
 	for _, d.Recipient = range s.recipients {
-		s.in.mail[m.Header.Get("X-Probe")] = append(s.in.mail[m.Header.Get("X-Probe")], d)
+		s.in.mail[id] = append(s.in.mail[id], d)
 	}
 	return nil
 }

@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"net/netip"
+	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
@@ -26,32 +29,29 @@ var (
 )
 
 func TestSameMailGoesTheSameWay(t *testing.T) {
-	in := startInternet(t)
 	samples := filepath.Join(harness.Root(t), "movein", "convert", "postfix", "testdata")
 	const joe = "joe@elsewhere.example.test"
-	t.Run("provider", func(t *testing.T) {
-		t.Parallel()
-		p := start(t, in, filepath.Join(samples, "provider"), 0)
+	onOwnMachine(t, "provider", func(t *testing.T) {
+		p := start(t, readFolder(t, filepath.Join(samples, "provider")), 0, nil)
 		const provider = "smtp.provider:587 devices@corp.example.test invented:with-colon "
-		p.expect(probe{25, "10.20.4.11", "scan@mfp3.example.test", joe, "Scan"}, provider+joe)
-		p.expect(probe{25, "10.20.8.5", "cron@app.example.test", "root@relay.corp.example.test", "Cron"}, provider+"it@corp.example.test")
-		p.expect(probe{25, "10.20.8.5", "cron@app.example.test", "postmaster@localhost", "Cron"}, provider+"root@corp.example.test")
-		p.expect(probe{25, "10.99.0.1", "scan@mfp3.example.test", joe, "Scan"})
+		p.expect(probe{25, "10.20.4.11", "scan@mfp3.example.test", joe, "Scan", nil}, provider+joe)
+		p.expect(probe{25, "10.20.8.5", "cron@app.example.test", "root@relay.corp.example.test", "Cron", nil}, provider+"it@corp.example.test")
+		p.expect(probe{25, "10.20.8.5", "cron@app.example.test", "postmaster@localhost", "Cron", nil}, provider+"root@corp.example.test")
+		p.expect(probe{25, "10.99.0.1", "scan@mfp3.example.test", joe, "Scan", nil})
 		p.compare(rand.New(rand.NewPCG(0, 0)))
 		p.plant(strings.Replace(p.file, "10.20.8.0/24, ", "", 1), "stopped", "10.20.8.5")
 	})
-	t.Run("by-sender", func(t *testing.T) {
-		t.Parallel()
-		p := start(t, in, filepath.Join(samples, "by-sender"), 6) // non_smtpd_milters is missing
-		from := func(sender, recipient string) probe { return probe{25, "10.20.4.11", sender, recipient, "Scan"} }
+	onOwnMachine(t, "by-sender", func(t *testing.T) {
+		p := start(t, readFolder(t, filepath.Join(samples, "by-sender")), 6, nil) // non_smtpd_milters is missing
+		from := func(sender, recipient string) probe { return probe{25, "10.20.4.11", sender, recipient, "Scan", nil} }
 		p.expect(from("billing@corp.example.test", joe), "smtp.cloud:587 billing@corp.example.test invented-1 "+joe)
 		p.expect(from("news@shop.example.test", joe), "bulk:587 shop invented-2 "+joe)
 		p.expect(from("alarm@corp.example.test", joe), "smtp.pager:465 alarm invented-3 "+joe)
 		p.expect(from("ada@corp.example.test", joe), "out.isp:25  "+joe)
 		p.expect(from("news@shop.example.test", "info@corp.example.test"), "mbx.corp:25  ada@corp.example.test", "mbx.corp:25  bob@corp.example.test")
 		p.expect(from("ada@corp.example.test", "eve@lab.corp.example.test"), "out.isp:25  eve@lab.corp.example.test")
-		p.expect(probe{25, "10.20.66.7", "ada@corp.example.test", joe, "Scan"})
-		p.expect(probe{2525, "10.20.66.7", "ada@corp.example.test", joe, "Scan"}, "out.isp:25  "+joe)
+		p.expect(probe{25, "10.20.66.7", "ada@corp.example.test", joe, "Scan", nil})
+		p.expect(probe{2525, "10.20.66.7", "ada@corp.example.test", joe, "Scan", nil}, "out.isp:25  "+joe)
 		p.compare(rand.New(rand.NewPCG(0, 0)))
 		p.plant(strings.Replace(p.file, "[bulk.example.test]", "[typo.example.test]", 1), "elsewhere", "news@shop.example.test")
 	})
@@ -62,10 +62,9 @@ func TestSameMailGoesTheSameWay(t *testing.T) {
 		seeds[*firstSeed+i] = true
 	}
 	for seed := range seeds {
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			t.Parallel()
+		onOwnMachine(t, fmt.Sprint("seed-", seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
-			p := start(t, in, randomSite(t, r), 0)
+			p := start(t, randomSite(r), 0, nil)
 			p.compare(r)
 			p.plantRefusal()
 		})
@@ -78,7 +77,6 @@ type pair struct {
 	in       *internet
 	file     string // the converted configuration
 	postfix  *harness.Postfix
-	postroad *harness.Cluster
 	old, new map[int]string // the addresses of the ports
 	trusted  map[int][]string
 	sent     []outcome
@@ -89,41 +87,84 @@ type pair struct {
 // outcome is a probe with the replies of the two servers.
 type outcome struct {
 	probe
-	old, new int
+	old, new reply
+	contains []string // of a written probe, what the outcome of Postfix must and must not have
 	expected []string // "HOST LOGIN RECIPIENT" for each delivery
 	checked  bool     // expected is set
 }
 
-func start(t *testing.T, in *internet, folder string, exitCode int) *pair {
-	converted := harness.Ctl(t, "", "convert", "postfix", folder, "--passwords", t.TempDir())
+// start follows the guide: it collects the files of Postfix, runs init, converts and applies.
+func start(t *testing.T, files map[string]string, exitCode int, startPeers func(*testing.T)) *pair {
+	p := &pair{T: t, in: startInternet(t), new: map[int]string{}, trusted: map[int][]string{}}
+	folder := install(t, files)
+	if startPeers != nil {
+		startPeers(t)
+	}
+	archive := filepath.Join(t.TempDir(), "old.tar.gz")
+	harness.Ctl(t, "", "convert", "collect-postfix", archive).OK(t)
+	if info, err := os.Stat(archive); err != nil || info.Mode().Perm() != 0o600 {
+		t.Fatalf("the archive is %v: %v", info, err)
+	}
+	p.postfix, p.old = harness.StartPostfixFrom(t, folder)
+	initRelay(t)
+	converted := harness.Ctl(t, "", "convert", "postfix", archive, "--server", "relay", "--passwords", "/etc/postroad/passwords")
 	t.Cleanup(func() {
 		if t.Failed() {
-			files, _ := filepath.Glob(filepath.Join(folder, "*"))
-			t.Logf("the source:\n%s\nthe result:\n%s", harness.Command(t, "", "tail", append([]string{"-n", "+1"}, files...)...).Stdout, converted.Stdout)
+			t.Logf("the source:\n%s\nthe result:\n%s", files["main.cf"], converted.Stdout)
 		}
 	})
-	if converted.Code != exitCode {
+	if p.file = converted.Stdout; converted.Code != exitCode {
 		t.Fatalf("convert ended with %d, not %d:\n%s", converted.Code, exitCode, converted.Stderr)
 	}
-	p := &pair{T: t, in: in, file: converted.Stdout, new: map[int]string{}, trusted: map[int][]string{}}
-	p.postfix, p.old = harness.StartPostfixFrom(t, folder)
-	p.postroad = harness.Up(t, p.file)
+	// The node learns of a change a moment later. A further rule shows when it has.
+	harness.Ctl(t, p.file+"---\n{kind: MailRule, name: ready, spec: {action: refuse, match: sender = ready@example.test}}\n", "apply", "-f", "-").OK(t)
+	harness.Eventually(t, time.Minute, func() error {
+		return harness.Contains(harness.Ctl(t, "", "route", "explain", "a@example.test", "--sender", "ready@example.test").Stdout, "rule ready")
+	})
 	var servers []struct {
-		Name string
 		Spec struct {
 			Bindings []string
 			Relay    struct{ Networks []string }
 		}
 	}
-	p.decode(p.postroad.Ctl("get", "VirtualServer", "-o", "json").OK(t), &servers)
+	p.decode(harness.Ctl(t, "", "get", "VirtualServer", "-o", "json").OK(t), &servers)
 	for _, o := range servers {
-		port, err := strconv.Atoi(o.Name[strings.LastIndexByte(o.Name, '-')+1:])
-		if err != nil {
-			port = 25
+		for _, binding := range o.Spec.Bindings {
+			port, err := strconv.Atoi(binding[strings.LastIndexByte(binding, ':')+1:])
+			harness.Must(t, err)
+			p.new[port], p.trusted[port] = fmt.Sprint("127.0.0.1:", port), o.Spec.Relay.Networks
+			harness.Eventually(t, time.Minute, func() error {
+				conn, err := net.Dial("tcp", p.new[port])
+				if err == nil {
+					conn.Close()
+				}
+				return err
+			})
 		}
-		p.new[port], p.trusted[port] = o.Spec.Bindings[0], o.Spec.Relay.Networks
 	}
 	return p
+}
+
+// install puts the files where Postfix has them, and returns a folder with a copy of those in /etc/postfix.
+func install(t *testing.T, files map[string]string) (folder string) {
+	folder = t.TempDir()
+	put(t, "/etc/postfix/master.cf", harness.ReadFile(t, "/usr/share/postfix/master.cf.dist"))
+	for name, text := range files {
+		if name == "/etc/passwd" {
+			text = harness.ReadFile(t, name) + text
+		}
+		if filepath.IsAbs(name) {
+			put(t, name, text)
+			continue
+		}
+		put(t, filepath.Join("/etc/postfix", name), text)
+		put(t, filepath.Join(folder, name), text)
+		if name == "aliases" || name == "mailname" {
+			put(t, "/etc/"+name, text)
+		}
+	}
+	harness.Must(t, os.RemoveAll("/etc/aliases.db"))
+	return folder
 }
 
 func (p *pair) decode(r harness.Result, into any) {
@@ -151,34 +192,57 @@ func (p *pair) compare(r *rand.Rand) {
 	for range 60 {
 		p.send(randomProbe(r, slices.Sorted(maps.Keys(p.old))))
 	}
-	harness.Eventually(p, time.Minute, func() error {
-		if n := p.postfix.Queued(); n > 0 {
-			return fmt.Errorf("%d messages are still in Postfix's queue", n)
+	delivered := p.compareSent()
+	if r := p.replay(p.file); len(r.Differences) > 0 || r.Log.NotUnderstood > 0 || r.Same < delivered/2 {
+		p.Fatalf("the replay of Postfix's own log says %+v", r)
+	}
+}
+
+// settled says whether both servers have tried all mail, and keep only that of the probes that wait.
+func (p *pair) settled() error {
+	var reasons []string
+	for _, o := range p.sent {
+		if reason := o.options["waits"]; reason != "" {
+			reasons = append(reasons, reason)
 		}
-		var queued struct{ Messages []json.RawMessage }
-		if p.decode(p.postroad.Ctl("queue", "messages", "-o", "json"), &queued); len(queued.Messages) > 0 {
-			return fmt.Errorf("messages are still in Postroad's queue: %s", queued.Messages)
-		}
-		return nil
-	})
-	delivered := 0
+	}
+	if n := p.postfix.Queued(); n != len(reasons) || strings.Count(p.postfix.Log(), "status=deferred") < n {
+		return fmt.Errorf("%d messages are in Postfix's queue, not %d", n, len(reasons))
+	}
+	var queued struct{ Messages []json.RawMessage }
+	if p.decode(harness.Ctl(p, "", "queue", "messages", "-o", "json"), &queued); len(queued.Messages) != len(reasons) {
+		return fmt.Errorf("these messages are in Postroad's queue: %s", queued.Messages)
+	}
+	return harness.Contains(harness.Ctl(p, "", "queue", "list", "-o", "json").Stdout, reasons...)
+}
+
+func (p *pair) compareSent() (delivered int) {
+	harness.Eventually(p, time.Minute, p.settled)
 	for i, o := range p.sent {
 		old, new := p.in.got(p.id("old", i)), p.in.got(p.id("new", i))
 		delivered += len(old)
+		if o.contains != nil {
+			was, is := describe(o.probe, o.old, old), describe(o.probe, o.new, new)
+			if was != is || slices.ContainsFunc(o.contains, func(text string) bool {
+				text, lacks := strings.CutPrefix(text, "!")
+				return strings.Contains(was, text) == lacks
+			}) {
+				p.Errorf("%v:\nExpected %q\nPostfix  %s\nPostroad %s", o.probe, o.contains, was, is)
+			}
+			continue
+		}
 		if o.checked && !slices.Equal(summary(old), o.expected) {
 			p.Errorf("%+v: Postfix delivered %q, expected %q", o.probe, summary(old), o.expected)
 		}
-		if !sameReply(o.old, o.new) || !p.sameDeliveries(o.probe, old, new) {
-			p.Errorf("%+v:\nPostfix  %d %+q\nPostroad %d %+q", o.probe, o.old, fmt.Sprint(old), o.new, fmt.Sprint(new))
+		if !sameReply(o.old.code, o.new.code) || !p.sameDeliveries(o.probe, old, new) {
+			p.Errorf("%+v:\nPostfix  %d %+q\nPostroad %d %+q", o.probe, o.old.code, fmt.Sprint(old), o.new.code, fmt.Sprint(new))
 		}
 	}
 	p.Logf("%d probes, %d deliveries, %d of strangers by another way", len(p.sent), delivered, len(p.rerouted))
 	if p.Failed() {
 		p.FailNow()
 	}
-	if r := p.replay(p.file); len(r.Differences) > 0 || r.Log.NotUnderstood > 0 || r.Same < delivered/2 {
-		p.Fatalf("the replay of Postfix's own log says %+v", r)
-	}
+	return delivered
 }
 
 func summary(deliveries []delivery) (lines []string) {
@@ -211,6 +275,7 @@ func (p *pair) sameDeliveries(m probe, old, new []delivery) bool {
 			a.Sender, a.Host, a.Login = b.Sender, b.Host, b.Login
 		}
 		a.Recipient, b.Recipient = strings.ToLower(a.Recipient), strings.ToLower(b.Recipient) // a Recipient has one spelling
-		return a == b
+		a.Shown, b.Shown = nil, nil
+		return reflect.DeepEqual(a, b)
 	})
 }

@@ -1,6 +1,8 @@
 package movein
 
 import (
+	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -8,7 +10,11 @@ import (
 	"net"
 	"net/smtp"
 	"net/textproto"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
@@ -18,6 +24,7 @@ type probe struct {
 	port                      int
 	client, sender, recipient string
 	subject                   string
+	options                   map[string]string // of a written probe; see testdata/README.md
 }
 
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
@@ -41,45 +48,116 @@ func randomProbe(r *rand.Rand, ports []int) probe {
 	}
 }
 
-// send returns the code of the first refusal, or 250.
-func (p probe) send(t *testing.T, server, id string) int {
+// reply is the code of the first refusal, or 250, and what else the probe asks to see of the dialogue.
+type reply struct {
+	code int
+	seen string
+}
+
+func (p probe) send(t *testing.T, server, id string) reply {
 	t.Helper()
 	conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(p.client)}}).Dial("tcp", server)
 	harness.Must(t, err)
 	defer conn.Close()
-	err = p.talk(conn, id)
+	harness.Must(t, conn.SetDeadline(time.Now().Add(2*time.Minute)))
+	r := reply{code: 250}
+	config := &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+		r.seen += " shows " + s.PeerCertificates[0].Subject.CommonName
+		return nil
+	}}
+	if p.options["tls"] == "implicit" {
+		conn = tls.Client(conn, config)
+	}
+	if p.options["talk"] != "" {
+		r.seen += p.commands(textproto.NewConn(conn))
+		return r
+	}
+	err = p.talk(conn, config, id)
 	if refusal := (*textproto.Error)(nil); errors.As(err, &refusal) {
-		return refusal.Code
+		r.code = refusal.Code
 	} else if err != nil {
 		t.Fatalf("%+v: %v", p, err)
 	}
-	return 250
+	return r
 }
 
-func (p probe) talk(conn net.Conn, id string) error {
+// commands sends the commands of the option talk.
+func (p probe) commands(c *textproto.Conn) (seen string) {
+	_, all, _ := c.ReadResponse(0)
+	if p.options["show"] == "greeting" {
+		return " " + all
+	}
+	for command := range strings.SplitSeq(p.options["talk"], ";") {
+		_ = c.PrintfLine("%s", command) // the reply shows a connection that has ended
+		code, text, _ := c.ReadResponse(0)
+		if all += text; strings.HasPrefix(command, "VRFY") || strings.HasPrefix(command, "ETRN") {
+			seen += fmt.Sprint(" done=", code == 250)
+		} else {
+			seen += fmt.Sprint(" ", code/100)
+		}
+	}
+	if keyword := p.options["show"]; keyword != "" {
+		seen += fmt.Sprint(" ", keyword, "=", strings.Contains(all, keyword))
+	}
+	return seen
+}
+
+// password signs in with or without TLS, which smtp.PlainAuth refuses.
+type password string
+
+func (p password) Start(*smtp.ServerInfo) (string, []byte, error) {
+	return "PLAIN", []byte("\x00" + strings.Replace(string(p), ":", "\x00", 1)), nil
+}
+
+func (password) Next([]byte, bool) ([]byte, error) { return nil, nil }
+
+func (p probe) talk(conn net.Conn, config *tls.Config, id string) error {
 	c, err := smtp.NewClient(conn, "relay")
 	if err != nil {
 		return err
 	}
 	defer c.Quit()
-	if err := c.Hello("device.example.test"); err != nil {
-		return err
+	if err = c.Hello(cmp.Or(p.options["helo"], "device.example.test")); err == nil && p.options["tls"] == "yes" {
+		err = c.StartTLS(config)
 	}
-	if err := c.Mail(p.sender); err != nil {
-		return err
+	if login := p.options["login"]; err == nil && login != "" {
+		err = c.Auth(password(login))
 	}
-	if err := c.Rcpt(p.recipient); err != nil {
+	if err == nil {
+		err = c.Mail(p.sender)
+	}
+	for to := range strings.SplitSeq(p.recipient, ",") {
+		if err == nil {
+			err = c.Rcpt(to)
+		}
+	}
+	if err != nil {
 		return err
 	}
 	w, err := c.Data()
 	if err != nil {
 		return err
 	}
+	_, err = io.WriteString(w, p.message(id))
+	return errors.Join(err, w.Close())
+}
+
+func (p probe) message(id string) string {
 	author := "Device <" + p.sender + ">"
 	if len(p.sender) < len("a@example.test") {
 		author = "daemon@mfp3.example.test"
 	}
-	_, err = io.WriteString(w, fmt.Sprintf("From: %s\r\nTo: Some One <someone@db1.corp.example.test>, ada@old.example.test\r\nReply-To: cron@app.example.test\r\n"+
-		"Subject: %s\r\nX-Originating-IP: [%s]\r\nX-Mailer: Copier 3\r\nX-Probe: %s\r\n\r\ntext\r\n", author, p.subject, p.client, id))
-	return errors.Join(err, w.Close())
+	fields := []string{"From: " + author, "To: Some One <someone@db1.corp.example.test>, ada@old.example.test", "Reply-To: cron@app.example.test",
+		"Subject: " + p.subject, "X-Originating-IP: [" + p.client + "]", "X-Mailer: Copier 3", "MIME-Version: 1.0", "X-Probe: " + id}
+	replaced, _, _ := strings.Cut(p.options["header"], ":")
+	fields = slices.DeleteFunc(fields, func(f string) bool {
+		return strings.HasPrefix(f, replaced+":") || strings.HasPrefix(f, p.options["without"]+":")
+	})
+	if replaced != "" {
+		fields = append(fields, p.options["header"])
+	}
+	hops, _ := strconv.Atoi(p.options["hops"])
+	size, _ := strconv.Atoi(p.options["size"])
+	return strings.Repeat("Received: from pc ([10.9.9.9]) by inside.example.test; Mon, 2 Jun 2025 09:10:00 +0000\r\n", hops) +
+		strings.Join(fields, "\r\n") + "\r\n\r\n" + strings.Repeat("text\r\n", 1+size/6)
 }

@@ -2,13 +2,8 @@ package movein
 
 import (
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"testing"
-
-	"github.com/postroad/postroad/deploy/e2e/harness"
 )
 
 // site is a random configuration of Postfix, made of the parameters that relays commonly use.
@@ -18,7 +13,7 @@ type site struct {
 	files map[string]string
 }
 
-func randomSite(t *testing.T, r *rand.Rand) (folder string) {
+func randomSite(r *rand.Rand) (files map[string]string) {
 	s := site{r, map[string]string{}}
 	s.set("compatibility_level", "2", "3.6")
 	s.set("myhostname", "relay.corp.example.test")
@@ -29,11 +24,7 @@ func randomSite(t *testing.T, r *rand.Rand) (folder string) {
 	s.domains()
 	s.routes()
 	s.rewriting()
-	folder = t.TempDir()
-	for name, text := range s.files {
-		harness.Must(t, os.WriteFile(filepath.Join(folder, name), []byte(text), 0o644))
-	}
-	return folder
+	return s.files
 }
 
 func (s site) oneIn(n int) bool { return s.IntN(n) == 0 }

@@ -29,7 +29,7 @@ func (p *pair) replay(organization string) (r report) {
 	for name, text := range map[string]string{file: organization, log: p.postfix.Log()} {
 		harness.WriteFile(p, name, text)
 	}
-	result := harness.Ctl(p, "", "replay", "--dns", "-o", "json", "-f", file, log)
+	result := harness.Ctl(p, "", "replay", "--cluster", "--dns", "-o", "json", "-f", file, log)
 	if p.decode(result, &r); result.Code != min(len(r.Differences), 1) {
 		p.Errorf("replay ended with %d for %d differences: %s", result.Code, len(r.Differences), result.Stderr)
 	}
@@ -43,7 +43,7 @@ func (p *pair) replay(organization string) (r report) {
 // gave but logs the rewritten one, which the same sender restrictions may refuse.
 func (p *pair) refusedAsRewritten(d difference) bool {
 	return d.Kind == "stopped" && strings.Contains(d.Text, "-restrictions") && !slices.ContainsFunc(p.sent, func(o outcome) bool {
-		return o.old == 250 && o.client == d.Example.Client && strings.EqualFold(o.sender, d.Example.Sender)
+		return o.old.code == 250 && o.client == d.Example.Client && strings.EqualFold(o.sender, d.Example.Sender)
 	})
 }
 

@@ -59,7 +59,8 @@ func (r *routes) addConnector(route *route, mxPort string) {
 			name = bare
 		}
 	}
-	spec.ImplicitTls = route.implicit
+	spec.ImplicitTls, spec.CertificateNames = route.implicit, strings.Fields(route.names)
+	spec.Limits = orNil(&directoryv1.ConnectorLimits{MaxRecipientsPerMessage: route.recipients, MaxMessagesPerMinute: route.perMinute})
 	if route.user != "" {
 		spec.Credentials = &directoryv1.OutboundCredentials{User: route.user, PasswordFile: r.Password(route.user, route.password)}
 	}

@@ -120,7 +120,9 @@ type headerChecks struct {
 	name    string
 	stage   directoryv1.RewriteStage
 	match   condition
-	guards  []condition // one for each rewrite rule
+	sees    func(field string) bool
+	traces  []*directoryv1.HeaderEdit // of Received, which the node adds after the rules at arrival
+	guards  []condition               // one for each rewrite rule
 	edits   map[condition][]*directoryv1.HeaderEdit
 	drafts  drafts
 	earlier []earlierCheck
@@ -133,8 +135,43 @@ type earlierCheck struct {
 	guard  condition // of an edit
 }
 
+// convertCleanups converts the header checks of each cleanup service, for the virtual servers that hand mail to it.
+func (c *converter) convertCleanups() {
+	usual := c.source.service(c.main.get("cleanup_service_name"), "unix")
+	var order []*service
+	served, others := map[*service]condition{}, never
+	for _, l := range c.listeners {
+		if s := c.source.service(l.get("cleanup_service_name"), "unix"); s != usual && s != nil {
+			if _, ok := served[s]; !ok {
+				order, served[s] = append(order, s), never
+			}
+			served[s], others = or(served[s], is(filter.VirtualServer, l.name)), or(others, is(filter.VirtualServer, l.name))
+			l.converted("cleanup_service_name", "match of the rules for its header checks")
+		}
+	}
+	view{c, usual}.convertHeaderChecks("header_checks", arrival, not(others))
+	for _, s := range order {
+		view{c, s}.convertHeaderChecks("header_checks", arrival, served[s])
+	}
+}
+
+// convertHeaderChecks converts a parameter, and the one that takes its place for the fields of MIME.
 func (v view) convertHeaderChecks(name string, stage directoryv1.RewriteStage, match condition) {
-	c := headerChecks{view: v, name: name, stage: stage, match: match, edits: map[condition][]*directoryv1.HeaderEdit{}}
+	mime := strings.Replace(name, "header", "mime_header", 1)
+	if slices.Equal(v.list(name), v.list(mime)) {
+		v.convertFields(name, stage, match, func(string) bool { return true })
+		return
+	}
+	v.convertFields(name, stage, match, func(field string) bool { return !isMIMEField(field) })
+	v.convertFields(mime, stage, match, isMIMEField)
+}
+
+func isMIMEField(name string) bool {
+	return slices.Contains(list("mime-version content-type content-transfer-encoding content-disposition content-description content-id"), strings.ToLower(name))
+}
+
+func (v view) convertFields(name string, stage directoryv1.RewriteStage, match condition, sees func(field string) bool) {
+	c := headerChecks{view: v, name: name, stage: stage, match: match, sees: sees, edits: map[condition][]*directoryv1.HeaderEdit{}}
 	for _, t := range v.lookupTables(name) {
 		for _, e := range t.entries {
 			c.convert(e)
@@ -142,13 +179,16 @@ func (v view) convertHeaderChecks(name string, stage directoryv1.RewriteStage, m
 	}
 	c.drafts.finish(v.converter)
 	for _, guard := range c.guards {
-		c.rewrite(guard, c.edits[guard]...)
+		c.rewrite(stage, guard, c.edits[guard]...)
+	}
+	if c.traces != nil {
+		c.rewrite(departure, always, c.traces...)
 	}
 }
 
-func (c *headerChecks) rewrite(guard condition, edits ...*directoryv1.HeaderEdit) {
+func (c *headerChecks) rewrite(stage directoryv1.RewriteStage, guard condition, edits ...*directoryv1.HeaderEdit) {
 	spec := &directoryv1.MailRule{Action: actionRewrite, Headers: edits}
-	if c.stage == departure {
+	if stage == departure {
 		spec.Stage = departure
 	}
 	if c.rule(c.name, c.label(c.name), and(c.match, guard), spec) {
@@ -156,24 +196,53 @@ func (c *headerChecks) rewrite(guard condition, edits ...*directoryv1.HeaderEdit
 	}
 }
 
+// missesOwnTrace says whether a pattern was written for Postfix's own Received field, and does not fit Postroad's.
+func (c *headerChecks) missesOwnTrace(h headerCheck) bool {
+	if h.pattern == "" || !h.overlaps(headerCheck{names: []string{"Received"}}) {
+		return false
+	}
+	re := regexp.MustCompile("(?i)" + h.pattern) // parseHeaderCheck has compiled it
+	clients := []string{"127.0.0.1"}
+	for _, network := range c.listeners[0].spec.GetRelay().GetNetworks() {
+		address, _, _ := strings.Cut(network, "/")
+		clients = append(clients, address)
+	}
+	for _, ip := range clients {
+		for _, with := range []string{"ESMTP", "ESMTPSA"} {
+			rest := " with " + with + " id 4F2A1 for <ada@example.net>; Mon, 2 Jun 2025 09:10:00 +0000"
+			if re.MatchString("from pc (unknown ["+ip+"]) by "+c.host+" (Postfix)"+rest) && !re.MatchString("from pc (["+ip+"]) by "+c.host+" (node 1a2b)"+rest) {
+				return true
+			}
+		}
+	}
+	return postfixWords.MatchString(h.pattern)
+}
+
+var postfixWords = regexp.MustCompile(`(?i)postfix|authenticated.{1,3}sender|using.{1,3}TLS|localhost.{1,4}\[`)
+
 func (c *headerChecks) convert(e *entry) {
 	action, text := cutWord(e.value)
 	action = strings.ToUpper(action)
 	h, ok := parseHeaderCheck(e)
 	v, isVerdict := parseVerdict(e.value)
 	passes := isDunno(e.value) || isOK(e.value)
+	h.names = slices.DeleteFunc(h.names, func(name string) bool { return !c.sees(name) })
 	switch {
+	case ok && len(h.names) == 0:
+		c.NotNeeded(e.where, "Postfix never showed these fields to "+c.name+", because the fields of MIME have a parameter of their own.")
 	case passes:
 		c.NotNeeded(e.where, "The entry changes no message. Message tracking can record subjects in place of WARN and INFO.")
 	case !ok:
 		c.skip(e, "The entry is left out, because its pattern does not begin with the name of a header field, or has if or !.",
 			"Write it like /^Subject: .*text/ in your copy of the table, and convert again.")
-	case isVerdict && c.stage == arrival && slices.ContainsFunc(h.names, func(name string) bool {
-		return strings.HasPrefix(strings.ToLower(name), "content-")
-	}):
+	case isEdit(action) && c.missesOwnTrace(h):
+		c.skip(e, "The pattern looks for words that only Postfix writes into its Received field, so Postroad's field still names the client.",
+			"Write a rewrite rule with the stage departure, whose pattern names the client's address.")
+		c.edit(h, action, text)
+	case slices.ContainsFunc(h.names, func(name string) bool { return isMIMEField(name) && !strings.EqualFold(name, "MIME-Version") }):
 		c.skip(e, "Rules do not see the header fields of attachments, so the entry is left out.", "Let a milter such as rspamd check attachments.")
 	case isVerdict && c.stage == arrival:
-		c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: c.unshadowed(h, action)}, h.condition(), nil)
+		c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: and(c.match, c.unshadowed(h, action))}, h.condition(), nil)
 	case !c.edit(h, action, text):
 		c.skip(e, "The entry is left out, because no rule takes this action in the same way.",
 			"Write a MailRule. It can add a header field, replace the value of one, or remove one.")
@@ -219,7 +288,7 @@ func (c *headerChecks) editGuard(h headerCheck) condition {
 // edit converts IGNORE, STRIP, REPLACE and PREPEND.
 func (c *headerChecks) edit(h headerCheck, action, text string) bool {
 	if name, value, ok := h.newLine(text, h.names[0]); action == "PREPEND" && ok && !strings.Contains(value, "${") && len(h.names) == 1 {
-		c.rewrite(and(c.unshadowed(h, ""), h.condition()), &directoryv1.HeaderEdit{Add: name, Value: value})
+		c.rewrite(c.stage, and(c.unshadowed(h, ""), h.condition()), &directoryv1.HeaderEdit{Add: name, Value: value})
 		return true
 	}
 	// A condition is about the whole message, so it cannot except one of several Received fields.
@@ -239,7 +308,14 @@ func (c *headerChecks) edit(h headerCheck, action, text string) bool {
 			return false
 		}
 	}
-	if c.edits[guard] == nil {
+	edits = slices.DeleteFunc(edits, func(e *directoryv1.HeaderEdit) bool {
+		trace := c.stage == arrival && strings.EqualFold(e.Remove+e.Replace, "Received")
+		if trace {
+			c.traces = append(c.traces, e)
+		}
+		return trace
+	})
+	if c.edits[guard] == nil && len(edits) > 0 {
 		c.guards = append(c.guards, guard)
 	}
 	c.edits[guard] = append(c.edits[guard], edits...)

@@ -159,7 +159,10 @@ func orNil[M proto.Message](m M) (none M) {
 }
 
 func (l *listener) convertTLS() {
-	level := l.get("smtpd_tls_security_level")
+	level := l.level("smtpd_tls_security_level")
+	if level != "" && level != "none" && level != "may" { // Postfix takes the stricter levels for this one
+		level = "encrypt"
+	}
 	tls := &directoryv1.ServerTLS{Implicit: l.yes("smtpd_tls_wrappermode")}
 	tls.Required = !tls.Implicit && (level == "encrypt" || level == "" && l.yes("smtpd_enforce_tls"))
 	if !tls.Implicit && !tls.Required && level != "may" && (level != "" || !l.yes("smtpd_use_tls")) {
@@ -190,9 +193,9 @@ func (v view) certificate(side, into string) (certificate, key string) {
 		return chain[len(chain)-1], chain[0]
 	}
 	for _, kind := range []string{"_tls_", "_tls_ec"} {
-		if certificate = v.get(side + kind + "cert_file"); certificate != "" && certificate != "none" {
+		if certificate, key = v.get(side+kind+"cert_file"), v.get(side+kind+"key_file"); certificate != "" && certificate != "none" {
 			v.convertedIfSet(into, side+kind+"cert_file", side+kind+"key_file")
-			return certificate, cmp.Or(v.get(side+kind+"key_file"), certificate)
+			return certificate, cmp.Or(key, certificate)
 		}
 	}
 	return "", ""
@@ -279,20 +282,28 @@ func (l *listener) convertProtocol() {
 			l.converted("smtpd_discard_ehlo_keywords", "protocol.without")
 		}
 	}
+	if l.changed("smtputf8_enable") && !l.yes("smtputf8_enable") && !slices.Contains(p.Without, "SMTPUTF8") {
+		p.Without = append(p.Without, "SMTPUTF8")
+		l.converted("smtputf8_enable", "protocol.without")
+	}
 	if l.changed("smtpd_authorized_xclient_hosts") {
 		p.XclientNetworks = l.addressList("smtpd_authorized_xclient_hosts").networks()
 		l.converted("smtpd_authorized_xclient_hosts", "protocol.xclientNetworks")
 	}
-	if l.get("smtpd_forbid_bare_newline") != "reject" {
+	if excluded := l.get("smtpd_forbid_bare_newline_exclusions"); l.get("smtpd_forbid_bare_newline") != "reject" {
 		p.LineEnds = directoryv1.LinePolicy_LINE_POLICY_REPAIR
 		l.converted("smtpd_forbid_bare_newline", "protocol.lineEnds; a device that also ends its commands with a bare LF needs oldDevices.bareLineFeeds")
+	} else if excluded != "" {
+		l.notPossible("smtpd_forbid_bare_newline_exclusions", "Mail with a bare LF is refused from all clients.",
+			"Give the excluded clients a virtual server of their own, with protocol.lineEnds: repair.")
 	}
 	if l.get("smtpd_upstream_proxy_protocol") != "" || l.get("postscreen_upstream_proxy_protocol") != "" {
 		l.spec.State = directoryv1.RunState_RUN_STATE_STOPPED // or all clients of a trusted proxy might relay
 	}
 	l.spec.Protocol = orNil(p)
-	l.spec.OldDevices = &directoryv1.OldDevices{SenderDomain: l.origin}
-	l.converted("myorigin", "oldDevices.senderDomain, and the domain of names without one in the tables; sendmail uses your first mail domain instead")
+	l.spec.OldDevices = &directoryv1.OldDevices{SenderDomain: l.origin, RecipientDomain: l.origin}
+	l.converted("myorigin",
+		"oldDevices.senderDomain and recipientDomain, and the domain of names without one in the tables; sendmail uses your first mail domain instead")
 }
 
 func (l *listener) convertMilters() {

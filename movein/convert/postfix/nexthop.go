@@ -2,10 +2,12 @@ package postfix
 
 import (
 	"cmp"
+	"math"
 	"net"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -26,12 +28,14 @@ type way struct {
 	verdict   verdict // of a way that is stopped
 	transport string  // of a way that is unknown
 
-	hosts            string // in Postfix's syntax, separated by blanks; empty for the recipient's MX
-	tls              directoryv1.TLSPolicy
-	implicit         bool
-	user, password   string
-	certificate, key string
-	changes          *service // the SMTP client, if it has generic maps or header checks of its own
+	hosts                 string // in Postfix's syntax, separated by blanks; empty for the recipient's MX
+	tls                   directoryv1.TLSPolicy
+	names                 string // that a certificate must have one of, separated by blanks
+	implicit              bool
+	recipients, perMinute int32 // limits, or 0
+	user, password        string
+	certificate, key      string
+	changes               *service // the SMTP client, if it has generic maps or header checks of its own
 }
 
 // hop is a transport and its next hop, with the parameter that has chosen them.
@@ -44,6 +48,7 @@ type router struct {
 	clients   map[string]*smtpClient // by transport; nil for other transports
 	mailHosts map[string]string      // for the recipients that have a way of their own
 	used      map[*entry]bool        // passwords that some way has
+	verifies  bool                   // some way checks certificates
 	asksMX    bool                   // some way without a login leads to hosts that DNS names
 }
 
@@ -157,7 +162,7 @@ func (c *converter) smtpWay(client *smtpClient, h hop, d destination, sender str
 		}
 	}
 	if e, policy := client.policies.find(policyKeys(cmp.Or(h.next, d.domain))...); e != nil {
-		w.tls = client.tlsPolicy(e.where, policy)
+		w.tls, w.names = client.tlsPolicy(e.where, policy)
 		client.converted("smtp_tls_policy_maps", "tls of the connectors")
 	}
 	if len(hosts) > 0 {
@@ -172,7 +177,16 @@ func (c *converter) smtpWay(client *smtpClient, h hop, d destination, sender str
 		client.notPossible("smtp_fallback_relay", "Mail for hosts that cannot be reached waits in the queue.",
 			"Use smartHost with outbound.directFirst in place of the connector.")
 	}
+	client.findHosts(hosts)
 	w.hosts = strings.Join(hosts, " ")
+	if w.names == "hostname" && !slices.ContainsFunc(hosts, func(host string) bool { return host[0] != '[' }) {
+		w.names = "" // that is the default, except that it keeps a smart host from being looked up as an MX record
+	}
+	if w.perMinute > 0 && len(hosts) == 0 {
+		w.perMinute = 0
+		c.NotPossible("the rate delay of the transport "+h.transport, "Mail for MX hosts is sent as fast as they take it.",
+			"Set outbound.sites of the virtual server for the domains that need a limit.")
+	}
 	c.router.asksMX = c.router.asksMX || w.user == "" && !strings.HasPrefix(w.hosts, "[")
 	if w.implicit = w.implicit && len(hosts) > 0; w.tls == tlsNone && (w.user != "" || w.implicit) {
 		w.tls = tlsIfOffered
@@ -261,19 +275,23 @@ func (c *converter) smtpClient(s *service) *smtpClient {
 	}
 	client := &smtpClient{view: view{c, s}}
 	c.router.clients[s.name] = client
-	level := client.get("smtp_tls_security_level")
+	level := client.level("smtp_tls_security_level")
 	if level == "" && client.yes("smtp_enforce_tls") {
 		level = map[bool]string{true: "verify", false: "encrypt"}[client.yes("smtp_tls_enforce_peername")]
 		client.converted("smtp_enforce_tls", "tls of the connectors")
 	} else if level == "" && client.yes("smtp_use_tls") {
 		client.converted("smtp_use_tls", "tls of the connectors")
+	} else if level == "" {
+		client.converted("smtp_tls_security_level", "connectors that use TLS where a host offers it, which Postfix did not; tls: none turns that off")
 	}
 	client.convertedIfSet("tls of the connectors", "smtp_tls_security_level")
 	client.convertedIfSet("implicitTls of the connectors", "smtp_tls_wrappermode")
 	w := &client.way
-	w.tls, w.implicit = client.tlsPolicy(client.label("smtp_tls_security_level"), level), client.yes("smtp_tls_wrappermode")
+	w.tls, w.names = client.tlsPolicy(client.label("smtp_tls_security_level"), level)
+	w.implicit = client.yes("smtp_tls_wrappermode")
+	w.recipients, w.perMinute = c.transportLimits(s.name)
 	w.certificate, w.key = client.certificate("smtp", "clientCertificate of the connectors")
-	if s.options["smtp_generic_maps"] != nil || s.options["smtp_header_checks"] != nil {
+	if s.options["smtp_generic_maps"] != nil || s.options["smtp_header_checks"] != nil || s.options["smtp_mime_header_checks"] != nil {
 		w.changes = s
 	}
 	client.policies = client.lookupTables("smtp_tls_policy_maps")
@@ -283,46 +301,65 @@ func (c *converter) smtpClient(s *service) *smtpClient {
 	return client
 }
 
-// tlsPolicy reads a security level. A level that Postroad lacks gets the strictest policy, under which mail waits.
-func (v view) tlsPolicy(setting, policy string) directoryv1.TLSPolicy {
-	level, attributes := cutWord(strings.ToLower(strings.ReplaceAll(policy, ",", " ")))
-	switch level {
-	case "", "may":
-		return tlsIfOffered
-	case "none":
-		return tlsNone
-	case "encrypt":
-		return tlsRequired
-	case "dane":
-		if sender := v.listeners[0].spec; setting == v.label("smtp_tls_security_level") {
-			sender.Outbound = cmp.Or(sender.Outbound, &directoryv1.Outbound{})
-			sender.Outbound.Dane = true
-			v.converted("smtp_tls_security_level", "outbound.dane, which needs a validating name server on a loopback address")
-		} else {
-			v.NotPossible(setting, "DANE cannot be switched on for single domains.", "Set outbound.dane for all.")
-		}
-		return tlsIfOffered
-	case "verify", "secure":
-		if strings.Contains(attributes, "match=") || strings.Contains(attributes, "tafile=") {
-			v.NotPossible(setting, "The certificate is checked against the host's own name and the system's authorities. Mail waits if that fails.",
-				"Try the connector with `postroadctl doctor`.")
-		}
-		v.trustedAuthorities()
-	default:
-		v.NotPossible(setting, "Postroad has no level "+level+". The connector demands a valid certificate for the host's name, and mail waits without one.",
-			"Change its tls, or set outbound.dane.")
+// findHosts puts smart hosts into brackets if Postfix asked for no MX records, and reports those that only the hosts file knows.
+func (v view) findHosts(hosts []string) {
+	name := "smtp_dns_support_level"
+	disabled := strings.EqualFold(v.get(name), "disabled")
+	if v.get(name) == "" {
+		name = "disable_dns_lookups"
+		disabled = v.yes(name)
 	}
-	return tlsVerified
+	if disabled && len(hosts) == 0 {
+		v.notPossible(name, "Postfix sent mail without a smart host to the address of its domain. Postroad sends it to the domain's MX hosts.",
+			"Add a connector with smartHosts for each domain whose MX hosts must not get the mail.")
+	}
+	for i, host := range hosts {
+		if bare, port, hasPort := strings.Cut(host, ":"); disabled && host[0] != '[' {
+			if hosts[i] = "[" + bare + "]"; hasPort {
+				hosts[i] += ":" + port
+			}
+			v.converted(name, "brackets around the smart hosts, which are not looked up as MX records")
+		}
+		bare, _, _ := strings.Cut(strings.TrimPrefix(hosts[i], "["), "]")
+		if (disabled || strings.Contains(v.get("smtp_host_lookup"), "native")) && v.inHostsFile(bare) {
+			v.NotPossible("the smart host "+bare, "Postfix found its address in /etc/hosts. Postroad asks DNS, so mail may wait or go elsewhere.",
+				"Write the IP address into smartHosts, or put the name into DNS.")
+		}
+	}
 }
 
-func (v view) trustedAuthorities() {
-	for _, name := range []string{"smtp_tls_CAfile", "smtp_tls_CApath"} {
-		file := strings.TrimSuffix(v.get(name), "/")
-		if file != "" && !slices.ContainsFunc([]string{"/ca-certificates.crt", "/ca-bundle.crt", "/ca-bundle.pem",
-			"/ca-root-nss.crt", "/ssl/cert.pem", "/ssl/certs", "/tls/certs"},
-			func(end string) bool { return strings.HasSuffix(file, end) }) {
-			v.notPossible(name, "Postroad trusts the authorities of the system. Mail waits if a host's certificate is from another one.",
-				"Add your authority to the system, for example with update-ca-certificates.")
+func (c *converter) inHostsFile(name string) bool {
+	file, _ := c.open("/etc/hosts") // only an archive is sure to have it
+	return slices.ContainsFunc(physicalLines(file), func(line string) bool {
+		line, _, _ = strings.Cut(strings.ToLower(line), "#")
+		return slices.Index(list(line), name) > 0
+	})
+}
+
+// transportLimits reads the limits that the queue manager has for a transport.
+func (c *converter) transportLimits(transport string) (recipients, perMinute int32) {
+	own := func(suffix string) string {
+		if c.main.setting(transport+suffix) != nil && c.main.get(transport+suffix) != c.main.get("default"+suffix) {
+			return transport + suffix
+		}
+		return "default" + suffix
+	}
+	if name := own("_destination_recipient_limit"); c.main.get(name) != defaults["default_destination_recipient_limit"] {
+		recipients = int32(min(c.main.number(name), math.MaxInt32))
+		c.main.converted(name, "limits.maxRecipientsPerMessage of the connectors")
+	}
+	var delay time.Duration
+	for _, name := range []string{own("_destination_rate_delay"), own("_transport_rate_delay")} {
+		if d := c.main.time(name, time.Second); d > time.Minute {
+			c.main.notPossible(name, "Postroad sends at least one message in a minute.", "Set limits.maxMessagesPerDay of the connector.")
+			delay = time.Minute
+		} else if d > 0 {
+			delay = max(delay, d)
+			c.main.converted(name, "limits.maxMessagesPerMinute of the connectors")
 		}
 	}
+	if delay > 0 {
+		perMinute = int32(time.Minute / delay)
+	}
+	return recipients, perMinute
 }

@@ -34,7 +34,7 @@ func (r *recipients) addPolicy() {
 	delimiter := r.main.get("recipient_delimiter")
 	if delimiter != "" {
 		r.main.converted("recipient_delimiter",
-			"tagSeparator and the conditions of rules; rewrite rules and a connector's senders match only addresses without a tag, and an alias drops the tag")
+			"tagSeparator, keepTag and the rules; a connector's senders, and aliases outside the recipient policy, match only addresses without a tag")
 	}
 	if len(policy.Domains) == 0 {
 		return

@@ -176,7 +176,7 @@ func TestSettings(t *testing.T) {
 		{"several hosts", "relayhost = [a.example.net], [2001:db8::1]:smtp\nsmtp_fallback_relay = 192.0.2.1", "['[a.example.net]', '[2001:db8::1]', '[192.0.2.1]']", ""},
 		{"static password", "relayhost = [example.net]\n" + login + "smtp_sasl_password_maps = static:me:invented$$1", "user: me", ""},
 		{"password for an MX host", login + "smtp_sasl_password_maps = inline:{mx.example.net=me:invented}", "", "inline table, entry 1"},
-		{"TLS by domain", "smtp_tls_policy_maps = inline:{.bank.example=secure}", "addressSpaces: ['*.bank.example']\n  scope: routing-group\n  tls: verified", ""},
+		{"TLS by domain", "smtp_tls_policy_maps = inline:{.bank.example=secure}", "tls: verified\n  certificateNames: [nexthop, dot-nexthop]", ""},
 		{"fingerprint", "smtp_tls_security_level = fingerprint", "tls: verified", "smtp_tls_security_level"},
 		{"client certificate", "relayhost = [example.net]\nsmtp_tls_cert_file = /etc/c.pem", "tls: opportunistic", ""},
 		{"simple patterns", "transport_maps = pcre:{ {/@example\\.org$$/ :[a.example]} {/^x.*y/ :[b.example]} {/./ :[c.example]} }", "addressSpaces: [example.org]", "pcre table, line 2; pcre table, line 3 and all later lines"},

@@ -183,7 +183,7 @@ func (r *recipients) rewriteVirtual(ts tables) {
 		}
 	}
 	r.rule("virtual", "virtual_alias_maps", always,
-		&directoryv1.MailRule{Action: actionRewrite, Fields: []string{"recipient"}, Addresses: append(kept, entries...)})
+		r.withTags("virtual", &directoryv1.MailRule{Action: actionRewrite, Fields: []string{"recipient"}, Addresses: append(kept, entries...)}))
 	r.main.converted("virtual_alias_maps", "a rewrite rule")
 }
 
@@ -314,13 +314,18 @@ func (r *recipients) build(a *alias) {
 			others = append(others, to)
 		}
 	}
+	spec.KeepTag = len(others) > 0 && r.propagates(map[string]string{"virtual_alias_maps": "virtual", "alias_maps": "alias"}[a.origin])
+	owner := r.ownerOf(a)
 	// Postroad takes mail from untrusted clients for a group in any domain, but for a contact only in its own.
 	domain := domainOf(a.addresses[0])
 	reachable := r.isHostName(domain) && r.classes.of(domain) != foreign && slices.ContainsFunc(r.listeners, func(l *listener) bool {
 		return !l.all.minus(loopback()).empty()
 	})
-	if self == "" && (len(others) > 1 || reachable) {
-		r.buildGroup(a, spec, others)
+	if self == "" && (len(others) > 1 || reachable || owner != nil) {
+		if r.buildGroup(a, spec, others); owner != nil {
+			r.build(owner)
+			spec.GetGroup().Owner, spec.GetGroup().ReportToOwner = owner.name, true
+		}
 		return
 	}
 	for _, to := range others {
@@ -348,6 +353,19 @@ func (r *recipients) build(a *alias) {
 				"Make a distribution group of the other addresses, and set forwardTo and deliverAndForward.")
 		}
 	}
+}
+
+// ownerOf is the alias owner-NAME, which Postfix makes the sender of the mail that the alias NAME passes on.
+func (r *recipients) ownerOf(a *alias) *alias {
+	owner := r.byAddress["owner-"+a.addresses[0]]
+	if a.origin != "alias_maps" || owner == nil || owner.origin != a.origin || !r.main.yes("owner_request_special") {
+		return nil
+	}
+	// The first address becomes the sender, and Postfix takes the one at myorigin.
+	if i := slices.IndexFunc(owner.addresses, func(address string) bool { return domainOf(address) == r.origin }); i > 0 {
+		owner.addresses[0], owner.addresses[i] = owner.addresses[i], owner.addresses[0]
+	}
+	return owner
 }
 
 func (r *recipients) buildGroup(a *alias, spec *directoryv1.Recipient, targets []string) {

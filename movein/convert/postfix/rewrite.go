@@ -53,6 +53,9 @@ func (c *converter) rewriteOnArrival(name, classes string, entries []*directoryv
 	}
 	into := "a rewrite rule"
 	envelope, header := fieldsOf(c.main.list(classes))
+	if classes == "" {
+		envelope, header = fieldsOf(list(defaults["canonical_classes"]))
+	}
 	if slices.Contains(envelope, "sender") || slices.Contains(header, "From") {
 		into += ", which changes neither the null sender nor the sender of a client that may not relay"
 	}
@@ -67,11 +70,11 @@ func (c *converter) rewriteOnArrival(name, classes string, entries []*directoryv
 	}
 	base := strings.TrimSuffix(name, "_maps")
 	if len(envelope) > 0 {
-		c.rule(base, name, always, &directoryv1.MailRule{Action: actionRewrite, Fields: envelope, Addresses: entries})
+		c.rule(base, name, always, c.withTags("canonical", &directoryv1.MailRule{Action: actionRewrite, Fields: envelope, Addresses: entries}))
 	}
 	if len(header) > 0 {
 		c.rule(base+"-header", name+". Postfix rewrote header fields only for the clients in local_header_rewrite_clients", local,
-			&directoryv1.MailRule{Action: actionRewrite, Fields: header, Addresses: entries})
+			c.withTags("canonical", &directoryv1.MailRule{Action: actionRewrite, Fields: header, Addresses: entries}))
 	}
 }
 
@@ -94,7 +97,6 @@ func (c *converter) headerRewriteClients() condition {
 func (v view) rewriteClients() condition {
 	const name = "local_header_rewrite_clients"
 	if v.get("remote_header_rewrite_domain") != "" {
-		v.converted("remote_header_rewrite_domain", "rewrite rules for the header fields of all clients; addresses without a domain stay as they are")
 		return always
 	}
 	var set clients
@@ -116,13 +118,14 @@ func (v view) rewriteClients() condition {
 				"Add their addresses to match in the rewrite rules.")
 		}
 	}
-	v.converted(name, "match of the rewrite rules for header fields")
+	v.converted(name, "match of the rewrite rules for header fields; a missing From, Date, Message-ID or domain is added "+
+		"for all clients that may relay or have signed in")
 	return or(others, set.condition(everybody()))
 }
 
 // addressRewrites lists the entries of tables in the order in which Postfix would find them.
 func (c *converter) addressRewrites(ts tables) []*directoryv1.AddressRewrite {
-	var whole, users, domains []*directoryv1.AddressRewrite
+	var tagged, whole, users, domains []*directoryv1.AddressRewrite
 	seen := map[string]bool{}
 	for _, t := range ts {
 		for i := 0; i < len(t.entries); i++ {
@@ -139,11 +142,14 @@ func (c *converter) addressRewrites(ts tables) []*directoryv1.AddressRewrite {
 					"Write it in that form in your copy of the table, and convert again.")
 				c.cutOff(t, i)
 			case t.form == patterns && e.pattern.matchesAll() && !strings.Contains(to, "${"):
-				return append(whole, &directoryv1.AddressRewrite{To: to})
+				return append(slices.Concat(tagged, whole), &directoryv1.AddressRewrite{To: to})
 			case t.form == patterns:
 				whole = append(whole, &directoryv1.AddressRewrite{Pattern: e.pattern.text, To: to})
 			case strings.HasPrefix(e.key, "@") && isDomain(e.key[1:]):
 				add(&domains, e.key, to)
+			case isAddress(e.key) && strings.ContainsAny(strings.TrimSuffix(e.key, domainOf(e.key)), c.main.get("recipient_delimiter")) &&
+				!slices.ContainsFunc(whole, func(e *directoryv1.AddressRewrite) bool { return e.Pattern != "" }):
+				add(&tagged, e.key, to) // Postfix looks for the whole address before it takes the tag off
 			case isAddress(e.key):
 				add(&whole, e.key, to)
 			case isAddress(e.key + "@" + c.origin):
@@ -155,7 +161,7 @@ func (c *converter) addressRewrites(ts tables) []*directoryv1.AddressRewrite {
 			}
 		}
 	}
-	return slices.Concat(whole, users, domains)
+	return slices.Concat(tagged, whole, users, domains)
 }
 
 // newAddress is the result of an entry, as the field `to` takes it.
@@ -268,7 +274,7 @@ func (v view) convertDeparture(match condition) {
 	if entries := v.addressRewrites(v.lookupTables("smtp_generic_maps")); len(entries) > 0 {
 		envelope, header := fieldsOf(list(defaults["canonical_classes"]))
 		v.rule("generic", v.label("smtp_generic_maps"), match,
-			&directoryv1.MailRule{Action: actionRewrite, Stage: departure, Fields: append(envelope, header...), Addresses: entries})
+			v.withTags("generic", &directoryv1.MailRule{Action: actionRewrite, Stage: departure, Fields: append(envelope, header...), Addresses: entries}))
 		v.converted("smtp_generic_maps", "a rewrite rule, which changes neither the null sender nor the sender of a client that may not relay")
 	}
 }
@@ -290,6 +296,9 @@ func (c *converter) convertCopies() {
 				continue
 			}
 			match := selecting(field, e)
+			if isAddress(e.Address) {
+				match = c.keyCondition(accessKey{field: field, local: strings.TrimSuffix(e.Address, "@"+domainOf(e.Address)), domain: domainOf(e.Address)})
+			}
 			for _, earlier := range entries[:i] {
 				if e.Address == "" || earlier.Address == "" || e.Address == "@"+domainOf(earlier.Address) {
 					match = and(match, not(selecting(field, earlier)))

@@ -67,7 +67,7 @@ func (c *converter) convertRoutes() {
 
 // listKeys collects the recipients and the senders that some table tells from the others.
 func (r *routes) listKeys() {
-	patterns, addresses, senders := map[string]bool{"*": true}, map[string]bool{}, map[string]bool{}
+	patterns, addresses, senders := map[string]bool{"*": true, r.host: true}, map[string]bool{}, map[string]bool{}
 	for _, p := range r.classes.patterns {
 		patterns[p] = true
 	}
@@ -182,9 +182,10 @@ func (r *routes) fillColumns() {
 		}
 		col := known[d]
 		col.open = col.open && r.isOpenDomain(pattern)
-		// A recipient policy wants a connector that names its domain.
+		// A recipient policy wants a connector that names its domain, and so does mail for a server's own name.
+		ownName := pattern == r.host && col.ways["*"].hosts != ""
 		if _, parent := r.inherited(pattern); parent.open == col.open && maps.Equal(parent.ways, col.ways) &&
-			(d.class == foreign || strings.HasPrefix(pattern, "*")) {
+			(d.class == foreign && !ownName || strings.HasPrefix(pattern, "*")) {
 			return true
 		}
 		r.columns[pattern] = col

@@ -67,6 +67,9 @@ func (v view) get(name string) string {
 	if s := v.setting(name); s != nil {
 		s.read = true
 	}
+	if isLiteral(name) {
+		return v.raw(name)
+	}
 	lookup := v.raw
 	if name == "myhostname" && v.setting("mydomain") == nil && !v.source.collected { // each is the other's default
 		lookup = func(name string) string {
@@ -81,6 +84,12 @@ func (v view) get(name string) string {
 		v.fail(fmt.Errorf("%s: %w", v.label(name), err))
 	}
 	return strings.Trim(value, blanks)
+}
+
+// isLiteral says whether Postfix expands a parameter only when it uses it, with other names, or never.
+func isLiteral(name string) bool {
+	return strings.HasSuffix(name, "_expansion_filter") || strings.HasSuffix(name, "_reject_footer") || slices.Contains([]string{
+		"default_rbl_reply", "forward_path", "luser_relay", "mailbox_command", "command_execution_directory", "debugger_command"}, name)
 }
 
 func (v view) list(name string) []string { return list(v.get(name)) }

@@ -1,0 +1,148 @@
+package postfix
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/postroad/postroad/movein/convert"
+)
+
+func TestRowsAreWellFormed(t *testing.T) {
+	c := &converter{source: &source{}}
+	c.main = view{converter: c}
+	features := c.features()
+	if _, err := logicalLines(parametersFile); err != nil || len(rows) == 0 {
+		t.Fatal(err)
+	}
+	for _, r := range rows {
+		_, isFeature := features[r.feature]
+		if !slices.Contains(list("needs lacks tunes paces same read"), r.kind) || isFeature != (r.kind == "needs") ||
+			(r.cure != "") != (r.kind == "lacks") || !strings.HasSuffix(r.detail, ".") {
+			t.Errorf("malformed row: %+v", r)
+		}
+		for _, pattern := range r.names {
+			if _, err := path.Match(pattern, ""); err != nil {
+				t.Errorf("%s: %v", pattern, err)
+			}
+		}
+	}
+}
+
+// differential lists the parameters that the cases of deploy/e2e/movein set in a running Postfix.
+func differential(t *testing.T) map[string]bool {
+	files, err := filepath.Glob("../../../deploy/e2e/movein/testdata/*/*.txtar")
+	must(t, err)
+	set := map[string]bool{}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		must(t, err)
+		for _, m := range regexp.MustCompile(`(?m)(?:^|-o (?:\{ )?)(\w+) ?=`).FindAllSubmatch(text, -1) {
+			set[string(m[1])] = true
+		}
+	}
+	return set
+}
+
+// otherValues are values that a parameter might have in place of its default.
+func otherValues(name, usual string) []string {
+	if n, err := strconv.Atoi(usual); err == nil {
+		return []string{strconv.Itoa(n + 1)}
+	} else if _, isTime := parseTime(usual, 1); isTime {
+		return []string{"7s"}
+	} else if usual == "yes" || usual == "no" {
+		return []string{"yes", "no"}
+	}
+	values := []string{"", "yes", "no", "7", "ada@example.net", "example.net", "192.0.2.1", "/etc/postfix/file", "inline:{ada@example.test=bob@example.net}"}
+	if strings.HasSuffix(name, "_checks") {
+		values = append(values, "regexp:{{/^(Subject|MIME-Version):/ IGNORE}}")
+	}
+	return values
+}
+
+// Each parameter of Postfix is changed in a site that uses many features. If the converter then misses nothing,
+// a differential case or a row that gives the reason must stand behind that.
+func TestEveryClaimIsEarned(t *testing.T) {
+	const site = usual + "mydestination = localhost\nrelay_domains = example.test\nrelayhost = [out.example.net]\nrecipient_delimiter = +\n" +
+		"mynetworks = 10.0.0.0/8\nsmtp_tls_security_level = secure\nsmtpd_tls_security_level = may\nsmtpd_milters = inet:127.0.0.1:8891\n" +
+		"smtp_sasl_auth_enable = yes\nsmtp_sasl_password_maps = static:a:b\nalias_maps =\nlocal_recipient_maps =\n"
+	cases, all := differential(t), assignments(postconf(t, folderOf(t, usual), "-d"))
+	convertSite := func(text string) (*source, *convert.Result, error) {
+		s, err := collectedSource(host{ConfigDirectory: "/", Defaults: all}, func(name string) ([]byte, error) {
+			if name != "/main.cf" {
+				return nil, fs.ErrNotExist
+			}
+			return []byte(text), nil
+		})
+		must(t, err)
+		r, err := s.convert(convert.Target{})
+		return s, r, err
+	}
+	s, r, err := convertSite(site)
+	if err != nil || missing(r) != nil {
+		t.Fatalf("the site itself does not convert: %v %q", err, missing(r))
+	}
+	v := view{converter: &converter{source: s}}
+	reasons := []string{usualValue, emptyTables}
+	for _, r := range rows {
+		if r.kind == "needs" || r.kind == "tunes" || r.kind == "paces" {
+			reasons = append(reasons, r.detail)
+		}
+		for _, pattern := range r.names {
+			if name, _, _ := strings.Cut(pattern, "="); (r.kind == "same" || r.kind == "read") && name[0] != '@' && !cases[name] {
+				t.Errorf("%s is in a row of the kind %s, but no differential case sets it", name, r.kind)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		general := regexp.MustCompile(`^[\w-]+(_destination_recipient_limit)$`).ReplaceAllString(name, "default$1")
+		if cases[general] || slices.ContainsFunc(rows, func(r row) bool { return (r.kind == "tunes" || r.kind == "paces") && v.covers(r, name) }) {
+			continue
+		}
+		for _, value := range otherValues(name, all[name]) {
+			_, r, err := convertSite(site + name + " = " + value + "\n")
+			if err != nil || missing(r) != nil {
+				continue
+			}
+			if i := slices.IndexFunc(r.Findings, func(f convert.Finding) bool {
+				return f.Setting == name && !slices.Contains(reasons, f.Detail)
+			}); i >= 0 && !strings.EqualFold(v.get(name), value) {
+				t.Errorf("%s = %s is called %s (%s), but it has neither a differential case nor a row that gives the reason",
+					name, value, r.Findings[i].Verdict, r.Findings[i].Detail)
+				break
+			}
+		}
+	}
+}
+
+func TestNeverSilentlyDifferent(t *testing.T) {
+	const site = usual + "mynetworks = 10.7.0.0/16\nrelayhost = [out.isp.test]\n"
+	for _, c := range []struct{ name, source, missing string }{
+		{"a namesake", "smtpd_client_restrictions = check_client_access hash:/etc/mail/access\n-- access --\n# ACCESS(5)", "smtpd_client_restrictions, hash:/etc/mail/access"},
+		{"two files of aliases", "mydestination = localhost\nalias_maps = hash:/etc/aliases hash:/etc/postfix/aliases\n-- aliases --\na: b@isp.test", "alias_maps, hash:/etc/aliases"},
+		{"empty tables", "relocated_maps = lmdb:/etc/postfix/e\nmime_header_checks = regexp:/etc/postfix/e\nbody_checks = pcre:/etc/postfix/e\n-- e --\n# none", ""},
+		{"a table that is missing", "body_checks = pcre:/etc/postfix/e", "body_checks"},
+		{"features that are off", "smtpd_sasl_type = dovecot\nlmtp_tcp_port = 2024\npostscreen_greet_action = enforce\nhome_mailbox = Maildir/", ""},
+		{"the usual value", "soft_bounce = no\nqueue_run_delay = 5m\nsmtp_line_length_limit = 998", ""},
+		{"a limit that changes mail", "smtp_line_length_limit = 200\nheader_size_limit = 100", "smtp_line_length_limit; header_size_limit"},
+		{"a temporary refusal", "unknown_local_recipient_reject_code = 450", "unknown_local_recipient_reject_code"},
+		{"only TLS 1.3", "smtp_tls_mandatory_protocols = >=TLSv1.3", "smtp_tls_mandatory_protocols"},
+		{"Postfix's words in Received", "header_checks = regexp:{ {/^Received:.*\\(Postfix\\)/ IGNORE} }", "regexp table, line 1"},
+		{"no DNS and no smart host", "relayhost =\ndisable_dns_lookups = yes", "disable_dns_lookups"},
+	} {
+		if got := strings.Join(slices.Compact(missing(converted(t, folderOf(t, site+c.source+"\n")))), "; "); !strings.HasPrefix(got, c.missing) || c.missing == "" && got != "" {
+			t.Errorf("%s: %q is missing, expected %q", c.name, got, c.missing)
+		}
+	}
+	joined := folderOf(t, site+"smtpd_tls_security_level = encryptmyhostname = gw.firm.test\n")
+	if _, err := Convert(joined, convert.Target{}); err == nil || !strings.Contains(err.Error(), "must be one of none, may, encrypt") {
+		t.Errorf("two lines that have been joined give %v", err)
+	}
+}

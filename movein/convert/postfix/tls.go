@@ -1,0 +1,82 @@
+package postfix
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// level reads a security level of main.cf or master.cf. Postfix does not start with one that it lacks.
+func (v view) level(name string) string {
+	level := strings.ToLower(v.get(name))
+	if levels := "none may encrypt dane dane-only fingerprint verify secure"; level != "" && !slices.Contains(list(levels), level) {
+		v.fail(fmt.Errorf("%s is %q, must be one of %s; correct it", v.label(name), level, strings.Join(list(levels), ", ")))
+	}
+	return level
+}
+
+// certificateNames are those that the levels verify and secure accept, separated by blanks.
+func (v view) certificateNames(setting, level, attributes string) string {
+	name := "smtp_tls_" + level + "_cert_match"
+	names := split(strings.ToLower(v.get(name)), ":, \t")
+	v.convertedIfSet("certificateNames of the connectors", name)
+	var own []string
+	for _, attribute := range list(attributes) {
+		if key, value, _ := strings.Cut(attribute, "="); key == "match" {
+			own = append(own, split(value, ":")...)
+		} else if key == "tafile" || key == "servername" {
+			v.NotPossible(setting, "Postroad has nothing like "+key+", and trusts the authorities of the system. Mail waits if the check fails.",
+				"Try the connector with `postroadctl doctor`.")
+		}
+	}
+	if own != nil {
+		names = own
+	}
+	return strings.Join(names, " ")
+}
+
+// tlsPolicy reads a security level. A level that Postroad lacks gets the strictest policy, under which mail waits.
+func (v view) tlsPolicy(setting, policy string) (_ directoryv1.TLSPolicy, names string) {
+	level, attributes := cutWord(strings.ToLower(strings.ReplaceAll(policy, ",", " ")))
+	switch level {
+	case "", "may":
+		return tlsIfOffered, ""
+	case "none":
+		return tlsNone, ""
+	case "encrypt":
+		return tlsRequired, ""
+	case "dane":
+		if sender := v.listeners[0].spec; setting == v.label("smtp_tls_security_level") {
+			sender.Outbound = cmp.Or(sender.Outbound, &directoryv1.Outbound{})
+			sender.Outbound.Dane = true
+			v.converted("smtp_tls_security_level", "outbound.dane, which needs a validating name server on a loopback address")
+		} else {
+			v.NotPossible(setting, "DANE cannot be switched on for single domains.", "Set outbound.dane for all.")
+		}
+		return tlsIfOffered, ""
+	case "verify", "secure":
+		names, v.router.verifies = v.certificateNames(setting, level, attributes), true
+		v.trustedAuthorities()
+	default:
+		v.NotPossible(setting, "Postroad has no level "+level+". The connector demands a valid certificate for the host's name, and mail waits without one.",
+			"Change its tls, or set outbound.dane.")
+	}
+	return tlsVerified, names
+}
+
+func (v view) trustedAuthorities() {
+	for _, name := range []string{"smtp_tls_CAfile", "smtp_tls_CApath"} {
+		file := strings.TrimSuffix(v.get(name), "/")
+		if file != "" && !slices.ContainsFunc([]string{"/ca-certificates.crt", "/ca-bundle.crt", "/ca-bundle.pem",
+			"/ca-root-nss.crt", "/ssl/cert.pem", "/ssl/certs", "/tls/certs"},
+			func(end string) bool { return strings.HasSuffix(file, end) }) {
+			v.notPossible(name, "Postroad trusts the authorities of the system. Mail waits if a host's certificate is from another one.",
+				"Add your authority to the system, for example with update-ca-certificates.")
+		} else {
+			v.convertedIfSet("the authorities of the system, which Postroad trusts", name)
+		}
+	}
+}
