@@ -2,6 +2,7 @@ package convert
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -32,9 +33,41 @@ func (r *Result) File() string {
 			b.WriteString(comment(item.Origin))
 		}
 		previous = item.Origin
-		b.WriteString(document.Compact(item.Object))
+		b.WriteString(foldMatch(document.Compact(item.Object), item.Object.GetMailRule().GetMatch()))
 	}
 	return b.String()
+}
+
+var (
+	matchLines = regexp.MustCompile(`(?m)^  match: .*\n(?:   .*\n)*`)
+	joiners    = regexp.MustCompile(`\S (and|or) \S`)
+)
+
+// foldMatch breaks a long condition before each "and", and before an "or" where a line is full. YAML joins
+// the lines with one blank each, so the condition stays the same.
+func foldMatch(object, match string) string {
+	const indent = "    "
+	if len(match) <= lineWidth || strings.Map(printable, match) != match {
+		return object
+	}
+	text, start, last := "  match: >-\n", 0, 0
+	breakAt := func(blank int) {
+		if blank > start {
+			text, start = text+indent+match[start:blank]+"\n", blank+1
+		}
+	}
+	for _, at := range joiners.FindAllStringSubmatchIndex(match, -1) {
+		if at[2]-start > lineWidth {
+			breakAt(last)
+		}
+		if last = at[2] - 1; match[at[2]:at[3]] == "and" {
+			breakAt(last)
+		}
+	}
+	if len(match)-start > lineWidth {
+		breakAt(last)
+	}
+	return matchLines.ReplaceAllLiteralString(object, text+indent+match[start:]+"\n")
 }
 
 // preface says how to use the file, and repeats what it lacks: the file outlives the report.

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/movein/convert"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/directory/document"
 )
 
 func TestRowsAreWellFormed(t *testing.T) {
@@ -144,5 +146,18 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 	joined := folderOf(t, site+"smtpd_tls_security_level = encryptmyhostname = gw.firm.test\n")
 	if _, err := Convert(joined, convert.Target{}); err == nil || !strings.Contains(err.Error(), "must be one of none, may, encrypt") {
 		t.Errorf("two lines that have been joined give %v", err)
+	}
+}
+
+func TestLongConditionsAreFolded(t *testing.T) {
+	r := converted(t, folderOf(t, usual+"smtpd_restriction_classes = inside\nsmtpd_sender_restrictions = check_sender_access inline:{a.test=inside}\n"+
+		"inside = check_recipient_access inline:{b.test=OK,c.test=OK,d.test=OK,e.test=OK}, reject\n"))
+	objects, err := document.DecodeYAML(strings.NewReader(r.File()), "file")
+	must(t, err)
+	match := func(objects []*directory.Object) string {
+		return objects[slices.IndexFunc(objects, func(o *directory.Object) bool { return o.GetMailRule() != nil })].GetMailRule().GetMatch()
+	}
+	if want := match(r.Objects()); match(objects) != want || len(want) < 200 || regexp.MustCompile(`.{121}`).MatchString(r.File()) {
+		t.Errorf("the condition %s is written as:\n%s", want, r.File())
 	}
 }
