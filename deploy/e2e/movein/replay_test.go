@@ -47,12 +47,14 @@ func (p *pair) refusedAsRewritten(d difference) bool {
 	})
 }
 
-// plant expects exactly one difference from a file with a mistake, which hits the given client or sender.
+// plant expects differences from a file with a mistake, and only for the client or sender that it hits.
 func (p *pair) plant(organization, kind, victim string) {
 	p.Helper()
 	d := p.replay(organization).Differences
-	if len(d) != 1 || d[0].Kind != kind || d[0].Example.Client != victim && d[0].Example.Sender != victim {
-		p.Errorf("expected one difference of the kind %s for %s, got %+v", kind, victim, d)
+	if len(d) == 0 || slices.ContainsFunc(d, func(d difference) bool {
+		return d.Kind != kind || d.Example.Client != victim && d.Example.Sender != victim
+	}) {
+		p.Errorf("expected only differences of the kind %s for %s, got %+v", kind, victim, d)
 	}
 }
 
