@@ -23,6 +23,8 @@ installed="$installed slapd samba samba-ad-provision samba-dsdb-modules samba-vf
 installed="$installed rspamd opendkim opendkim-tools clamav-milter clamav-daemon python3-dkim python3-nacl bind9 bind9-utils unbound"
 # Backups are encrypted in its format.
 installed="$installed age"
+# Unpacked rich text is compared with its files.
+installed="$installed tnef"
 # The browser for the web console.
 installed="$installed chromium"
 # The RPM package is installed with it. The arguments name further packages.

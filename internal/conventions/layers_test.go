@@ -135,7 +135,9 @@ var rules = []rule{
 	{pkg: "node/mail/dialog"},
 	{pkg: "node/mail/draft", imports: []string{"node/mail/header"}},
 	{pkg: "node/mail/header", imports: []string{"filter", "node/mail"}, not: impure},
-	{pkg: "node/mail/recode", imports: []string{"node/mail", "node/mail/header"}, not: impure},
+	{pkg: "node/mail/recode", imports: []string{"node/mail", "node/mail/header", "node/mail/tnef"}, not: impure},
+	{pkg: "node/mail/tnef", not: impure},
+	{pkg: "node/mail/tnef/tneftest"},
 	{pkg: "node/mail/rewrite", imports: []string{"filter", "node/mail", "node/mail/header", "proto/", "internal/syntax"}, not: impure},
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 

@@ -374,6 +374,7 @@ func (p *Pipeline) settings(h mail.Hop) deliver.Settings {
 	s.Rewrite = func(e *mail.Envelope, out deliver.Outgoing) (deliver.Outgoing, error) {
 		return p.departure.Apply(&h, e, out)
 	}
+	s.UnpackTNEF = func(domain string) bool { return p.Catalog.Config().UnpacksTNEF(domain) }
 	if h.ByHand && h.Kind == mail.HopSmartHost { // a rule leads to a scanner, a connector may lead past it
 		s.Scanner = func(ip netip.Addr) bool { return p.Catalog.Config().IsScanner(ip) }
 	}

@@ -458,6 +458,11 @@ func (c *Configuration) ConnectorName(g GUID) (string, bool) {
 // MessageFilters lists the message filters.
 func (c *Configuration) MessageFilters() []MessageFilter { return c.filters.list }
 
+// UnpacksTNEF reports whether mail to a domain gets Outlook's winmail.dat as ordinary attachments.
+func (c *Configuration) UnpacksTNEF(domain string) bool {
+	return len(c.formats.list) > 0 && c.FormatFor(domain).Spec.GetUnpackTnef()
+}
+
 // FormatFor is the message format for mail to a domain: the domain's own, else that of
 // the longest "*.suffix", else "*". The Spec is empty where there is none.
 func (c *Configuration) FormatFor(domain string) MessageFormat {

@@ -145,6 +145,8 @@ func TestOthersVerify(t *testing.T) {
 		return nil
 	})
 
+	t.Run("rich-text", func(t *testing.T) { richText(t, c, partner, records) })
+
 	harness.Must(t, c.Send("inner", "ada@example.test", "inside@id.test", "", "ada@example.test"))
 	if got := c.WaitMail(time.Minute, "edge", "ada@example.test", "inside@id.test"); strings.Contains(got, "DKIM-Signature:") {
 		t.Errorf("mail between nodes is signed:\n%s", got)

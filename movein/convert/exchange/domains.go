@@ -149,8 +149,8 @@ func (c *conversion) relayTo(o *object, p domainPattern, routes []route, relays 
 	}
 }
 
-// remoteDomains converts which domains get no delivery reports. A domain that gets them needs an
-// object only as an exception to a wider one.
+// remoteDomains converts which domains get no delivery reports or no rich text. A domain that gets
+// both needs an object only as an exception to a wider one.
 func (c *conversion) remoteDomains() {
 	list := slices.SortedStableFunc(slices.Values(c.objects[remoteDomain]), func(a, b *object) int {
 		return parseDomain(b.text("DomainName")).rank() - parseDomain(a.text("DomainName")).rank()
@@ -159,13 +159,16 @@ func (c *conversion) remoteDomains() {
 	for _, o := range list {
 		p := parseDomain(o.text("DomainName"))
 		needed := slices.ContainsFunc(list, func(wider *object) bool {
-			return wider.is("DeliveryReportEnabled", "false") && parseDomain(wider.text("DomainName")).covers(p)
+			return (wider.is("DeliveryReportEnabled", "false") || wider.is("TNEFEnabled", "false")) && parseDomain(wider.text("DomainName")).covers(p)
 		})
 		for _, pattern := range p.patterns() {
 			if needed && !done[pattern] {
 				c.Add("reports "+strings.Replace(pattern, "*", "all", 1), origin(o),
-					&directoryv1.MessageFormat{Domain: pattern, NoDeliveryReports: o.is("DeliveryReportEnabled", "false")})
+					&directoryv1.MessageFormat{Domain: pattern, NoDeliveryReports: o.is("DeliveryReportEnabled", "false"), UnpackTnef: o.is("TNEFEnabled", "false")})
 				c.converted(o, "a MessageFormat", "DeliveryReportEnabled")
+				if o.is("TNEFEnabled", "false") {
+					c.converted(o, "a MessageFormat", "TNEFEnabled")
+				}
 			}
 			done[pattern] = true
 		}

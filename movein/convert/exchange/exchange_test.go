@@ -207,6 +207,8 @@ func TestSettings(t *testing.T) {
 			right("a", anonymous, "ms-Exch-SMTP-Accept-Any-Sender", true)}, missing: []string{"denial of ms-Exch-SMTP-Accept-Any-Sender"}},
 		"only Exchange servers": {objects: []string{receive("a", "AuthMechanism=Tls, ExchangeServer", "PermissionGroups=ExchangeServers")}, file: []string{"required: true"}},
 		"no way out":            {objects: []string{receive("a"), send("a", "Enabled=false")}, file: []string{"connectorsOnly: true"}},
+		"no rich text": {objects: []string{remote("*", "TNEFEnabled=false"), remote("x.example", "TNEFEnabled=true")},
+			file: []string{"domain: '*'\n  unpackTnef: true", "domain: x.example\n---"}, missing: []string{"The receive connectors"}},
 		"remote domains": {objects: []string{remote("*", "DeliveryReportEnabled=false", "NDREnabled=false"), remote("*.x.example", "DeliveryReportEnabled=true")},
 			file: []string{"domain: '*'\n  noDeliveryReports: true", "domain: x.example\n---", "domain: '*.x.example'\n---"}, missing: []string{"NDREnabled", "The receive connectors"}},
 	} {

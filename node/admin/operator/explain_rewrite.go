@@ -174,18 +174,23 @@ func (e *entrance) written(env *mail.Envelope) *mail.Envelope {
 
 // depart adds to a route what the departure rules do, here or on the server that hands the mail over.
 func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *topologyv1.Route) {
+	leaves := (hop.Kind == mail.HopMX || hop.Kind == mail.HopSmartHost) && !e.leadsToScanner(hop)
+	leavesLater := r.GetResult() == "node" && t.Destination.Place == mail.PlaceForeign
+	if f := e.conf.FormatFor(t.Address.Domain); f.Spec.GetUnpackTnef() && (leaves || leavesLater) {
+		r.Reasons = append(r.Reasons, fmt.Sprintf("at departure, MessageFormat/%s unpacks a winmail.dat into ordinary attachments", f.Name))
+	}
 	if !e.rules.Has(rewrite.Departure) {
 		return
 	}
 	m, when := e.message(env, t.Address), "at departure, "
 	var lines []string
 	switch {
-	case r.GetResult() == "node" && t.Destination.Place == mail.PlaceForeign:
+	case leavesLater:
 		m.Unknown, when = append(m.Unknown, filter.Node), "at departure from a later server, "
 		if i := slices.IndexFunc(r.GetCandidates(), (*topologyv1.Candidate).GetChosen); i >= 0 {
 			m.Connector = r.GetCandidates()[i].GetConnector()
 		}
-	case hop.Kind != mail.HopMX && hop.Kind != mail.HopSmartHost, e.leadsToScanner(hop):
+	case !leaves:
 		return
 	default:
 		m.Connector = hop.ConnectorName

@@ -19,4 +19,7 @@
 // that are not ASCII are refused, with a [Refusal]. A DKIM signature (RFC 6376
 // section 5.3) does not survive a change of the body; [Plan.Signed] tells. A report that
 // returns such a message is not refused: the message is encoded as a whole.
+//
+// [Unpack] uses the same walk to replace Outlook's winmail.dat by ordinary attachments. It holds
+// those in memory.
 package recode

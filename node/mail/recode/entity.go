@@ -39,6 +39,7 @@ type entity struct {
 	mime     bool   // says something of MIME
 	version  bool   // has MIME-Version
 	dkim     bool
+	tnef     bool // Outlook's winmail.dat
 	report   bool // multipart/report
 	seals    bool // multipart/signed
 	sealed   bool // inside one
@@ -87,6 +88,7 @@ func (e *entity) classify(contentType string) {
 		return // RFC 2045 section 5.2 again: what cannot be read counts as text/plain
 	}
 	e.text = strings.HasPrefix(typ, "text/")
+	e.tnef = typ == "application/ms-tnef" || typ == "application/vnd.ms-tnef" || strings.EqualFold(params["name"], "winmail.dat")
 	switch {
 	case e.coding != identity:
 		// RFC 2045 section 6.4 forbids it for composite types; it can only be kept.

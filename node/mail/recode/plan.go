@@ -81,7 +81,7 @@ func Survey(open func() (io.ReadCloser, error), form Form) (*Plan, error) {
 }
 
 func (s *surveyor) survey(open func() (io.ReadCloser, error)) (*Plan, error) {
-	if err := walk(open, s); err != nil {
+	if err := walk(open, s, s.plan.wrap); err != nil {
 		return nil, err
 	}
 	if err := s.passOver(); err != nil { // after the last part
@@ -100,13 +100,13 @@ func (s *surveyor) survey(open func() (io.ReadCloser, error)) (*Plan, error) {
 	return p, err
 }
 
-func walk(open func() (io.ReadCloser, error), s *surveyor) error {
+func walk(open func() (io.ReadCloser, error), h handler, wrap bool) error {
 	rc, err := open()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = rc.Close() }()
-	w := newWalker(rc, s, s.plan.wrap)
+	w := newWalker(rc, h, wrap)
 	for err == nil {
 		err = w.step()
 	}

@@ -25,6 +25,9 @@ type plan struct {
 	content    mail.Content
 	recoded    *recode.Plan
 	requireTLS bool // send REQUIRETLS
+	// unpacked says that winmail.dat was unpacked. remark tells tracking of that, or why it was not.
+	unpacked bool
+	remark   string
 	// by is the value of BY; "" sends none.
 	by string
 	// traced says that the sender gets a "relayed" report (RFC 2852 section 4).
@@ -83,6 +86,9 @@ func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time) (plan, err
 		if err := pl.depart(t, &p.set); err != nil {
 			return pl, err
 		}
+		if err := pl.unpack(&p.set); err != nil {
+			return pl, err
+		}
 	}
 	if !ext.utf8 && !sendable(pl.from, true) {
 		return pl.refuse(statusNoUTF8, "the sender's address is not ASCII, and the next host does not offer SMTPUTF8"), nil
@@ -101,7 +107,7 @@ func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time) (plan, err
 			return pl, err
 		}
 	} else if leaves && a.opts.Sign != nil { // last: any change would break it
-		signed, err := a.opts.Sign(env, pl.content, pl.recoded != nil)
+		signed, err := a.opts.Sign(env, pl.content, pl.recoded != nil || pl.unpacked)
 		if err != nil {
 			o := mail.Defer(mail.Status{Class: 4, Subject: 3}, "the message cannot be signed: "+err.Error())
 			pl.refusal = &o

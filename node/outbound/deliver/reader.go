@@ -314,5 +314,8 @@ func (s *session) final(f *flight, r *reply) mail.Outcome {
 	o.Relayed = o.Result == mail.Delivered && (gateway || !s.lmtp && !s.peer.ext.dsn)
 	o.Traced = o.Result == mail.Delivered && f.d.plan.traced
 	o.ToNode, o.ToScanner = o.Result == mail.Delivered && s.peer.node, o.Result == mail.Delivered && s.peer.outside() && !s.peer.leaves()
+	if remark := f.d.plan.remark; remark != "" && o.Result == mail.Delivered {
+		o.Text += " (" + remark + ")"
+	}
 	return o
 }

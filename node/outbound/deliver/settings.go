@@ -43,6 +43,8 @@ type Settings struct {
 	ReversePath func(*mail.Transaction) mail.Address
 	// Rewrite applies the departure rules to the copy for a host outside; nil: there are none.
 	Rewrite func(*mail.Envelope, Outgoing) (Outgoing, error)
+	// UnpackTNEF reports whether a domain is to get Outlook's winmail.dat as ordinary attachments. It may be nil.
+	UnpackTNEF func(domain string) bool
 }
 
 // smartGreeting is the default timeout for the greeting of a smart host. It is short because a silent
