@@ -125,6 +125,7 @@ func written(t *testing.T, kind string, spec map[string]any) (*directory.Object,
 // needed is what else an object must say, or must not, so that a field may be there.
 var needed = map[string]string{
 	"SMTPConnector.tenantDomain":              "{preset: microsoft365-connector}",
+	"SMTPConnector.certificateNames":          "{tls: verified}",
 	"SMTPConnector.region":                    "{preset: amazon-ses}",
 	"RoutingGroupConnector.oversizeThreshold": "{oversizeSchedule: never}",
 	"SMTPConnector.oversizeThreshold":         "{oversizeSchedule: never}",

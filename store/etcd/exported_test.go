@@ -20,6 +20,7 @@ func exportSteps(t *testing.T) []string {
 	steps := []string{
 		"{kind: Account, name: scanner, label: devices, spec: {password: first-long-password}}",
 		"{kind: Account, name: scanner, spec: {password: other-long-password}}",
+		"{kind: ConsoleUser, name: desk, spec: {role: operator, password: plum-Tree-4711-fog}}",
 		"{kind: SRS, name: example, spec: {domain: example.test, secrets: [a-secret-of-enough-letters], rotated: '2026-12-24T12:00:00Z'}}",
 		"{kind: VirtualServer, name: added, spec: {server: paris-1, bindings: [':2599'], preset: relay}}",
 		"{kind: RecipientPolicy, name: names, spec: {primaryAddress: '%m@first.test', secondaryAddresses: ['%m@second.test']}}",

@@ -3,6 +3,7 @@ package console
 import (
 	"crypto/sha256"
 	"fmt"
+	netmail "net/mail"
 	"strings"
 	"time"
 
@@ -58,6 +59,9 @@ func stopSender(f *form) error {
 // senderMatch returns an address or a domain in its plain form, and the filter for its mail. Both
 // are empty for any other text.
 func senderMatch(typed string) (sender, match string) {
+	if named, err := netmail.ParseAddress(typed); err == nil && named.Name != "" { // as a mail program shows it
+		typed = named.Address
+	}
 	sender = strings.TrimPrefix(strings.ToLower(directory.AddressPattern(typed)), "@")
 	if a, err := mail.ParseAddress(sender); err == nil && a.Domain != "" {
 		return sender, equals(filter.Sender, sender)

@@ -6266,7 +6266,7 @@ type Device struct {
 	// as one of those clients. A virtual server that requires a sign-in, or that has relay.scanner or
 	// relay.allExcept, takes no devices.
 	// Default: all virtual servers with the preset relay or with relay.only, except on perimeter
-	// servers. Example: [mx].
+	// servers. Example: [paris-1-smtp].
 	VirtualServers []string `protobuf:"bytes,4,rep,name=virtual_servers,json=virtualServers,proto3" json:"virtual_servers,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
