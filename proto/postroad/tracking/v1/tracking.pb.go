@@ -243,7 +243,8 @@ type Event struct {
 	TableVersion uint64 `protobuf:"varint,15,opt,name=table_version,json=tableVersion,proto3" json:"table_version,omitempty"`
 	// The queue ID of a related message, such as the one that a bounce reports on.
 	LinkedId string `protobuf:"bytes,16,opt,name=linked_id,json=linkedId,proto3" json:"linked_id,omitempty"`
-	// The account that the client had signed in with. RECEIVE and REFUSE events have it.
+	// The account that the client had signed in with. RECEIVE and REFUSE events have it. For a refusal
+	// at AUTH, it is the name that the client tried.
 	Account string `protobuf:"bytes,17,opt,name=account,proto3" json:"account,omitempty"`
 	// The decoded subject. RECEIVE events have it if the organisation has set tracking.subjects.
 	Subject string `protobuf:"bytes,18,opt,name=subject,proto3" json:"subject,omitempty"`
@@ -762,13 +763,15 @@ type SearchRequest struct {
 	Node string `protobuf:"bytes,14,opt,name=node,proto3" json:"node,omitempty"`
 	// A text that may name the sender, a recipient, the message, the client or the account. It is an
 	// address, a domain, an ID, an IP address, a network, a host name, or the name of a device or an account.
+	// A text that looks like an address is taken for an account only among the refusals.
 	Text string `protobuf:"bytes,320,opt,name=text,proto3" json:"text,omitempty"`
 	// The client that brought the message or was refused: an IP address, a network such as
 	// 10.20.4.0/24, or the name of a device.
 	Client string `protobuf:"bytes,321,opt,name=client,proto3" json:"client,omitempty"`
 	// The account with which the client signed in, or failed to sign in.
 	Account string `protobuf:"bytes,322,opt,name=account,proto3" json:"account,omitempty"`
-	// A summary has only the messages of which a recipient is in one of these states.
+	// A summary has only the messages of which a recipient is in one of these states. It may stop
+	// before its page is full, and then sets limited and next_until_unix_us.
 	States []State `protobuf:"varint,323,rep,packed,name=states,proto3,enum=postroad.tracking.v1.State" json:"states,omitempty"`
 	// The event must be of one of these kinds.
 	Kinds         []EventKind `protobuf:"varint,324,rep,packed,name=kinds,proto3,enum=postroad.tracking.v1.EventKind" json:"kinds,omitempty"`
@@ -1058,6 +1061,8 @@ type MessageSummary struct {
 	Client string `protobuf:"bytes,6,opt,name=client,proto3" json:"client,omitempty"`
 	// The last state of each recipient, worst first. Aliases and distribution groups are resolved.
 	Outcomes []*Outcome `protobuf:"bytes,7,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	// The account with which the client signed in, or failed to sign in.
+	Account string `protobuf:"bytes,320,opt,name=account,proto3" json:"account,omitempty"`
 	// The Device that has the client's address today.
 	Device        string `protobuf:"bytes,330,opt,name=device,proto3" json:"device,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1141,6 +1146,13 @@ func (x *MessageSummary) GetOutcomes() []*Outcome {
 		return x.Outcomes
 	}
 	return nil
+}
+
+func (x *MessageSummary) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
 }
 
 func (x *MessageSummary) GetDevice() string {
@@ -1313,7 +1325,7 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fIncompleteEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8c\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x02\n" +
 	"\x0eMessageSummary\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x1b\n" +
@@ -1323,7 +1335,8 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x06sender\x18\x04 \x01(\tR\x06sender\x12\x18\n" +
 	"\asubject\x18\x05 \x01(\tR\asubject\x12\x16\n" +
 	"\x06client\x18\x06 \x01(\tR\x06client\x129\n" +
-	"\boutcomes\x18\a \x03(\v2\x1d.postroad.tracking.v1.OutcomeR\boutcomes\x12\x17\n" +
+	"\boutcomes\x18\a \x03(\v2\x1d.postroad.tracking.v1.OutcomeR\boutcomes\x12\x19\n" +
+	"\aaccount\x18\xc0\x02 \x01(\tR\aaccount\x12\x17\n" +
 	"\x06device\x18\xca\x02 \x01(\tR\x06device\"o\n" +
 	"\aOutcome\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.postroad.tracking.v1.StateR\x05state\x121\n" +
