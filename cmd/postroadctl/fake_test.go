@@ -304,7 +304,7 @@ func (f fakeTracking) Search(_ context.Context, r *trackingv1.SearchRequest) (*t
 			TimeUnixUs: all[0].GetTimeUnixUs(), OriginId: "06H0", MessageId: "hello@example.test", Sender: "alice@example.test", Subject: r.GetSubject(), Outcomes: outcomes,
 		}
 	}
-	return &trackingv1.SearchResponse{Messages: []*trackingv1.MessageSummary{
+	return &trackingv1.SearchResponse{Filtered: r.GetText() != "", NextUntilUnixUs: int64(len(r.GetStates())) * 900_000_000_000_001, Messages: []*trackingv1.MessageSummary{
 		{TimeUnixUs: refused.GetTimeUnixUs(), Outcomes: []*trackingv1.Outcome{{State: trackingv1.State_STATE_REFUSED, Event: refused}}},
 		message(delivered), message(&trackingv1.Outcome{State: trackingv1.State_STATE_FAILED, Event: failed}, delivered),
 	}}, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,23 +40,33 @@ origin ID, which is the queue ID that it got on the first node.`,
 
 func trackFind(c *cli) *cobra.Command {
 	req := &trackingv1.SearchRequest{}
-	var server, since, until string
+	var server, since, until, states string
+	var asCSV bool
 	cmd := &cobra.Command{
-		Use:   "find",
+		Use:   "find [TEXT]",
 		Short: "Search the tracking events by sender, recipient, host, reply and time",
 		Long: `Search the tracking events by sender, recipient, host, reply and time. An event is shown if it meets
 all conditions. Without --since, only the last hour is searched. Each node logs who searched for what.
 
 With --summary, each message that has such an event gets one line, with its last state on all nodes
-and the reply of the other host, or the reason why it waits. If --sender, --recipient, --host or
---code is given, the summary also lists the matching clients that were refused.`,
+and the reply of the other host, or the reason why it waits. If an address, a host, a client, an
+account or a code is given, the summary also lists the matching refusals and failed sign-ins.
+
+TEXT is the search field of the console: an address, a domain, an ID, an IP address, a network, or
+the name of a device or an account. TEXT, --state and --csv each imply --summary.`,
 		Example: `  postroadctl track find --summary --recipient ada@example.com --since 2d
   postroadctl track find --refused --host 192.0.2.7
-  postroadctl track find --code 5xx --recipient @example.net --since 09:00 --until 12:00`,
-		Args: needs(),
+  postroadctl track find --code 5xx --recipient @example.net --since 09:00 --until 12:00
+  postroadctl track find 10.20.4.0/24 --state refused,failed --since 7d --csv`,
+		Args: func(cmd *cobra.Command, args []string) error { return needs()(cmd, args[min(len(args), 1):]) },
 	}
 	f := cmd.Flags()
-	cmd.RunE = c.run(func(ctx context.Context, _ []string) (err error) {
+	cmd.RunE = c.run(func(ctx context.Context, args []string) (err error) {
+		if req.States, err = view.ParseStates(states); err != nil {
+			return &failure{fmt.Errorf("--state: %w", err), exitUsage}
+		}
+		req.Text = strings.Join(args, "")
+		req.Summary = req.GetSummary() || req.GetText()+states != "" || asCSV
 		req.Node, req.AllNodes = c.targetNode(server)
 		if req.SinceUnixUs, req.UntilUnixUs, err = searchedTime(since, until, time.Now()); err != nil {
 			return &failure{err, exitUsage}
@@ -63,7 +74,11 @@ and the reply of the other host, or the reason why it waits. If --sender, --reci
 		if req.GetSummary() && !f.Changed("limit") {
 			req.Limit = 0 // the node's default for messages
 		}
-		if err = c.search(ctx, req); req.GetSubject() != "" {
+		search := c.search
+		if asCSV {
+			search = c.searchAsCSV
+		}
+		if err = search(ctx, req); req.GetSubject() != "" {
 			c.warnOfUnrecordedSubjects(ctx)
 		}
 		return err
@@ -72,6 +87,10 @@ and the reply of the other host, or the reason why it waits. If --sender, --reci
 	f.StringVar(&req.Recipient, "recipient", "", "show only this recipient: an address, @domain or *.domain")
 	f.StringVar(&req.Message, "message", "", "show only this message: a Message-ID, a queue ID or an origin ID")
 	f.StringVar(&req.Host, "host", "", "show only this client or next hop: a host name, *.domain or an IP address")
+	f.StringVar(&req.Client, "client", "", "show only this client: an IP address, a network or the name of a device")
+	f.StringVar(&req.Account, "account", "", "show only this account, with which the client signed in or failed to")
+	f.StringVar(&states, "state", "", "show only messages with a recipient in one of these states, such as failed,deferred")
+	f.BoolVar(&asCSV, "csv", false, "print the summary as CSV for a spreadsheet (10000 messages unless --limit is given)")
 	f.StringVar(&req.Code, "code", "", "show only this reply: 550, 5xx, 5.1.1 or 5.x.x")
 	f.StringVar(&req.Subject, "subject", "", "show only subjects with all these words; the organisation must have set tracking.subjects")
 	f.StringVar(&since, "since", "1h", "start of the search: how long ago (90m, 2d), or a date and time")
@@ -111,9 +130,8 @@ func (c *cli) search(ctx context.Context, req *trackingv1.SearchRequest) error {
 	if req.GetLimit() > client.EventPage && !req.GetSummary() {
 		return c.searchInPages(req)
 	}
-	service := trackingv1.NewTrackingServiceClient(c.conn)
 	if findSuffices(req) {
-		m, err := service.Find(ctx, &trackingv1.FindRequest{
+		m, err := trackingv1.NewTrackingServiceClient(c.conn).Find(ctx, &trackingv1.FindRequest{
 			Message: req.GetMessage(), Sender: req.GetSender(), Recipient: req.GetRecipient(), SinceUnixUs: req.GetSinceUnixUs(),
 			Limit: req.GetLimit(), AllNodes: req.GetAllNodes(), Node: req.GetNode(),
 		})
@@ -126,7 +144,7 @@ func (c *cli) search(ctx context.Context, req *trackingv1.SearchRequest) error {
 		limited := len(m.GetEvents()) >= cmp.Or(max(int(req.GetLimit()), 0), defaultEvents)
 		return cmp.Or(c.answerTable(m, view.Events(m.GetEvents())), c.searchGaps(m, limited))
 	}
-	m, err := service.Search(ctx, req)
+	m, err := client.Search(ctx, c.conn, req)
 	if err != nil {
 		return older(err)
 	}
@@ -136,11 +154,13 @@ func (c *cli) search(ctx context.Context, req *trackingv1.SearchRequest) error {
 	if !c.structured() {
 		c.explainWaiting(ctx, m)
 	}
+	defer c.nextPage(m)
 	return cmp.Or(c.answerTable(m, searchTable(req, m)), c.searchGaps(m, m.GetLimited()))
 }
 
 func findSuffices(req *trackingv1.SearchRequest) bool {
-	return req.GetHost()+req.GetCode()+req.GetSubject() == "" && req.GetUntilUnixUs() == 0 && !req.GetSummary() && !req.GetRefused()
+	return req.GetHost()+req.GetCode()+req.GetSubject() == "" && req.GetUntilUnixUs() == 0 && !req.GetSummary() && !req.GetRefused() &&
+		!client.NeedsConfirmation(req)
 }
 
 func searchTable(req *trackingv1.SearchRequest, m *trackingv1.SearchResponse) view.Table {

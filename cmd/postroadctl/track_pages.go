@@ -24,7 +24,7 @@ func (c *cli) searchInPages(req *trackingv1.SearchRequest) error {
 	search := func(req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
 		ctx, cancel := context.WithTimeout(c.cmd.Context(), c.timeout)
 		defer cancel()
-		return trackingv1.NewTrackingServiceClient(c.conn).Search(ctx, req)
+		return client.Search(ctx, c.conn, req)
 	}
 	var stack pageStack
 	defer stack.close()

@@ -1,10 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
+	"time"
 
+	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/admin/view"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -57,4 +63,26 @@ func (c *cli) warnOfUnrecordedSubjects(ctx context.Context) {
 	if err == nil && !slices.ContainsFunc(m.GetObjects(), records) {
 		fmt.Fprintln(c.stderr, "subjects are not recorded; to record those of new mail, set `tracking: {subjects: true}` in the Organization")
 	}
+}
+
+// nextPage says how to get the messages before those of a summary.
+func (c *cli) nextPage(m *trackingv1.SearchResponse) {
+	if next := m.GetNextUntilUnixUs(); next != 0 {
+		fmt.Fprintf(c.stderr, "for the next page, add --until %s\n", time.UnixMicro(next).Format(time.RFC3339Nano))
+	}
+}
+
+func (c *cli) searchAsCSV(ctx context.Context, req *trackingv1.SearchRequest) error {
+	req.Limit = cmp.Or(req.GetLimit(), client.MessagePage)
+	m, err := client.Search(ctx, c.conn, req)
+	if err != nil {
+		return older(err)
+	}
+	gaps := slices.Collect(strings.Lines(view.SearchGaps(m.GetIncomplete(), m.GetLimited())))
+	for _, node := range slices.Sorted(maps.Keys(m.GetMissing())) {
+		gaps = append(gaps, node+" did not answer: "+m.GetMissing()[node])
+	}
+	defer c.nextPage(m)
+	_, err = c.out.Write(view.SummariesCSV(m.GetMessages(), gaps))
+	return cmp.Or(err, c.searchGaps(m, m.GetLimited()))
 }

@@ -64,6 +64,7 @@ func (q *inquiry) page(req *trackingv1.SearchRequest) (*trackingv1.SearchRespons
 	}
 	resp := &trackingv1.SearchResponse{
 		Events: events[max(len(events)-limit, 0):], Limited: limited || len(events) >= limit, Missing: q.missing, Incomplete: maps.Clone(q.incomplete),
+		Filtered: client.NeedsConfirmation(req),
 	}
 	if resp.Limited && len(resp.Events) < eventLimit(req) {
 		noteNoRoom(resp)

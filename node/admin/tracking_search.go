@@ -1,11 +1,8 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -15,7 +12,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/client"
-	"github.com/postroad/postroad/node/admin/verify"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -24,6 +20,9 @@ import (
 func (t *trackingService) Search(ctx context.Context, req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
 	if n := len(req.GetOriginIds()); n > maxMessages {
 		return nil, status.Errorf(codes.InvalidArgument, "origin_ids: has %d IDs, must have %d or fewer", n, maxMessages)
+	}
+	if len(req.GetStates()) > 0 && !req.GetSummary() {
+		return nil, status.Error(codes.InvalidArgument, "states: only a message has a state, not an event; set summary too")
 	}
 	t.logSearch(ctx, req)
 	one := proto.CloneOf(req)
@@ -56,6 +55,7 @@ func (t *trackingService) logSearchBy(ctx context.Context, by string, req *track
 	for _, f := range [...][2]string{
 		{"message_id", req.GetMessage()}, {"sender", req.GetSender()}, {"recipient", req.GetRecipient()},
 		{"host", req.GetHost()}, {"reply_code", req.GetCode()}, {"subject", req.GetSubject()},
+		{"text", req.GetText()}, {"client", req.GetClient()}, {"account", req.GetAccount()},
 	} {
 		if f[1] != "" {
 			fields = append(fields, zap.String(f[0], fmt.Sprintf("%.1000s", f[1])))
@@ -81,7 +81,9 @@ func timeField(name string, unixUs int64) zap.Field {
 type asker func(*trackingv1.SearchRequest) question[*trackingv1.SearchResponse]
 
 func searching(req *trackingv1.SearchRequest) question[*trackingv1.SearchResponse] {
-	return asking(trackingv1.NewTrackingServiceClient, trackingv1.TrackingServiceClient.Search, req)
+	return func(ctx context.Context, c grpc.ClientConnInterface) (*trackingv1.SearchResponse, error) {
+		return client.Search(ctx, c, req)
+	}
 }
 
 // finding asks with Find, which older nodes answer too. The request may have only the fields of Find.
@@ -105,107 +107,4 @@ type inquiry struct {
 
 func (t *trackingService) inquiry(ctx context.Context, everywhere bool, ask asker) *inquiry {
 	return &inquiry{s: t.s, ctx: ctx, everywhere: everywhere, ask: ask, missing: map[string]string{}, incomplete: map[string]string{}}
-}
-
-// Bounds of a summary.
-const (
-	defaultMessages = 100
-	maxMessages     = 10_000
-	// eventsPerMessage is how many matching events are looked at for each message that is wanted.
-	eventsPerMessage = 10
-	// maxSummaryEvents and maxSummarySize bound the events that are read of the chosen messages.
-	maxSummaryEvents = 100_000
-	maxSummarySize   = 32 << 20 // octets on the wire
-)
-
-// summary picks the latest messages that have a matching event, and then fetches all their events:
-// the last state of a message need not match, nor lie in the range of time.
-func (q *inquiry) summary(req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
-	limit := cmp.Or(max(int(req.GetLimit()), 0), defaultMessages)
-	if limit > maxMessages {
-		return nil, status.Errorf(codes.InvalidArgument, "limit: is %d, must be %d or less for a summary; search a shorter time", limit, maxMessages)
-	}
-	req.Summary, req.Limit = false, int32(max(limit*eventsPerMessage, defaultEvents))
-	matches, limited, err := q.lastOfEach(req, limit)
-	if err != nil {
-		return nil, err
-	}
-	// Without a condition on people or hosts, the refusals of spam would crowd the mail out.
-	if !req.GetRefused() && req.GetSender()+req.GetRecipient()+req.GetHost()+req.GetCode() != "" {
-		req.Refused, req.Limit = true, int32(limit+1)
-		refusals, more, err := q.lastOfEach(req, limit)
-		if err != nil {
-			return nil, err
-		}
-		matches, limited = append(matches, refusals...), limited || more
-	}
-	events, origins, more := latestMessages(ordered(matches), limit)
-	if len(origins) > 0 {
-		every := func(*trackingv1.Event) (keep, enough bool) { return true, false }
-		whole, cut, err := q.gather(&trackingv1.SearchRequest{OriginIds: origins, Limit: maxSummaryEvents}, every)
-		if err != nil {
-			return nil, err
-		}
-		if cut {
-			q.incomplete[q.s.cfg.Node.Status().GetName()] = "the messages have too many events for one summary; ask for fewer messages"
-		}
-		events = ordered(append(events, whole...))
-	}
-	nodes := q.s.nodeNames()
-	return &trackingv1.SearchResponse{Messages: verify.Summaries(events, nodes), Limited: limited || more, Missing: q.missing, Incomplete: q.incomplete}, nil
-}
-
-// lastOfEach returns the latest matching event of each message, and stops when it has more than limit messages.
-func (q *inquiry) lastOfEach(req *trackingv1.SearchRequest, limit int) (events []*trackingv1.Event, more bool, err error) {
-	seen := map[string]bool{}
-	return q.gather(req, func(e *trackingv1.Event) (keep, enough bool) {
-		if keep = e.GetOriginId() == "" || !seen[e.GetOriginId()]; keep {
-			seen[e.GetOriginId()] = true
-			limit--
-		}
-		return keep, limit < 0
-	})
-}
-
-// gather offers the events of a search to pick, newest first, and returns those that pick keeps.
-// more says that there may be earlier events.
-func (q *inquiry) gather(req *trackingv1.SearchRequest, pick func(*trackingv1.Event) (keep, enough bool)) (events []*trackingv1.Event, more bool, err error) {
-	size := 0
-	for page, err := range client.EventPages(req, q.page) {
-		if err != nil {
-			return nil, false, err
-		}
-		maps.Copy(q.incomplete, page.GetIncomplete())
-		for _, e := range slices.Backward(page.GetEvents()) {
-			keep, enough := pick(e)
-			if keep {
-				events, size = append(events, e), size+proto.Size(e)
-			}
-			if enough || size > maxSummarySize {
-				return events, true, nil
-			}
-		}
-		more = page.GetLimited()
-	}
-	return events, more, nil
-}
-
-// latestMessages keeps the events of the latest messages. An event without an origin is a refusal,
-// and counts as a message.
-func latestMessages(events []*trackingv1.Event, limit int) (kept []*trackingv1.Event, origins []string, more bool) {
-	chosen := map[string]bool{}
-	for _, e := range slices.Backward(events) {
-		if id := e.GetOriginId(); !chosen[id] {
-			if limit == 0 {
-				more = true
-				continue
-			}
-			if limit--; id != "" {
-				chosen[id], origins = true, append(origins, id)
-			}
-		}
-		kept = append(kept, e)
-	}
-	slices.Reverse(kept)
-	return kept, origins, more
 }

@@ -1,6 +1,10 @@
 package mail
 
-import "time"
+import (
+	"net/netip"
+	"strings"
+	"time"
+)
 
 // EventKind names a hand-over; the words are those that message tracking has
 // used since Exchange 2007.
@@ -93,6 +97,17 @@ func NamesSender(command string) bool {
 		return true
 	}
 	return false
+}
+
+// ClientAddress returns the IP address in the Peer of a RECEIVE or REFUSE event, which is not valid
+// if there is none. The address comes last, because the client chooses the name before it.
+func ClientAddress(peer string) netip.Addr {
+	text, bracketed := strings.CutSuffix(peer[strings.LastIndexByte(peer, '[')+1:], "]")
+	if !bracketed {
+		return netip.Addr{}
+	}
+	ip, _ := netip.ParseAddr(text)
+	return ip.Unmap().WithZone("")
 }
 
 // Sent is what a message counts for.

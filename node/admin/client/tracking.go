@@ -1,11 +1,15 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -14,12 +18,29 @@ import (
 const (
 	// EventPage is the most tracking events that a node puts into one answer.
 	EventPage = 10_000
+	// MessagePage is the most messages that a summary may be asked for.
+	MessagePage = 10_000
 	// NoRoom is the key among the incomplete nodes of an answer that had no room for all events that
 	// were asked for. No server can have this name.
 	NoRoom = "all nodes"
 	// crowded is that key for events that no page can reach.
 	crowded = "the nodes"
 )
+
+// NeedsConfirmation says whether a search has conditions that an older node would ignore.
+func NeedsConfirmation(req *trackingv1.SearchRequest) bool {
+	return req.GetText()+req.GetClient()+req.GetAccount() != "" || len(req.GetStates())+len(req.GetKinds()) > 0
+}
+
+// Search searches the tracking events. A node that has ignored conditions has answered with other
+// people's mail, so its answer becomes the error Unimplemented.
+func Search(ctx context.Context, conn grpc.ClientConnInterface, req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
+	resp, err := trackingv1.NewTrackingServiceClient(conn).Search(ctx, req)
+	if err == nil && NeedsConfirmation(req) && !resp.GetFiltered() {
+		return nil, status.Error(codes.Unimplemented, "the node is too old for these conditions of a search; upgrade it")
+	}
+	return resp, err
+}
 
 // EventPages returns the latest events of a search, up to its limit, one page at a time. The newest
 // page comes first, and each page is in order of time. Limited says that there may be earlier events.
@@ -44,7 +65,7 @@ func EventPages(req *trackingv1.SearchRequest,
 				if len(events) < int(ask.GetLimit()) {
 					delete(page.Incomplete, NoRoom)
 				}
-				ask.UntilUnixUs = endPage(page)
+				ask.UntilUnixUs = EndPage(page)
 			}
 			if left -= len(page.GetEvents()); !yield(page, nil) || last {
 				return
@@ -53,8 +74,8 @@ func EventPages(req *trackingv1.SearchRequest,
 	}
 }
 
-// endPage removes the events of the earliest microsecond, and returns the end of the next page.
-func endPage(page *trackingv1.SearchResponse) (until int64) {
+// EndPage removes the events of the earliest microsecond, and returns the end of the next page.
+func EndPage(page *trackingv1.SearchResponse) (until int64) {
 	first := page.Events[0].GetTimeUnixUs()
 	if later := slices.IndexFunc(page.Events, func(e *trackingv1.Event) bool { return e.GetTimeUnixUs() > first }); later > 0 {
 		page.Events = page.Events[later:]

@@ -8,11 +8,12 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/observe/track"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // Search finds events in this node's tracking log.
 func (op *Operator) Search(req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
-	q, err := trackingQuery(req)
+	q, err := trackingQuery(op.catalog.Config(), req)
 	if err != nil {
 		return nil, err
 	}
@@ -30,10 +31,21 @@ func (op *Operator) Search(req *trackingv1.SearchRequest) (*trackingv1.SearchRes
 	return resp, nil
 }
 
-func trackingQuery(req *trackingv1.SearchRequest) (track.Query, error) {
-	q := track.Query{
+func trackingQuery(conf *directory.Configuration, req *trackingv1.SearchRequest) (q track.Query, err error) {
+	q = track.Query{
 		Message: req.GetMessage(), Sender: req.GetSender(), Recipient: req.GetRecipient(), Host: req.GetHost(), Code: req.GetCode(),
-		Subject: req.GetSubject(), Refused: req.GetRefused(), Limit: int(req.GetLimit()),
+		Subject: req.GetSubject(), Account: req.GetAccount(), Refused: req.GetRefused(), Limit: int(req.GetLimit()),
+	}
+	if req.GetClient() != "" {
+		if q.Clients, err = clientNetworks(conf, req.GetClient()); err != nil {
+			return q, err
+		}
+	}
+	if text := strings.TrimSpace(req.GetText()); text != "" {
+		q.AnyOf = meanings(conf, text, q.Refused)
+	}
+	for _, kind := range req.GetKinds() {
+		q.Kinds = append(q.Kinds, mail.EventKind(kind))
 	}
 	if us := req.GetSinceUnixUs(); us > 0 {
 		q.Since = time.UnixMicro(us)
@@ -55,7 +67,7 @@ func trackingQuery(req *trackingv1.SearchRequest) (track.Query, error) {
 func incomplete(found track.Found) string {
 	var reasons []string
 	if found.Partial {
-		reasons = append(reasons, "older files were not read, because they have no index yet; search a shorter time, or try again in some minutes")
+		reasons = append(reasons, "older files were not read, because they have no index yet or the conditions cannot use it; search a shorter time")
 	}
 	if len(found.Damaged) > 0 {
 		reasons = append(reasons, "damaged or unreadable: "+strings.Join(found.Damaged, ", "))

@@ -125,6 +125,18 @@ func states(outcomes []*trackingv1.Outcome) string {
 	return strings.Join(counted, ", ")
 }
 
+// ParseStates reads names of states that are separated by commas.
+func ParseStates(text string) (states []trackingv1.State, err error) {
+	for name := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == ',' || r == ' ' }) {
+		state := trackingv1.State_value["STATE_"+strings.ToUpper(name)]
+		if state == 0 {
+			return nil, fmt.Errorf("%q must be one of refused, failed, held, deferred, unknown, queued, sent and delivered", name)
+		}
+		states = append(states, trackingv1.State(state))
+	}
+	return states, nil
+}
+
 // SearchGaps has a line for each reason why a search may have missed something, other than a silent node.
 func SearchGaps(incomplete map[string]string, limited bool) (text string) {
 	if limited {

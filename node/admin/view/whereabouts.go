@@ -50,7 +50,7 @@ func WhereIs(o *trackingv1.Outcome) Whereabouts {
 			return w
 		}
 	case trackingv1.State_STATE_REFUSED:
-		say("Refused", "The server %s did not accept the message from %s on %s.", node, e.GetPeer(), at)
+		return refusal(e, at)
 	default:
 		say("Unknown", "On %s, the message was on %s%s. No later record was found.", at, node, clause(", on its way to ", e.GetPeer()))
 	}

@@ -46,6 +46,7 @@ func (s *session) Auth(mechanism string) (sasl.Server, error) {
 		return sasl.NewExternalServer(s.authNode), nil
 	case sasl.Plain:
 		return sasl.NewPlainServer(func(identity, user, password string) error {
+			s.tried = user
 			// Nobody may act for somebody else.
 			if identity != "" && !strings.EqualFold(identity, user) {
 				return cmp.Or(s.conn.Guess(user, identity+"\x00"+password), badCredentials())
@@ -63,6 +64,7 @@ func (s *session) Auth(mechanism string) (sasl.Server, error) {
 // authUser checks a password: an Account's, or with the other source if the
 // directory has no such Account. It takes as long for an unknown account.
 func (s *session) authUser(name, password string) error {
+	s.tried = name
 	account, known := s.v.deps.Directory.Config().Account(name)
 	if l := s.rules().ldap; !known && l != nil {
 		return s.authLDAP(l, name, password)
@@ -88,6 +90,7 @@ type scramAccounts struct {
 }
 
 func (a *scramAccounts) ScramKeys(name string) (keys smtpd.ScramKeys, known bool, err error) {
+	a.s.tried = name
 	account, ok := a.s.v.deps.Directory.Config().Account(name)
 	if !ok || account.Spec.GetDisabled() {
 		return keys, false, nil

@@ -31,6 +31,10 @@ func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 		return // the client has brought no mail
 	case "HELO", "EHLO", "LHLO":
 		e.Peer = peerOf(c, x.Argument)
+	case "AUTH":
+		if s := sessionOf(c); s != nil {
+			e.Account, s.tried = cmp.Or(e.Account, clipped(s.tried)), ""
+		}
 	case "MAIL":
 		e.Sender = pathOf(x.Argument)
 	case "RCPT":

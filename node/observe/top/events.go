@@ -81,7 +81,9 @@ func (p *period) refusal(e *mail.Event) {
 	if e.Command == "MAIL" || len(e.Recipients) > 0 { // earlier, the client has named no sender
 		p.add(senders, cmp.Or(strings.ToLower(e.Sender), nullSender), c)
 	}
-	p.add(accounts, strings.ToLower(e.Account), c)
+	if e.Command != "AUTH" { // there, the account is a name that anybody may have tried
+		p.add(accounts, strings.ToLower(e.Account), c)
+	}
 	p.add(clients, e.Tally.Client, c)
 	eachDomain(e.Recipients, func(domain string, _ int64) { p.add(domains, domain, c) })
 	p.add(errorCodes, cmp.Or(e.Status, "refused")+" at "+e.Command, c)

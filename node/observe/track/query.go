@@ -32,6 +32,14 @@ type Query struct {
 	Code string
 	// Subject has words that must all be in the subject.
 	Subject string
+	// Clients are networks, one of which has the client of a RECEIVE or REFUSE event.
+	Clients []netip.Prefix
+	// Account is the account with which the client signed in, or failed to.
+	Account string
+	// Kinds are the kinds of which the event must be one.
+	Kinds []mail.EventKind
+	// AnyOf are queries of which the event must meet one. Only their conditions count, not their times.
+	AnyOf []Query
 	// Origins are the origin IDs of which the event must have one.
 	Origins []mail.ID
 	// Since is the earliest time of an event, and Until the first that is too late.
@@ -87,6 +95,22 @@ func newMatcher(q Query) (*matcher, error) {
 		digits, _, _ := strings.Cut(code, "x")
 		m.value(codeClass, code, digits, eachCode)
 	}
+	if len(q.Clients) > 0 {
+		m.clients(q.Clients)
+	}
+	if q.Account != "" {
+		m.account(q.Account)
+	}
+	if len(q.Kinds) == 1 {
+		m.require(func(e *mail.Event) bool { return e.Kind == q.Kinds[0] }, q.Kinds[0].String())
+	} else if len(q.Kinds) > 1 {
+		m.require(func(e *mail.Event) bool { return slices.Contains(q.Kinds, e.Kind) }, "")
+	}
+	if len(q.AnyOf) > 0 {
+		if err := m.anyOf(q.AnyOf); err != nil {
+			return nil, err
+		}
+	}
 	before := len(m.terms)
 	eachWord(&mail.Event{Subject: q.Subject}, func(w string) { m.value(wordClass, w, w, eachWord) })
 	if q.Subject != "" && len(m.terms) == before {
@@ -95,10 +119,12 @@ func newMatcher(q Query) (*matcher, error) {
 	return m, nil
 }
 
-// require adds a condition, with the word and the keys that follow from it.
+// require adds a condition, with the word and the keys that follow from it. Without keys, the index does not help.
 func (m *matcher) require(condition func(*mail.Event) bool, word string, keys ...key) {
 	slices.Sort(keys)
-	m.conditions, m.terms = append(m.conditions, condition), append(m.terms, slices.Compact(keys))
+	if m.conditions = append(m.conditions, condition); len(keys) > 0 {
+		m.terms = append(m.terms, slices.Compact(keys))
+	}
 	if word != "" && mail.IsASCII(word) {
 		quoted := appendString(nil, word)
 		m.words = append(m.words, appendLower(nil, quoted[1:len(quoted)-1]))

@@ -1,0 +1,70 @@
+package operator
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/observe/track"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// clientNetworks reads an IP address, a network, a range or the name of a device.
+func clientNetworks(conf *directory.Configuration, text string) (networks []netip.Prefix, err error) {
+	if r, err := directory.ParseClientRange(strings.Trim(text, "[]")); err == nil {
+		return r.Networks(), nil
+	}
+	device, _ := conf.Device(text)
+	for _, r := range directory.DeviceRanges(device.Spec) {
+		networks = append(networks, r.Networks()...)
+	}
+	if networks == nil {
+		return nil, fmt.Errorf("client %q: must be an IP address, a network such as 10.20.4.0/24, or the name of a Device", text)
+	}
+	return networks, nil
+}
+
+// meanings returns a query for each thing that a text may name.
+//
+// Accounts have no index. A text that looks like an address or a domain is therefore taken for an
+// account only among the refusals, which are few, so that the commonest search stays fast.
+func meanings(conf *directory.Configuration, text string, refused bool) (all []track.Query) {
+	if i := strings.LastIndex(text, "<"); i > 0 && strings.HasSuffix(text, ">") { // a mail program copies "Ada <ada@example.com>"
+		text = text[i:]
+	}
+	if _, err := mail.ParseID(text); err == nil {
+		return []track.Query{{Message: text}}
+	}
+	if ip, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
+		return []track.Query{{Host: ip.WithZone("").String()}}
+	}
+	networks, _ := clientNetworks(conf, text)
+	bare := syntax.BareAddress(text)
+	_, isPattern := syntax.Domain(bare)
+	_, isAccount := conf.Account(bare)
+	switch {
+	case text == "<>":
+		return []track.Query{{Sender: text}}
+	case isPattern:
+		return []track.Query{{Sender: bare}, {Recipient: bare}}
+	case strings.Contains(bare, "@"):
+		all, isAccount = []track.Query{{Sender: bare}, {Recipient: bare}}, false
+	case networks != nil:
+		all = []track.Query{{Clients: networks}}
+	default:
+		all = []track.Query{{Sender: "@" + bare}, {Recipient: "@" + bare}}
+		if !strings.ContainsAny(bare, "*/:[] \t,") && !strings.HasSuffix(bare, ".") {
+			all = append(all, track.Query{Host: bare})
+		}
+		isAccount = isAccount || !strings.Contains(bare, ".")
+	}
+	if id := strings.Trim(bare, "<> \t"); networks == nil && id != "" {
+		all = append(all, track.Query{Message: id})
+	}
+	if isAccount || refused {
+		all = append(all, track.Query{Account: bare})
+	}
+	return all
+}

@@ -1,0 +1,203 @@
+package admin
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/admin/verify"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+)
+
+// Bounds of a summary.
+const (
+	defaultMessages = 100
+	maxMessages     = client.MessagePage
+	// eventsPerMessage is how many matching events are looked at for each message that is wanted.
+	eventsPerMessage = 10
+	// maxSummaryEvents and maxSummarySize bound the events that are read of the chosen messages.
+	maxSummaryEvents = 100_000
+	maxSummarySize   = 32 << 20 // octets on the wire
+)
+
+// summary returns one page of the messages that have a matching event. It goes back in time, one
+// window of events after the other, until the page is full or it has looked at enough events.
+func (q *inquiry) summary(req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
+	limit := cmp.Or(max(int(req.GetLimit()), 0), defaultMessages)
+	if limit > maxMessages {
+		return nil, status.Errorf(codes.InvalidArgument, "limit: is %d, must be %d or less for a summary; search a shorter time", limit, maxMessages)
+	}
+	resp := &trackingv1.SearchResponse{Missing: q.missing, Incomplete: q.incomplete, Filtered: client.NeedsConfirmation(req)}
+	searches, began := eventSearches(req), time.Now()
+	size, until := min(max(limit*eventsPerMessage, defaultEvents), maxEvents), req.GetUntilUnixUs()
+	for looked := 0; ; size = min(2*size, maxEvents) {
+		firsts, from, err := q.window(searches, size, until)
+		if err != nil {
+			return nil, err
+		}
+		room := limit - len(resp.Messages)
+		if len(req.GetStates()) == 0 { // every message counts, so the others need not be read
+			firsts, from = latestEvents(firsts, room, from)
+		}
+		messages, err := q.summaries(firsts)
+		if err != nil {
+			return nil, err
+		}
+		firsts = slices.DeleteFunc(firsts, func(e *trackingv1.Event) bool { return !inStates(messages[e], req.GetStates()) })
+		firsts, until = latestEvents(firsts, room, from)
+		for _, e := range firsts {
+			resp.Messages = append(resp.Messages, messages[e])
+		}
+		looked += size
+		tired := looked >= maxSummaryEvents || proto.Size(resp) > maxSummarySize || len(req.GetStates()) > 0 && time.Since(began) > searchWithin
+		if until == 0 || len(resp.Messages) >= limit || tired {
+			break
+		}
+	}
+	slices.SortStableFunc(resp.Messages, func(a, b *trackingv1.MessageSummary) int { return cmp.Compare(a.GetTimeUnixUs(), b.GetTimeUnixUs()) })
+	resp.Limited, resp.NextUntilUnixUs = until != 0, until
+	return resp, nil
+}
+
+// eventSearches returns the searches in accepted mail and in refusals that a summary needs.
+func eventSearches(req *trackingv1.SearchRequest) (searches []*trackingv1.SearchRequest) {
+	accepted := proto.CloneOf(req)
+	accepted.Summary, accepted.States = false, nil
+	refused := proto.CloneOf(accepted)
+	refused.Refused = true
+	states := slices.DeleteFunc(slices.Clone(req.GetStates()), func(s trackingv1.State) bool { return s == trackingv1.State_STATE_REFUSED })
+	anyState, ofOneStep := len(req.GetStates()) == 0, req.GetRecipient()+req.GetHost()+req.GetCode()+req.GetText()+req.GetClient()+req.GetAccount()
+	if ofOneStep+req.GetSubject() == "" && len(req.GetKinds()) == 0 {
+		accepted.Kinds = kindsLeadingTo(states) // a few failures among a million messages could not be reached otherwise
+	}
+	if !req.GetRefused() && (anyState || len(states) > 0) {
+		searches = append(searches, accepted)
+	}
+	// Without a condition on people or hosts, the refusals of spam would crowd the mail out.
+	if req.GetRefused() || len(states) < len(req.GetStates()) || anyState && req.GetSender()+ofOneStep != "" {
+		searches = append(searches, refused)
+	}
+	return searches
+}
+
+// kindsLeadingTo returns the kinds of event of which a message in one of the states has one, or nil
+// if a state is not one of trouble.
+func kindsLeadingTo(states []trackingv1.State) (kinds []trackingv1.EventKind) {
+	for _, s := range states {
+		kind, ok := map[trackingv1.State]trackingv1.EventKind{
+			trackingv1.State_STATE_FAILED:   trackingv1.EventKind_EVENT_KIND_FAIL,
+			trackingv1.State_STATE_HELD:     trackingv1.EventKind_EVENT_KIND_FREEZE,
+			trackingv1.State_STATE_DEFERRED: trackingv1.EventKind_EVENT_KIND_DEFER,
+		}[s]
+		if !ok {
+			return nil
+		}
+		kinds = append(kinds, kind)
+	}
+	return kinds
+}
+
+func inStates(m *trackingv1.MessageSummary, states []trackingv1.State) bool {
+	return len(states) == 0 || slices.ContainsFunc(m.GetOutcomes(), func(o *trackingv1.Outcome) bool { return slices.Contains(states, o.GetState()) })
+}
+
+// window returns the first matching event of each message for which that event lies between from
+// and until. from is 0 if there is no earlier event. Each refusal counts as a message.
+func (q *inquiry) window(searches []*trackingv1.SearchRequest, size int, until int64) (firsts []*trackingv1.Event, from int64, err error) {
+	for _, req := range searches {
+		req.Limit, req.UntilUnixUs = int32(size), until
+		page, err := q.page(req)
+		if err != nil {
+			return nil, 0, err
+		}
+		if page.GetLimited() && len(page.GetEvents()) > 0 {
+			delete(page.Incomplete, client.NoRoom)
+			from = max(from, client.EndPage(page))
+			maps.Copy(q.incomplete, page.GetIncomplete())
+		}
+		firsts = append(firsts, page.GetEvents()...)
+	}
+	seen := map[string]bool{}
+	firsts = slices.DeleteFunc(ordered(firsts), func(e *trackingv1.Event) bool {
+		id := e.GetOriginId()
+		if e.GetTimeUnixUs() < from || seen[id] {
+			return true
+		}
+		if id != "" {
+			seen[id] = true
+		}
+		return false
+	})
+	if from == 0 || len(seen) == 0 {
+		return firsts, from, nil
+	}
+	// A message that also matches before the window belongs to a later page.
+	earlier := proto.CloneOf(searches[0])
+	earlier.OriginIds, earlier.UntilUnixUs, earlier.Limit = slices.Collect(maps.Keys(seen)), from, maxSummaryEvents
+	events, _, err := q.gather(earlier)
+	for _, e := range events {
+		delete(seen, e.GetOriginId())
+	}
+	return slices.DeleteFunc(firsts, func(e *trackingv1.Event) bool { return e.GetOriginId() != "" && !seen[e.GetOriginId()] }), from, err
+}
+
+// latestEvents keeps the latest n events, and those that share the microsecond of the earliest. If
+// it drops any, it moves from up to that time.
+func latestEvents(events []*trackingv1.Event, n int, from int64) ([]*trackingv1.Event, int64) {
+	cut := max(len(events)-n, 0)
+	for cut > 0 && events[cut-1].GetTimeUnixUs() == events[cut].GetTimeUnixUs() {
+		cut--
+	}
+	if cut > 0 {
+		from = events[cut].GetTimeUnixUs()
+	}
+	return events[cut:], from
+}
+
+// summaries fetches all events of the messages to which some events belong, because the last state
+// of a message need not match, nor lie in the range of time.
+func (q *inquiry) summaries(firsts []*trackingv1.Event) (map[*trackingv1.Event]*trackingv1.MessageSummary, error) {
+	messages, byOrigin, nodes := map[*trackingv1.Event]*trackingv1.MessageSummary{}, map[string]*trackingv1.Event{}, q.s.nodeNames()
+	for _, e := range firsts {
+		if e.GetOriginId() == "" {
+			messages[e] = verify.Summaries([]*trackingv1.Event{e}, nodes)[0]
+		} else {
+			byOrigin[e.GetOriginId()] = e
+		}
+	}
+	if len(byOrigin) == 0 {
+		return messages, nil
+	}
+	whole, cut, err := q.gather(&trackingv1.SearchRequest{OriginIds: slices.Collect(maps.Keys(byOrigin)), Limit: maxSummaryEvents})
+	if cut {
+		q.incomplete[q.s.cfg.Node.Status().GetName()] = "the messages have too many events for one summary; ask for fewer messages"
+	}
+	for _, m := range verify.Summaries(ordered(slices.AppendSeq(whole, maps.Values(byOrigin))), nodes) {
+		messages[byOrigin[m.GetOriginId()]] = m
+	}
+	return messages, err
+}
+
+// gather returns the latest events of a search, newest first. more says that there may be earlier events.
+func (q *inquiry) gather(req *trackingv1.SearchRequest) (events []*trackingv1.Event, more bool, err error) {
+	size := 0
+	for page, err := range client.EventPages(req, q.page) {
+		if err != nil {
+			return nil, false, err
+		}
+		maps.Copy(q.incomplete, page.GetIncomplete())
+		for _, e := range slices.Backward(page.GetEvents()) {
+			if events, size = append(events, e), size+proto.Size(e); size > maxSummarySize {
+				return events, true, nil
+			}
+		}
+		more = page.GetLimited()
+	}
+	return events, more, nil
+}

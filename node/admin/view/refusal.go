@@ -1,0 +1,51 @@
+package view
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+)
+
+// WantsDevice says whether a client was refused that a Device with its address would let relay.
+func WantsDevice(e *trackingv1.Event) bool {
+	return relayRefused(e) && e.GetAccount() == "" && mail.ClientAddress(e.GetPeer()).IsValid()
+}
+
+func relayRefused(e *trackingv1.Event) bool {
+	return e.GetKind() == trackingv1.EventKind_EVENT_KIND_REFUSE && strings.HasPrefix(e.GetDetail(), "550 5.7.1 Unable to relay for ")
+}
+
+// refusal puts a refusal by one of our own nodes into plain words. The cures of the status codes do
+// not fit, because they are written for a sender whom another organisation has refused.
+func refusal(e *trackingv1.Event, at string) Whereabouts {
+	w := Whereabouts{Word: "Refused", Reply: eventDetail(e),
+		Sentence: fmt.Sprintf("Our server %s did not accept the message from %s on %s.", e.GetNode(), e.GetPeer(), at)}
+	status, known := mail.ParseStatus(e.GetStatus())
+	switch server := "virtual server " + e.GetVirtualServer(); {
+	case e.GetCommand() == "AUTH":
+		w.Word = "Sign-in failed"
+		w.Sentence = fmt.Sprintf("The client %s could not sign in%s at our server %s on %s.", e.GetPeer(), clause(" as ", e.GetAccount()), e.GetNode(), at)
+		if e.GetStatus() == "5.7.8" {
+			w.Meaning = "The name or the password was wrong, or the account is locked. Check the password that is stored in the device or the mail program."
+		}
+	case relayRefused(e) && e.GetAccount() != "":
+		w.Meaning = fmt.Sprintf("The client had signed in as %s, but the %s does not let accounts relay (relay.authenticatedMayNot).", e.GetAccount(), server)
+	case relayRefused(e) && e.GetDevice() != "":
+		w.Meaning = fmt.Sprintf("The client was not allowed to relay. Its address now belongs to the device %s. "+
+			"If the device is still refused, an administrator has to allow it at the %s.", e.GetDevice(), server)
+	case relayRefused(e):
+		w.Meaning = "The client is not allowed to relay: it did not sign in, and it is neither an allowed device nor in a relay network. " +
+			"If it is one of your printers or applications, your own administrator can allow it."
+	case e.GetStatus() == "5.7.1":
+		w.Meaning = fmt.Sprintf("A setting of our %s or a mail rule has caused this. Give the reply to your own administrator.", server)
+	case known:
+		code, _ := codes.FindFor(status, e.GetDetail())
+		w.Meaning = code.Cause
+	}
+	w.Meaning = cmp.Or(w.Meaning, "The reply has the reason.")
+	return w
+}

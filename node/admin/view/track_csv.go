@@ -1,0 +1,65 @@
+package view
+
+import (
+	"bytes"
+	"encoding/csv"
+	"regexp"
+	"strings"
+	"time"
+	"unicode"
+
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+)
+
+// SummariesCSV has a row for each outcome of each message. Each gap becomes a last row with the
+// state "incomplete", because a file is read without the page or the terminal that it came from.
+func SummariesCSV(messages []*trackingv1.MessageSummary, gaps []string) []byte {
+	file := bytes.NewBufferString("\ufeff") // without this mark, Excel does not read UTF-8
+	w := csv.NewWriter(file)
+	w.UseCRLF = true
+	head := []string{"time", "state", "reply", "sender", "recipients", "subject", "client", "device", "account", "node", "peer", "message_id", "origin_id"}
+	add := func(cells ...string) {
+		row := make([]string, len(head))
+		for i, c := range cells {
+			row[i] = csvText(c)
+		}
+		_ = w.Write(row) // a buffer takes everything
+	}
+	add(head...)
+	for _, m := range messages {
+		for _, o := range m.GetOutcomes() {
+			e := o.GetEvent()
+			add(time.UnixMicro(m.GetTimeUnixUs()).Format(time.RFC3339), Word(o.GetState().String(), "STATE_"), eventDetail(e), m.GetSender(),
+				strings.Join(e.GetRecipients(), ", "), m.GetSubject(), m.GetClient(), m.GetDevice(), m.GetAccount(),
+				e.GetNode(), e.GetPeer(), m.GetMessageId(), m.GetOriginId())
+		}
+	}
+	for _, gap := range gaps {
+		add("", "incomplete", strings.TrimSpace(gap))
+	}
+	w.Flush()
+	return file.Bytes()
+}
+
+// maxCell keeps a cell below Excel's limit of 32,767 characters, beyond which the rest spills into a new row.
+const maxCell = 30_000
+
+// formulaStart also looks behind a semicolon, where a spreadsheet of many countries begins a new cell.
+var formulaStart = regexp.MustCompile(`(^|;)([ "]*[-=+@－＝＋＠])`)
+
+// csvText makes a stranger's text one line that no spreadsheet takes for a formula.
+func csvText(s string) string {
+	s = formulaStart.ReplaceAllString(strings.Map(func(r rune) rune {
+		switch {
+		case unicode.IsSpace(r):
+			return ' '
+		case unicode.IsControl(r), unicode.Is(unicode.Bidi_Control, r):
+			return unicode.ReplacementChar
+		}
+		return r
+	}, s), "$1'$2")
+	if len(s) > maxCell {
+		s = strings.ToValidUTF8(s[:maxCell], "") + "…"
+	}
+	return s
+}
