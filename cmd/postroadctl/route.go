@@ -29,7 +29,8 @@ assumes that the rule does not match.
 
 Each change that a rewrite rule makes is shown, at arrival and at departure. The header fields
 From and To are assumed to hold the sender and the recipient. Without --client or --account, the
-client is assumed to be one that may relay.
+client is assumed to be one that may relay. With --client alone, the answer says if that client
+may not relay to the address.
 
 With --at, the answer comes from an earlier routing table. Give the version of the table, which
 'route log' and tracking show, or a time. A time may be written as 2026-05-04T12:30:00Z, in
@@ -62,7 +63,7 @@ MiB. If you ask for an older table, the error names the oldest one available.`,
 	f.StringVar(&req.From, "from", "", "show the route from this server (default: the node that you are connected to)")
 	f.StringVar(&req.Sender, "sender", "", "envelope sender, for mail rules and sender restrictions; \"<>\" for a bounce from another host")
 	f.BoolVar(&req.Authenticated, "authenticated", false, "assume that the sender has signed in")
-	f.StringVar(&req.Client, "client", "", "IP address of the client that sends the message, for mail rules")
+	f.StringVar(&req.Client, "client", "", "IP address of the client that sends the message, for relay control and mail rules")
 	f.StringVar(&req.Account, "account", "", "account with which the client has signed in, for mail rules")
 	f.StringVar(&req.VirtualServer, "virtual-server", "", "virtual server that accepts the message, for mail rules")
 	f.StringVar(&size, "size", "0", "size of the message in bytes, or with a unit as in 500K, 5M or 1G")

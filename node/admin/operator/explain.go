@@ -71,12 +71,10 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 		return nil, err
 	}
 	x.refusal(category.Messages[0], out)
-	if o := entrance.notServed(&q.Envelope); o != nil && !x.past { // the message is never accepted
-		out.Category, out.Journals, out.Rewritings = nil, nil, nil
-		out.Refusal, out.Routes = o.Status.String(), []*topologyv1.Route{failed(req.GetAddress(), *o)}
-		return out, nil
+	if !x.past {
+		entrance.relaying(tp.catalog, &q.Envelope, out)
 	}
-	if x.past || len(category.Messages[0].Targets) == 0 {
+	if x.past || out.GetRelayDenied() || len(category.Messages[0].Targets) == 0 {
 		return out, nil
 	}
 	return out, entrance.senderRouting(tp.catalog, &q.Envelope, out)

@@ -88,25 +88,6 @@ func trusts(conf *directory.Configuration, servers []directory.VirtualServer, ip
 	return trusted, len(servers) > 0
 }
 
-// notServed returns the refusal of the question's client by relay.only, or nil. The client must be
-// refused by each virtual server that takes mail without a sign-in.
-func (e *entrance) notServed(env *mail.Envelope) *mail.Outcome {
-	ip, err := netip.ParseAddr(env.ClientHost)
-	if err != nil || env.Authenticated() || e.to.IsZero() {
-		return nil
-	}
-	var refusal *mail.Outcome
-	for _, v := range e.servers {
-		if rules := vserver.StrangersAt(v, e.conf); rules.NotServed(ip, e.to.Domain) {
-			refusal = new(mail.Fail(mail.StatusNoPermission, fmt.Sprintf(
-				"Unable to relay: virtual server %s has relay.only, and %s is not in its relay.networks", v.Name, ip)))
-		} else if rules.MaySend(ip) {
-			return nil
-		}
-	}
-	return refusal
-}
-
 // tell closes the fields that the entrance gives.
 func (e *entrance) tell(w *ruleWatch) {
 	w.open = slices.DeleteFunc(w.open, func(f filter.Field) bool { return slices.Contains(e.given, f) })

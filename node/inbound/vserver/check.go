@@ -74,11 +74,10 @@ func (d withoutRecipients) Config() *directory.Configuration { return d.conf }
 
 func (withoutRecipients) Lookup(string) (*directory.Object, bool, error) { return nil, false, nil }
 
-// NotServed says whether relay.only refuses the client at an address, for a recipient in a domain.
-// It is false if that depends on the name of the client's host.
-func (s Strangers) NotServed(ip netip.Addr, domain string) bool {
-	allowed, _ := s.rules.relay.allows(client{ip: ip}, domain)
-	return s.rules.relay.only && !allowed && len(s.rules.relay.list.domains) == 0
+// RelayDenied says whether the client at an address gets "Unable to relay" for a recipient.
+func (s Strangers) RelayDenied(dir Directory, ip netip.Addr, a mail.Address) bool {
+	allowed, _ := s.rules.relay.allows(client{ip: ip}, a.Domain)
+	return !allowed && (s.rules.relay.only || deniedFor(s.rules.accept(dir, client{ip: ip}, a), reasonRelay))
 }
 
 // CheckDovecot returns nil if passwords can be checked at an auth socket. It asks about no user.

@@ -1,0 +1,51 @@
+package operator
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/postroad/postroad/node/inbound/vserver"
+	"github.com/postroad/postroad/node/mail"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+// relaying replaces the routes by a refusal if no virtual server lets the question's client relay to
+// the address. If only some refuse it, or its host name decides, a line says so.
+func (e *entrance) relaying(dir vserver.Directory, env *mail.Envelope, out *topologyv1.ExplainResponse) {
+	ip, err := netip.ParseAddr(env.ClientHost)
+	if err != nil || env.Authenticated() || e.to.IsZero() {
+		return
+	}
+	var refusals, lines []string
+	accepted := false
+	for _, v := range e.servers {
+		rules := vserver.StrangersAt(v, e.conf)
+		_, certain := vserver.Trusts(e.conf, v, ip)
+		switch denied := rules.RelayDenied(dir, ip, e.to); {
+		case !denied:
+			accepted = accepted || rules.MaySend(ip)
+		case !certain:
+			accepted = true
+			lines = append(lines, fmt.Sprintf("virtual server %s lets %s relay only if its host name is in relay.domains", v.Name, ip))
+		case v.Spec.GetRelay().GetOnly():
+			refusals = append(refusals, fmt.Sprintf("virtual server %s has relay.only, and %s is not in its relay.networks or among its devices", v.Name, ip))
+		default:
+			refusals = append(refusals, fmt.Sprintf("%s may not relay at virtual server %s, because it is not in relay.networks or among the devices", ip, v.Name))
+		}
+	}
+	switch {
+	case accepted:
+		for _, r := range refusals {
+			lines = append(lines, r+"; the way below is for the other virtual servers")
+		}
+		out.Category = append(out.Category, lines...)
+	case refusals == nil:
+		out.Category = append(out.Category, fmt.Sprintf("no virtual server of %s takes mail from %s without a sign-in; the way below is for other clients", e.server, ip))
+	default:
+		refused := failed(out.GetAddress(), mail.Fail(mail.StatusNoPermission, "Unable to relay: "+strings.Join(refusals, "; ")))
+		refused.Reasons = append(refused.Reasons, "to let the client relay, add a Device with its address, or let it sign in")
+		out.Category, out.Journals, out.Rewritings = nil, nil, nil // the message is never accepted
+		out.Refusal, out.RelayDenied, out.Routes = refused.GetStatus(), true, []*topologyv1.Route{refused}
+	}
+}
