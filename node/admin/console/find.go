@@ -2,47 +2,58 @@ package console
 
 import (
 	"cmp"
-	"maps"
+	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/mail"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // These pages are not live, because every node logs every search.
 func findSection() section {
 	return section{Name: "Find a message", Path: "/find", Icon: "M10.5 4a6.5 6.5 0 1 0 0 13 6.5 6.5 0 0 0 0-13zM15.5 15.5L20 20", pages: []page{
 		{pattern: "GET /find", timeout: findWithin, load: findPage},
+		{pattern: "GET /find.csv", timeout: downloadWithin, load: findFile},
 		{pattern: "GET /find/{id}", timeout: findWithin, load: storyPage},
 	}}
 }
 
 const (
-	findWithin = 30 * time.Second
-	maxFound   = 100
+	findWithin     = 30 * time.Second
+	downloadWithin = 2 * findWithin
+	maxFound       = 100
 	// zonedTime names the zone, because the reader may sit in another one than the node.
 	zonedTime = "2006-01-02 15:04:05 MST"
 )
 
 type findings struct {
-	Text, Since, Problem string
-	Periods              [][2]string // the setting "since" and its label
+	Since, Zone, Problem string
+	Periods, States      []searchChoice
+	Subjects, Searched   bool
 	Messages             []foundMessage
-	Limited              bool
+	Count, Download      string
+	// Older is the setting "before" of the next page, and Reached is the same time in words.
+	Older, Reached string
 }
 
 type foundMessage struct {
-	Link, Time, Sender, Recipients, Subject string
-	Fates                                   []fate // the first for each state, worst first
+	Link, Time, Sender, Recipients, Subject, Device, Account string
+	Fates                                                    []fate // the first for each state, worst first
+	// Allow and Route are the links of a client that was not allowed to relay.
+	Allow, Route string
 }
 
 // fate is what became of some recipients of a message.
@@ -65,35 +76,90 @@ func fateOf(o *trackingv1.Outcome) fate {
 }
 
 func findPage(r *request) (*content, error) {
-	f := &findings{Text: strings.TrimSpace(r.FormValue("q")), Since: cmp.Or(r.FormValue("since"), "1d"),
-		Periods: [][2]string{{"1h", "Last hour"}, {"1d", "Last 24 hours"}, {"7d", "Last 7 days"}, {"30d", "Last 30 days"}}}
+	f := &findings{Since: cmp.Or(r.FormValue("since"), "1d"), States: searchStates(), Subjects: recordsSubjects(r)}
+	f.Periods, f.Zone, f.Download = searchPeriods(f.Since), r.now.Format("MST"), address("/find.csv", r.URL.Query(), []string{"before", ""})
 	c := &content{title: "Find a message", template: "find", data: f}
-	if f.Text == "" {
-		return c, nil
+	var m *trackingv1.SearchResponse
+	req, err := searchOf(r.Form, r.now)
+	if f.Searched = req != nil; f.Searched {
+		m, err = findMessages(r, req, maxFound)
 	}
-	m, err := findMessages(r, f.Text, f.Since, r.FormValue("day"))
 	if status.Code(err) == codes.InvalidArgument {
 		f.Problem, c.status = status.Convert(err).Message(), http.StatusBadRequest
 		return c, nil
 	} else if err != nil {
 		return nil, err
 	}
-	c.missing, f.Limited = searchGaps(m.GetMissing(), m.GetIncomplete()), m.GetLimited()
+	c.missing, f.Count = searchGaps(m.GetMissing(), m.GetIncomplete()), syntax.Count(len(m.GetMessages()), "result")
+	if next := m.GetNextUntilUnixUs(); next != 0 {
+		f.Older, f.Reached = strconv.FormatInt(next, 10), time.UnixMicro(next).Format(zonedTime)
+	}
 	for _, s := range m.GetMessages() {
-		found := foundMessage{Time: time.UnixMicro(s.GetTimeUnixUs()).Format(zonedTime), Sender: view.Sender(s.GetSender()), Subject: s.GetSubject()}
-		if s.GetOriginId() != "" { // a refused client has left no message, and so no story
-			found.Link = storyAddress(s.GetOriginId())
-		} else if s.GetSender() == "" {
-			found.Sender = s.GetClient()
-		}
-		for _, o := range s.GetOutcomes() {
-			found.Fates = append(found.Fates, fateOf(o))
-		}
-		found.Fates = slices.CompactFunc(found.Fates, func(a, b fate) bool { return a.Word == b.Word })
-		found.Recipients = view.Few(recipientsOf(s))
-		f.Messages = append(f.Messages, found)
+		f.Messages = append(f.Messages, newFoundMessage(s))
 	}
 	return c, nil
+}
+
+// recordsSubjects says whether a search by subject makes sense. Only administrators may see subjects.
+func recordsSubjects(r *request) bool {
+	if !r.who.Role.Includes(trust.RoleAdmin) {
+		return false
+	}
+	// Without an answer the form lacks one field, and the search itself reports the fault.
+	m, _ := directoryv1.NewDirectoryServiceClient(r.conn).Get(r.Context(), &directoryv1.GetRequest{Kind: directory.KindOrganization})
+	return slices.ContainsFunc(m.GetObjects(), func(o *directoryv1.Object) bool { return o.GetOrganization().GetTracking().GetSubjects() })
+}
+
+func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
+	found := foundMessage{Time: time.UnixMicro(s.GetTimeUnixUs()).Format(zonedTime), Sender: view.Sender(s.GetSender()), Subject: s.GetSubject(),
+		Recipients: view.Few(recipientsOf(s)), Device: s.GetDevice(), Account: s.GetAccount()}
+	if s.GetOriginId() != "" { // a refused client has left no message, and so no story
+		found.Link = storyAddress(s.GetOriginId())
+	} else if s.GetSender() == "" {
+		found.Sender = s.GetClient()
+	}
+	for _, o := range s.GetOutcomes() {
+		found.Fates = append(found.Fates, fateOf(o))
+		if e := o.GetEvent(); view.WantsDevice(e) && len(e.GetRecipients()) > 0 {
+			ip := mail.ClientAddress(e.GetPeer()).String()
+			found.Route = link("/map", "address", e.GetRecipients()[0], "client", ip, "from", e.GetNode())
+			if e.GetDevice() == "" {
+				found.Allow = link("/tasks/device", "address", ip)
+			}
+		}
+	}
+	found.Fates = slices.CompactFunc(found.Fates, func(a, b fate) bool { return a.Word == b.Word })
+	return found
+}
+
+// findFile gives the results of a search as CSV.
+func findFile(r *request) (*content, error) {
+	req, err := searchOf(r.Form, r.now)
+	if err != nil || req == nil {
+		return &content{redirect: address("/find", r.URL.Query(), nil)}, nil // that page says what is wrong
+	}
+	m, err := findMessages(r, req, client.MessagePage)
+	if err != nil {
+		return nil, err
+	}
+	gaps := searchGaps(m.GetMissing(), m.GetIncomplete())
+	if m.GetLimited() {
+		gaps = append(gaps, fmt.Sprintf("One file has room for %s results, and one search reads only so many records. For older ones, search again until %s.",
+			view.Thousands(client.MessagePage), time.UnixMicro(m.GetNextUntilUnixUs()).Format(zonedTime)))
+	}
+	return &content{csv: &csvFile{"messages-" + r.now.Format("2006-01-02-150405") + ".csv", view.SummariesCSV(m.GetMessages(), gaps)}}, nil
+}
+
+// csvFile is a download that takes the place of a page.
+type csvFile struct {
+	name string
+	text []byte
+}
+
+func (f *csvFile) send(w http.ResponseWriter) {
+	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
+	w.Header().Set("Content-Disposition", `attachment; filename="`+f.name+`"`)
+	_, _ = w.Write(f.text) // an error means that the browser has gone
 }
 
 func recipientsOf(s *trackingv1.MessageSummary) (all []string) {
@@ -105,93 +171,4 @@ func recipientsOf(s *trackingv1.MessageSummary) (all []string) {
 
 func searchGaps(missing, incomplete map[string]string) []string {
 	return slices.AppendSeq(silence(missing), strings.Lines(view.SearchGaps(incomplete, false)))
-}
-
-// searchesFor returns a search for each thing that the text may be. An address and a Message-ID
-// look alike.
-func searchesFor(text string) ([]*trackingv1.SearchRequest, error) {
-	if _, err := mail.ParseID(text); err == nil {
-		return []*trackingv1.SearchRequest{{Message: text}}, nil
-	}
-	if text == "<>" {
-		return []*trackingv1.SearchRequest{{Sender: text}}, nil
-	}
-	if i := strings.LastIndex(text, "<"); i > 0 { // a mail program copies "Ada <ada@example.com>"
-		text = text[i:]
-	}
-	bare := syntax.BareAddress(text)
-	if _, ok := syntax.Domain(bare); ok {
-		return []*trackingv1.SearchRequest{{Sender: bare}, {Recipient: bare}}, nil
-	}
-	switch {
-	case strings.Contains(bare, "@"):
-		return []*trackingv1.SearchRequest{{Sender: bare}, {Recipient: bare}, {Message: bare}}, nil
-	case bare != text:
-		return []*trackingv1.SearchRequest{{Message: text}}, nil
-	case strings.Contains(bare, ".") && !strings.Contains(bare, " "):
-		return []*trackingv1.SearchRequest{{Sender: "@" + bare}, {Recipient: "@" + bare}}, nil
-	}
-	return nil, status.Errorf(codes.InvalidArgument, "%q is not an address, a domain or an ID. Type the whole address, such as ada@example.com.", text)
-}
-
-// searchedPeriod returns the bounds of a day if one is given, and otherwise of the time until now.
-func searchedPeriod(since, day string, now time.Time) (from, to int64, err error) {
-	if day != "" {
-		start, err := time.ParseInLocation(time.DateOnly, day, now.Location())
-		if err != nil {
-			return 0, 0, status.Errorf(codes.InvalidArgument, "%q is not a day. Write it like 2026-05-04.", day)
-		}
-		return start.UnixMicro(), start.AddDate(0, 0, 1).UnixMicro(), nil
-	}
-	age, err := syntax.ParseTime(since)
-	if err != nil {
-		return 0, 0, status.Errorf(codes.InvalidArgument, "%q is not a period. Choose one from the list.", since)
-	}
-	return now.Add(-age).UnixMicro(), 0, nil
-}
-
-// findMessages returns the latest messages that the text may mean, newest first.
-func findMessages(r *request, text, since, day string) (*trackingv1.SearchResponse, error) {
-	searches, err := searchesFor(text)
-	if err != nil {
-		return nil, err
-	}
-	from, to, err := searchedPeriod(since, day, r.now)
-	if err != nil {
-		return nil, err
-	}
-	answers, errs := make([]*trackingv1.SearchResponse, len(searches)), make([]error, len(searches))
-	var calls sync.WaitGroup
-	for i, req := range searches {
-		req.Summary, req.AllNodes, req.Limit = true, true, maxFound
-		if req.GetMessage() == "" { // an ID is found however old it is
-			req.SinceUnixUs, req.UntilUnixUs = from, to
-		}
-		calls.Go(func() { answers[i], errs[i] = trackingv1.NewTrackingServiceClient(r.conn).Search(r.Context(), req) })
-	}
-	calls.Wait()
-	if err := cmp.Or(errs...); err != nil {
-		return nil, err
-	}
-	sum := &trackingv1.SearchResponse{Missing: map[string]string{}, Incomplete: map[string]string{}}
-	type identity struct {
-		origin string
-		time   int64
-	}
-	seen := map[identity]bool{}
-	for _, m := range answers {
-		maps.Copy(sum.Missing, m.GetMissing())
-		maps.Copy(sum.Incomplete, m.GetIncomplete())
-		sum.Limited = sum.Limited || m.GetLimited()
-		for _, s := range m.GetMessages() {
-			if id := (identity{s.GetOriginId(), s.GetTimeUnixUs()}); !seen[id] {
-				seen[id], sum.Messages = true, append(sum.Messages, s)
-			}
-		}
-	}
-	slices.SortStableFunc(sum.Messages, func(a, b *trackingv1.MessageSummary) int { return cmp.Compare(b.GetTimeUnixUs(), a.GetTimeUnixUs()) })
-	if len(sum.Messages) > maxFound {
-		sum.Messages, sum.Limited = sum.Messages[:maxFound], true
-	}
-	return sum, nil
 }

@@ -3,7 +3,6 @@ package console
 import (
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,30 +36,9 @@ func fakeStory() *fake {
 	add(40, "london-1", "B", "DEFER", "mx.example.net", "4.2.2", "452 mailbox full", all[1])
 	missing := map[string]string{"oslo-1": "connection refused"}
 	return newFake().set(trackingv1.TrackingService_Follow_FullMethodName, &trackingv1.FollowResponse{Events: events, Missing: missing}).
-		set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: verify.Summaries(events, []string{"london-1"}), Missing: missing}).
+		set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: verify.Summaries(events, []string{"london-1"}), Missing: missing, Filtered: true}).
 		set(queuev1.QueueService_Show_FullMethodName, &queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{{
 			Message: &queuev1.Message{Node: "london-1", Queue: "q", QueueId: "B", Recipients: all[1:2]}, Blocks: []*queuev1.Block{{Text: hostile}}}}})
-}
-
-func TestOneFieldFindsSendersRecipientsAndIDs(t *testing.T) {
-	const id = "01234567890123456789012340"
-	for text, want := range map[string][]string{
-		"ada@example.com":       {"ada@example.com||", "|ada@example.com|", "||ada@example.com"},
-		"Ada <ada@example.com>": {"ada@example.com||", "|ada@example.com|", "||ada@example.com"},
-		"example.com":           {"@example.com||", "|@example.com|"},
-		"<>":                    {"<>||"},
-		id:                      {"||" + id},
-		"ada":                   nil,
-	} {
-		searches, err := searchesFor(text)
-		var got []string
-		for _, s := range searches {
-			got = append(got, s.GetSender()+"|"+s.GetRecipient()+"|"+s.GetMessage())
-		}
-		if !slices.Equal(got, want) || (err != nil) != (want == nil) {
-			t.Errorf("%s: the searches are %q (%v), want %q", text, got, err, want)
-		}
-	}
 }
 
 func TestFindListsEachMessageOnce(t *testing.T) {

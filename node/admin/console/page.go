@@ -59,6 +59,7 @@ type content struct {
 	status  int // 200 if zero
 	// redirect sends the browser on to this address after a POST, so that a reload repeats nothing.
 	redirect string
+	csv      *csvFile
 }
 
 // request is an HTTP request of a person who has signed in.
@@ -76,6 +77,7 @@ type rendering struct {
 	html     template.HTML
 	status   int
 	redirect string
+	csv      *csvFile
 }
 
 func (c *Console) serve(w http.ResponseWriter, r *request, s section, p page) {
@@ -101,6 +103,10 @@ func (c *Console) serve(w http.ResponseWriter, r *request, s section, p page) {
 	}
 	if main.redirect != "" {
 		http.Redirect(w, r.Request, main.redirect, http.StatusSeeOther)
+		return
+	}
+	if main.csv != nil {
+		main.csv.send(w)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -140,8 +146,8 @@ func (c *Console) render(r *request, p page) rendering {
 	if err != nil {
 		loaded = problem(err)
 	}
-	if loaded.redirect != "" {
-		return rendering{redirect: loaded.redirect}
+	if loaded.redirect != "" || loaded.csv != nil {
+		return rendering{redirect: loaded.redirect, csv: loaded.csv}
 	}
 	html, err := c.templates.execute(loaded, r)
 	if err != nil {

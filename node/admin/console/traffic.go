@@ -112,6 +112,9 @@ func newTopTable(r *request, m *trackingv1.TopTable, sort trackingv1.TopColumn) 
 			row.Cells[i+1].Number = true
 		}
 	}
+	for i, row := range m.GetRows() {
+		t.Rows[i].Cells[0].Link = topLink(m.GetKind(), row.GetName(), cmp.Or(r.Form.Get("since"), "1h"))
+	}
 	t.Columns[sort].Sorted = "descending"
 	return topTable{Name: view.Word(m.GetKind().String(), "TOP_TABLE_KIND_"), Title: heading(t.Columns[0].Name) + "s", More: m.GetMore(), Table: t}
 }
