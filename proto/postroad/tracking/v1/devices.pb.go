@@ -31,7 +31,7 @@ const (
 	Activity_ACTIVITY_ACTIVE Activity = 1
 	// All nodes have recorded the last 90 days, and none has had mail from it.
 	Activity_ACTIVITY_SILENT Activity = 2
-	// No mail of the last 90 days is known, but a node did not answer or began to record later.
+	// No mail of the last 90 days is known, but records are missing, or it was refused lately.
 	Activity_ACTIVITY_UNKNOWN Activity = 3
 )
 
@@ -120,17 +120,21 @@ type ListDevicesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The Device objects, by name.
 	Devices []*Allowed `protobuf:"bytes,1,rep,name=devices,proto3" json:"devices,omitempty"`
-	// The entries of relay.networks, and of clients with the preset relay, by address.
+	// The entries of relay.networks, which include the clients of the preset relay, by address.
 	Networks []*Allowed `protobuf:"bytes,2,rep,name=networks,proto3" json:"networks,omitempty"`
 	// The addresses that have sent from those networks and belong to no Device, by address.
 	Unnamed []*Allowed `protobuf:"bytes,3,rep,name=unnamed,proto3" json:"unnamed,omitempty"`
 	// The clients that were refused in the last seven days and have not relayed since, latest first.
-	// Untrusted clients with public addresses are left out.
+	// A client is left out if it has been allowed since, or if it has a public address and may not relay.
 	Refused []*RefusedClient `protobuf:"bytes,4,rep,name=refused,proto3" json:"refused,omitempty"`
 	// The nodes that did not answer, each with the reason. Their records are missing.
-	Missing       map[string]string `protobuf:"bytes,5,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Missing map[string]string `protobuf:"bytes,5,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The virtual servers that take every Device without virtual_servers.
+	DefaultVirtualServers []string `protobuf:"bytes,330,rep,name=default_virtual_servers,json=defaultVirtualServers,proto3" json:"default_virtual_servers,omitempty"`
+	// The other virtual servers that a Device can name.
+	OtherVirtualServers []string `protobuf:"bytes,331,rep,name=other_virtual_servers,json=otherVirtualServers,proto3" json:"other_virtual_servers,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *ListDevicesResponse) Reset() {
@@ -198,6 +202,20 @@ func (x *ListDevicesResponse) GetMissing() map[string]string {
 	return nil
 }
 
+func (x *ListDevicesResponse) GetDefaultVirtualServers() []string {
+	if x != nil {
+		return x.DefaultVirtualServers
+	}
+	return nil
+}
+
+func (x *ListDevicesResponse) GetOtherVirtualServers() []string {
+	if x != nil {
+		return x.OtherVirtualServers
+	}
+	return nil
+}
+
 // Allowed is a device, a network or an address that may relay.
 type Allowed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -211,7 +229,7 @@ type Allowed struct {
 	Note string `protobuf:"bytes,4,opt,name=note,proto3" json:"note,omitempty"`
 	// The virtual servers at which it may relay. An unnamed address has the one that it used last.
 	VirtualServers []string `protobuf:"bytes,5,rep,name=virtual_servers,json=virtualServers,proto3" json:"virtual_servers,omitempty"`
-	// What it has sent. A network counts only the addresses that belong to no Device.
+	// What it has sent. A network leaves out the mail that a Device could have relayed without it.
 	Sent *Sent `protobuf:"bytes,6,opt,name=sent,proto3" json:"sent,omitempty"`
 	// Whether it is still in use.
 	Activity Activity `protobuf:"varint,7,opt,name=activity,proto3,enum=postroad.tracking.v1.Activity" json:"activity,omitempty"`
@@ -222,7 +240,9 @@ type Allowed struct {
 	// Device were removed.
 	Network string `protobuf:"bytes,9,opt,name=network,proto3" json:"network,omitempty"`
 	// The number of unnamed addresses that have sent from a network.
-	Senders       int32 `protobuf:"varint,10,opt,name=senders,proto3" json:"senders,omitempty"`
+	Senders int32 `protobuf:"varint,10,opt,name=senders,proto3" json:"senders,omitempty"`
+	// True if one of its addresses is among the refused clients.
+	Refused       bool `protobuf:"varint,330,opt,name=refused,proto3" json:"refused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -325,6 +345,13 @@ func (x *Allowed) GetSenders() int32 {
 		return x.Senders
 	}
 	return 0
+}
+
+func (x *Allowed) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
 }
 
 // Sent sums up the accepted mail of one or more addresses.
@@ -446,7 +473,7 @@ type RefusedClient struct {
 	Sender string `protobuf:"bytes,7,opt,name=sender,proto3" json:"sender,omitempty"`
 	// The Device that has the address today.
 	Device string `protobuf:"bytes,8,opt,name=device,proto3" json:"device,omitempty"`
-	// True if the client may relay at that virtual server today.
+	// True if the client may relay at that virtual server, and was refused for another reason.
 	MayRelay bool `protobuf:"varint,9,opt,name=may_relay,json=mayRelay,proto3" json:"may_relay,omitempty"`
 	// True if a new Device would let the client relay at that virtual server.
 	Allowable     bool `protobuf:"varint,10,opt,name=allowable,proto3" json:"allowable,omitempty"`
@@ -601,10 +628,15 @@ type GetDeviceRecordsResponse struct {
 	// For each entry that may relay at this node, the time since which the node has recorded its
 	// mail, in seconds since 1970. The key is the entry as a range, "first-last".
 	RecordedSinceUnix map[string]int64 `protobuf:"bytes,3,rep,name=recorded_since_unix,json=recordedSinceUnix,proto3" json:"recorded_since_unix,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// The time of the latest message that the node has forgotten for lack of room, in seconds since 1970.
+	// The time up to which records may be missing, in seconds since 1970. It moves when the node runs
+	// out of room or was away for long, and when a server that took devices is removed.
 	ForgottenUntilUnix int64 `protobuf:"varint,4,opt,name=forgotten_until_unix,json=forgottenUntilUnix,proto3" json:"forgotten_until_unix,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The time when the node wrote the file, in seconds since 1970. Only the file has it.
+	SavedUnix int64 `protobuf:"varint,330,opt,name=saved_unix,json=savedUnix,proto3" json:"saved_unix,omitempty"`
+	// The GUIDs of the servers at which clients may relay by their address. Only the file has them.
+	Servers       []string `protobuf:"bytes,331,rep,name=servers,proto3" json:"servers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetDeviceRecordsResponse) Reset() {
@@ -663,6 +695,20 @@ func (x *GetDeviceRecordsResponse) GetForgottenUntilUnix() int64 {
 		return x.ForgottenUntilUnix
 	}
 	return 0
+}
+
+func (x *GetDeviceRecordsResponse) GetSavedUnix() int64 {
+	if x != nil {
+		return x.SavedUnix
+	}
+	return 0
+}
+
+func (x *GetDeviceRecordsResponse) GetServers() []string {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
 }
 
 // SenderRecord has the mail that one address has sent to one node.
@@ -743,16 +789,18 @@ var File_postroad_tracking_v1_devices_proto protoreflect.FileDescriptor
 const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\n" +
 	"\"postroad/tracking/v1/devices.proto\x12\x14postroad.tracking.v1\"\x14\n" +
-	"\x12ListDevicesRequest\"\x8f\x03\n" +
+	"\x12ListDevicesRequest\"\xfd\x03\n" +
 	"\x13ListDevicesResponse\x127\n" +
 	"\adevices\x18\x01 \x03(\v2\x1d.postroad.tracking.v1.AllowedR\adevices\x129\n" +
 	"\bnetworks\x18\x02 \x03(\v2\x1d.postroad.tracking.v1.AllowedR\bnetworks\x127\n" +
 	"\aunnamed\x18\x03 \x03(\v2\x1d.postroad.tracking.v1.AllowedR\aunnamed\x12=\n" +
 	"\arefused\x18\x04 \x03(\v2#.postroad.tracking.v1.RefusedClientR\arefused\x12P\n" +
-	"\amissing\x18\x05 \x03(\v26.postroad.tracking.v1.ListDevicesResponse.MissingEntryR\amissing\x1a:\n" +
+	"\amissing\x18\x05 \x03(\v26.postroad.tracking.v1.ListDevicesResponse.MissingEntryR\amissing\x127\n" +
+	"\x17default_virtual_servers\x18\xca\x02 \x03(\tR\x15defaultVirtualServers\x123\n" +
+	"\x15other_virtual_servers\x18\xcb\x02 \x03(\tR\x13otherVirtualServers\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xde\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf9\x02\n" +
 	"\aAllowed\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x14\n" +
@@ -764,7 +812,8 @@ const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\x13recorded_since_unix\x18\b \x01(\x03R\x11recordedSinceUnix\x12\x18\n" +
 	"\anetwork\x18\t \x01(\tR\anetwork\x12\x18\n" +
 	"\asenders\x18\n" +
-	" \x01(\x05R\asenders\"\xc0\x01\n" +
+	" \x01(\x05R\asenders\x12\x19\n" +
+	"\arefused\x18\xca\x02 \x01(\bR\arefused\"\xc0\x01\n" +
 	"\x04Sent\x12\x1b\n" +
 	"\tlast_unix\x18\x01 \x01(\x03R\blastUnix\x12\x1a\n" +
 	"\bmessages\x18\x02 \x01(\x03R\bmessages\x12\x14\n" +
@@ -785,12 +834,15 @@ const file_postroad_tracking_v1_devices_proto_rawDesc = "" +
 	"\tmay_relay\x18\t \x01(\bR\bmayRelay\x12\x1c\n" +
 	"\tallowable\x18\n" +
 	" \x01(\bR\tallowable\"\x19\n" +
-	"\x17GetDeviceRecordsRequest\"\x86\x03\n" +
+	"\x17GetDeviceRecordsRequest\"\xc1\x03\n" +
 	"\x18GetDeviceRecordsResponse\x12<\n" +
 	"\asenders\x18\x01 \x03(\v2\".postroad.tracking.v1.SenderRecordR\asenders\x12=\n" +
 	"\arefused\x18\x02 \x03(\v2#.postroad.tracking.v1.RefusedClientR\arefused\x12u\n" +
 	"\x13recorded_since_unix\x18\x03 \x03(\v2E.postroad.tracking.v1.GetDeviceRecordsResponse.RecordedSinceUnixEntryR\x11recordedSinceUnix\x120\n" +
-	"\x14forgotten_until_unix\x18\x04 \x01(\x03R\x12forgottenUntilUnix\x1aD\n" +
+	"\x14forgotten_until_unix\x18\x04 \x01(\x03R\x12forgottenUntilUnix\x12\x1e\n" +
+	"\n" +
+	"saved_unix\x18\xca\x02 \x01(\x03R\tsavedUnix\x12\x19\n" +
+	"\aservers\x18\xcb\x02 \x03(\tR\aservers\x1aD\n" +
 	"\x16RecordedSinceUnixEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa0\x01\n" +
