@@ -22,6 +22,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/cluster/trustsync"
 	"github.com/postroad/postroad/node/mail/dialog"
+	"github.com/postroad/postroad/node/observe/devices"
 	"github.com/postroad/postroad/node/observe/livelog"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/top"
@@ -97,7 +98,8 @@ type Node struct {
 	issuer  *issuer.Issuer
 	renewer *issuer.Renewer
 	// top has the counts of `postroadctl top`; the boot starts it.
-	top *top.Counter
+	top     *top.Counter
+	devices *devices.Recorder
 	// copies count for back pressure, which is measured before they are there.
 	copies atomic.Pointer[secondcopy.Runner]
 	// spool is nil until the boot has opened it.
@@ -250,6 +252,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 		return err
 	}
 	n.startTop(p, observe)
+	n.startDevices(p, c)
 	tracking, err := n.openTracking(p, observe, c)
 	if err != nil {
 		return err
@@ -314,7 +317,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 	}
 	pipe, err := pipeline.New(pipeline.Config{
 		Self: with.self, Version: n.deps.Version, Data: n.cfg.Data, Spool: with.spool, Pressure: with.pressure, Catalog: with.catalog,
-		Tracking: with.tracking, Top: n.top.Add, Identity: n.identity, Connections: n.connections,
+		Tracking: with.tracking, Top: n.top.Add, Devices: n.devices, Identity: n.identity, Connections: n.connections,
 		Gossip: l, Dial: n.hosts.Dial, Metrics: with.metrics, Logger: n.log,
 		Listen:         n.deps.ListenSMTP,
 		HearsDirectory: func() bool { return time.Since(with.directory.LastContact()) < connectedWithin },
@@ -349,6 +352,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 		Delegated: n.identity.Delegated, Hashed: v.hashed, Certificate: n.identity.Certificate, Console: web.forAPI(),
 		ClientTLS: n.identity.ClientTLS, Dial: n.hosts.Dial, Node: v, Directory: changes.Client{Directory: v.directory},
 		Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"), Top: n.topOf(v.stages.Tracking), ACME: v.stages.ACME, Restart: n.deps.Restart,
+		DeviceRecords: n.devices.Records, Configuration: v.catalog.Config,
 		Channels: v.stages.Channels, TestWebhook: v.stages.Webhooks.Test,
 
 		Log: n.liveLog, Taps: []*dialog.Tap{&v.stages.Inbound, &v.stages.Outbound}, Lookup: net.DefaultResolver.LookupNetIP,

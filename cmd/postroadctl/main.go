@@ -109,7 +109,7 @@ func addCommands(root *cobra.Command, c *cli) {
 		root.AddCommand(commands...)
 	}
 	section("Daily work:",
-		statusCommand(c), doctorCommand(c), messageCommand(c), topCommand(c), logCommand(c), consoleCommand(c),
+		statusCommand(c), doctorCommand(c), messageCommand(c), topCommand(c), logCommand(c), consoleCommand(c), deviceCommand(c),
 		group("queue", "List queues, and retry, freeze, redirect or delete their mail", queueList(c), queueMessages(c), queueShape(c), queueRetry(c),
 			queueFreeze(c), queueThaw(c), queueDelete(c), queueRedirect(c), queueQuarantine(c)),
 		group("track", "Find a message and show what happened to it", trackFollow(c), trackFind(c)))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"time"
@@ -28,6 +29,7 @@ type replaying struct {
 	files             []string
 	cluster, tracking bool
 	since             string
+	devices           string
 }
 
 func replayCommand(c *cli) *cobra.Command {
@@ -63,6 +65,7 @@ cannot be used, and 6 if no difference was found but a log or a node could be re
 	f.BoolVar(&r.options.DNS, "dns", false, "ask DNS for MX hosts, host names and block lists")
 	f.BoolVar(&r.tracking, "tracking", false, "replay the cluster's own message tracking instead of a log")
 	f.StringVar(&r.since, "since", "7d", "with --tracking, the start of the period: how long ago, or a date and time")
+	f.StringVar(&r.devices, "devices", "", "write the clients that the old server let relay to this new file, as Device objects")
 	work := func(ctx context.Context, logs []string) error { return c.replay(ctx, &r, logs) }
 	cmd.RunE = func(cmd *cobra.Command, logs []string) error {
 		if len(r.files) == 0 || r.cluster || r.tracking {
@@ -120,6 +123,11 @@ func (c *cli) replay(ctx context.Context, r *replaying, logs []string) error {
 	if err := c.printReplay(report); err != nil {
 		return err
 	}
+	if r.devices != "" {
+		if err := c.writeDevices(r.devices, report, org); err != nil {
+			return err
+		}
+	}
 	switch {
 	case report.Different > 0:
 		return &failure{fmt.Errorf("the mail for %s would fare differently", syntax.Count(report.Different, "recipient")), exitFailed}
@@ -128,6 +136,24 @@ func (c *cli) replay(ctx context.Context, r *replaying, logs []string) error {
 	case len(log.Gaps) > 0:
 		return &failure{errors.New(log.Gaps[0]), exitPartial}
 	}
+	return nil
+}
+
+// writeDevices never replaces a file, because the administrator may have added owners to it.
+func (c *cli) writeDevices(path string, report *replay.Report, org *replay.Organization) error {
+	objects := report.ProposedDevices(org.Config())
+	if len(objects) == 0 {
+		c.note([]string{"The log shows no further client of your site that relayed without a password, so " + path + " was not written."})
+		return nil
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err == nil {
+		err = errors.Join(document.EncodeYAML(f, objects), f.Close())
+	}
+	if err != nil {
+		return &failure{fmt.Errorf("--devices: %w; name a new file in a folder that you may write to", err), exitUsage}
+	}
+	c.note([]string{fmt.Sprintf("%s has %s. Check the list, add the owners, and apply it.", path, syntax.Count(len(objects), "device"))})
 	return nil
 }
 

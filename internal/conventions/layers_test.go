@@ -83,6 +83,7 @@ var rules = []rule{
 	{pkg: "node/outbound/failed", imports: []string{"node/mail", "node/mail/codec", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
 	{pkg: "node/outbound/badmail", imports: []string{"node/mail", "store/safefile"}},
 
+	{pkg: "node/observe/devices", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/observe/livelog"},
 	{pkg: "node/observe/pressure"},
 	{pkg: "node/observe/probe", imports: []string{"node/mail", "proto/", "store/directory"}},
@@ -142,7 +143,7 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/dialog", "node/mail/header", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/dialog", "node/mail/header", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/cluster/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "internal/syntax"}},
 	{pkg: "node/admin/console", imports: []string{"filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/doctor", imports: []string{"node/admin/verify", "node/mail", "proto/", "store/directory", "internal/syntax"}, not: impure},

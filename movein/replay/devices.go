@@ -2,11 +2,18 @@ package replay
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/movein/maillog"
+	"github.com/postroad/postroad/node/inbound/vserver"
+	"github.com/postroad/postroad/node/mail"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // Device is a host of the site, or a local program, whose mail the old server has accepted.
@@ -28,6 +35,10 @@ type Device struct {
 	Last       time.Time `json:"last,omitzero"`
 
 	needMX int64 // recipients that were not judged for want of MX records
+	// relayed says that the old server passed on the client's mail for a foreign domain without a
+	// sign-in. at has the virtual servers that a Device must name for that mail.
+	relayed bool
+	at      []string
 }
 
 type deviceKey struct {
@@ -49,10 +60,13 @@ func isDevice(m *maillog.Message, t *trial) bool {
 }
 
 func (y *tally) device(m *maillog.Message, t *trial, recipients int, different, needMX int64) {
+	c := &m.Client
+	if !c.SignedIn && directory.IsSiteAddress(c.Addr) && len(y.denied) < maxDevices && slices.ContainsFunc(m.Results, deniedRelay) {
+		y.denied[c.Addr.String()] = true
+	}
 	if m.Results[0].Fate == maillog.Refused {
 		return
 	}
-	c := &m.Client
 	key := deviceKey{c.Addr, c.User}
 	d := y.devices[key]
 	if d == nil {
@@ -74,6 +88,63 @@ func (y *tally) device(m *maillog.Message, t *trial, recipients int, different, 
 	if c.Account != "" {
 		d.Accounts = withName(d.Accounts, c.Account)
 	}
+	if e := t.entrance; showsRelaying(m, t) {
+		d.relayed = true
+		if e != nil && directory.WhyNoDevices(e.Spec) == "" && !directory.TakesAllDevices(e.Spec, t.server.Spec) {
+			d.at = withName(d.at, e.Name)
+		}
+	}
+}
+
+// deniedRelay knows Postfix's "Relay access denied", and "Unable to relay" of Exchange and IIS.
+func deniedRelay(r maillog.Result) bool {
+	text := strings.ToLower(r.Text)
+	return r.Fate == maillog.Refused && (strings.Contains(text, "relay access denied") || strings.Contains(text, "unable to relay"))
+}
+
+// showsRelaying says whether a message proves that the old server trusted the address of a client
+// in the site. Any client may send to our own domains, and to those of connectors with allowRelay.
+// A loopback address stood for the old host itself.
+func showsRelaying(m *maillog.Message, t *trial) bool {
+	if c := &m.Client; c.SignedIn || !directory.IsSiteAddress(c.Addr) || c.Addr.IsLoopback() {
+		return false
+	}
+	conf := t.server.cluster.conf
+	return slices.ContainsFunc(m.Results, func(r maillog.Result) bool {
+		a, err := mail.ParseAddress(r.Recipient)
+		ours, _ := conf.Domain(a.Domain)
+		return err == nil && a.Domain != "" && !ours && (r.Fate == maillog.Sent || r.Fate == maillog.Accepted) && !vserver.RelaysForAnybody(conf, a.Domain)
+	})
+}
+
+// ProposedDevices returns a Device for each client that the old server let relay and that has none
+// yet. A client that was also denied relaying is left out, since its right was limited or withdrawn.
+func (r *Report) ProposedDevices(conf *directory.Configuration) (objects []*directory.Object) {
+	taken := map[string]bool{}
+	for _, d := range conf.Devices() {
+		taken[strings.ToLower(d.Name)] = true
+	}
+	for _, d := range r.Devices {
+		ip, _ := netip.ParseAddr(d.Client)
+		if _, named := conf.DeviceAt(ip); named || !d.relayed {
+			continue
+		}
+		base := directory.DeviceName(d.Name, ip)
+		name := base
+		for n := 2; taken[name]; n++ {
+			name = fmt.Sprintf("%s-%d", base, n)
+		}
+		taken[name] = true
+		note := syntax.Count(d.Messages, "message") + " in the old server's log"
+		if !d.Last.IsZero() {
+			note += ", the last on " + d.Last.Format(time.DateOnly)
+		}
+		objects = append(objects, &directory.Object{
+			Metadata: &directoryv1.Metadata{Kind: directory.KindDevice, Name: name},
+			Spec:     &directoryv1.Object_Device{Device: &directoryv1.Device{Addresses: []string{ip.WithZone("").String()}, Note: note, VirtualServers: d.at}},
+		})
+	}
+	return objects
 }
 
 func withName(list []string, name string) []string {
@@ -95,6 +166,7 @@ func (y *tally) sortedDevices(smartHost bool) []*Device {
 	list := make([]*Device, 0, len(y.devices))
 	for _, counted := range y.devices {
 		d := *counted
+		d.relayed = d.relayed && !y.denied[d.Client]
 		if smartHost {
 			d.Different += d.needMX
 		}

@@ -106,13 +106,14 @@ type tally struct {
 	Report
 	causes  map[causeKey]*Cause
 	devices map[deviceKey]*Device
+	denied  map[string]bool // the clients that the old server did not let relay
 	sole    soleHost
 	// unsureTLS counts the messages whose TLS is not in the log, at a virtual server that requires it.
 	unsureTLS, signedIn int64
 }
 
 func newTally() tally {
-	return tally{causes: map[causeKey]*Cause{}, devices: map[deviceKey]*Device{}}
+	return tally{causes: map[causeKey]*Cause{}, devices: map[deviceKey]*Device{}, denied: map[string]bool{}}
 }
 
 func (y *tally) add(m *maillog.Message, t *trial, to []string, verdicts []verdict) {

@@ -41,6 +41,7 @@ import (
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // Config of the API.
@@ -81,6 +82,9 @@ type Config struct {
 	Restart func(dryRun bool) error
 	// Top returns the counts of this node.
 	Top func(*trackingv1.TopRequest) (*trackingv1.TopResponse, error)
+	// DeviceRecords returns the records of this node, and Configuration has the devices' names.
+	DeviceRecords func(now time.Time) *trackingv1.GetDeviceRecordsResponse
+	Configuration func() *directory.Configuration
 	// Log is the node's log, and Taps have its SMTP dialogues.
 	Log  *livelog.Log
 	Taps []*dialog.Tap
@@ -167,6 +171,7 @@ func (s *Server) add(l net.Listener, g *grpc.Server) {
 	topologyv1.RegisterTopologyServiceServer(g, &topologyService{s: s, node: s.cfg.Node})
 	trackingv1.RegisterTrackingServiceServer(g, &trackingService{s: s})
 	trackingv1.RegisterTopServiceServer(g, &topService{s: s})
+	trackingv1.RegisterDeviceServiceServer(g, &deviceService{s: s})
 	trustv1.RegisterTrustServiceServer(g, &trustService{s: s})
 	healthv1.RegisterHealthServer(g, s.health)
 	registerReflection(g)

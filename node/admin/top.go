@@ -44,7 +44,7 @@ func (t *topService) Top(ctx context.Context, req *trackingv1.TopRequest) (*trac
 		return nil, status.Error(codes.Internal, err.Error())
 	}
 	if !sum {
-		return own, nil
+		return t.s.withDevices(own), nil
 	}
 	if req.GetSeconds() > liveSeconds {
 		ctx = patient(ctx, searchWithin)
@@ -52,5 +52,5 @@ func (t *topService) Top(ctx context.Context, req *trackingv1.TopRequest) (*trac
 	answers, missing := all(ctx, t.s.peers, ask)
 	resp := top.Sum(req, own, sortedByName(answers)...)
 	resp.Missing = missing
-	return resp, nil
+	return t.s.withDevices(resp), nil
 }

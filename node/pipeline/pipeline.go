@@ -71,6 +71,8 @@ type Config struct {
 	Identity *trust.Identity
 	// Top adds to a row of `postroadctl top`. It may be nil.
 	Top func(table trackingv1.TopTableKind, name string, counts *trackingv1.TopCounts)
+	// Devices records the mail of relay clients. It may be nil.
+	Devices vserver.DeviceRecorder
 	// Listen opens the ports of virtual servers. It may be nil.
 	Listen func(binding string) (net.Listener, error)
 	// Connections ends the connections of withdrawn certificates. It may be nil.
@@ -240,6 +242,7 @@ func (p *Pipeline) wireIn() (err error) {
 		NoteDiscarded: p.noteDiscarded,
 		Refused:       p.events.record,
 		Top:           c.Top,
+		Devices:       c.Devices,
 		Precheck:      func(e *mail.Envelope, size int64) vserver.Forecast { return p.precheck.Begin(e, size) },
 		Full:          func() bool { return p.pressed() == pressure.High },
 		Copies:        p.Copies.Admits,

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"unicode"
 
 	"go4.org/netipx"
 
@@ -121,6 +122,12 @@ func TakesDevicesByDefault(v *directoryv1.VirtualServer, on *directoryv1.Server)
 		WhyNoDevices(v) == "" && !on.GetPerimeter() && !on.GetHashedRecipients()
 }
 
+// TakesAllDevices says whether a new device can relay at a virtual server without naming it. One
+// with clients gets only the connections of those clients.
+func TakesAllDevices(v *directoryv1.VirtualServer, on *directoryv1.Server) bool {
+	return TakesDevicesByDefault(v, on) && len(v.GetClients()) == 0
+}
+
 func (s *DeviceSet) grants(d *Device) bool {
 	named := d.Spec.GetVirtualServers()
 	return len(named) == 0 && s.byDefault || slices.Contains(named, s.virtualServer)
@@ -210,11 +217,34 @@ func (e Entrances) Serving(d *directoryv1.Device) (names []string) {
 	return names
 }
 
-// admits takes a client to be in connectionControl.domains if that would let it in.
 func (v *entrance) admits(ip netip.Addr) bool {
+	return v.passesControl(ip) && (v.chooser.reaches(v.place, ip) || len(v.Spec.GetApi().GetBindings()) > 0 && v.chooser.lists(v.place, ip))
+}
+
+// passesControl takes a client to be in connectionControl.domains if that would let it in.
+func (v *entrance) passesControl(ip netip.Addr) bool {
 	cc := v.Spec.GetConnectionControl()
-	if cc.GetOnly() != v.control.Contains(ip) && (!cc.GetOnly() || len(cc.GetDomains()) == 0) {
-		return false
+	return cc.GetOnly() == v.control.Contains(ip) || cc.GetOnly() && len(cc.GetDomains()) > 0
+}
+
+// CouldServe says whether a new device that names a virtual server could relay there from an address.
+func (e Entrances) CouldServe(virtualServer string, ip netip.Addr) bool {
+	i := slices.IndexFunc(e.list, func(v entrance) bool { return v.Name == virtualServer })
+	return i >= 0 && WhyNoDevices(e.list[i].Spec) == "" && e.list[i].passesControl(ip)
+}
+
+// IsSiteAddress says whether an address cannot be that of a host on the Internet. Some overlay
+// networks use the shared address space of RFC 6598.
+func IsSiteAddress(ip netip.Addr) bool {
+	shared := netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 64}), 10)
+	return ip.IsPrivate() || ip.IsLoopback() || ip.IsLinkLocalUnicast() || shared.Contains(ip)
+}
+
+// DeviceName proposes a name for a device: the first label of its host name, or else its address.
+func DeviceName(host string, ip netip.Addr) string {
+	label, _, _ := strings.Cut(strings.ToLower(host), ".")
+	if ValidName(label) && len(label) < 64 && strings.ContainsFunc(label, unicode.IsLetter) && label != "localhost" && label != "unknown" {
+		return label
 	}
-	return v.chooser.reaches(v.place, ip) || len(v.Spec.GetApi().GetBindings()) > 0 && v.chooser.lists(v.place, ip)
+	return "device-" + strings.Trim(strings.NewReplacer(".", "-", ":", "-").Replace(ip.WithZone("").String()), "-")
 }

@@ -188,7 +188,7 @@ func (h *Host) advise(ctx context.Context, a Answers) error {
 		h.say("- /usr/share/doc/postroad/printers.md has the steps for Microsoft 365, Google and Amazon SES, and for your devices.")
 	}
 	if a.Type == TypeRelay && a.RelayNetworks == "" {
-		h.say("- No device may relay yet. Run 'postroadctl edit VirtualServer mx', and list your networks under relay.networks.")
+		h.say("- No device may relay yet. Allow each one with 'postroadctl device allow NAME ADDRESS', or on the console's page Devices.")
 	}
 	if a.ACME != "" {
 		h.say("- The public certificate arrives when %s is in DNS and the authority can reach port 80. 'postroadctl doctor' shows the state of the order.",

@@ -157,6 +157,12 @@ func TestGuide(t *testing.T) {
 		t.Errorf("Amazon SES got the signatures %q", header["Dkim-Signature"])
 	}
 	harness.Has(t, s.run(t, "postroadctl route explain ada@example.com --sender "+scanner+" --client 10.2.0.40").Stdout, "5.7.1", "relay.only")
+	allow := guide["How do I allow another device?"].commands
+	s.run(t, allow[0]).OK(t)
+	harness.Shows(t, time.Minute, func() string {
+		return s.run(t, "postroadctl route explain "+pat+" --sender "+scanner+" --client 10.3.0.40").Stdout
+	}, "is the device scanner-2", "!5.7.1")
+	harness.Has(t, s.run(t, allow[1]).OK(t).Stdout, "scanner-2", "Facilities", "not known", "127.0.0.1", "active")
 	followChannelStep(t, s, guide["6. Be told of trouble"], teams, providers[len(providers)-1])
 	// Scripts apply the file that init has written, and that must not undo the connector.
 	s.run(t, "postroadctl diff -f /etc/postroad/organization.yaml").OK(t)

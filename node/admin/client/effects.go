@@ -16,8 +16,8 @@ import (
 func Effects(ctx context.Context, conn grpc.ClientConnInterface, changes []*directoryv1.Change) (*topologyv1.WhatIfResponse, error) {
 	req := &topologyv1.WhatIfRequest{}
 	for _, ch := range changes {
-		// Recipients, accounts and mail rules have no part in the map, and secrets are not shown.
-		if o := routed(ch); o != nil && o.GetRecipient() == nil && o.GetAccount() == nil &&
+		// Recipients, accounts, devices and mail rules have no part in the map, and secrets are not shown.
+		if o := routed(ch); o != nil && o.GetRecipient() == nil && o.GetAccount() == nil && o.GetDevice() == nil &&
 			o.GetMailRule() == nil && ch.GetAction() != directoryv1.Action_ACTION_UNCHANGED {
 			o = proto.CloneOf(o)
 			o.GetMetadata().Revision = 0

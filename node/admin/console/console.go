@@ -76,8 +76,8 @@ func New(cfg Config) (*Console, error) {
 
 // sections lists the parts of the console in the order of its menu.
 func sections() []section {
-	return []section{overviewSection(), mapSection(), queuesSection(), findSection(), nodesSection(), trafficSection(),
-		tasksSection(), configurationSection()}
+	return []section{overviewSection(), mapSection(), queuesSection(), findSection(), devicesSection(), nodesSection(),
+		trafficSection(), tasksSection(), configurationSection()}
 }
 
 // policy allows nothing but the console's own files, so markup that slipped into a page could

@@ -26,6 +26,10 @@ func taskGroups() []taskGroup {
 			{Path: "/tasks/lock", Title: "Lock an account", About: "Stop an account from sending, and delete its waiting mail if you wish.", fill: lockAccount},
 			{Path: "/tasks/unlock", Title: "Unlock an account", About: "Let a locked account sign in again.", fill: unlockAccount},
 		}},
+		{"Printers and applications", []task{
+			{Path: "/tasks/device", Title: "Allow a device", About: "Let a printer or an application send mail without a password.", fill: allowDevice},
+			{Path: "/tasks/remove-device", Title: "Remove a device", About: "Take a device's right to relay away.", fill: removeDevice},
+		}},
 		{"Unwanted senders", []task{
 			{Path: "/tasks/sender", Title: "Hold or block a sender", About: "Keep back or refuse the mail of an address or a domain.", fill: stopSender},
 			{Path: "/tasks/end-rule", Title: "End a hold or a block", About: "Let the mail of a sender pass again.", fill: endRule},
@@ -67,6 +71,7 @@ func objectTasks(o *directoryv1.Object, file *directoryv1.File) (links []formLin
 	add(free && account != nil || r.GetMailbox() != nil, "Set a password", "/tasks/password", "account", key.Name)
 	add(account != nil && !account.GetDisabled() || r.GetMailbox() != nil, "Lock the account", "/tasks/lock", "account", key.Name)
 	add(account.GetDisabled(), "Unlock the account", "/tasks/unlock", "account", key.Name)
+	add(free && o.GetDevice() != nil, "Change the device", "/tasks/device", "device", key.Name)
 	add(free && stopsMail(o.GetMailRule()), "End this rule", "/tasks/end-rule", "rule", key.Name)
 	add(free && o.GetRoutingGroupConnector() != nil, "Change the cost", "/tasks/cost", "connector", key.String())
 	if spaces := addressSpaces(o); len(spaces) > 0 {

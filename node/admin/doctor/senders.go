@@ -29,6 +29,7 @@ var senderChecks = []Check{
 		Explanation: "In a strict organisation, a node replaces a sender address that a user of the host may not use. The check shows the " +
 			"last such address for a day, or until `localSenders` of the Server allows it."},
 	rewritingCheck,
+	devicesCheck,
 	{Code: ClientLimit, Area: World, Limit: time.Second, Cheap: true, Passed: "No client address can take all connections of a public virtual server.",
 		Explanation: "The check warns if `limits.maxConnectionsPerAddress` is not below `limits.maxConnections` on a virtual server that " +
 			"strangers can reach. An organisation that is not strict has no limit for an address unless you set one."},

@@ -61,6 +61,7 @@ func (w *world) exams() []Exam {
 		{[]string{doctor.RuleAddress}, w.ruleAddresses},
 		{[]string{doctor.LocalSender}, w.localSender},
 		{[]string{doctor.Rewriting}, w.rewriting},
+		{[]string{doctor.Devices}, func(context.Context) []doctor.Finding { return doctor.JudgeDevices(w.conf) }},
 		{[]string{doctor.ClientLimit}, w.clientLimits},
 		{[]string{doctor.RateLimit, doctor.RateLimitGap}, w.rateLimits},
 		{[]string{doctor.WeakPassword}, w.passwords},

@@ -73,6 +73,7 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	x.refusal(category.Messages[0], out)
 	if !x.past {
 		entrance.relaying(tp.catalog, &q.Envelope, out)
+		out.Category = append(entrance.device(&q.Envelope), out.Category...)
 	}
 	if x.past || out.GetRelayDenied() || len(category.Messages[0].Targets) == 0 {
 		return out, nil

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // relaying replaces the routes by a refusal if no virtual server lets the question's client relay to
@@ -48,4 +50,19 @@ func (e *entrance) relaying(dir vserver.Directory, env *mail.Envelope, out *topo
 		out.Category, out.Journals, out.Rewritings = nil, nil, nil // the message is never accepted
 		out.Refusal, out.RelayDenied, out.Routes = refused.GetStatus(), true, []*topologyv1.Route{refused}
 	}
+}
+
+// device names the Device that has the address of the question's client, if there is one.
+func (e *entrance) device(env *mail.Envelope) []string {
+	ip, _ := netip.ParseAddr(env.ClientHost)
+	d, ok := e.conf.DeviceAt(ip)
+	if !ok {
+		return nil
+	}
+	line := fmt.Sprintf("%s is the device %s", ip, d.Name)
+	if owner := d.Spec.GetOwner(); owner != "" {
+		line += " (owner: " + owner + ")"
+	}
+	at := strings.Join(directory.NewEntrances(e.conf.VirtualServers()).Serving(d.Spec), ", ")
+	return []string{line + ", which may relay at " + cmp.Or(at, "no virtual server")}
 }

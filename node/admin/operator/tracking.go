@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -80,6 +81,20 @@ func (op *Operator) trackingEvent(e mail.Event) *trackingv1.Event {
 		TimeUnixUs: e.At.UnixMicro(), Node: op.mailQueues.node, Kind: trackingv1.EventKind(e.Kind), Source: e.Source,
 		QueueId: idText(e.ID), OriginId: idText(e.Origin), MessageId: e.MessageID, Sender: e.Sender, Recipients: e.Recipients,
 		Peer: e.Peer, Connector: e.Connector, Status: e.Status, Detail: e.Detail, Size: e.Size, TableVersion: e.Table, LinkedId: idText(e.Linked),
-		Account: e.Account, Subject: e.Subject, Command: e.Command, VirtualServer: e.VirtualServer,
+		Account: e.Account, Subject: e.Subject, Command: e.Command, VirtualServer: e.VirtualServer, Device: op.deviceOf(&e),
 	}
+}
+
+// deviceOf names the Device that has the address of an event's client. A message that came from
+// another node has a queue ID other than its origin ID.
+func (op *Operator) deviceOf(e *mail.Event) string {
+	if e.Kind != mail.EventRefuse && (e.Kind != mail.EventReceive || e.ID != e.Origin) {
+		return ""
+	}
+	ip, err := netip.ParseAddr(strings.TrimSuffix(e.Peer[strings.LastIndexByte(e.Peer, '[')+1:], "]"))
+	if err != nil {
+		return ""
+	}
+	d, _ := op.stages.Catalog.Config().DeviceAt(ip)
+	return d.Name
 }

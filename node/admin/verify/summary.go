@@ -39,7 +39,7 @@ func summary(events []*trackingv1.Event, nodes []string) *trackingv1.MessageSumm
 		TimeUnixUs: first.GetTimeUnixUs(), OriginId: first.GetOriginId(), MessageId: first.GetMessageId(), Sender: first.GetSender(),
 	}
 	if first.GetKind() == trackingv1.EventKind_EVENT_KIND_REFUSE {
-		m.Account = first.GetAccount()
+		m.Account, m.Device = first.GetAccount(), first.GetDevice()
 		m.Client, m.Outcomes = first.GetPeer(), []*trackingv1.Outcome{{State: trackingv1.State_STATE_REFUSED, Event: first}}
 		return m
 	}
@@ -47,7 +47,7 @@ func summary(events []*trackingv1.Event, nodes []string) *trackingv1.MessageSumm
 	for _, e := range events {
 		m.Subject = cmp.Or(m.Subject, e.GetSubject())
 		if e.GetKind() == trackingv1.EventKind_EVENT_KIND_RECEIVE && e.GetQueueId() == e.GetOriginId() {
-			m.Account = e.GetAccount()
+			m.Account, m.Device = e.GetAccount(), e.GetDevice()
 			m.Client, m.Sender = e.GetPeer(), e.GetSender()
 		}
 		key := stayKey{e.GetNode(), e.GetQueueId()}

@@ -49,6 +49,10 @@ func TopTable(m *trackingv1.TopTable, sort trackingv1.TopColumn) Table {
 	if errors {
 		t = t.Wide("MEANING")
 	}
+	named := slices.ContainsFunc(m.GetRows(), func(r *trackingv1.TopRow) bool { return r.GetDevice() != "" })
+	if named {
+		t.Columns = append(t.Columns, Column{Name: "DEVICE"})
+	}
 	var margin int64
 	for _, r := range m.GetRows() {
 		c, mark := r.GetCounts(), ""
@@ -60,6 +64,9 @@ func TopTable(m *trackingv1.TopTable, sort trackingv1.TopColumn) Table {
 			number(c.GetDeferred()), number(c.GetFailed()), number(c.GetRefused())}
 		if errors {
 			cells = append(cells, Dash(meaningOf(r.GetName())))
+		}
+		if named {
+			cells = append(cells, Dash(r.GetDevice()))
 		}
 		t.Add(cells...)
 	}

@@ -60,7 +60,7 @@ func anySubject[T interface{ GetSubject() string }](all []T) bool {
 func Refusals(events []*trackingv1.Event) Table {
 	t := NewTable("TIME", "NODE", "CLIENT", "AT", "SENDER", "RECIPIENTS", "REPLY").Wide("VIRTUAL SERVER", "ACCOUNT")
 	for _, e := range events {
-		t.Add(time.UnixMicro(e.GetTimeUnixUs()).Format(time.DateTime), e.GetNode(), Dash(e.GetPeer()), e.GetCommand(), refusedSender(e),
+		t.Add(time.UnixMicro(e.GetTimeUnixUs()).Format(time.DateTime), e.GetNode(), Dash(eventPeer(e)), e.GetCommand(), refusedSender(e),
 			Dash(Some(e.GetRecipients(), ", ")), eventDetail(e), e.GetVirtualServer(), Dash(e.GetAccount()))
 	}
 	return t
@@ -102,7 +102,7 @@ func Summaries(messages []*trackingv1.MessageSummary) Table {
 		}
 		t.Add(slices.Delete([]string{
 			time.UnixMicro(m.GetTimeUnixUs()).Format(time.DateTime), sender, Dash(Some(recipients, ", ")), Dash(m.GetSubject()), states(m.GetOutcomes()),
-			worst.GetNode(), Dash(worst.GetPeer()), reply, id, Dash(m.GetOriginId()), Dash(m.GetClient()),
+			worst.GetNode(), Dash(worst.GetPeer() + aside(worst.GetDevice())), reply, id, Dash(m.GetOriginId()), Dash(m.GetClient() + aside(m.GetDevice())),
 		}, subjectColumn, hidden)...)
 	}
 	return t
@@ -154,7 +154,7 @@ func eventKind(e *trackingv1.Event) string {
 
 func eventPeer(e *trackingv1.Event) string {
 	if e.GetConnector() == "" || e.GetConnector() == e.GetPeer() {
-		return e.GetPeer()
+		return e.GetPeer() + aside(e.GetDevice())
 	}
 	return e.GetPeer() + " over " + e.GetConnector()
 }

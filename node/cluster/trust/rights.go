@@ -179,6 +179,9 @@ var rights = map[string]Rights{
 
 	trackingv1.TopService_Top_FullMethodName: {Role: RoleViewer},
 
+	trackingv1.DeviceService_ListDevices_FullMethodName:      {Role: RoleViewer},
+	trackingv1.DeviceService_GetDeviceRecords_FullMethodName: {Role: RoleViewer},
+
 	trustv1.TrustService_List_FullMethodName:     {Role: RoleViewer},
 	trustv1.TrustService_Holdings_FullMethodName: {Impersonal: true},
 	trustv1.TrustService_Add_FullMethodName:      {NeedsAdmin: true, WritesDirectory: true},

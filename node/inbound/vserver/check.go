@@ -80,6 +80,13 @@ func (s Strangers) RelayDenied(dir Directory, ip netip.Addr, a mail.Address) boo
 	return !allowed && (s.rules.relay.only || deniedFor(s.rules.accept(dir, client{ip: ip}, a), reasonRelay))
 }
 
+// RelaysForAnybody says whether a connector with allowRelay lets every client send to a domain.
+func RelaysForAnybody(conf *directory.Configuration, domain string) bool {
+	rules := newRelayRules(directory.VirtualServer{}, conf)
+	allowed, _ := rules.allows(client{}, domain)
+	return allowed
+}
+
 // CheckDovecot returns nil if passwords can be checked at an auth socket. It asks about no user.
 func CheckDovecot(ctx context.Context, socket string) error {
 	return dovecot{socket}.talk(ctx, nil)

@@ -107,6 +107,8 @@ type Deps struct {
 	Refused func(mail.Event)
 	// Top adds to a row of `postroadctl top`. It must not block. nil: nothing is counted.
 	Top func(table trackingv1.TopTableKind, name string, counts *trackingv1.TopCounts)
+	// Devices records what relay clients send, and which clients are refused. nil: nothing is recorded.
+	Devices DeviceRecorder
 	// Data is the node's folder, for protocol logs.
 	Data string
 	// Inbound hears the dialogues of the virtual servers. Outbound has the dialogues of delivery, for

@@ -59,6 +59,7 @@ func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 		v.refusedOldDevice(c, x)
 	}
 	v.countRefusedDevice(c, x, &e)
+	v.recordRefused(c, x, &e)
 	v.deps.Refused(e)
 }
 

@@ -304,6 +304,14 @@ func (s *session) tarpit(r *rules, err error) {
 
 // Data hands the message to the Submitter; its nil is this node's promise.
 func (s *session) Data(content io.Reader) error {
+	err := s.take(content)
+	if err == nil {
+		s.recordSender()
+	}
+	return err
+}
+
+func (s *session) take(content io.Reader) error {
 	if s.filter != nil {
 		return s.filtered(content)
 	}

@@ -62,6 +62,7 @@ func Parts() []Part {
 		{"smtp", "inbound SMTP sessions"},
 		{"sources", "imports from LDAP directories"},
 		{"spool", "the database of queued mail"},
+		{"devices", "the records of what devices send"},
 		{"top", "the counts for postroadctl top"},
 		{"tracking", "the steps of each message"},
 		{"webhook", "events for webhooks"},

@@ -1,0 +1,135 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/cookiejar"
+	"net/smtp"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/deploy/e2e/harness"
+)
+
+// scan sends a message from a printer with an address of its own.
+func scan(server, printer, id, to string) error {
+	conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(printer)}}).Dial("tcp", server)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	c, err := smtp.NewClient(conn, "relay")
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(c.Hello("MFP3.local"), c.Mail("scan@mfp3.local"), c.Rcpt(to)); err != nil {
+		return err
+	}
+	w, err := c.Data()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(w, "Message-ID: <%s>\r\nSubject: Scan\r\n\r\n%[1]s\r\n", id)
+	return w.Close()
+}
+
+// relayPort opens a port on a node, with the settings that `postroad init --type relay` writes.
+func relayPort(t testing.TB, c *harness.Cluster, node string) (address string) {
+	address = fmt.Sprint("127.0.0.1:", harness.Ports(t, 1))
+	c.Apply(fmt.Sprintf("kind: VirtualServer\nname: office\nspec: {server: %s, bindings: [%q], relay: {only: true, networks: [127.0.8.0/24]}}",
+		node, address)).OK(t)
+	harness.AwaitPort(t, address)
+	return address
+}
+
+// The printer is refused by another node than the one that serves the console.
+func (d demo) TestAllowARefusedPrinterInFourClicks(t *testing.T) {
+	const printer, unnamed, to = "127.0.9.40", "127.0.8.7", "ada@example.test"
+	relay := relayPort(t, d.Cluster, "oslo-1")
+	t.Cleanup(func() { d.Ctl("delete", "VirtualServer", "office").OK(t) })
+	refusedWith(t, "Unable to relay", func() error { return scan(relay, printer, "refused@scan", to) })
+	harness.Must(t, scan(relay, unnamed, "unnamed@scan", to))
+
+	k, clicks := desk{d.browser.Tab(t), t, new(int)}, 0
+	click := func(label string) { k.Press(label); clicks++ }
+	k.ExpectStatus(http.StatusBadRequest)
+	k.Open(d.link(t))
+	click("Sign in as")
+	click("Devices")
+	k.See(printer+" calls itself “MFP3.local”", "Unable to relay")
+	k.Wait(`document.activeElement.value == "mfp3"`) // the name can be typed without a click
+	k.Fill("[autofocus]", "scanner-2")
+	k.picture()
+	click("Allow " + printer)
+	k.See("scanner-2 may send from " + printer)
+	k.picture()
+	click("Apply")
+	k.See("The change is applied", "scanner-2", "none since")
+	if clicks > 4 {
+		t.Errorf("it took %d clicks, want at most 4", clicks)
+	}
+	harness.Eventually(t, time.Minute, func() error { return scan(relay, printer, "allowed@scan", to) })
+
+	ctl := func(args ...string) func() string { return func() string { return d.Ctl(args...).Stdout } }
+	harness.Shows(t, time.Minute, ctl("device", "list", printer), "scanner-2", "active", "1 message", "!REFUSED")
+	harness.Shows(t, time.Minute, ctl("track", "follow", "allowed@scan"), "["+printer+"] (scanner-2)", "DELIVER")
+	harness.Shows(t, time.Minute, ctl("top", "clients", "--limit", "100"), "scanner-2")
+	harness.Shows(t, time.Minute, ctl("route", "explain", to, "--client", printer), printer+" is the device scanner-2, which may relay at office")
+
+	k.Press("Devices")
+	k.Press("Unnamed")
+	k.picture()
+	k.Press("Give a name")
+	k.review("name", "scanner-2")
+	k.See("exists already")
+	k.review("name", "payroll", "owner", "Accounting")
+	k.apply()
+	k.See("Accounting", "1 message") // its earlier mail counts
+	k.Press("Change")
+	k.review("address", printer)
+	k.See("belongs to Device/")
+	k.Press("Devices")
+	k.picture()
+	harness.Has(t, d.Ctl("device", "remove", "payroll").OK(t).Stderr, "last sent mail", "127.0.8.0/24")
+
+	k.begin("Remove a device")
+	k.review("name", printer)
+	k.See("scanner-2 last sent mail")
+	k.apply()
+	refusedWith(t, "Unable to relay", func() error { return scan(relay, printer, "removed@scan", to) })
+}
+
+// BenchmarkDevicesPage loads the page with 5,000 devices, each of which has sent mail to another node.
+func BenchmarkDevicesPage(b *testing.B) {
+	c := harness.Up(b, harness.Demo(b), "--console", consoleNode)
+	relay := relayPort(b, c, "oslo-1")
+	address := func(i int) string { return fmt.Sprintf("127.1.%d.%d", i/250, 1+i%250) }
+	var objects strings.Builder
+	for i := range 5000 {
+		fmt.Fprintf(&objects, "kind: Device\nname: scanner-%d\nspec: {addresses: [%s], owner: Facilities}\n---\n", i, address(i))
+	}
+	c.Apply(objects.String() + "kind: MailRule\nname: scans\nspec: {match: sender = scan@mfp3.local, action: discard}").OK(b)
+	for i := range 5000 {
+		harness.Eventually(b, time.Minute, func() error { return scan(relay, address(i), "many@scan", "ada@example.test") })
+	}
+	jar, _ := cookiejar.New(nil)
+	browser := &http.Client{Jar: jar}
+	read := func(r *http.Response, err error) string {
+		harness.Must(b, err)
+		defer r.Body.Close()
+		body, err := io.ReadAll(r.Body)
+		harness.Must(b, err)
+		return string(body)
+	}
+	link, err := url.Parse(strings.TrimSpace(c.Ctl("console").OK(b).Stdout))
+	harness.Must(b, err)
+	read(browser.PostForm(link.String(), nil))
+	for b.Loop() {
+		harness.Has(b, read(browser.Get(link.Scheme+"://"+link.Host+"/devices")), "<small>5000</small>", "1 message")
+	}
+}

@@ -1,0 +1,160 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/cluster/trust"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// The page does not refresh itself, because people type names into it.
+func devicesSection() section {
+	return section{Name: "Devices", Path: "/devices", Icon: "M7 9V4h10v5M7 17H4V9h16v8h-3M7 14h10v6H7z",
+		pages: []page{{pattern: "GET /devices", load: loadDevices}}}
+}
+
+// refusedOnTop is how many refused clients stand above the list of allowed devices.
+const refusedOnTop = 3
+
+type devicesPage struct {
+	Tabs    []deviceTab
+	Tab     deviceTab
+	Refused []refusedDevice
+	// MoreRefused counts all refused clients if the page shows only the latest of them.
+	MoreRefused int
+	Table       table
+	Pager       configPager
+}
+
+type deviceTab struct {
+	List, Title, About, Empty string
+	Total                     int
+}
+
+// refusedDevice is a refused client, with the values of the form that allows it.
+type refusedDevice struct {
+	*trackingv1.RefusedClient
+	When, Name, Needed string
+	Focus              bool
+}
+
+func deviceTabs() []deviceTab {
+	return []deviceTab{
+		{List: "allowed", Title: "Allowed", Empty: "No device has a name yet. Allow a device, or name one of the unnamed addresses.",
+			About: "These devices may send to any address without a password. A state is “not known” while no mail was seen, but the records do not cover 90 days."},
+		{List: "refused", Title: "Refused", Empty: "No client of your networks was refused in the last seven days.",
+			About: "These clients were refused in the last seven days, and have not relayed since. Unknown hosts on the Internet are left out."},
+		{List: "old-tls", Title: "Old TLS", Empty: "No device needed old TLS for its last message.",
+			About: "The last message of these devices needed oldDevices.tls. A device that failed for lack of it is among the refused."},
+		{List: "silent", Title: "Silent", Empty: "Nothing is known to be silent. That takes 90 days of records, and an answer from every node.",
+			About: "No node has had mail from these devices and networks for 90 days. Ask the owner before you remove one, since some send only once a year."},
+		{List: "unnamed", Title: "Unnamed", Empty: "No address without a name has sent mail from relay.networks.",
+			About: "These addresses have sent mail because they are in relay.networks. Once they all have names, the network can go."},
+		{List: "networks", Title: "Networks", Empty: "No virtual server has relay.networks.",
+			About: "Every address in these entries of relay.networks may relay. A row counts only the mail that needed the network."},
+	}
+}
+
+func (r *request) devices() (*trackingv1.ListDevicesResponse, error) {
+	return trackingv1.NewDeviceServiceClient(r.conn).ListDevices(r.Context(), &trackingv1.ListDevicesRequest{})
+}
+
+func loadDevices(r *request) (*content, error) {
+	chosen, badList := oneOf(r, "list", view.DeviceLists())
+	pager, badPage := newConfigPager(r)
+	if err := cmp.Or(badList, badPage); err != nil {
+		return nil, err
+	}
+	awaitApplied(r)
+	all, err := r.devices()
+	if err != nil {
+		return nil, err
+	}
+	found := view.SearchDevices(all, tidy(r.Form.Get("q")))
+	p := devicesPage{Tabs: deviceTabs(), Pager: pager}
+	for i, tab := range p.Tabs {
+		if p.Tabs[i].Total = len(view.DevicesIn(found, tab.List)); tab.List == "refused" {
+			p.Tabs[i].Total = len(found.GetRefused())
+		}
+	}
+	p.Tab = p.Tabs[max(chosen-1, 0)]
+	if chosen == 0 && r.Form.Get("q") != "" { // a search opens the first list that has a hit
+		p.Tab = p.Tabs[max(slices.IndexFunc(p.Tabs, func(t deviceTab) bool { return t.Total > 0 }), 0)]
+	}
+	refused := found.GetRefused()
+	switch list := p.Tab.List; {
+	case list == "refused":
+		refused = pageOf(&p.Pager, refused)
+	case list == "allowed" && pager.number == 1:
+		if len(refused) > refusedOnTop {
+			p.MoreRefused, refused = len(refused), refused[:refusedOnTop]
+		}
+		p.Table = deviceTable(r, list, pageOf(&p.Pager, found.GetDevices()))
+	default:
+		p.Table, refused = deviceTable(r, list, pageOf(&p.Pager, view.DevicesIn(found, list))), nil
+	}
+	for i, c := range refused {
+		d := refusedDevice{RefusedClient: c, When: view.Ago(c.GetLastUnix(), r.now), Focus: i == 0}
+		d.Name, d.Needed = view.ProposeDevice(all, c.GetAddress())
+		p.Refused = append(p.Refused, d)
+	}
+	return &content{title: "Devices", template: "devices", data: p, missing: silence(all.GetMissing())}, nil
+}
+
+// awaitApplied gives the node's catalog a moment to learn of the change that has led to the page.
+func awaitApplied(r *request) {
+	applied, _ := strconv.ParseInt(r.Form.Get("applied"), 10, 64)
+	ctx, cancel := context.WithTimeout(r.Context(), 2*time.Second)
+	defer cancel()
+	for applied > 0 {
+		s, err := nodev1.NewNodeServiceClient(r.conn).Status(ctx, &nodev1.StatusRequest{})
+		if err != nil || s.GetDirectoryRevision() >= applied || !pace.Sleep(ctx, 20*time.Millisecond) {
+			return
+		}
+	}
+}
+
+func pageOf[T any](p *configPager, all []T) []T {
+	rest := all[min(p.offset(), len(all)):]
+	return rest[:p.show(len(rest))]
+}
+
+func deviceTable(r *request, list string, entries []*trackingv1.Allowed) table {
+	t, admin := plainTable(view.AllowedTable(list, entries, r.now)), r.who.Role.Includes(trust.RoleAdmin)
+	if admin {
+		t.Columns = append(t.Columns, column{Column: view.Column{Name: "ACTION"}})
+	}
+	for i, a := range entries {
+		cells := t.Rows[i].Cells
+		cells[0].Link = link("/find", "q", cells[0].Text)
+		cells[1].Level, _ = view.DeviceState(a)
+		if admin {
+			t.Rows[i].Cells = append(cells, deviceAction(list, a))
+		}
+	}
+	return t
+}
+
+func deviceAction(list string, a *trackingv1.Allowed) cell {
+	address := cmp.Or(a.GetAddresses()...)
+	_, notOne := netip.ParseAddr(address)
+	switch {
+	case a.GetName() != "" && list == "silent":
+		return cell{Text: "Remove", Link: link("/tasks/remove-device", "name", a.GetName())}
+	case a.GetName() != "":
+		return cell{Text: "Change", Link: link("/tasks/device", "device", a.GetName())}
+	case notOne == nil && (a.GetNetwork() != "" || a.GetSenders() > 0):
+		return cell{Text: "Give a name", Link: link("/tasks/device", "address", address)}
+	}
+	return cell{Text: "Open " + cmp.Or(a.GetVirtualServers()...),
+		Link: link("/configuration/object", "kind", directory.KindVirtualServer, "name", cmp.Or(a.GetVirtualServers()...))}
+}

@@ -1,0 +1,39 @@
+package console
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/node/cluster/trust"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+)
+
+func TestDevicesPage(t *testing.T) {
+	now, at := time.Now().Unix(), []string{"mx"}
+	m := &trackingv1.ListDevicesResponse{
+		Networks: []*trackingv1.Allowed{{Addresses: []string{"10.9.0.0/16"}, VirtualServers: at, Activity: trackingv1.Activity_ACTIVITY_SILENT}},
+		Unnamed: []*trackingv1.Allowed{{Addresses: []string{"10.8.0.1"}, VirtualServers: at, Network: "10.8.0.0/16",
+			Sent: &trackingv1.Sent{LastUnix: now, Hello: hostile, Needs: []string{"tls"}}}},
+		Refused: []*trackingv1.RefusedClient{{Address: "10.7.0.1", LastUnix: now, VirtualServer: "mx", Hello: hostile, Sender: hostile, Allowable: true}},
+		Missing: map[string]string{"oslo-1": "connection refused"}, OtherVirtualServers: at,
+	}
+	for i := range 60 {
+		m.Devices = append(m.Devices, &trackingv1.Allowed{Name: fmt.Sprintf("scanner-%02d", i), Addresses: []string{fmt.Sprint("10.1.0.", i)}, VirtualServers: at})
+	}
+	r := newRig(t, newFake().set(trackingv1.DeviceService_ListDevices_FullMethodName, m))
+	r.get(trust.RoleAdmin, "/devices").is(http.StatusOK).isInert().lacks("scanner-50").
+		has("scanner-49", "oslo-1 did not answer", `name="name" value="device-10-7-0-1"`, `name="at" value="mx"`)
+	r.get(trust.RoleOperator, "/devices").has("An administrator can allow it").lacks("/tasks/device")
+	r.get(trust.RoleViewer, "/devices?page=2").has("scanner-50", "Rows 51 to 60").lacks("scanner-49")
+	r.get(trust.RoleViewer, "/devices?page=3").has("The list ends before this page")
+	r.get(trust.RoleViewer, "/devices?q=10.1.0.4").has("scanner-04").lacks("scanner-40")
+	r.get(trust.RoleViewer, "/devices?q=10.9.3.3").has("10.9.0.0/16")
+	r.get(trust.RoleAdmin, "/devices?list=old-tls").has("10.8.0.1", "Give a name").lacks("scanner-00")
+	r.get(trust.RoleAdmin, "/devices?list=unnamed").isInert()
+	r.get(trust.RoleAdmin, "/devices?list=silent").has("10.9.0.0/16").lacks("scanner-00")
+	r.get(trust.RoleViewer, "/devices?list=other").is(http.StatusBadRequest)
+	r.get(trust.RoleAdmin, "/tasks/device?address=10.7.0.1").is(http.StatusOK).has(`value="device-10-7-0-1"`, `name="at" value="mx"`)
+	r.get(trust.RoleOperator, "/tasks/device").is(http.StatusForbidden)
+}

@@ -1,0 +1,100 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/postroad/postroad/node/admin/view"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// allowDevice adds a device, or changes the one that the page's address names.
+func allowDevice(f *form) error {
+	known, err := f.r.devices()
+	if err != nil {
+		return err
+	}
+	f.Back = "/devices"
+	o, name, needed := &directoryv1.Object{Spec: &directoryv1.Object_Device{Device: &directoryv1.Device{}}}, f.r.URL.Query().Get("device"), ""
+	stored := name != ""
+	if stored {
+		if o, err = f.open("device", directory.Key{Kind: directory.KindDevice, Name: name}); o == nil {
+			f.Nothing = "The device cannot be changed here."
+			return err
+		}
+		f.title, needed = "Change the device "+name, strings.Join(o.GetDevice().GetVirtualServers(), ", ")
+		f.link("Remove this device", link("/tasks/remove-device", "name", name))
+	} else {
+		if f.r.Method == http.MethodGet {
+			name, needed = view.ProposeDevice(known, tidy(f.r.Form.Get("address")))
+		}
+		name = f.ask(field{Name: "name", Label: "Name", Path: "name", Required: true, Value: name, Example: "scanner-2",
+			Help: "Searches and reports show this name. It may have letters, digits, dots and hyphens, but no spaces."})
+	}
+	d, byDefault := o.GetDevice(), known.GetDefaultVirtualServers()
+	d.Addresses = entries(f.ask(field{Name: "address", Label: "IP address", Path: "addresses", Required: true, Example: "10.1.0.40",
+		Value: strings.Join(d.Addresses, ", "), Stored: stored, Lines: len(d.Addresses) > 3,
+		Help: "The address must be fixed. You can give several, separated by commas, or a network such as 10.1.0.32/28."}))
+	d.Owner = f.ask(field{Name: "owner", Label: "Owner", Path: "owner", Example: "Facilities", Value: d.Owner, Stored: stored,
+		Help: "The person or team to ask before the device is removed."})
+	d.Note = f.ask(field{Name: "note", Label: "Note", Path: "note", Example: "Second floor", Value: d.Note, Stored: stored})
+	help := "The device may relay at these virtual servers. You have " + someOf(slices.Concat(byDefault, known.GetOtherVirtualServers())) + "."
+	if len(byDefault) > 0 {
+		help += " If the field is empty, the device may relay at " + someOf(byDefault) + "."
+	}
+	d.VirtualServers = entries(f.ask(field{Name: "at", Label: "Virtual servers", Path: "virtualServers", Value: needed, Stored: stored, Help: help,
+		Required: len(byDefault) == 0, Folded: len(byDefault) > 0 && needed == ""}))
+	if !f.ready() {
+		return nil
+	}
+	if f.reason, f.done = "Change the device "+name, link("/devices", "list", "allowed", "q", name); stored {
+		f.change(o)
+	} else if directory.ValidName(name) {
+		o.Metadata, f.reason = &directoryv1.Metadata{Name: name}, "Allow the device "+name
+		f.create(o)
+	} else {
+		f.fail("name", "“%s” cannot be a name. Use letters, digits, dots and hyphens, like scanner-2.", name)
+	}
+	at := d.VirtualServers
+	if len(at) == 0 {
+		at = byDefault
+	}
+	f.say("%s may send from %s to any address, without a password. This applies at the virtual servers: %s.", name, someOf(d.Addresses), someOf(at))
+	if slices.ContainsFunc(directory.DeviceRanges(d), func(r directory.ClientRange) bool { return !directory.IsSiteAddress(r.First) }) {
+		f.edit.Notes = append(f.edit.Notes, "The device has a public IP address. Everybody who shares that address, or gets it later, can relay too.")
+	}
+	return nil
+}
+
+func removeDevice(f *form) error {
+	f.Back = "/devices"
+	name := f.ask(field{Name: "name", Label: "Device", Required: true, Example: "scanner-2", Help: "The name or the IP address of the device."})
+	if !f.ready() {
+		return nil
+	}
+	known, err := f.r.devices()
+	if err != nil {
+		return err
+	}
+	var about []string
+	var owner string
+	_, notAddress := directory.ParseClientRange(name)
+	found := view.SearchDevices(known, name).GetDevices()
+	for _, a := range found {
+		if strings.EqualFold(a.GetName(), name) || notAddress == nil && len(found) == 1 {
+			name, owner, about = a.GetName(), a.GetOwner(), view.DeviceRemoval(a, f.r.now)
+		}
+	}
+	o, err := f.open("name", directory.Key{Kind: directory.KindDevice, Name: name})
+	if o == nil {
+		return err
+	}
+	f.remove(o)
+	f.say("%s (%s) loses its right to relay. Its owner is %s.", name, someOf(o.GetDevice().GetAddresses()), cmp.Or(owner, "not recorded"))
+	f.Outcome = append(f.Outcome, about...)
+	f.reason, f.done = "Remove the device "+name, "/devices"
+	return nil
+}

@@ -1,0 +1,29 @@
+package doctor
+
+import (
+	"time"
+
+	"github.com/postroad/postroad/store/directory"
+)
+
+// Devices is the code of the check of Device objects.
+const Devices = "devices"
+
+var devicesCheck = Check{Code: Devices, Area: World, Limit: time.Second, Passed: "Every device has a virtual server at which it can relay.",
+	Explanation: "The check warns of a [device](../devices.md) that no virtual server lets relay, such as after a change of `relay.only` or " +
+		"`connectionControl`. `postroadctl device list` shows the devices that are refused for other reasons."}
+
+// JudgeDevices judges the devices of a configuration.
+func JudgeDevices(conf *directory.Configuration) (found []Finding) {
+	if len(conf.Devices()) == 0 {
+		return []Finding{Skipped(Devices, "The configuration has no Device.")}
+	}
+	entrances := directory.NewEntrances(conf.VirtualServers())
+	for _, d := range conf.Devices() {
+		if len(entrances.Serving(d.Spec)) == 0 {
+			found = append(found, Finding{Code: Devices, Result: Warn, Object: directory.KindDevice + "/" + d.Name,
+				Text: "The device can relay at no virtual server.", Cure: "Edit the device: " + directory.NoEntrance + "."})
+		}
+	}
+	return Shortened(found)
+}

@@ -1,0 +1,56 @@
+package vserver
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+)
+
+type deviceLog struct{ strings.Builder }
+
+func (l *deviceLog) Accepted(ip netip.Addr, m *trackingv1.Sent) {
+	fmt.Fprintf(l, "%s sent as %s %v;", ip, m.GetSender(), m.GetNeeds())
+}
+
+func (l *deviceLog) Refused(ip netip.Addr, c *trackingv1.RefusedClient) {
+	fmt.Fprintf(l, "%s got %.3s, may relay: %v;", ip, c.GetReply(), c.GetMayRelay())
+}
+
+func TestWhatIsRecordedOfDevices(t *testing.T) {
+	const relays, foreign = ", relay: {networks: [127.0.0.1]}", "RCPT TO:<x@y.test>\r\n"
+	const begin, content = "HELO c\r\nMAIL FROM:<a@b.test>\r\n", "DATA\r\nSubject: s\r\n\r\n.\r\n"
+	for name, c := range map[string]struct{ settings, typed, want string }{
+		"relayed":         {relays, begin + foreign + content, "127.0.0.1 sent as a@b.test [];"},
+		"an allowance":    {relays + ", oldDevices: {}", "MAIL FROM:<a@b.test>\r\n" + foreign + content, "127.0.0.1 sent as a@b.test [no EHLO];"},
+		"junk after mail": {relays, begin + foreign + content + "JUNK\r\n", "127.0.0.1 sent as a@b.test [];"},
+		"a stranger":      {"", begin + "RCPT TO:<bob@example.test>\r\n" + content, ""},
+		"may not relay":   {"", begin + foreign + "DATA\r\n", "127.0.0.1 got 550, may relay: false;"},
+		"another cause":   {relays, "HELO c\r\nMAIL FROM:<scanner>\r\n", "127.0.0.1 got 501, may relay: true;"},
+		"not in clients":  {", clients: [10.0.0.1]", "", "127.0.0.1 got 554, may relay: false;"},
+		"a mail program":  {", authentication: {basicInClear: true}", "EHLO c\r\nAUTH PLAIN " + plain("a", "b") + "\r\n", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log deviceLog
+			s := newSite(t, c.settings, "", func(d *Deps) { d.Devices = &log })
+			conn, err := net.Dial("tcp", s.set.Addresses()[0].Addr.String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			replies := newReader(conn)
+			replies.ReadLine()
+			io.WriteString(conn, c.typed)
+			conn.(*net.TCPConn).CloseWrite()
+			io.Copy(io.Discard, conn)
+			if err := s.set.Shutdown(context.Background()); err != nil || log.String() != c.want {
+				t.Errorf("got %q, want %q (%v)", log.String(), c.want, err)
+			}
+		})
+	}
+}

@@ -1,0 +1,9 @@
+// Package devices records what the clients that may relay by their address have sent, and which
+// clients of the site were refused. [List] joins the records of all nodes with the configuration.
+//
+// The records are kept by IP address, so a device that gets its name later has its history. They
+// live in memory, and one file keeps them over restarts.
+//
+// An administrator removes a device that is called silent, so silence needs proof. Each node notes
+// since when it has recorded each entry of the configuration, and up to when its records have gaps.
+package devices
