@@ -1827,7 +1827,10 @@ type CertificateInUse struct {
 	// The time when the certificate expires, in milliseconds since 1970.
 	ExpiresUnixMs int64 `protobuf:"varint,3,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
 	// Why the node does not use the present content of the file. It is empty if the node uses it.
-	Fault         string `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
+	Fault string `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
+	// The time when the certificate became valid, in milliseconds since 1970. Only public
+	// certificates have it.
+	BeginsUnixMs  int64 `protobuf:"varint,310,opt,name=begins_unix_ms,json=beginsUnixMs,proto3" json:"begins_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1888,6 +1891,13 @@ func (x *CertificateInUse) GetFault() string {
 		return x.Fault
 	}
 	return ""
+}
+
+func (x *CertificateInUse) GetBeginsUnixMs() int64 {
+	if x != nil {
+		return x.BeginsUnixMs
+	}
+	return 0
 }
 
 // LostSpool is an earlier spool of a node, as other nodes remember it.
@@ -2849,12 +2859,13 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x0ffailed_requests\x18\b \x01(\x03R\x0efailedRequests\x12\x18\n" +
 	"\adropped\x18\t \x01(\x03R\adropped\x12)\n" +
 	"\x11last_drop_unix_ms\x18\n" +
-	" \x01(\x03R\x0elastDropUnixMs\"v\n" +
+	" \x01(\x03R\x0elastDropUnixMs\"\x9d\x01\n" +
 	"\x10CertificateInUse\x12\x10\n" +
 	"\x03use\x18\x01 \x01(\tR\x03use\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x03 \x01(\x03R\rexpiresUnixMs\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05fault\"\xea\x01\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\x12%\n" +
+	"\x0ebegins_unix_ms\x18\xb6\x02 \x01(\x03R\fbeginsUnixMs\"\xea\x01\n" +
 	"\tLostSpool\x12\x14\n" +
 	"\x05spool\x18\x01 \x01(\fR\x05spool\x12\x1a\n" +
 	"\bmessages\x18\x02 \x01(\x03R\bmessages\x12\"\n" +

@@ -1419,7 +1419,10 @@ type ListResponse struct {
 	Stored map[string]int64 `protobuf:"bytes,310,rep,name=stored,proto3" json:"stored,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The accounts at providers that have limits, once for each node that sends with them. Only the
 	// first page has them.
-	Accounts      []*ProviderAccount `protobuf:"bytes,311,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	Accounts []*ProviderAccount `protobuf:"bytes,311,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	// The sum of the messages in all queues of each node, whatever the filter and without the files
+	// in folders. It exceeds stored if messages have several destinations. Only the first page has it.
+	Entries       map[string]int64 `protobuf:"bytes,312,rep,name=entries,proto3" json:"entries,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1510,6 +1513,13 @@ func (x *ListResponse) GetAccounts() []*ProviderAccount {
 	return nil
 }
 
+func (x *ListResponse) GetEntries() map[string]int64 {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
 // ProviderAccount has the limits of an account at a provider and their use, as one node knows them.
 type ProviderAccount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1517,9 +1527,9 @@ type ProviderAccount struct {
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	// The name of the account, such as "account scan@example.com at smtp.office365.com".
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// The limit on open connections. The use is that of this node alone.
+	// This node's share of the limit on open connections, and its own use.
 	Connections *Allowance `protobuf:"bytes,3,opt,name=connections,proto3" json:"connections,omitempty"`
-	// The limit on messages in a minute. The use is that of this node alone.
+	// This node's share of the limit on messages in a minute, and its own use.
 	MessagesPerMinute *Allowance `protobuf:"bytes,4,opt,name=messages_per_minute,json=messagesPerMinute,proto3" json:"messages_per_minute,omitempty"`
 	// The limit on messages in 24 hours. The use is that of all nodes that share the limit.
 	MessagesPerDay *Allowance `protobuf:"bytes,5,opt,name=messages_per_day,json=messagesPerDay,proto3" json:"messages_per_day,omitempty"`
@@ -2181,7 +2191,9 @@ type ShowRequest struct {
 	// True to ask all nodes, not only the one that gets the call.
 	AllNodes bool `protobuf:"varint,2,opt,name=all_nodes,json=allNodes,proto3" json:"all_nodes,omitempty"`
 	// The node to ask. The default is the node that gets the call.
-	Node          string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Node string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	// True to look also among the mail that is kept after it has failed. It needs a queue ID.
+	Failed        bool `protobuf:"varint,310,opt,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2237,6 +2249,13 @@ func (x *ShowRequest) GetNode() string {
 	return ""
 }
 
+func (x *ShowRequest) GetFailed() bool {
+	if x != nil {
+		return x.Failed
+	}
+	return false
+}
+
 // ShowResponse is the answer of the call Show.
 type ShowResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2245,7 +2264,9 @@ type ShowResponse struct {
 	// The nodes that did not answer, each with the reason.
 	Missing map[string]string `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// These nodes keep a second copy of the message, and the node that owns it has not answered.
-	Copies        []*KeptCopy `protobuf:"bytes,3,rep,name=copies,proto3" json:"copies,omitempty"`
+	Copies []*KeptCopy `protobuf:"bytes,3,rep,name=copies,proto3" json:"copies,omitempty"`
+	// The message with its failed recipients, on each node that keeps it, if the request has failed.
+	Failed        []*Message `protobuf:"bytes,310,rep,name=failed,proto3" json:"failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2297,6 +2318,13 @@ func (x *ShowResponse) GetMissing() map[string]string {
 func (x *ShowResponse) GetCopies() []*KeptCopy {
 	if x != nil {
 		return x.Copies
+	}
+	return nil
+}
+
+func (x *ShowResponse) GetFailed() []*Message {
+	if x != nil {
+		return x.Failed
 	}
 	return nil
 }
@@ -4002,7 +4030,7 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\"\xc6\x06\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\"\xcb\a\n" +
 	"\fListResponse\x120\n" +
 	"\x06queues\x18\x01 \x03(\v2\x18.postroad.queue.v1.QueueR\x06queues\x12F\n" +
 	"\amissing\x18\x02 \x03(\v2,.postroad.queue.v1.ListResponse.MissingEntryR\amissing\x12&\n" +
@@ -4011,7 +4039,8 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\rsecond_copies\x18x \x03(\v21.postroad.queue.v1.ListResponse.SecondCopiesEntryR\fsecondCopies\x12Z\n" +
 	"\x0ewebhook_events\x18\xbe\x01 \x03(\v22.postroad.queue.v1.ListResponse.WebhookEventsEntryR\rwebhookEvents\x12D\n" +
 	"\x06stored\x18\xb6\x02 \x03(\v2+.postroad.queue.v1.ListResponse.StoredEntryR\x06stored\x12?\n" +
-	"\baccounts\x18\xb7\x02 \x03(\v2\".postroad.queue.v1.ProviderAccountR\baccounts\x1a:\n" +
+	"\baccounts\x18\xb7\x02 \x03(\v2\".postroad.queue.v1.ProviderAccountR\baccounts\x12G\n" +
+	"\aentries\x18\xb8\x02 \x03(\v2,.postroad.queue.v1.ListResponse.EntriesEntryR\aentries\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ac\n" +
@@ -4022,6 +4051,9 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a9\n" +
 	"\vStoredEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a:\n" +
+	"\fEntriesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf1\x02\n" +
 	"\x0fProviderAccount\x12\x12\n" +
@@ -4081,15 +4113,17 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fLinksOfEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"X\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"q\n" +
 	"\vShowRequest\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x1b\n" +
 	"\tall_nodes\x18\x02 \x01(\bR\ballNodes\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"\xff\x01\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x17\n" +
+	"\x06failed\x18\xb6\x02 \x01(\bR\x06failed\"\xb4\x02\n" +
 	"\fShowResponse\x126\n" +
 	"\boutlooks\x18\x01 \x03(\v2\x1a.postroad.queue.v1.OutlookR\boutlooks\x12F\n" +
 	"\amissing\x18\x02 \x03(\v2,.postroad.queue.v1.ShowResponse.MissingEntryR\amissing\x123\n" +
-	"\x06copies\x18\x03 \x03(\v2\x1b.postroad.queue.v1.KeptCopyR\x06copies\x1a:\n" +
+	"\x06copies\x18\x03 \x03(\v2\x1b.postroad.queue.v1.KeptCopyR\x06copies\x123\n" +
+	"\x06failed\x18\xb6\x02 \x03(\v2\x1a.postroad.queue.v1.MessageR\x06failed\x1a:\n" +
 	"\fMissingEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x02\n" +
@@ -4280,7 +4314,7 @@ func file_postroad_queue_v1_queue_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_queue_v1_queue_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_postroad_queue_v1_queue_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	(State)(0),                  // 0: postroad.queue.v1.State
 	(Action)(0),                 // 1: postroad.queue.v1.Action
@@ -4330,16 +4364,17 @@ var file_postroad_queue_v1_queue_proto_goTypes = []any{
 	nil,                         // 45: postroad.queue.v1.ListResponse.SecondCopiesEntry
 	nil,                         // 46: postroad.queue.v1.ListResponse.WebhookEventsEntry
 	nil,                         // 47: postroad.queue.v1.ListResponse.StoredEntry
-	nil,                         // 48: postroad.queue.v1.MessagesResponse.MissingEntry
-	nil,                         // 49: postroad.queue.v1.ShapeResponse.MissingEntry
-	nil,                         // 50: postroad.queue.v1.RetryResponse.MissingEntry
-	nil,                         // 51: postroad.queue.v1.RetryResponse.LinksOfEntry
-	nil,                         // 52: postroad.queue.v1.ShowResponse.MissingEntry
-	nil,                         // 53: postroad.queue.v1.ActResponse.MissingEntry
-	nil,                         // 54: postroad.queue.v1.ActResult.RefusedEntry
-	nil,                         // 55: postroad.queue.v1.ActResult.StaysEntry
-	nil,                         // 56: postroad.queue.v1.OutboundResponse.MissingEntry
-	(*v1.SecondCopyStatus)(nil), // 57: postroad.node.v1.SecondCopyStatus
+	nil,                         // 48: postroad.queue.v1.ListResponse.EntriesEntry
+	nil,                         // 49: postroad.queue.v1.MessagesResponse.MissingEntry
+	nil,                         // 50: postroad.queue.v1.ShapeResponse.MissingEntry
+	nil,                         // 51: postroad.queue.v1.RetryResponse.MissingEntry
+	nil,                         // 52: postroad.queue.v1.RetryResponse.LinksOfEntry
+	nil,                         // 53: postroad.queue.v1.ShowResponse.MissingEntry
+	nil,                         // 54: postroad.queue.v1.ActResponse.MissingEntry
+	nil,                         // 55: postroad.queue.v1.ActResult.RefusedEntry
+	nil,                         // 56: postroad.queue.v1.ActResult.StaysEntry
+	nil,                         // 57: postroad.queue.v1.OutboundResponse.MissingEntry
+	(*v1.SecondCopyStatus)(nil), // 58: postroad.node.v1.SecondCopyStatus
 }
 var file_postroad_queue_v1_queue_proto_depIdxs = []int32{
 	0,  // 0: postroad.queue.v1.Queue.state:type_name -> postroad.queue.v1.State
@@ -4354,63 +4389,65 @@ var file_postroad_queue_v1_queue_proto_depIdxs = []int32{
 	46, // 9: postroad.queue.v1.ListResponse.webhook_events:type_name -> postroad.queue.v1.ListResponse.WebhookEventsEntry
 	47, // 10: postroad.queue.v1.ListResponse.stored:type_name -> postroad.queue.v1.ListResponse.StoredEntry
 	14, // 11: postroad.queue.v1.ListResponse.accounts:type_name -> postroad.queue.v1.ProviderAccount
-	15, // 12: postroad.queue.v1.ProviderAccount.connections:type_name -> postroad.queue.v1.Allowance
-	15, // 13: postroad.queue.v1.ProviderAccount.messages_per_minute:type_name -> postroad.queue.v1.Allowance
-	15, // 14: postroad.queue.v1.ProviderAccount.messages_per_day:type_name -> postroad.queue.v1.Allowance
-	15, // 15: postroad.queue.v1.ProviderAccount.recipients_per_day:type_name -> postroad.queue.v1.Allowance
-	6,  // 16: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
-	48, // 17: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
-	20, // 18: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
-	20, // 19: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
-	49, // 20: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
-	50, // 21: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
-	51, // 22: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
-	34, // 23: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
-	52, // 24: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
-	25, // 25: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
-	32, // 26: postroad.queue.v1.PreviewResponse.fields:type_name -> postroad.queue.v1.PreviewField
-	33, // 27: postroad.queue.v1.PreviewResponse.attachments:type_name -> postroad.queue.v1.Attachment
-	6,  // 28: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
-	35, // 29: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
-	36, // 30: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
-	1,  // 31: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
-	4,  // 32: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
-	39, // 33: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
-	53, // 34: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
-	54, // 35: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
-	55, // 36: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
-	42, // 37: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
-	56, // 38: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
-	57, // 39: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
-	12, // 40: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
-	16, // 41: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
-	18, // 42: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
-	21, // 43: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
-	23, // 44: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
-	26, // 45: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
-	28, // 46: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
-	30, // 47: postroad.queue.v1.QueueService.Preview:input_type -> postroad.queue.v1.PreviewRequest
-	10, // 48: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
-	7,  // 49: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
-	37, // 50: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
-	40, // 51: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
-	13, // 52: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
-	17, // 53: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
-	19, // 54: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
-	22, // 55: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
-	24, // 56: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
-	27, // 57: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
-	29, // 58: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
-	31, // 59: postroad.queue.v1.QueueService.Preview:output_type -> postroad.queue.v1.PreviewResponse
-	11, // 60: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
-	8,  // 61: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
-	38, // 62: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
-	41, // 63: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
-	52, // [52:64] is the sub-list for method output_type
-	40, // [40:52] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	48, // 12: postroad.queue.v1.ListResponse.entries:type_name -> postroad.queue.v1.ListResponse.EntriesEntry
+	15, // 13: postroad.queue.v1.ProviderAccount.connections:type_name -> postroad.queue.v1.Allowance
+	15, // 14: postroad.queue.v1.ProviderAccount.messages_per_minute:type_name -> postroad.queue.v1.Allowance
+	15, // 15: postroad.queue.v1.ProviderAccount.messages_per_day:type_name -> postroad.queue.v1.Allowance
+	15, // 16: postroad.queue.v1.ProviderAccount.recipients_per_day:type_name -> postroad.queue.v1.Allowance
+	6,  // 17: postroad.queue.v1.MessagesResponse.messages:type_name -> postroad.queue.v1.Message
+	49, // 18: postroad.queue.v1.MessagesResponse.missing:type_name -> postroad.queue.v1.MessagesResponse.MissingEntry
+	20, // 19: postroad.queue.v1.ShapeResponse.rows:type_name -> postroad.queue.v1.ShapeRow
+	20, // 20: postroad.queue.v1.ShapeResponse.total:type_name -> postroad.queue.v1.ShapeRow
+	50, // 21: postroad.queue.v1.ShapeResponse.missing:type_name -> postroad.queue.v1.ShapeResponse.MissingEntry
+	51, // 22: postroad.queue.v1.RetryResponse.missing:type_name -> postroad.queue.v1.RetryResponse.MissingEntry
+	52, // 23: postroad.queue.v1.RetryResponse.links_of:type_name -> postroad.queue.v1.RetryResponse.LinksOfEntry
+	34, // 24: postroad.queue.v1.ShowResponse.outlooks:type_name -> postroad.queue.v1.Outlook
+	53, // 25: postroad.queue.v1.ShowResponse.missing:type_name -> postroad.queue.v1.ShowResponse.MissingEntry
+	25, // 26: postroad.queue.v1.ShowResponse.copies:type_name -> postroad.queue.v1.KeptCopy
+	6,  // 27: postroad.queue.v1.ShowResponse.failed:type_name -> postroad.queue.v1.Message
+	32, // 28: postroad.queue.v1.PreviewResponse.fields:type_name -> postroad.queue.v1.PreviewField
+	33, // 29: postroad.queue.v1.PreviewResponse.attachments:type_name -> postroad.queue.v1.Attachment
+	6,  // 30: postroad.queue.v1.Outlook.message:type_name -> postroad.queue.v1.Message
+	35, // 31: postroad.queue.v1.Outlook.blocks:type_name -> postroad.queue.v1.Block
+	36, // 32: postroad.queue.v1.Outlook.attempts:type_name -> postroad.queue.v1.LastAttempt
+	1,  // 33: postroad.queue.v1.ActRequest.action:type_name -> postroad.queue.v1.Action
+	4,  // 34: postroad.queue.v1.ActRequest.like:type_name -> postroad.queue.v1.Likeness
+	39, // 35: postroad.queue.v1.ActResponse.results:type_name -> postroad.queue.v1.ActResult
+	54, // 36: postroad.queue.v1.ActResponse.missing:type_name -> postroad.queue.v1.ActResponse.MissingEntry
+	55, // 37: postroad.queue.v1.ActResult.refused:type_name -> postroad.queue.v1.ActResult.RefusedEntry
+	56, // 38: postroad.queue.v1.ActResult.stays:type_name -> postroad.queue.v1.ActResult.StaysEntry
+	42, // 39: postroad.queue.v1.OutboundResponse.results:type_name -> postroad.queue.v1.OutboundResult
+	57, // 40: postroad.queue.v1.OutboundResponse.missing:type_name -> postroad.queue.v1.OutboundResponse.MissingEntry
+	58, // 41: postroad.queue.v1.ListResponse.SecondCopiesEntry.value:type_name -> postroad.node.v1.SecondCopyStatus
+	12, // 42: postroad.queue.v1.QueueService.List:input_type -> postroad.queue.v1.ListRequest
+	16, // 43: postroad.queue.v1.QueueService.Messages:input_type -> postroad.queue.v1.MessagesRequest
+	18, // 44: postroad.queue.v1.QueueService.Shape:input_type -> postroad.queue.v1.ShapeRequest
+	21, // 45: postroad.queue.v1.QueueService.Retry:input_type -> postroad.queue.v1.RetryRequest
+	23, // 46: postroad.queue.v1.QueueService.Show:input_type -> postroad.queue.v1.ShowRequest
+	26, // 47: postroad.queue.v1.QueueService.Header:input_type -> postroad.queue.v1.HeaderRequest
+	28, // 48: postroad.queue.v1.QueueService.Export:input_type -> postroad.queue.v1.ExportRequest
+	30, // 49: postroad.queue.v1.QueueService.Preview:input_type -> postroad.queue.v1.PreviewRequest
+	10, // 50: postroad.queue.v1.QueueService.Quarantine:input_type -> postroad.queue.v1.QuarantineRequest
+	7,  // 51: postroad.queue.v1.QueueService.Dequeue:input_type -> postroad.queue.v1.DequeueRequest
+	37, // 52: postroad.queue.v1.QueueService.Act:input_type -> postroad.queue.v1.ActRequest
+	40, // 53: postroad.queue.v1.QueueService.Outbound:input_type -> postroad.queue.v1.OutboundRequest
+	13, // 54: postroad.queue.v1.QueueService.List:output_type -> postroad.queue.v1.ListResponse
+	17, // 55: postroad.queue.v1.QueueService.Messages:output_type -> postroad.queue.v1.MessagesResponse
+	19, // 56: postroad.queue.v1.QueueService.Shape:output_type -> postroad.queue.v1.ShapeResponse
+	22, // 57: postroad.queue.v1.QueueService.Retry:output_type -> postroad.queue.v1.RetryResponse
+	24, // 58: postroad.queue.v1.QueueService.Show:output_type -> postroad.queue.v1.ShowResponse
+	27, // 59: postroad.queue.v1.QueueService.Header:output_type -> postroad.queue.v1.HeaderResponse
+	29, // 60: postroad.queue.v1.QueueService.Export:output_type -> postroad.queue.v1.ExportResponse
+	31, // 61: postroad.queue.v1.QueueService.Preview:output_type -> postroad.queue.v1.PreviewResponse
+	11, // 62: postroad.queue.v1.QueueService.Quarantine:output_type -> postroad.queue.v1.QuarantineResponse
+	8,  // 63: postroad.queue.v1.QueueService.Dequeue:output_type -> postroad.queue.v1.DequeueResponse
+	38, // 64: postroad.queue.v1.QueueService.Act:output_type -> postroad.queue.v1.ActResponse
+	41, // 65: postroad.queue.v1.QueueService.Outbound:output_type -> postroad.queue.v1.OutboundResponse
+	54, // [54:66] is the sub-list for method output_type
+	42, // [42:54] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_postroad_queue_v1_queue_proto_init() }
@@ -4424,7 +4461,7 @@ func file_postroad_queue_v1_queue_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_queue_v1_queue_proto_rawDesc), len(file_postroad_queue_v1_queue_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   55,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
