@@ -50,13 +50,14 @@ and key.`,
 func caIssueCommand(dirFlag, organizationFlag *string) *cobra.Command {
 	holders := map[trust.Role]*string{}
 	var hosts []string
+	var browser bool
 	issue := &cobra.Command{
 		Use:   "issue",
 		Short: "Issue a key and a certificate for a node, an etcd member or a user",
 		Long: `Issue a private key and a certificate for a node (--server), for an etcd member (--member), or
 for a user with the role admin, operator or viewer. The files are written to the CA's folder as
 NAME.key and NAME.crt. For users of postroadctl, "postroadctl user add" is easier: it makes a
-ready context.
+ready context. With --browser, a user's certificate can also sign in to the web console.
 
 To renew a certificate, run the command again with the same name. Both files are replaced.`,
 		Example: "  postroad ca issue --organization example --server paris-1 --host paris-1.example.com",
@@ -83,7 +84,12 @@ To renew a certificate, run the command again with the same name. Both files are
 			if err != nil {
 				return err
 			}
-			if err := ca.Issue(name, hosts, cert, key, time.Now()); err != nil {
+			if browser {
+				err = ca.IssueForBrowser(name, cert, key, time.Now())
+			} else {
+				err = ca.Issue(name, hosts, cert, key, time.Now())
+			}
+			if err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: %s, %s\n", name, cert, key)
@@ -100,6 +106,8 @@ To renew a certificate, run the command again with the same name. Both files are
 		holders[role] = issue.Flags().String(string(role), "", usage)
 	}
 	issue.Flags().StringSliceVar(&hosts, "host", nil, "DNS name or IP address by which other hosts reach the node; may be repeated")
+	issue.Flags().BoolVar(&browser, "browser", false, "make a user's certificate that browsers can show to the web console")
+	issue.MarkFlagsMutuallyExclusive("browser", "host")
 	issue.MarkFlagsOneRequired("server", "member", "admin", "operator", "viewer")
 	issue.MarkFlagsMutuallyExclusive("server", "member", "admin", "operator", "viewer")
 	return issue

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"testing"
@@ -40,6 +41,28 @@ type params = map[string]any
 // Chromium starts a browser that runs until the test ends. It can resolve no host name but localhost.
 func Chromium(t testing.TB) *Browser {
 	t.Helper()
+	return startChromium(t, func(string) []string { return nil })
+}
+
+// ChromiumWith starts a browser that has imported a client certificate, as the manual describes it. The browser
+// chooses the certificate without asking if it finds it suitable, and accepts the certificate of any server.
+func ChromiumWith(t testing.TB, cert, key string) *Browser {
+	t.Helper()
+	return startChromium(t, func(home string) []string {
+		store, bundle := filepath.Join(home, ".pki", "nssdb"), filepath.Join(home, "user.p12")
+		Must(t, errors.Join(os.MkdirAll(store, 0o700), os.Mkdir(filepath.Join(home, "Default"), 0o700)))
+		Command(t, "", Program(t, "openssl"), "pkcs12", "-export", "-in", cert, "-inkey", key, "-out", bundle, "-passout", "pass:secret").OK(t)
+		Command(t, "", Program(t, "certutil"), "-N", "-d", "sql:"+store, "--empty-password").OK(t)
+		Command(t, "", Program(t, "pk12util"), "-i", bundle, "-d", "sql:"+store, "-W", "secret").OK(t)
+		WriteFile(t, filepath.Join(home, "Default", "Preferences"),
+			`{"profile": {"content_settings": {"exceptions": {"auto_select_certificate": {"https://127.0.0.1:*,*": {"setting": {"filters": [{}]}}}}}}}`)
+		return []string{"--ignore-certificate-errors"}
+	})
+}
+
+// startChromium lets prepare fill the browser's home folder and add flags.
+func startChromium(t testing.TB, prepare func(home string) []string) *Browser {
+	t.Helper()
 	theirIn, ourOut, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -55,6 +78,7 @@ func Chromium(t testing.TB) *Browser {
 	cmd := exec.Command(Program(t, "chromium"), "--headless", "--no-sandbox", "--remote-debugging-pipe", "--user-data-dir="+home,
 		"--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking", "--disable-component-update",
 		"--disable-extensions", "--hide-scrollbars", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1")
+	cmd.Args = append(cmd.Args, prepare(home)...)
 	cmd.Env = append(os.Environ(), "HOME="+home, "TMPDIR="+home)
 	cmd.ExtraFiles = []*os.File{theirIn, theirOut}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

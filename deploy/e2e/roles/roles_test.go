@@ -42,9 +42,9 @@ func (c caller) flags() []string { return []string{"--ca", c.ca, "--cert", c.cer
 
 // issue makes a certificate; the authority is made if it is not there. CA is what the
 // holder trusts: the cluster's.
-func (w *world) issue(authority, role, name string) caller {
+func (w *world) issue(authority, role, name string, flags ...string) caller {
 	w.Helper()
-	harness.Postroad(w.T, "ca", "issue", "--organization", organization, "--dir", authority, role, name).OK(w.T)
+	harness.Postroad(w.T, append([]string{"ca", "issue", "--organization", organization, "--dir", authority, role, name}, flags...)...).OK(w.T)
 	return caller{filepath.Join(authority, "ca.crt"), filepath.Join(authority, name+".crt"), filepath.Join(authority, name+".key")}
 }
 

@@ -135,8 +135,8 @@ func TestUsers(t *testing.T) {
 // The certificates have the name of a Server, so only their role can be the reason for a refusal.
 func (u *users) onlyTheAdminAPIOpens() {
 	hello := &linkstatev1.Hello{Organization: u.guid("Organization", organization), Server: u.guid("Server", "berlin-1"), Protocol: 1}
-	for _, flag := range []string{"--viewer", "--operator"} {
-		c := u.issue(u.copyOfAuthority(), flag, "berlin-1")
+	for _, flag := range [][]string{{"--viewer"}, {"--operator"}, {"--viewer", "--browser"}, {"--operator", "--browser"}} {
+		c := u.issue(u.copyOfAuthority(), flag[0], "berlin-1", flag[1:]...)
 		if err := u.ctl(c, "get", "Server"); err != nil {
 			u.Errorf("%s may not read: %v", flag, err)
 		}

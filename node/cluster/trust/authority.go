@@ -122,11 +122,15 @@ func createAuthority(dir, organization string, now time.Time) (*Authority, error
 // hosts are DNS names and IP addresses that outsiders may know the holder by;
 // they matter for STARTTLS with strangers only.
 func (a *Authority) Issue(name Name, hosts []string, certFile, keyFile string, now time.Time) error {
+	return a.issue(a.template(name, hosts, now.Add(HolderLife)), name, certFile, keyFile, now)
+}
+
+func (a *Authority) issue(template *x509.Certificate, name Name, certFile, keyFile string, now time.Time) error {
 	key, err := NewKey()
 	if err != nil {
 		return err
 	}
-	cert, err := a.Sign(name, key.Public(), hosts, now, HolderLife)
+	cert, err := a.sign(template, name, key.Public(), now)
 	if err != nil {
 		return err
 	}
@@ -162,9 +166,13 @@ func (a *Authority) Certificate() *x509.Certificate { return a.cert }
 // Sign certifies the key of a host or a person for the time life. hosts are the DNS names and IP
 // addresses of the holder.
 func (a *Authority) Sign(name Name, key crypto.PublicKey, hosts []string, now time.Time, life time.Duration) (*x509.Certificate, error) {
+	return a.sign(a.template(name, hosts, now.Add(life)), name, key, now)
+}
+
+func (a *Authority) template(name Name, hosts []string, until time.Time) *x509.Certificate {
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: name.Name, Organization: []string{a.organization}},
-		NotAfter:    now.Add(life),
+		NotAfter:    until,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
@@ -180,7 +188,7 @@ func (a *Authority) Sign(name Name, key crypto.PublicKey, hosts []string, now ti
 			template.DNSNames = append(template.DNSNames, h)
 		}
 	}
-	return a.sign(template, name, key, now)
+	return template
 }
 
 // SignHostAuthority lets the key on the given server sign for nodes and etcd members, for as long

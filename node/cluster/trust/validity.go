@@ -41,7 +41,7 @@ func holderOf(c *x509.Certificate) string {
 // verifyChain checks that an authority of the pool has signed a chain, leaf first, and returns
 // the paths to such authorities. whose is "own" or "peer", for the error.
 func verifyChain(pool *x509.CertPool, chain []*x509.Certificate, whose string, now time.Time) ([][]*x509.Certificate, error) {
-	leaf := chain[0]
+	leaf := understood(chain[0])
 	opts := x509.VerifyOptions{Roots: pool, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}, CurrentTime: now}
 	for _, c := range chain[1:] {
 		opts.Intermediates.AddCert(c)
