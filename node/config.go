@@ -97,7 +97,7 @@ type ConsoleConfig struct {
 	Enabled bool `json:"enabled,omitempty"`
 	// The "host:port" on which the console listens. It speaks HTTPS, except on a loopback address
 	// without `cert`.
-	// Default: 127.0.0.1:9692. Example: 10.0.0.1:9692.
+	// Default: 127.0.0.1:9692, or that port on all addresses if the Server has signIn. Example: 10.0.0.1:9692.
 	Address string `json:"address,omitempty"`
 	// Further host names under which browsers reach the console. Links use the first. The console
 	// refuses other names, except for the Server's fqdn and localhost.

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -14,11 +15,25 @@ import (
 
 	"github.com/postroad/postroad/node/admin"
 	"github.com/postroad/postroad/node/admin/console"
+	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/cluster/trust"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
-const defaultConsoleAddress = "127.0.0.1:9692"
+const (
+	consolePort           = ":9692"
+	defaultConsoleAddress = "127.0.0.1" + consolePort
+)
+
+// address is on the network by default if people sign in there, because those people have no shell for a tunnel.
+func (c ConsoleConfig) address(self *directoryv1.Server) string {
+	if directory.ServesSignIn(self) {
+		return cmp.Or(c.Address, consolePort)
+	}
+	return cmp.Or(c.Address, defaultConsoleAddress)
+}
 
 func (c ConsoleConfig) check() error {
 	var errs []error
@@ -43,30 +58,36 @@ type webConsole struct {
 	listener net.Listener
 	origin   string // the scheme, host and port of links
 	loopback bool
+	// certificate is nil without TLS. showsOwn says that it is the node's, which browsers do not know.
+	certificate func() *tls.Certificate
+	showsOwn    bool
+	// unbound is doctor's finding if the console could not get its port.
+	unbound []doctor.Finding
 	// fault says why the console does not run. Mail does not depend on the console, so the node runs on.
 	fault error
 }
 
 // openConsole returns nil if the console is off.
-func (n *Node) openConsole(p *parts, fqdn string) *webConsole {
+func (n *Node) openConsole(p *parts, self *directoryv1.Server) *webConsole {
 	if !n.cfg.Console.Enabled {
 		return nil
 	}
 	w := &webConsole{}
-	if err := w.open(n, p, fqdn); err != nil {
+	if err := w.open(n, p, self); err != nil {
 		w.fault = fmt.Errorf("the console of %s could not start: %w; correct `console` in its node.yaml and restart the node", n.cfg.Name, err)
 		n.log.Error("console_failed", zap.Error(w.fault))
 	}
+	n.web.Store(w)
 	return w
 }
 
-func (w *webConsole) open(n *Node, p *parts, fqdn string) error {
-	cfg := n.cfg.Console
+func (w *webConsole) open(n *Node, p *parts, self *directoryv1.Server) error {
+	cfg, fqdn := n.cfg.Console, self.GetFqdn()
 	certificate, err := n.consoleCertificate()
 	if err != nil {
 		return err
 	}
-	address := cmp.Or(cfg.Address, defaultConsoleAddress)
+	address := cfg.address(self)
 	host, _, _ := net.SplitHostPort(address)
 	w.console, err = console.New(console.Config{
 		Node: n.cfg.Name, Organization: n.cfg.Organization, Version: n.deps.Version, Names: append([]string{fqdn, host}, cfg.Names...),
@@ -78,6 +99,7 @@ func (w *webConsole) open(n *Node, p *parts, fqdn string) error {
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
+		w.unbound = []doctor.Finding{doctor.ConsoleCannotListen(n.cfg.Name, address, err.Error())}
 		return err
 	}
 	p.port(func() { _ = l.Close() })
@@ -93,6 +115,7 @@ func (w *webConsole) open(n *Node, p *parts, fqdn string) error {
 	scheme := "http://"
 	if !w.loopback || cfg.Cert != "" {
 		scheme, w.listener = "https://", tls.NewListener(w.listener, n.consoleTLS(certificate))
+		w.certificate, w.showsOwn = certificate, cfg.Cert == ""
 	}
 	w.origin = scheme + net.JoinHostPort(host, fmt.Sprint(bound.Port))
 	return nil
@@ -161,6 +184,9 @@ func (w *webConsole) Link(p admin.Person) (*consolev1.CreateLinkResponse, error)
 	link.Url = w.origin + link.Url
 	if w.loopback {
 		link.LoopbackAddress = w.listener.Addr().String()
+	}
+	if w.showsOwn {
+		link.CertificateSha256 = strings.ReplaceAll(fmt.Sprintf("% X", sha256.Sum256(w.certificate().Certificate[0])), " ", ":")
 	}
 	return link, nil
 }

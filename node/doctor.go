@@ -32,6 +32,9 @@ import (
 func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prometheus.Registerer) *examine.Node {
 	e := &examine.Node{Host: n.cfg.host(), Stages: v.stages, Operator: v.Operator, Status: v.Status, Imports: sources.Status}
 	e.Host.Record = n.record
+	if w := n.web.Load(); w != nil {
+		e.ConsolePort = w.unbound
+	}
 	w := examine.NewWatcher(n.cfg.Name, e.Exams, metrics, n.log.Named("doctor"))
 	w.Found = func(found []*doctorv1.Finding) { n.deps.Manager.Failure(doctor.FirstFailure(found)) }
 	p.run("doctor", w.Run)
@@ -152,7 +155,7 @@ func (c Config) ports(conf *directory.Configuration) (all []examine.Port) {
 	}
 	add("metrics", c.Metrics, "")
 	if c.Console.Enabled {
-		add("console.address", cmp.Or(c.Console.Address, defaultConsoleAddress), "")
+		add("console.address", c.Console.address(self.Spec), "")
 	}
 	add("gossip", c.Gossip, directory.GossipAddress(self.Spec))
 	add("admin", c.Admin, directory.AdminAddress(self.Spec))

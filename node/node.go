@@ -104,6 +104,8 @@ type Node struct {
 	copies atomic.Pointer[secondcopy.Runner]
 	// spool is nil until the boot has opened it.
 	spool atomic.Pointer[spool.Spool]
+	// web is nil until the boot has opened the console, and if the console is off.
+	web atomic.Pointer[webConsole]
 
 	mu    sync.Mutex
 	boot  []BootEvent
@@ -345,7 +347,7 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 	if err != nil {
 		return nil, err
 	}
-	web := n.openConsole(p, v.self.Spec.GetFqdn())
+	web := n.openConsole(p, v.self.Spec)
 	notices := n.newNotifier(v)
 	a, err := admin.New(admin.Config{
 		Socket: n.cfg.AdminSocket, Listener: l, TLS: n.identity.ServerTLS(), Admits: n.admits(v.catalog), Verify: n.identity.Verify, FromNode: n.fromNode,

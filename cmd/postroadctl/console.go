@@ -24,7 +24,8 @@ A browser cannot sign, so this command signs the console's actions in advance. F
 that node can then change the configuration and act on queues in your name, as far as your role
 allows. Use the console of a node that you trust, or use a viewer's context.
 
-The console is off until the node's node.yaml has the line 'console: {enabled: true}'.`,
+The node's node.yaml needs the line 'console: {enabled: true}', which 'postroad init' and
+'postroad join' write.`,
 		Example: `  postroadctl console
   postroadctl console --endpoint paris-1.example.com:6910
   xdg-open "$(postroadctl console)"`,
@@ -55,6 +56,9 @@ The console is off until the node's node.yaml has the line 'console: {enabled: t
 				link.GetNode(), link.GetUser(), link.GetRole())
 			if c.me == nil {
 				fmt.Fprintln(c.stderr, "To change things in the console, run this command with a context (--context); 'postroadctl user add' makes one.")
+			}
+			if sum := link.GetCertificateSha256(); sum != "" {
+				fmt.Fprintf(c.stderr, "If your browser warns of the certificate, compare its SHA-256 fingerprint with this one:\n  %s\n", sum)
 			}
 			if at := link.GetLoopbackAddress(); at != "" && c.asked == "" {
 				fmt.Fprintf(c.stderr,

@@ -36,7 +36,7 @@ of the other servers' host names.
 The new server gets copies of another server's virtual servers for port 25 and for submission,
 with the same restrictions. That server is one of the same routing group, if there is one. Public
 certificates and open relays are not copied. No mail is routed through the new server until it
-has joined.
+has joined. If that server has signIn, the new one gets it too, except in the perimeter.
 
 If the routing group does not exist, it is created and connected with the routing group that has
 the most connectors, or with the one that --connect names.

@@ -15,7 +15,7 @@ ENV POSTROAD_CONTAINER=true POSTROAD_FOREGROUND=true
 # A number, so that it needs no /etc/passwd; the data folder belongs to it.
 USER 6910:6910
 # SMTP, submission, link state, etcd, admin API, metrics.
-EXPOSE 25 587 691 2379 2380 6910 9691
+EXPOSE 25 587 691 2379 2380 6910 9691 9692
 HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["/usr/bin/postroad", "health"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/usr/bin/postroad"]

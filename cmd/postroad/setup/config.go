@@ -33,6 +33,8 @@ tls:
 etcd:
   # The node learns of further members by itself.
   endpoints: ["%s"]
+# The web console listens on port 9692: on all addresses if this host's Server has signIn, and otherwise on 127.0.0.1.
+console: {enabled: true}
 #metrics: 127.0.0.1:9691
 #log: {level: info, format: json}
 `, yamlText(server), yamlText(organization), h.data(), h.socket(), strings.Join(endpoints, `", "`))

@@ -202,6 +202,7 @@ func (h *Host) advise(ctx context.Context, a Answers) error {
 	}
 	h.say("- To add a host, run 'postroadctl node add NAME --group GROUP'.")
 	h.tryChannel(ctx, a)
+	h.showConsole(ctx, a.Address, a.Admin)
 	return nil
 }
 

@@ -75,6 +75,7 @@ func Join(ctx context.Context, h *Host, token string) error {
 		if err := h.writeProgress(p); err != nil {
 			return err
 		}
+		h.showConsole(ctx, "", "NAME")
 		h.doctor(ctx, "--one")
 		return nil
 	})

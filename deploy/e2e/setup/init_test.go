@@ -1,9 +1,11 @@
 package setup
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"strings"
 	"syscall"
@@ -47,6 +49,11 @@ func TestInternetHost(t *testing.T) {
 	p := h.start(line).says(setUp)
 	harness.Has(t, p.out.String(), "IN A", h.Addr.String(), "10 mail.example.test.", "v=spf1 mx ~all", "v=DMARC1", "v=DKIM1")
 	h.refuses(line, "is locked")
+	harness.Has(t, p.out.String(), "ssh -N -L 127.0.0.1:9692:127.0.0.1:9692 mail.example.test")
+	if conn, err := outside.Dial(t.Context(), "tcp", h.Addr.String()+":9692"); err == nil {
+		conn.Close()
+		t.Error("the console of an Internet host is open to the network")
+	}
 
 	for path, want := range map[string]string{
 		"/etc/postroad/ca":                         "0:0 700",
@@ -111,10 +118,23 @@ func TestInsideRelay(t *testing.T) {
 	t.Parallel()
 	hosts := newHosts(t, "relay", "printer", "stranger", "provider")
 	h, provider := hosts["relay"], hosts["provider"]
+	taken, err := provider.Listen(t.Context(), "tcp", "127.0.0.1:9692")
+	harness.Must(t, err)
+	defer taken.Close()
 	smartHost := provider.start("sudo postroad init --foreground --domain partner.test --hostname provider.example.test --admin pat")
-	h.start(fmt.Sprintf("sudo postroad init --foreground --domain example.test --hostname unknown.example.test --address %s --type relay --smart-host %s --relay-networks %s",
+	relay := h.start(fmt.Sprintf("sudo postroad init --foreground --domain example.test --hostname unknown.example.test --address %s --type relay --smart-host %s --relay-networks %s",
 		h.Addr, provider.Addr, hosts["printer"].Addr)).says(setUp)
-	smartHost.says(setUp)
+	harness.Has(t, smartHost.says(setUp).out.String(), "The web console is not available", "address already in use")
+
+	// A person compares the fingerprint that init has printed with the one that the browser shows.
+	console := "https://" + h.Addr.String() + ":9692/"
+	browser := &http.Transport{DialContext: hosts["printer"].Dial, DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	page, err := (&http.Client{Transport: browser}).Get(console)
+	harness.Must(t, err)
+	page.Body.Close()
+	harness.Has(t, strings.ReplaceAll(relay.out.String(), ":", ""), fmt.Sprintf("%X", sha256.Sum256(page.TLS.PeerCertificates[0].Raw)))
+	harness.Has(t, relay.out.String(), console+"\n", "postroadctl user password ada --role admin")
+	harness.Has(t, h.run("postroadctl get Server unknown -o yaml").OK(t).Stdout, "signIn: true")
 
 	harness.Must(t, hosts["printer"].send(h, "printer@example.test", "pat@partner.test", "scan@example.test"))
 	provider.receives("pat@partner.test", "scan")

@@ -86,7 +86,8 @@ var hostChecks = []Check{
 			"on a host without the user `postroad-etcd`, such as a container."},
 	{Code: PortTaken, Area: Host, Limit: localLimit, Cheap: true, Passed: "The node can listen on all its ports.",
 		Explanation: "The node cannot listen on a port, because another program such as Postfix or Exim has it, the host does not have " +
-			"that address, or the node may not use ports below 1024. A running node tries again every 10 seconds."},
+			"that address, or the node may not use ports below 1024. A running node tries again every 10 seconds. " +
+			"For the port of the web console, it only warns, and tries again at its next start."},
 	{Code: OtherMTA, Area: Host, Limit: localLimit, Passed: "No stopped mail server will start at the next boot.",
 		Explanation: "Postfix, Exim, Sendmail, OpenSMTPD or chasquid is stopped, but systemd will start it at the next boot. If it gets " +
 			"port 25 first, the node receives no mail. The check does not read the configuration of that mail server, and it accepts " +

@@ -60,6 +60,13 @@ func CannotListen(object, setting, address, reason string) Finding {
 	return f
 }
 
+// ConsoleCannotListen is only a warning, because mail does not depend on the web console.
+func ConsoleCannotListen(node, address, reason string) Finding {
+	f := CannotListen("console of "+node, "console.address in node.yaml", address, reason)
+	f.Result, f.Text = Warn, f.Text+" Mail flows, but the web console is off until the node restarts."
+	return f
+}
+
 // lastClause returns the innermost reason of a wrapped error.
 func lastClause(reason string) string {
 	if i := strings.LastIndex(reason, ": "); i >= 0 {

@@ -60,7 +60,7 @@ func (n *Node) bindings() (found []doctor.Finding) {
 			found = append(found, doctor.CannotListen("VirtualServer/"+f.VirtualServer, f.Field()+" of the virtual server", f.Binding, f.Err.Error()))
 		}
 	}
-	return found
+	return append(found, n.ConsolePort...)
 }
 
 func (n *Node) etcd() []doctor.Finding {

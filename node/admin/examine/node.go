@@ -21,6 +21,8 @@ type Node struct {
 	Status   func() *nodev1.StatusResponse
 	// Imports tells how the imports from an LDAP source fare. It may be nil.
 	Imports func(ctx context.Context, source string) ([]*directoryv1.SourceStatus, error)
+	// ConsolePort has a finding if the web console could not get its port.
+	ConsolePort []doctor.Finding
 
 	smartHostLogins logins[[]doctor.HostAnswer]
 	sourceLogins    logins[doctor.SourceAnswer]

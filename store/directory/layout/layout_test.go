@@ -175,3 +175,18 @@ func TestMistyped(t *testing.T) {
 		}
 	}
 }
+
+func TestANewServerFollowsItsModelInServingTheSignIn(t *testing.T) {
+	l := read(t, organization)
+	model, _ := l.Find(directory.KindServer, "paris-1")
+	model.GetServer().SignIn = true
+	for wish, want := range map[NewServer]bool{
+		{Name: "p3", Group: "paris", Like: "paris-1"}:                  true,
+		{Name: "p3", Group: "paris", Like: "paris-1", Perimeter: true}: false,
+		{Name: "p3", Group: "paris", Like: "paris-2"}:                  false,
+	} {
+		if _, s, err := l.AddServer(wish); err != nil || s.GetServer().GetSignIn() != want {
+			t.Errorf("%+v: got %v and %v, want signIn %v", wish, s, err, want)
+		}
+	}
+}

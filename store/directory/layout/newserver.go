@@ -178,5 +178,8 @@ func (n NewServer) server(e *Edit, group string, model *directory.Object) (*dire
 	if exposed(s) && !n.Perimeter {
 		e.notef("%s is in the perimeter, as %s is.", n.Name, nameOf(model))
 	}
+	if s.SignIn = m.GetSignIn() && !exposed(s); s.SignIn {
+		e.notef("People can sign in to the web console of %s, as they can on %s.", n.Name, nameOf(model))
+	}
 	return &directory.Object{Metadata: metadata(directory.KindServer, n.Name), Spec: &directoryv1.Object_Server{Server: s}}, nil
 }
