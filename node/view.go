@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/x509"
 	"os"
 	"slices"
 	"time"
@@ -49,12 +50,32 @@ func (v view) Status() *nodev1.StatusResponse {
 		BackPressure: level.String(), Pressure: v.pressures(), Queued: v.spool.Stats().Messages, Pid: int32(os.Getpid()),
 	}
 	v.losses(s)
+	s.PublicCertificates = v.publicCertificates()
 	s.Webhooks = v.stages.Webhooks.Status()
 	s.SmtpAddress = nodeListener(v.stages.Servers.Addresses(), v.self.Spec)
 	for _, b := range v.node.Boot() {
 		s.Boot = append(s.Boot, &nodev1.BootEvent{Name: b.Name, AfterMs: b.After.Milliseconds()})
 	}
 	return s
+}
+
+// publicCertificates lists the certificates that mail clients and browsers see, apart from the node's own.
+func (v view) publicCertificates() (all []*nodev1.CertificateInUse) {
+	add := func(use, file string, c *x509.Certificate) {
+		all = append(all, &nodev1.CertificateInUse{Use: use, File: file, BeginsUnixMs: c.NotBefore.UnixMilli(), ExpiresUnixMs: c.NotAfter.UnixMilli()})
+	}
+	for _, s := range v.catalog.Config().VirtualServersOf(v.node.cfg.Name) {
+		_, list := v.stages.Servers.Presented(s.Name)
+		for _, c := range list {
+			if c.File != "" {
+				add(directory.KindVirtualServer+"/"+s.Name, c.File, c.Leaf)
+			}
+		}
+	}
+	if w := v.node.web.Load(); w != nil && w.certificate != nil && !w.showsOwn {
+		add("console", v.node.cfg.Console.Cert, w.certificate().Leaf)
+	}
+	return all
 }
 
 // nodeListener returns the address of the listener on the port at which other nodes deliver. If there

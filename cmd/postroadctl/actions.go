@@ -166,6 +166,7 @@ release by accident. It is released only by its ID, or by a --filter that contai
 		}),
 		messageResend(c),
 		messageShow(c),
+		messagePreview(c),
 		messageExport(c),
 	)
 }

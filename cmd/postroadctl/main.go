@@ -111,7 +111,7 @@ func addCommands(root *cobra.Command, c *cli) {
 	section("Daily work:",
 		statusCommand(c), doctorCommand(c), messageCommand(c), topCommand(c), logCommand(c), consoleCommand(c), deviceCommand(c),
 		group("queue", "List queues, and retry, freeze, redirect or delete their mail", queueList(c), queueMessages(c), queueShape(c), queueRetry(c),
-			queueFreeze(c), queueThaw(c), queueDelete(c), queueRedirect(c), queueQuarantine(c)),
+			queueFreeze(c), queueThaw(c), queueDelete(c), queueRedirect(c), queueQuarantine(c), queueLimits(c)),
 		group("track", "Find a message and show what happened to it", trackFollow(c), trackFind(c)))
 	section("Change the configuration:",
 		applyCommand(c), getCommand(c), editCommand(c), deleteCommand(c), diffCommand(c), explainCommand(c),

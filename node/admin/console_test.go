@@ -59,7 +59,8 @@ func TestConsoleCallsAsThePerson(t *testing.T) {
 		}
 
 		for method, signed := range p.Delegations {
-			if rights, _ := trust.RightsOf(method); !rights.Allows(role) || rights.ReadsMail || rights.ReadsKeys {
+			if rights, _ := trust.RightsOf(method); !rights.Allows(role) || rights.ReadsKeys ||
+				rights.ReadsMail && method != queuev1.QueueService_Preview_FullMethodName {
 				t.Errorf("%s has signed %s", role, method)
 			}
 			if _, _, err := self.Delegated(signed, leaf(t, self), time.Now().Add(client.ConsoleSessionLife+time.Hour)); err == nil {

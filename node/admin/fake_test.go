@@ -172,7 +172,7 @@ func (f *fakeNode) Freezes() []*queuev1.StandingFreeze {
 func (f *fakeNode) Show(id string) (list []*queuev1.Outlook, more bool, err error) {
 	for _, place := range f.messages {
 		if own, queue, _ := strings.Cut(place, "."); own == id {
-			list = append(list, &queuev1.Outlook{Message: &queuev1.Message{Node: f.name, QueueId: own, Queue: queue}})
+			list = append(list, &queuev1.Outlook{Message: &queuev1.Message{Node: f.name, QueueId: own, Queue: queue, Hold: map[string]string{"held": "hand"}[queue]}})
 		}
 	}
 	return list, f.pace > 0 && len(f.messages) > f.pace, f.failure
@@ -386,3 +386,7 @@ func (f *fakeNode) Content(mail.ID) (io.ReadCloser, error) {
 	}
 	return io.NopCloser(f.content()), nil
 }
+
+func (f *fakeNode) KeptFailed(string) []*queuev1.Message { return nil }
+
+func (f *fakeNode) ProviderAccounts() []*queuev1.ProviderAccount { return nil }

@@ -55,6 +55,8 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 	if after == "" {
 		resp.Freezes = q.node.Freezes()
 		self := q.s.cfg.Node.Status()
+		resp.Accounts = q.node.ProviderAccounts()
+		resp.Stored, resp.Entries = map[string]int64{self.GetName(): self.GetQueued()}, map[string]int64{self.GetName(): verify.Entries(resp.Queues)}
 		if s := q.s.cfg.Node.SecondCopy(); verify.UsesCopies(s) {
 			resp.SecondCopies[self.GetName()] = s
 		}
@@ -74,10 +76,18 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 			resp.Freezes = append(resp.Freezes, a.GetFreezes()...)
 			maps.Copy(resp.SecondCopies, a.GetSecondCopies())
 			maps.Copy(resp.WebhookEvents, a.GetWebhookEvents())
+			if after == "" {
+				resp.Accounts = append(resp.Accounts, a.GetAccounts()...)
+				maps.Copy(resp.Stored, a.GetStored())
+				maps.Copy(resp.Entries, a.GetEntries())
+			}
 			more = more || a.GetNextPageToken() != ""
 		}
 	}
 	slices.SortStableFunc(resp.Freezes, func(a, b *queuev1.StandingFreeze) int { return cmp.Compare(a.GetNode(), b.GetNode()) })
+	slices.SortFunc(resp.Accounts, func(a, b *queuev1.ProviderAccount) int {
+		return cmp.Or(cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetNode(), b.GetNode()))
+	})
 	places := make(map[*queuev1.Queue]string, len(resp.Queues))
 	for _, q := range resp.Queues {
 		places[q] = listPlace(q)

@@ -102,7 +102,7 @@ func (q *queueService) Show(ctx context.Context, req *queuev1.ShowRequest) (*que
 	if req.GetMessage() == "" {
 		return nil, status.Error(codes.InvalidArgument, "message: must be a queue ID or a Message-ID")
 	}
-	ask := asking(queuev1.NewQueueServiceClient, queuev1.QueueServiceClient.Show, &queuev1.ShowRequest{Message: req.GetMessage()})
+	ask := asking(queuev1.NewQueueServiceClient, queuev1.QueueServiceClient.Show, &queuev1.ShowRequest{Message: req.GetMessage(), Failed: req.GetFailed()})
 	if resp, done, err := forward(ctx, q.s, "node", req.GetNode(), q.s.peers.timeout, ask); done {
 		return resp, err
 	}
@@ -111,6 +111,9 @@ func (q *queueService) Show(ctx context.Context, req *queuev1.ShowRequest) (*que
 		return nil, status.Errorf(codes.InvalidArgument, "%v", err)
 	}
 	resp := &queuev1.ShowResponse{Outlooks: outlooks, Copies: q.node.KeptCopies(req.GetMessage()), Missing: map[string]string{}}
+	if req.GetFailed() {
+		resp.Failed = q.node.KeptFailed(req.GetMessage())
+	}
 	if more {
 		resp.Missing[q.s.cfg.Node.Status().GetName()] = "it has too many messages to search them all at once; " +
 			"`postroadctl queue messages --filter 'message-id = ID'` finds their queue IDs"
@@ -122,6 +125,7 @@ func (q *queueService) Show(ctx context.Context, req *queuev1.ShowRequest) (*que
 			maps.Copy(resp.Missing, a.GetMissing())
 			resp.Outlooks = append(resp.Outlooks, a.GetOutlooks()...)
 			resp.Copies = append(resp.Copies, a.GetCopies()...)
+			resp.Failed = append(resp.Failed, a.GetFailed()...)
 		}
 		// An owner that answers knows better than a keeper that has lost touch with it.
 		self := q.s.cfg.Node.Status().GetName()
@@ -133,7 +137,7 @@ func (q *queueService) Show(ctx context.Context, req *queuev1.ShowRequest) (*que
 			return cmp.Or(cmp.Compare(a.GetQueueId(), b.GetQueueId()), cmp.Compare(a.GetKeeper(), b.GetKeeper()))
 		})
 	}
-	if len(resp.Outlooks) == 0 && len(resp.Copies) == 0 && len(resp.Missing) == 0 {
+	if len(resp.Outlooks)+len(resp.Copies)+len(resp.Failed)+len(resp.Missing) == 0 {
 		return nil, status.Errorf(codes.NotFound, "no message %q waits on the nodes that were asked; `postroadctl track follow` tells what became of it",
 			req.GetMessage())
 	}

@@ -91,6 +91,10 @@ type QueueSource interface {
 	// KeptCopies are the second copies of a message that this node keeps, or has taken over, for
 	// nodes that are not connected to it.
 	KeptCopies(message string) []*queuev1.KeptCopy
+	// KeptFailed returns the failed message with that queue ID, if this node keeps it.
+	KeptFailed(queueID string) []*queuev1.Message
+	// ProviderAccounts has the limits of the accounts with which this node sends, and their use.
+	ProviderAccounts() []*queuev1.ProviderAccount
 	// Content opens a waiting or quarantined message. Opening and reading fail with
 	// fs.ErrNotExist if the message is not here, or has left meanwhile.
 	Content(mail.ID) (io.ReadCloser, error)

@@ -72,6 +72,12 @@ func (d *dispatcher) Alarms() (all []schedule.Alarm) {
 	return all
 }
 
+// Accounts lists the limits of the accounts at providers, and their use.
+func (d *dispatcher) Accounts() (all []schedule.AccountStatus) {
+	d.do(func(now int64) { all = d.sched.Accounts(now) })
+	return all
+}
+
 // ExchangeHolds records the connectors whose mail other servers hold because a provider refuses it, and returns those that
 // this server holds.
 func (d *dispatcher) ExchangeHolds(others []string) (own []string) {

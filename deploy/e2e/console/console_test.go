@@ -75,11 +75,11 @@ type user struct{ ca, cert, key string }
 
 func (u user) flags() []string { return []string{"--ca", u.ca, "--cert", u.cert, "--key", u.key} }
 
-func (d demo) user(t *testing.T, role, name string) user {
+func (d demo) user(t *testing.T, role, name string, flags ...string) user {
 	t.Helper()
 	ca := d.Endpoints().Admin.CA
 	dir := filepath.Dir(ca)
 	u := user{ca, filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key")}
-	harness.Postroad(t, "ca", "issue", "--dir", dir, "--organization", "example", "--"+role, name).OK(t)
+	harness.Postroad(t, append([]string{"ca", "issue", "--dir", dir, "--organization", "example", "--" + role, name}, flags...)...).OK(t)
 	return u
 }

@@ -57,6 +57,7 @@ func TestListener(t *testing.T) {
 			"carried").Err()
 	})
 	d.WaitMail(time.Minute, node.Name, "ann@example.test", "carried")
+	harness.Has(t, harness.OneLine(d.Ctl("doctor", "--one").Stdout), "WARN port-taken", "Mail flows, but the web console is off")
 	taken.Close()
 
 	// Over HTTPS, a client certificate lets its holder look, and only a link brings signatures.
@@ -78,6 +79,19 @@ func TestListener(t *testing.T) {
 	ask(ada, http.MethodPost, console+drainPath, drainForm, http.StatusForbidden, "sign in with the link")
 	ask(ada, http.MethodPost, d.link(t), "", http.StatusOK, "operator")
 	ask(ada, http.MethodPost, console+drainPath, drainForm, http.StatusOK, "")
+
+	for _, role := range []string{"viewer", "operator", "admin"} {
+		t.Run(role, func(t *testing.T) {
+			u := d.user(t, role, "desk-"+role, "--browser")
+			tab := harness.ChromiumWith(t, u.cert, u.key).Tab(t)
+			tab.Open(console + "/nodes/berlin-2")
+			tab.See("desk-"+role, role+" on berlin-2", "console\t")
+			tab.ExpectStatus(http.StatusForbidden)
+			if status := post(tab, "/doctor", ""); (status == http.StatusForbidden) != (role == "viewer") {
+				t.Errorf("an operator's action got the status %d", status)
+			}
+		})
+	}
 }
 
 func httpsClient(t *testing.T, ca string, as ...user) *http.Client {

@@ -18,9 +18,9 @@ import (
 // ConsoleSessionLife is how long a session of the web console lasts at most.
 const ConsoleSessionLife = 8 * time.Hour
 
-// consoleActions are the calls with which the web console changes something. Their permits have no
-// digest, so a compromised node can make any change that these calls can make, short of lowering a
-// protection or getting a secret.
+// consoleActions are the calls with which the web console changes something or shows held mail. Their
+// permits have no digest, so a compromised node can make any change that these calls can make, short
+// of lowering a protection or getting a secret.
 var consoleActions = []string{
 	directoryv1.DirectoryService_Apply_FullMethodName,
 	directoryv1.DirectoryService_ApplyAll_FullMethodName,
@@ -31,6 +31,7 @@ var consoleActions = []string{
 	directoryv1.DirectoryService_Undo_FullMethodName,
 	probev1.ProbeService_Matrix_FullMethodName,
 	queuev1.QueueService_Act_FullMethodName,
+	queuev1.QueueService_Preview_FullMethodName,
 	queuev1.QueueService_Retry_FullMethodName,
 	topologyv1.TopologyService_Drain_FullMethodName,
 }

@@ -29,6 +29,8 @@ func Queues(ctx context.Context, conn grpc.ClientConnInterface, req *queuev1.Lis
 		}
 		out.Queues = append(out.Queues, m.GetQueues()...)
 		out.Freezes = append(out.Freezes, m.GetFreezes()...)
+		out.Accounts = append(out.Accounts, m.GetAccounts()...)
+		out.Stored, out.Entries = joined(out.Stored, m.GetStored()), joined(out.Entries, m.GetEntries())
 		out.SecondCopies = joined(out.SecondCopies, m.GetSecondCopies())
 		out.WebhookEvents = joined(out.WebhookEvents, m.GetWebhookEvents())
 		out.Missing = joined(out.Missing, m.GetMissing())

@@ -33,6 +33,7 @@ type story struct {
 	Fates     []fate
 	MoreFates int
 	Waits     []storyWait
+	Kept      []keptMessage
 	Related   []relatedMessage
 	Hops      []storyHop
 	Span      string // the time that the bars cover
@@ -43,10 +44,10 @@ type story struct {
 
 // storyWait says what a message waits for in one queue.
 type storyWait struct {
-	Node, Queue, Target, Recipients, Leaves, Expires string
-	Frozen                                           bool
-	Blocks                                           []*queuev1.Block
-	Details                                          [][]string
+	Node, Queue, Target, Recipients, Leaves, Expires, ID string
+	Frozen                                               bool
+	Blocks                                               []*queuev1.Block
+	Details                                              [][]string
 }
 
 type relatedMessage struct {
@@ -108,6 +109,7 @@ func storyPage(r *request) (*content, error) {
 				missing[e.GetNode()] = status.Convert(err).Message()
 			}
 		}
+		s.addKept(r, summary, missing)
 		s.addHops(own, waiting, trace.GetClocksAheadUs(), r.now)
 		s.addSteps(own, trace.GetClocksAheadUs())
 	}
@@ -162,7 +164,7 @@ func (s *story) addWaits(r *request, req *queuev1.ShowRequest, missing map[strin
 			break
 		}
 		msg := o.GetMessage()
-		w := storyWait{Node: msg.GetNode(), Queue: msg.GetQueue(), Target: queueTarget{msg.GetNode(), msg.GetQueue(), msg.GetQueueId()}.String(),
+		w := storyWait{ID: msg.GetQueueId(), Node: msg.GetNode(), Queue: msg.GetQueue(), Target: queueTarget{msg.GetNode(), msg.GetQueue(), msg.GetQueueId()}.String(),
 			Recipients: view.Few(msg.GetRecipients()), Frozen: msg.GetHold() != "", Blocks: o.GetBlocks(), Details: view.Outlook(o, r.now).Rows}
 		if o.GetLeavesUnixMs() > r.now.UnixMilli() {
 			w.Leaves = view.When(o.GetLeavesUnixMs(), r.now)

@@ -90,7 +90,11 @@ func withDeferred(summary state, w waitingMail) state {
 	if summary.Level != good || w.Retrying == 0 {
 		return summary
 	}
-	return state{warning, summary.Word + ", but mail is deferred (" + syntax.Count(w.Retrying, "message") + ")"}
+	n := syntax.Count(w.Retrying, "message")
+	if w.AtMost {
+		n = "up to " + n
+	}
+	return state{warning, summary.Word + ", but mail is deferred (" + n + ")"}
 }
 
 // failed reports whether there is an error, and puts it on the page.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -75,8 +76,7 @@ func nodeColumns() []nodeColumn {
 		{"QUEUED", func(n *nodev1.StatusResponse, _ time.Time) cell { return cell{Text: view.Thousands(n.GetQueued())} },
 			func(n *nodev1.StatusResponse) int64 { return -n.GetQueued() }},
 		{"SECOND COPIES", copiesCell, nil},
-		{"CERTIFICATE", func(n *nodev1.StatusResponse, now time.Time) cell { return expiryCell(n, firstToExpire(n), now) },
-			func(n *nodev1.StatusResponse) int64 { return firstToExpire(n).GetExpiresUnixMs() }},
+		{"CERTIFICATE", certificateCell, func(n *nodev1.StatusResponse) int64 { return firstToExpire(n).GetExpiresUnixMs() }},
 		{"CONFIGURATION", configurationCell, nil},
 		{"LEDGER", func(n *nodev1.StatusResponse, _ time.Time) cell {
 			c := cell{Text: strings.ToLower(view.Balance(n.GetLedgerImbalance(), n.GetMailLost()))}
@@ -121,11 +121,26 @@ func configurationCell(n *nodev1.StatusResponse, _ time.Time) cell {
 	return cell{Text: fmt.Sprint("revision ", n.GetDirectoryRevision())}
 }
 
+// certificateCell shows the certificate that expires first, and names it unless it is the node's own.
+func certificateCell(n *nodev1.StatusResponse, now time.Time) cell {
+	first := firstToExpire(n)
+	c := expiryCell(n, first, now)
+	if first != nil && first.GetUse() != verify.UseNode {
+		c.Text += " (" + strings.TrimPrefix(first.GetUse(), "VirtualServer/") + ")"
+	}
+	return c
+}
+
+func certificatesOf(n *nodev1.StatusResponse) []*nodev1.CertificateInUse {
+	return slices.Concat(n.GetCertificates(), n.GetPublicCertificates())
+}
+
 func firstToExpire(n *nodev1.StatusResponse) *nodev1.CertificateInUse {
-	if len(n.GetCertificates()) == 0 {
+	all := certificatesOf(n)
+	if len(all) == 0 {
 		return nil
 	}
-	return slices.MinFunc(n.GetCertificates(), func(a, b *nodev1.CertificateInUse) int {
+	return slices.MinFunc(all, func(a, b *nodev1.CertificateInUse) int {
 		return cmp.Compare(a.GetExpiresUnixMs(), b.GetExpiresUnixMs())
 	})
 }
@@ -140,6 +155,12 @@ func expiryCell(n *nodev1.StatusResponse, c *nodev1.CertificateInUse, now time.T
 		return cell{Text: "expired", Level: bad}
 	}
 	out := cell{Text: view.RoughSpan(left) + " left"}
+	if slices.Contains(n.GetPublicCertificates(), c) {
+		if left < (doctor.Certificate{Use: doctor.UsePublic, Begins: time.UnixMilli(c.GetBeginsUnixMs()), Ends: now.Add(left)}).Warning() {
+			out.Level = warning
+		}
+		return out
+	}
 	alone := &nodev1.StatusResponse{Certificates: []*nodev1.CertificateInUse{c}, Renewal: n.GetRenewal()}
 	if verify.Certificates([]*nodev1.StatusResponse{alone}, nil, nil, now).Message().GetWarning() {
 		out.Level = warning

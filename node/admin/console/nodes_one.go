@@ -107,7 +107,7 @@ func pressureTable(n *nodev1.StatusResponse) table {
 
 func certificateTable(n *nodev1.StatusResponse, now time.Time) table {
 	t := plainTable(view.NewTable("USE", "VALIDITY", "EXPIRES", "FILE"))
-	for _, c := range n.GetCertificates() {
+	for _, c := range certificatesOf(n) {
 		t.Rows = append(t.Rows, row{Cells: []cell{{Text: c.GetUse()}, expiryCell(n, c, now),
 			{Text: time.UnixMilli(c.GetExpiresUnixMs()).Format(time.DateOnly)}, {Text: c.GetFile()}}})
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/cluster/trust"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -22,6 +23,7 @@ func queuesSection() section {
 	return section{Name: "Queues", Path: "/queues", Icon: "M4 6h16M4 12h16M4 18h10", pages: []page{
 		{pattern: "GET /queues", refresh: live, load: queuesPage},
 		{pattern: "GET /queues/messages", refresh: live, load: queuedMessagesPage},
+		{pattern: "GET /queues/held", role: trust.RoleAdmin, timeout: time.Minute, load: heldMessagePage},
 		{pattern: "GET /queues/act", role: trust.RoleOperator, timeout: queueActionWithin, load: reviewQueueAction},
 		{pattern: "POST /queues/act", role: trust.RoleOperator, timeout: queueActionWithin, load: performQueueAction},
 	}}
@@ -51,6 +53,7 @@ type mailList struct {
 // mailRow is a queue, or a message in one queue.
 type mailRow struct {
 	Target, Link, Level string
+	Preview             string // the address of the page of a held message
 	// Cell has the texts of the command line's table, by the name of the column.
 	Cell map[string]string
 }
@@ -90,11 +93,12 @@ func (l *mailList) refused(err error) bool {
 
 type queueList struct {
 	mailList
-	Queues, Messages, Troubled, Frozen int64
-	Total, Size, Oldest                string
-	Columns                            []column
-	Range, Previous, Next              string
-	Notes                              []string
+	Queues, Troubled, Frozen int64
+	Total, Size, Oldest      string
+	Columns                  []column
+	Range, Previous, Next    string
+	Notes                    []string
+	Limits                   table
 }
 
 func queuesPage(r *request) (*content, error) {
@@ -116,7 +120,8 @@ func queuesPage(r *request) (*content, error) {
 		return nil, err
 	}
 	c.missing = silence(m.GetMissing())
-	l.count(m.GetQueues())
+	l.count(m)
+	l.Limits = limitTable(m.GetAccounts())
 	shown := l.page(r, l.sort(r, m.GetQueues()))
 	t := view.Queues(&queuev1.ListResponse{Queues: shown, Freezes: m.GetFreezes()}, r.now)
 	l.Rows, l.Notes = mailRows(t), t.Notes
@@ -131,10 +136,10 @@ func queuesPage(r *request) (*content, error) {
 	return c, nil
 }
 
-func (l *queueList) count(queues []*queuev1.Queue) {
+func (l *queueList) count(m *queuev1.ListResponse) {
 	var size, oldest int64
+	queues := m.GetQueues()
 	for _, q := range queues {
-		l.Messages += q.GetMessages()
 		size, oldest = size+q.GetBytes(), max(oldest, q.GetOldestAgeMs())
 		switch state := view.QueueState(q); {
 		case state == "frozen":
@@ -144,10 +149,20 @@ func (l *queueList) count(queues []*queuev1.Queue) {
 		}
 	}
 	l.Queues, l.Size, l.Oldest = int64(len(queues)), syntax.RoundSize(size), "-"
-	if l.Messages > 0 {
+	n := verify.CountMessages(m, queues)
+	if n.Messages+n.Files > 0 {
 		l.Oldest = view.RoughSpan(time.Duration(oldest) * time.Millisecond)
 	}
-	l.Total = view.Thousands(l.Messages)
+	if l.Total = view.Thousands(n.Messages); n.AtMost {
+		l.Total = "up to " + l.Total
+	}
+	// The sizes of the queues would count a message once for each destination too.
+	if entries := verify.Entries(queues); entries > n.Messages {
+		l.Size = view.Thousands(entries) + " deliveries, one for each destination"
+	}
+	if n.Files > 0 {
+		l.Size += ", and " + syntax.Count(n.Files, "file") + " to pick up"
+	}
 	l.Whole = "the whole list (" + syntax.Count(l.Queues, "queue") + ")"
 }
 

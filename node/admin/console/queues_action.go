@@ -44,6 +44,8 @@ type queueAction struct {
 	Remarks          []string
 	Nodes            []*queuev1.ActResult // the nodes on which the action has an effect
 	Counted, Done    bool
+	Named            []namedMessage
+	Unnamed          int // the number of selected messages that Named lacks
 
 	action queuev1.Action
 }
@@ -182,6 +184,7 @@ func (a *queueAction) run(r *request, c *content, dry bool) (*content, error) {
 		a.Summary = "There is nothing to " + a.Verb + ". The mail has left, or the action would not change it."
 	case dry:
 		a.Summary = "This will " + view.Planned(req, m) + "."
+		a.name(r)
 	case a.action == queuev1.Action_ACTION_RETRY:
 		a.Summary = "Done: " + strings.TrimSpace(view.Retried(req, m)) + "."
 	case verify.Unfinished(m) != nil || len(c.missing) > 0:

@@ -60,6 +60,9 @@ func queuedMessagesPage(r *request) (*content, error) {
 		row := &l.Rows[i]
 		row.Target = queueTarget{msg.GetNode(), msg.GetQueue(), msg.GetQueueId()}.String()
 		row.Link = storyAddress(cmp.Or(msg.GetOriginId(), msg.GetQueueId()))
+		if msg.GetHold() != "" {
+			row.Preview = link("/queues/held", "node", msg.GetNode(), "id", msg.GetQueueId())
+		}
 		row.Cell["SENDER"], row.Cell["RECIPIENTS"] = view.Sender(msg.GetSender()), view.Few(msg.GetRecipients())
 		row.Cell["SIZE"], row.Cell["AGE"] = syntax.RoundSize(msg.GetSize()), view.RoughSpan(max(0, r.now.Sub(time.UnixMilli(msg.GetReceivedUnixMs()))))+" ago"
 	}

@@ -92,7 +92,7 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 			f.Text = fmt.Sprintf("%s expired on %s.", what, date(c.Ends))
 		case now.Before(c.Begins) && c.Subject == "":
 			f.Text, f.Cure = fmt.Sprintf("%s is not valid before %s.", what, date(c.Begins)), "Check the host's clock. "+f.Cure
-		case c.Ends.Sub(now) < c.warning():
+		case c.Ends.Sub(now) < c.Warning():
 			f.Code, f.Result, f.Text = CertExpiring, Warn, fmt.Sprintf("%s expires on %s.", what, date(c.Ends))
 			f.Ends = c.Ends
 		}
@@ -123,8 +123,8 @@ func (c Certificate) wrongName() Finding {
 	return f
 }
 
-// warning is how long before its end a certificate is warned of.
-func (c Certificate) warning() time.Duration {
+// Warning is how long before its end a certificate is warned of.
+func (c Certificate) Warning() time.Duration {
 	switch life := c.Ends.Sub(c.Begins); {
 	case c.Use == verify.UseAuthority || c.Use == verify.UseEtcdAuthority:
 		return verify.WarnOfAuthority

@@ -75,6 +75,19 @@ func (fm failedMail) describe(m *kept.Message) *queuev1.Message {
 	}
 }
 
+// KeptFailed has no answer for a damaged file, which the list of failed mail reports.
+func (qs *mailQueues) KeptFailed(queueID string) []*queuev1.Message {
+	id, err := mail.ParseID(queueID)
+	if err != nil {
+		return nil
+	}
+	m, err := qs.failed.Failed.Load(id)
+	if err != nil || len(m.Targets) == 0 {
+		return nil
+	}
+	return []*queuev1.Message{qs.failed.describe(m)}
+}
+
 // sampled is the number of IDs in the sample of a result.
 const sampled = 5
 

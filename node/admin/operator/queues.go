@@ -11,6 +11,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/dsn/codes"
 	"github.com/postroad/postroad/node/queue"
@@ -69,14 +70,15 @@ func (qs *mailQueues) folderQueues(now time.Time) (out []*queuev1.Queue) {
 	return out
 }
 
-func folderKind(name string) string { return "Files in the " + name + " folder" }
+func folderKind(name string) string { return verify.FolderKind + name + " folder" }
 
-// queuedOver counts the messages that wait on this node for each connector.
-func queuedOver(list []schedule.Info) map[string]int64 {
+// queuedOver counts the messages that wait on this node for each connector. A message may be in
+// several queues of one connector, so no count exceeds the messages that are stored.
+func queuedOver(list []schedule.Info, stored int64) map[string]int64 {
 	over := make(map[string]int64)
 	for _, q := range list {
 		if q.Connector != "" {
-			over[q.Connector] += q.Messages
+			over[q.Connector] = max(min(over[q.Connector]+q.Messages, stored), over[q.Connector], q.Messages)
 		}
 	}
 	return over

@@ -299,7 +299,8 @@ func (o offered) changes() []*topologyv1.LoadChange {
 func (tp *topology) Traffic() *topologyv1.TrafficResponse {
 	now := time.Now()
 	out := &topologyv1.TrafficResponse{
-		Node: tp.node, Group: tp.Group(), SinceUnixMs: tp.stages.Traffic.Since(now).UnixMilli(), Queued: queuedOver(tp.stages.Queues.List()),
+		Node: tp.node, Group: tp.Group(), SinceUnixMs: tp.stages.Traffic.Since(now).UnixMilli(),
+		Queued: queuedOver(tp.stages.Queues.List(), tp.stages.Spool.Stats().Messages),
 	}
 	for _, f := range tp.stages.Traffic.Flows(now) {
 		out.Flows = append(out.Flows, &topologyv1.Flow{

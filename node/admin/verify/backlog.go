@@ -37,10 +37,11 @@ func BacklogOf(d *topologyv1.DrainResponse, m *queuev1.ListResponse, at time.Tim
 			ours = q.GetNode() == d.GetName()
 		}
 		if ours && q.GetMessages() > 0 {
-			b.Left += q.GetMessages()
 			b.Queues = append(b.Queues, q)
 		}
 	}
+	left := CountMessages(m, b.Queues)
+	b.Left = left.Messages + left.Files
 	if d.GetKind() == "Server" {
 		b.addCopies(d.GetName(), m.GetSecondCopies())
 		b.Events = m.GetWebhookEvents()[d.GetName()]

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -10,6 +11,35 @@ import (
 
 // Header gives the fields of a header, each on its own lines.
 func Header(m *queuev1.HeaderResponse) string { return strings.Join(m.GetFields(), "\n") + "\n" }
+
+// Preview writes a held message. Each line of its text begins with a bar, so that the sender cannot
+// forge the lines that follow.
+func Preview(m *queuev1.PreviewResponse) string {
+	var b strings.Builder
+	for _, f := range m.GetFields() {
+		fmt.Fprintf(&b, "%s: %s\n", f.GetName(), f.GetValue())
+	}
+	b.WriteString("\n")
+	for line := range strings.Lines(m.GetText() + "\n") {
+		b.WriteString("| " + line)
+	}
+	b.WriteString("\n")
+	for _, a := range m.GetAttachments() {
+		fmt.Fprintf(&b, "Not shown: %s (%s, %s)\n", cmp.Or(a.GetName(), "a part without a name"), a.GetType(), syntax.RoundSize(a.GetSize()))
+	}
+	for _, note := range PreviewNotes(m) {
+		b.WriteString(note + "\n")
+	}
+	return b.String()
+}
+
+// PreviewNotes says how a preview differs from the message.
+func PreviewNotes(m *queuev1.PreviewResponse) []string {
+	if m.GetFromHtml() {
+		return append([]string{"The text was taken from HTML. The target of each link follows it in angle brackets."}, m.GetNotes()...)
+	}
+	return m.GetNotes()
+}
 
 // KeptCopy says which node has the second copy of a message whose owner is away, and what happens
 // next. Its rows are like those of [Outlook].

@@ -7,6 +7,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/verify"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -21,6 +22,8 @@ type Overview struct {
 	Hour *trackingv1.TopResponse
 	// Failures and Warnings count the causes that doctor has found.
 	Failures, Warnings int64
+	// Findings are doctor's, causes and effects. The verdict quotes them.
+	Findings []*doctorv1.Finding
 	// Complete says that both doctor and the queues have answered, which a word about everything needs.
 	Complete bool
 }
@@ -43,25 +46,36 @@ type Waiting struct {
 	// Late counts queues, because only the age of a queue's oldest message is known.
 	Late    int64             `json:"late_queues,string"`
 	Missing map[string]string `json:"-"`
+	// Files is the part of Messages that is still in pickup folders.
+	Files int64 `json:"-"`
+	// AtMost says that Unreachable, Frozen and Retrying may be too high.
+	AtMost bool `json:"-"`
 }
 
 // WaitingOf sums up a list of queues.
 func WaitingOf(m *queuev1.ListResponse) Waiting {
 	w := Waiting{Known: m != nil, Missing: m.GetMissing()}
+	byState := map[*int64][]*queuev1.Queue{}
 	for _, q := range m.GetQueues() {
-		w.Messages, w.OldestAgeMs = w.Messages+q.GetMessages(), max(w.OldestAgeMs, q.GetOldestAgeMs())
+		w.OldestAgeMs = max(w.OldestAgeMs, q.GetOldestAgeMs())
 		switch {
 		case q.GetState() == queuev1.State_STATE_FROZEN:
-			w.Frozen += q.GetMessages()
+			byState[&w.Frozen] = append(byState[&w.Frozen], q)
 		case q.GetKind() == UnreachableKind:
-			w.Unreachable += q.GetMessages()
+			byState[&w.Unreachable] = append(byState[&w.Unreachable], q)
 		case q.GetState() == queuev1.State_STATE_RETRY:
-			w.Retrying += q.GetMessages()
+			byState[&w.Retrying] = append(byState[&w.Retrying], q)
 			if q.GetOldestAgeMs() > lateAfter.Milliseconds() {
 				w.Late++
 			}
 		}
 	}
+	for number, queues := range byState {
+		c := verify.CountMessages(m, queues)
+		*number, w.AtMost = c.Messages, w.AtMost || c.AtMost
+	}
+	all := verify.CountMessages(m, m.GetQueues())
+	w.Messages, w.Files = all.Messages+all.Files, all.Files
 	return w
 }
 
@@ -78,7 +92,7 @@ func (o Overview) Figures() []Figure {
 	}
 	waiting, in, out := unknown("Waiting", "/queues"), unknown("In, last hour", "/traffic"), unknown("Out, last hour", "/traffic")
 	if w := o.Waiting; w.Known {
-		if waiting.Value, waiting.Detail = Thousands(w.Messages), "messages"; w.Messages > 0 {
+		if waiting.Value, waiting.Detail = Thousands(w.Messages-w.Files), "messages"; w.Messages > w.Files {
 			waiting.Detail += ", oldest " + RoughSpan(time.Duration(w.OldestAgeMs)*time.Millisecond)
 		}
 	}

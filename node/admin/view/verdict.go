@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
@@ -165,9 +167,14 @@ func (o Overview) Verdict() Verdict {
 	name(Bad, "/nodes", h.down, "node", "is down", "are down")
 	name(Bad, "/nodes", h.refusing, "node", "refuses mail", "refuse mail")
 	name(Bad, "/map", h.broken, "connector", "is down", "are down")
-	count(Bad, "#doctor", o.Failures, "check has failed", "checks have failed")
+	all = append(all, o.failedChecks(len(all) == 0)...)
+	messages := func(level string, n int64, one, many string) {
+		if count(level, "/queues", n, "message "+one, "messages "+many); n > 1 && w.AtMost {
+			all[len(all)-1].Text = "up to " + all[len(all)-1].Text
+		}
+	}
 	name(Warning, "/nodes", h.silent(w.Missing), "node", "does not answer", "do not answer")
-	count(Warning, "/queues", w.Unreachable, "message has no route", "messages have no route")
+	messages(Warning, w.Unreachable, "has no route", "have no route")
 	count(Warning, "/queues", w.Late, "queue has been retrying for over an hour", "queues have been retrying for over an hour")
 	if o.QueuesFailed {
 		all = append(all, Remark{Warning, "the queues cannot be read", "/queues"})
@@ -175,8 +182,9 @@ func (o Overview) Verdict() Verdict {
 	troubles := len(all)
 	name(Idle, "/nodes", h.drained, "node", "is drained", "are drained")
 	name(Idle, "/map", h.resting, "connector", "is drained", "are drained")
-	count(Idle, "/queues", w.Frozen, "message is frozen", "messages are frozen")
-	count(Idle, "/queues", w.Retrying, "message waits for another attempt", "messages wait for another attempt")
+	messages(Idle, w.Frozen, "is frozen", "are frozen")
+	messages(Idle, w.Retrying, "waits for another attempt", "wait for another attempt")
+	count(Idle, "/queues", w.Files, "file waits to be picked up", "files wait to be picked up")
 	notes := len(all) - troubles
 	count(Warning, "#doctor", o.Warnings, "warning from doctor", "warnings from doctor")
 
@@ -191,6 +199,41 @@ func (o Overview) Verdict() Verdict {
 		return Verdict{Good, "All is well.", all}
 	}
 	return Verdict{Good, "All nodes and connectors are up.", all}
+}
+
+// longestHeadline bounds the sentence of a finding that a verdict quotes.
+const longestHeadline = 120
+
+// failedChecks says what has failed, because a bare number tells nobody how bad it is. It names a failure of etcd,
+// and otherwise quotes the first failure if no other trouble leads the verdict.
+func (o Overview) failedChecks(leads bool) (all []Remark) {
+	failed := func(wanted func(*doctorv1.Finding) bool) *doctorv1.Finding {
+		if i := slices.IndexFunc(o.Findings, func(f *doctorv1.Finding) bool { return f.GetResult() == doctor.Fail && wanted(f) }); i >= 0 {
+			return o.Findings[i]
+		}
+		return nil
+	}
+	text, f := "", failed(func(f *doctorv1.Finding) bool { return f.GetCode() == doctor.EtcdDown })
+	if f != nil {
+		text = "the configuration cannot be changed because etcd is down"
+	} else if f = failed(func(f *doctorv1.Finding) bool { return f.GetCausedBy() == "" }); f != nil && leads {
+		text, _, _ = strings.Cut(f.GetText(), ". ")
+		if text = strings.TrimSuffix(text, "."); text == "" || len(text) > longestHeadline || strings.Contains(text, "\n") {
+			text = "the check " + f.GetCode() + " has failed"
+		}
+	}
+	rest, check := o.Failures, "check"
+	if text != "" {
+		if all = append(all, Remark{Bad, text, "#doctor"}); f.GetCausedBy() == "" {
+			rest, check = rest-1, "other check"
+		}
+	}
+	if rest == 1 {
+		return append(all, Remark{Bad, "1 " + check + " has failed", "#doctor"})
+	} else if rest > 1 {
+		return append(all, Remark{Bad, Thousands(rest) + " " + check + "s have failed", "#doctor"})
+	}
+	return all
 }
 
 func sentence(clauses []Remark) string {

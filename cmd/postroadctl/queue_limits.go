@@ -1,0 +1,35 @@
+package main
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/postroad/postroad/node/admin/view"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+)
+
+func queueLimits(c *cli) *cobra.Command {
+	return &cobra.Command{
+		Use:   "limits",
+		Short: "Show how much of your providers' limits is used",
+		Long: `Show the limits of each account at a provider, and how much of them is used. The limits come from
+the preset or the field limits of an SMTPConnector. The table has a row for each node that sends
+with the account.`,
+		Args: needs(),
+		RunE: c.run(func(ctx context.Context, _ []string) error {
+			m, err := queuev1.NewQueueServiceClient(c.conn).List(ctx, &queuev1.ListRequest{Node: c.passedOn(), AllNodes: c.node == "", PageSize: 1})
+			if err != nil {
+				return err
+			}
+			m = &queuev1.ListResponse{Accounts: m.GetAccounts(), Missing: m.GetMissing()}
+			if len(m.GetAccounts()) == 0 && c.format == "table" {
+				err = printText(c.out, "no node that answered sends over a connector with a preset or limits\n")
+			} else {
+				err = c.answerTable(m, view.ProviderLimits(m.GetAccounts()))
+			}
+			return cmp.Or(err, c.missing(m.GetMissing()))
+		}),
+	}
+}

@@ -1,0 +1,22 @@
+package operator
+
+import (
+	"github.com/postroad/postroad/node/queue/schedule"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+)
+
+// ProviderAccounts lists the accounts with limits with which this node sends.
+func (op *Operator) ProviderAccounts() (all []*queuev1.ProviderAccount) {
+	of := func(a schedule.Allowance) *queuev1.Allowance {
+		return &queuev1.Allowance{Limit: int64(a.Limit), Used: int64(a.Used)}
+	}
+	for _, a := range op.stages.Queues.Accounts() {
+		m := &queuev1.ProviderAccount{Node: op.stages.Self.Name, Name: a.Name, Connections: of(a.Connections),
+			MessagesPerMinute: of(a.MessagesPerMinute), MessagesPerDay: of(a.MessagesPerDay), RecipientsPerDay: of(a.RecipientsPerDay)}
+		if a.Divided {
+			m.Group = op.Group()
+		}
+		all = append(all, m)
+	}
+	return all
+}
