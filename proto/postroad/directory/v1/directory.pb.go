@@ -3204,7 +3204,8 @@ type Server struct {
 	// that you redirect to a host.
 	KeepDkimKeys bool `protobuf:"varint,171,opt,name=keep_dkim_keys,json=keepDkimKeys,proto3" json:"keep_dkim_keys,omitempty"`
 	// Lets people sign in to this server's web console as a SignIn or a ConsoleUser allows. The server
-	// sees their passwords and acts in their names, so it must not be in the perimeter.
+	// sees their passwords and acts in their names, so it must not be in the perimeter. From the
+	// node's next start, a console without an address in node.yaml listens on the network.
 	SignIn        bool `protobuf:"varint,300,opt,name=sign_in,json=signIn,proto3" json:"sign_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
