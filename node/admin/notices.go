@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/trust"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
@@ -99,9 +100,9 @@ func (s *Server) Survey(ctx context.Context, checks []string) ([]*doctorv1.Findi
 // Waiting reads the queues of the nodes that answer, and returns what counts their messages for a finding.
 func (s *Server) Waiting(ctx context.Context) func(cause *doctorv1.Finding, affects []string) int64 {
 	list, _ := (&queueService{s: s, node: s.cfg.Node}).page(ctx, &queuev1.ListRequest{AllNodes: true, PageSize: maxQueuePage}) // only a filter can fail
-	m := s.cfg.Node.Topology()
+	m, all := s.cfg.Node.Topology(), verify.CountMessages(list, list.GetQueues())
 	return func(cause *doctorv1.Finding, affects []string) int64 {
-		return doctor.Waiting(cause, affects, list.GetQueues(), m)
+		return min(doctor.Waiting(cause, affects, list.GetQueues(), m), all.Messages+all.Files)
 	}
 }
 

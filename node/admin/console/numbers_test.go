@@ -80,5 +80,5 @@ func TestLimitsOfProviders(t *testing.T) {
 	f, m := waitingOn(0)
 	m.Accounts = []*queuev1.ProviderAccount{{Node: "site-00-1", Name: hostile, Connections: &queuev1.Allowance{Limit: 3, Used: 3},
 		MessagesPerDay: &queuev1.Allowance{Used: 1200}, RecipientsPerDay: &queuev1.Allowance{Limit: 10_000, Used: 8000}}}
-	newRig(t, f).await(trust.RoleViewer, "/queues", "1,200, no limit", `warning">8,000 of 10,000`, `"">3 of 3`).isInert()
+	newRig(t, f).await(trust.RoleViewer, "/queues", "1,200, no limit", `warning">8,000 of 10,000`, `:">3 of 3`).isInert()
 }

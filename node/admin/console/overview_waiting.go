@@ -41,15 +41,9 @@ func askWaitingMail(r *request) (waitingMail, error) {
 }
 
 func newOldQueue(q *queuev1.Queue) oldQueue {
-	s := state{idle, view.Word(q.GetState().String(), "STATE_")}
-	switch {
-	case q.GetState() == queuev1.State_STATE_FROZEN:
-	case q.GetKind() == view.UnreachableKind:
+	s := state{queueLevel(view.QueueState(q)), view.QueueState(q)}
+	if q.GetKind() == view.UnreachableKind && q.GetState() != queuev1.State_STATE_FROZEN {
 		s = state{warning, "no route"}
-	case q.GetState() == queuev1.State_STATE_RETRY:
-		s.Level = warning
-	case q.GetState() == queuev1.State_STATE_ACTIVE, q.GetState() == queuev1.State_STATE_READY:
-		s.Level = good
 	}
 	return oldQueue{Destination: cmp.Or(q.GetDestination(), q.GetKind()), Node: q.GetNode(), Messages: view.Thousands(q.GetMessages()),
 		Age: view.RoughSpan(time.Duration(q.GetOldestAgeMs()) * time.Millisecond), Why: cmp.Or(q.GetLastError(), q.GetWaitingFor()), State: s,

@@ -25,6 +25,7 @@ import (
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	"github.com/postroad/postroad/store/catalog"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/spool"
 )
 
 // Operator implements admin.Node, but for what only the node itself knows.
@@ -41,7 +42,7 @@ func New(p *pipeline.Pipeline) *Operator {
 	return &Operator{
 		secondCopies: copies,
 		mailQueues: &mailQueues{
-			node: p.Self.Name, runner: p.Queues, orders: p.Rules, folders: p.Folders, keeperOf: copies.keeperOf,
+			node: p.Self.Name, runner: p.Queues, stored: p.Spool.Stats, orders: p.Rules, folders: p.Folders, keeperOf: copies.keeperOf,
 			log: p.Logger.Named("queue"), failed: failedMail{p},
 			probeDown: p.ProbeDown,
 		},
@@ -59,6 +60,7 @@ type mailQueues struct {
 	orders   *pipeline.Rules
 	folders  func() map[string]pickup.Waiting
 	keeperOf func(mail.ID) (node string, wanted bool)
+	stored   func() spool.Stats
 	log      *zap.Logger
 	acted    acted
 	failed   failedMail

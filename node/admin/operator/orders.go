@@ -52,6 +52,9 @@ func (qs *mailQueues) Act(ctx context.Context, req *queuev1.ActRequest, who stri
 	if err != nil {
 		return nil, err
 	}
+	if res.GetQueues() > 1 && (o.Verb == queue.VerbFreeze || req.GetDryRun()) { // after other actions, mail may have left already
+		res.Messages = atMost(qs.stored(), res.GetMessages())
+	}
 	if !req.GetDryRun() {
 		qs.acted[o.Verb].Add(res.GetMessages())
 		qs.log.Info("queue_action", zap.Stringer("action", o.Verb), zap.String("who", who), zap.String("reason", req.GetReason()),
@@ -476,8 +479,9 @@ func (qs *mailQueues) Quarantine(req *queuev1.QuarantineRequest) *queuev1.Quaran
 func (qs *mailQueues) Freezes() (list []*queuev1.StandingFreeze) {
 	for _, s := range qs.runner.FreezePatterns() {
 		list = append(list, &queuev1.StandingFreeze{
-			Node: qs.node, By: s.Note.By, Reason: s.Note.Reason, SinceUnixMs: s.Note.At, Queues: int64(s.Queues), Messages: s.Messages,
-			Like: &queuev1.Likeness{Kind: s.Pattern.Kind, Destination: s.Pattern.Destination, NextHop: s.Pattern.NextHop, Connector: s.Pattern.Connector},
+			Node: qs.node, By: s.Note.By, Reason: s.Note.Reason, SinceUnixMs: s.Note.At, Queues: int64(s.Queues),
+			Messages: atMost(qs.stored(), s.Messages),
+			Like:     &queuev1.Likeness{Kind: s.Pattern.Kind, Destination: s.Pattern.Destination, NextHop: s.Pattern.NextHop, Connector: s.Pattern.Connector},
 		})
 	}
 	if stop := qs.runner.Outbound(); stop != nil {
@@ -496,7 +500,7 @@ func (qs *mailQueues) outboundMail() (queues, messages int64) {
 			messages += q.Messages
 		}
 	}
-	return queues, messages
+	return queues, atMost(qs.stored(), messages)
 }
 
 // Outbound implements admin.Node: it stops or resumes everything that leaves this server.

@@ -17,6 +17,7 @@ import (
 	"github.com/postroad/postroad/node/queue"
 	"github.com/postroad/postroad/node/queue/schedule"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	"github.com/postroad/postroad/store/spool"
 )
 
 // Queues lists this node's queues.
@@ -72,16 +73,23 @@ func (qs *mailQueues) folderQueues(now time.Time) (out []*queuev1.Queue) {
 
 func folderKind(name string) string { return verify.FolderKind + name + " folder" }
 
-// queuedOver counts the messages that wait on this node for each connector. A message may be in
-// several queues of one connector, so no count exceeds the messages that are stored.
-func queuedOver(list []schedule.Info, stored int64) map[string]int64 {
+// queuedOver counts the messages that wait on this node for each connector.
+func queuedOver(list []schedule.Info, stored spool.Stats) map[string]int64 {
 	over := make(map[string]int64)
 	for _, q := range list {
 		if q.Connector != "" {
-			over[q.Connector] = max(min(over[q.Connector]+q.Messages, stored), over[q.Connector], q.Messages)
+			over[q.Connector] = atMost(stored, over[q.Connector]+q.Messages)
 		}
 	}
 	return over
+}
+
+// atMost bounds a sum over queues, which counts a message once for each of its destinations.
+func atMost(stored spool.Stats, sum int64) int64 {
+	if stored.Counted {
+		return min(sum, stored.Messages)
+	}
+	return sum
 }
 
 func queueState(s schedule.State) queuev1.State {
