@@ -49,7 +49,7 @@ func relayPort(t testing.TB, c *harness.Cluster, node string) (address string) {
 
 // The printer is refused by another node than the one that serves the console.
 func (d demo) TestAllowARefusedPrinterInFourClicks(t *testing.T) {
-	const printer, unnamed, to = "127.0.9.40", "127.0.8.7", "ada@example.test"
+	const printer, unnamed, to = "127.0.9.40", "127.0.8.7", "antoine@example.test"
 	relay := relayPort(t, d.Cluster, "oslo-1")
 	t.Cleanup(func() { d.Ctl("delete", "VirtualServer", "office").OK(t) })
 	refusedWith(t, "Unable to relay", func() error { return scan(relay, printer, "refused@scan", to) })
@@ -104,6 +104,25 @@ func (d demo) TestAllowARefusedPrinterInFourClicks(t *testing.T) {
 	refusedWith(t, "Unable to relay", func() error { return scan(relay, printer, "removed@scan", to) })
 }
 
+// The test has a cluster of its own, because it stops a node.
+func TestDevicesWhileANodeIsDown(t *testing.T) {
+	c := harness.Up(t, harness.Demo(t))
+	relay := relayPort(t, c, "oslo-1")
+	c.Ctl("device", "allow", "scanner-2", "127.0.9.40", "--owner", "Facilities").OK(t)
+	harness.Eventually(t, time.Minute, func() error { return scan(relay, "127.0.9.40", "before@scan", "antoine@example.test") })
+	c.Terminate(c.Node("oslo-1").PID)
+
+	harness.Shows(t, time.Minute, func() string {
+		r := c.Ctl("device", "list", "--node", consoleNode)
+		return fmt.Sprint(r.Stdout, r.Stderr, " exit ", r.Code)
+	}, "scanner-2", "not known", "oslo-1", "exit 6")
+	c.Ctl("device", "allow", "payroll", "127.0.9.41", "--node", consoleNode).OK(t)
+
+	c.StartNode("oslo-1")
+	harness.Shows(t, time.Minute, func() string { return c.Ctl("device", "list", "facilities").Stdout }, "scanner-2", "active", "1 message", "!payroll")
+	harness.Eventually(t, time.Minute, func() error { return scan(relay, "127.0.9.41", "after@scan", "antoine@example.test") })
+}
+
 // BenchmarkDevicesPage loads the page with 5,000 devices, each of which has sent mail to another node.
 func BenchmarkDevicesPage(b *testing.B) {
 	c := harness.Up(b, harness.Demo(b), "--console", consoleNode)
@@ -115,7 +134,7 @@ func BenchmarkDevicesPage(b *testing.B) {
 	}
 	c.Apply(objects.String() + "kind: MailRule\nname: scans\nspec: {match: sender = scan@mfp3.local, action: discard}").OK(b)
 	for i := range 5000 {
-		harness.Eventually(b, time.Minute, func() error { return scan(relay, address(i), "many@scan", "ada@example.test") })
+		harness.Eventually(b, time.Minute, func() error { return scan(relay, address(i), "many@scan", "antoine@example.test") })
 	}
 	jar, _ := cookiejar.New(nil)
 	browser := &http.Client{Jar: jar}
