@@ -19,6 +19,8 @@ installed="postfix libsasl2-modules dovecot-lmtpd swaks libnet-ssleay-perl msmtp
 installed="$installed cron mutt bsd-mailx php-cli libmime-lite-perl git-email logwatch"
 # Directories of people. Without samba-vfs-modules a domain cannot be provisioned.
 installed="$installed slapd samba samba-ad-provision samba-dsdb-modules samba-vfs-modules python3-samba winbind ldb-tools"
+# Clients that sign in to a Windows domain.
+installed="$installed krb5-user python3-gssapi gss-ntlmssp"
 # Filters, and who signs and verifies mail and zones.
 installed="$installed rspamd opendkim opendkim-tools clamav-milter clamav-daemon python3-dkim python3-nacl bind9 bind9-utils unbound"
 # Backups are encrypted in its format.

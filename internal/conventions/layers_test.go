@@ -54,7 +54,7 @@ var rules = []rule{
 	// the protocol, and the rules for it.
 	{pkg: "node/inbound/smtpd", imports: []string{"node/mail", "node/mail/dialog"}},
 	{pkg: "node/inbound/httpd", imports: []string{"node/inbound/smtpd", "node/mail", "node/mail/header", "proto/"}},
-	{pkg: "node/inbound/vserver", imports: []string{"filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
+	{pkg: "node/inbound/vserver", imports: []string{"filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/border/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/pickup", imports: []string{"node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
@@ -107,6 +107,7 @@ var rules = []rule{
 	{pkg: "node/border/mtasts", imports: []string{"node/mail", "store/safefile", "store/textfile"}},
 	{pkg: "node/border/post", imports: []string{"store/textfile"}},
 	{pkg: "node/border/vouch", imports: []string{"node/border/authenticate", "node/border/dkim", "node/mail", "node/mail/header", "node/mail/srs", "store/directory"}},
+	{pkg: "node/border/winauth"},
 	{pkg: "node/border/signin", imports: []string{"node/mail", "store/textfile"}},
 
 	// cluster knows the other nodes. mailsim is only a test: it puts the real map and the real

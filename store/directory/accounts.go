@@ -70,7 +70,7 @@ func usableKeys(k *directoryv1.ScramKeys) bool {
 func fixedSalt() []byte { return make([]byte, saltSize) }
 
 func (c *checker) account(a *directoryv1.Account) {
-	if a.GetPassword() == "" && a.GetKeys() == nil && !c.offline {
+	if a.GetPassword() == "" && a.GetKeys() == nil && len(a.GetPrincipals()) == 0 && !c.offline {
 		c.failf("password", "is missing; write one, it is stored as SCRAM keys only")
 	}
 	if a.GetPassword() != "" {

@@ -80,6 +80,7 @@ type Configuration struct {
 	separators       map[string]string          // DomainKey -> of tags, where it is not "+"
 	senderLists      SenderLists
 	accountsFolded   map[string]int // lower-case name -> index
+	principals       map[string]int // foldPrincipal -> index of the account
 	serverDomains    map[string]int // DomainKey of the FQDN -> index
 
 	signing map[string]func() []SigningKey // by DomainKey
@@ -223,8 +224,12 @@ func (c *Configuration) derive() {
 		c.serverDomains[DomainKey(s.Spec.GetFqdn())] = i
 	}
 	c.accountsFolded = make(map[string]int, len(c.accounts.list))
+	c.principals = map[string]int{}
 	for i, a := range c.accounts.list {
 		c.accountsFolded[strings.ToLower(a.Name)] = i
+		for _, p := range a.Spec.GetPrincipals() {
+			c.principals[foldPrincipal(p)] = i
+		}
 	}
 }
 

@@ -26,7 +26,7 @@ func (c *checker) ldapAuthentication(v *directoryv1.VirtualServer) {
 	switch {
 	case v.GetPreset() == directoryv1.Preset_PRESET_RELAY:
 		c.failf(at, "preset relay is for machines that cannot authenticate; remove ldap, or use preset submission")
-	case a.GetNoBasic():
+	case a.GetNoBasic() && a.GetWindows() == nil:
 		c.failf(at, "needs PLAIN or LOGIN, which noBasic takes away; remove one of the two")
 	case a.GetDovecotSocket() != "":
 		c.failf(at, "cannot be combined with dovecotSocket; remove one of the two")

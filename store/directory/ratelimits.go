@@ -17,7 +17,7 @@ const MaxRatePeriod = 7 * 24 * time.Hour
 func RatePeriod(l *directoryv1.RateLimit) time.Duration { return durationOr(l.GetPeriod(), time.Hour) }
 
 func (c *checker) rateLimits(v *directoryv1.VirtualServer) {
-	noSignIn := WithPreset(v).GetAuthentication().GetNoBasic() && len(v.GetProtocol().GetXclientNetworks()) == 0
+	noSignIn := !OffersSignIn(v) && len(v.GetProtocol().GetXclientNetworks()) == 0
 	for i, l := range v.GetRateLimits() {
 		at := item("rateLimits", i)
 		switch l.GetPer() {

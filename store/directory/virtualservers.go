@@ -23,6 +23,7 @@ func (c *checker) inbound(v *directoryv1.VirtualServer) {
 	c.acme(v)
 	c.authentication(v.GetAuthentication())
 	c.ldapAuthentication(v)
+	c.windowsAuthentication(v)
 	c.rateLimits(v)
 	c.connectionControl(v.GetConnectionControl())
 	c.protocol(v.GetProtocol())
@@ -116,7 +117,7 @@ func (c *checker) authentication(a *directoryv1.ServerAuthentication) {
 	case a.GetBasicInClear():
 		c.warnf("authentication.basicInClear", "lets passwords cross the network unencrypted (RFC 4954 section 4)")
 	}
-	if a.GetRequired() && a.GetNoBasic() && a.GetNoIntegrated() {
+	if a.GetRequired() && a.GetNoBasic() && a.GetNoIntegrated() && a.GetWindows() == nil {
 		c.failf("authentication", "is required and nothing is offered: nobody could send; remove required, noBasic or noIntegrated")
 	}
 }

@@ -132,7 +132,7 @@ func domainOf(dn string) (root, name string) {
 // user finds the one enabled user of a name. If it refuses, the result has the name under which the
 // failure is to be counted.
 func (c *conn) user(r Realm, m *people.Mapping, name string) (User, error) {
-	attributes := append(m.AccountAttributes(), "objectClass", "userPrincipalName", "msDS-PrincipalName", "nsAccountLock",
+	attributes := append(m.AccountAttributes(), "objectClass", "sAMAccountName", "userPrincipalName", "msDS-PrincipalName", "nsAccountLock",
 		"pwdLastSet", "pwdChangedTime", "entryCSN", "modifyTimestamp")
 	for _, s := range spellings(name, m) {
 		found := map[string]User{} // by DN, because bases may overlap

@@ -13,7 +13,7 @@ netbios name = DC1
 realm = CORP.TEST
 workgroup = CORP
 server role = active directory domain controller
-server services = ldap
+server services = %[2]s
 interfaces = 127.0.0.1
 bind interfaces only = yes
 private dir = %[1]s/private
@@ -40,12 +40,33 @@ read only = no
 // runs its controller with the certificate that it makes for itself.
 func StartSamba(t testing.TB) *LDAP {
 	t.Helper()
+	return startSamba(t, "ldap", exchangeSchema())
+}
+
+// Domain is a Samba domain controller that also checks Kerberos and NTLM sign-ins.
+type Domain struct {
+	*LDAP
+	// KDC is the TCP address for Kerberos.
+	KDC string
+	// Config is its smb.conf, and Winbind the folder of winbindd's socket.
+	Config, Winbind string
+}
+
+// StartDomain provisions the domain corp.test, whose NetBIOS name is CORP.
+func StartDomain(t testing.TB) *Domain {
+	t.Helper()
+	d := startSamba(t, "ldap kdc rpc winbindd", nil)
+	return &Domain{d, d.relay(88).String(), filepath.Join(d.dir, "smb.conf"), filepath.Join(d.dir, "winbind")}
+}
+
+func startSamba(t testing.TB, services string, schema []string) *LDAP {
+	t.Helper()
 	d := newLDAP(t)
 	d.CAFile, d.CertificateFile = filepath.Join(d.dir, "private/tls/ca.pem"), filepath.Join(d.dir, "private/tls/cert.pem")
-	conf := "--configfile=" + d.file("smb.conf", fmt.Sprintf(sambaConf, d.dir))
+	conf := "--configfile=" + d.file("smb.conf", fmt.Sprintf(sambaConf, d.dir, services))
 	d.run("samba-tool", "domain", "provision", conf, "--server-role=dc", "--dns-backend=NONE", "--host-ip=127.0.0.1",
 		"--realm=CORP.TEST", "--domain=CORP", "--adminpass="+LDAPPassword)
-	for _, ldif := range exchangeSchema() {
+	for _, ldif := range schema {
 		d.run("ldbmodify", conf, "-H", filepath.Join(d.dir, "private", "sam.ldb"), "--option=dsdb:schema update allowed=yes", d.file("schema.ldif", ldif))
 	}
 	d.begin("/usr/sbin/samba", conf, "--foreground", "--no-process-group", "--debug-stdout", "--model=single")

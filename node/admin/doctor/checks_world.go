@@ -193,4 +193,8 @@ var storeChecks = []Check{
 		Explanation: "Each node with `authentication.ldap` on a virtual server connects to the servers of that source, " +
 			"signs in with the source's credentials, " +
 			"and searches for one user who matches the filter. It tries no user's password."},
+	{Code: WindowsAuth, Area: FiltersAndStores, Limit: answerLimit, Passed: "The keytabs have AES keys, and NTLM can be checked where it is offered.",
+		Explanation: "Each node with `authentication.windows` reads its keytab, and looks for AES keys and the service name SMTPSVC. " +
+			"It cannot tell whether the domain still has the same keys. With `ntlm`, it lets `ntlm_auth` ask the domain about the user " +
+			"`postroad-doctor`, who should not exist, so the domain controller logs a failed sign-in."},
 }

@@ -59,7 +59,7 @@ func JudgeRateLimitGaps(running []directory.VirtualServer) (found []Finding) {
 		return []Finding{Skipped(RateLimitGap, "No virtual server of the node has a rate limit for accounts.")}
 	}
 	for _, v := range running {
-		if !limitsAccounts(v) && !v.Spec.GetAuthentication().GetNoBasic() {
+		if !limitsAccounts(v) && directory.OffersSignIn(v.Spec) {
 			object := directory.KindVirtualServer + "/" + v.Name
 			found = append(found, Finding{Code: RateLimitGap, Result: Warn, Object: object,
 				Text: fmt.Sprintf("Users can sign in here and send without the rate limit that VirtualServer/%s has for accounts.", running[limited].Name),

@@ -73,6 +73,7 @@ func (w *world) exams() []Exam {
 		{[]string{doctor.DovecotAuth}, w.authSockets},
 		{[]string{doctor.LDAP}, w.sources},
 		{[]string{doctor.LDAPAuth}, w.ldapSignIns},
+		{[]string{doctor.WindowsAuth}, w.windowsSignIns},
 	}
 }
 

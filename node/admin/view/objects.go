@@ -64,6 +64,8 @@ func ObjectSummary(o *directoryv1.Object) string {
 		return s.Srs.GetDomain()
 	case *directoryv1.Object_SignIn:
 		return s.SignIn.GetOidc().GetIssuer() + clause("LDAP directory ", s.SignIn.GetLdap().GetSource())
+	case *directoryv1.Object_Account:
+		return clause("for ", Few(s.Account.GetPrincipals()))
 	case *directoryv1.Object_ConsoleUser:
 		return Word(s.ConsoleUser.GetRole().String(), "CONSOLE_ROLE_")
 	case *directoryv1.Object_Device:

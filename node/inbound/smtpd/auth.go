@@ -1,7 +1,9 @@
 package smtpd
 
 import (
+	"bytes"
 	"encoding/base64"
+	"io"
 	"strings"
 	"time"
 
@@ -56,6 +58,9 @@ func (c *Conn) auth(arg string) reply {
 	server, r := c.choose(name)
 	if r.code != 0 {
 		return r
+	}
+	if closer, ok := server.(io.Closer); ok {
+		defer closer.Close()
 	}
 	var response []byte // nil: there was none
 	if more {
@@ -135,6 +140,10 @@ func (c *Conn) converse(name string, server sasl.Server, response []byte) reply 
 		c.tap.Say(dialog.Command, dialog.Hidden)
 		if response, err = decodeResponse(string(line)); err != nil {
 			return badBase64()
+		}
+		// .NET writes an empty response of GSSAPI as two line ends, and expects one reply.
+		if name == "GSSAPI" && len(line) == 0 && bytes.HasPrefix(c.in.window(), []byte("\r\n")) {
+			c.in.advance(2)
 		}
 		if done {
 			// The challenge was the mechanism's last word; the response is empty.

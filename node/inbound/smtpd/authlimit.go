@@ -34,6 +34,11 @@ func (c *Conn) Guess(account, password string) error {
 	return c.admitGuess(account, c.authGuard().guessOf(c.client, account, password))
 }
 
+// GuessUnseen is [Conn.Guess] for a mechanism that does not show the password, so that each failure counts.
+func (c *Conn) GuessUnseen(account string) error {
+	return c.admitGuess(account, c.authGuard().scramGuessOf(c.client, account))
+}
+
 func (c *Conn) admitGuess(account string, k guess) error {
 	if err := c.authGuard().admit(c.ctx, k, c.cfg.MaxAuthFailuresPerClient); err != nil {
 		c.log.Info("smtp_auth_limited", zap.Stringer("client", c.RemoteAddr()), zap.String("account", account), zap.Error(err))

@@ -84,8 +84,7 @@ func (s *scramServer) Next(response []byte) (challenge []byte, done bool, err er
 			return nil, false, err
 		}
 	default: // the response is the proof
-		c, name := s.conn, s.talk.Username()
-		if err := c.admitGuess(name, c.authGuard().scramGuessOf(c.client, name)); err != nil {
+		if err := s.conn.GuessUnseen(s.talk.Username()); err != nil {
 			return nil, false, err
 		}
 	}

@@ -49,7 +49,7 @@ type Session = smtp.Session
 // certificate in the handshake. Whether that certificate is good only the session
 // knows (a mail listener's TLS takes any); it must list EXTERNAL only then.
 // [Conn.Scram] is the server side of both SCRAM mechanisms; any other that checks a password
-// calls [Conn.Guess] first. An error of
+// calls [Conn.Guess] first. A [sasl.Server] that is an io.Closer is closed. An error of
 // [sasl.Server.Next] that is no *smtp.SMTPError is answered 535 5.7.8, so a
 // directory that cannot be reached has to say 454 4.7.0 itself.
 type Authenticator = smtp.AuthSession

@@ -11,6 +11,7 @@ import (
 	"github.com/emersion/go-sasl"
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/directory"
@@ -25,6 +26,7 @@ func (s *session) AuthMechanisms() []string {
 	if _, ok := s.nodeOfCertificate(); ok && !r.noIntegrated {
 		list = append(list, sasl.External)
 	}
+	list = append(list, s.windowsMechanisms()...)
 	if r.noBasic {
 		return list
 	}
@@ -55,6 +57,8 @@ func (s *session) Auth(mechanism string) (sasl.Server, error) {
 		}), nil
 	case sasl.Login:
 		return &login{check: s.authUser}, nil
+	case winauth.GSSAPI, winauth.NTLM:
+		return s.authWindows(mechanism), nil
 	case smtpd.ScramSHA256, smtpd.ScramSHA256Plus:
 		return s.conn.Scram(mechanism, &scramAccounts{s: s})
 	}

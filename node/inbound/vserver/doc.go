@@ -6,8 +6,9 @@
 // # Who is who
 //
 // A client is a stranger, an authenticated user (AUTH PLAIN or LOGIN, against
-// the organisation's Accounts, Dovecot or an LDAP directory), or another node (AUTH
-// EXTERNAL with a certificate of the cluster). Only a node's word is taken for
+// the organisation's Accounts, Dovecot or an LDAP directory; GSSAPI or NTLM, against
+// a Windows domain), or another node (AUTH EXTERNAL
+// with a certificate of the cluster). Only a node's word is taken for
 // what a message carries through the organisation: the passport in XPOSTROAD.
 //
 // # Which recipients are accepted

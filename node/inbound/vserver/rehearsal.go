@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/directory"
@@ -54,7 +54,9 @@ type Attempt struct {
 	// Account is the name under which the client signs in. Its password is taken to be right.
 	Account string
 	// SignedIn says that the client signs in, even if Account is not known.
-	SignedIn   bool
+	SignedIn bool
+	// Mechanism is that of AUTH, if it is known.
+	Mechanism  string
 	Sender     string
 	Size       int64
 	Recipients []string
@@ -92,7 +94,7 @@ func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 		s.cipher = "TLS"
 	}
 	if a.SignedIn || a.Account != "" {
-		if refused := h.signIn(s, a.Account); refused != nil {
+		if refused := h.signIn(s, a.Mechanism, a.Account); refused != nil {
 			return Answer{Refused: refused}
 		}
 	}
@@ -132,24 +134,25 @@ func (h *Rehearsal) bind(binding string) netip.AddrPort {
 
 // signIn is AUTH with the right password. Other servers log a name with its realm or its Windows
 // domain, which the client need not have sent, so the bare name is tried too.
-func (h *Rehearsal) signIn(s *session, name string) *Refusal {
+func (h *Rehearsal) signIn(s *session, mechanism, name string) *Refusal {
 	r, conf := s.rules(), h.v.deps.Directory.Config()
-	refuse := func(reason, text string) *Refusal {
-		return &Refusal{mail.Reply{Code: 535, Status: mail.Status{Class: 5, Subject: 7, Detail: 8}, Lines: []string{text}}, reason}
-	}
 	switch {
+	case mechanism == winauth.GSSAPI || mechanism == winauth.NTLM:
+		return h.signInWithWindows(s, mechanism, name)
+	case name == "" && len(s.windowsMechanisms()) > 0: // the log does not tell the mechanism either
+		s.login(user{name: "unknown", sendAs: []string{directory.AnySender}}, credential{})
+		return nil
 	case r.noBasic:
-		return refuse(reasonCredentials, "AUTH with a password is not offered")
+		return failedSignIn(reasonCredentials, "AUTH with a password is not offered")
 	case s.cipher == "" && !r.basicInClear:
-		return refuse(reasonTLS, "AUTH is not offered without TLS")
+		return failedSignIn(reasonTLS, "AUTH is not offered without TLS")
 	case name == "":
 		s.login(user{name: "unknown", sendAs: []string{directory.AnySender}}, credential{})
 		return nil
 	}
 	account, known := conf.Account(name)
 	if !known {
-		bare, _, _ := strings.Cut(name[strings.LastIndexByte(name, '\\')+1:], "@")
-		account, known = conf.Account(bare)
+		account, known = conf.Account(winauth.UserOf(name))
 	}
 	switch {
 	case known && !account.Spec.GetDisabled():
@@ -157,9 +160,13 @@ func (h *Rehearsal) signIn(s *session, name string) *Refusal {
 	case !known && (r.dovecot != "" || h.spec.Spec.GetAuthentication().GetLdap() != nil):
 		s.login(user{name: name}, credential{})
 	default:
-		return refuse(reasonCredentials, "there is no enabled Account "+name)
+		return failedSignIn(reasonCredentials, "there is no enabled Account "+name)
 	}
 	return nil
+}
+
+func failedSignIn(reason, text string) *Refusal {
+	return &Refusal{mail.Reply{Code: 535, Status: mail.Status{Class: 5, Subject: 7, Detail: 8}, Lines: []string{text}}, reason}
 }
 
 func refusalOf(r *smtpd.Refusal) *Refusal {

@@ -16,6 +16,8 @@ type credential struct {
 	// Dovecot tells nobody of a new password, so the session keeps its question and asks it again.
 	dovecot *dovecotRequest
 	checked time.Time
+	// principal is the name that Kerberos or NTLM has proven.
+	principal string
 }
 
 // recheckAfter is for how long the answer of Dovecot or an LDAP directory is believed.
@@ -25,7 +27,8 @@ const recheckAfter = time.Minute
 // stolen the old one, and that must include the connections that are open.
 func (s *session) Revoked() error {
 	c := &s.credential
-	if c.account != nil && !s.holds(*c.account) || c.dovecot != nil && !s.holdsWithDovecot() || s.user.ldap != nil && !s.holdsWithLDAP() {
+	if c.account != nil && !s.holds(*c.account) || c.dovecot != nil && !s.holdsWithDovecot() || s.user.ldap != nil && !s.holdsWithLDAP() ||
+		c.principal != "" && !s.holdsPrincipal() {
 		return s.v.refuse(s.log, "smtp_session_revoked", revoked(), zap.String("account", s.client.account))
 	}
 	return nil

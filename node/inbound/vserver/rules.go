@@ -49,6 +49,7 @@ type rules struct {
 	basicInClear bool
 	dovecot      string
 	ldap         *ldapRules // nil: none
+	windows      *directoryv1.WindowsAuthentication
 	// channelBinding offers SCRAM-SHA-256-PLUS.
 	channelBinding bool
 
@@ -95,6 +96,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		basicInClear:   auth.GetBasicInClear(),
 		dovecot:        auth.GetDovecotSocket(),
 		ldap:           newLDAPRules(v, conf),
+		windows:        auth.GetWindows(),
 		rateLimits:     newRateLimits(v.Spec.GetRateLimits()),
 		channelBinding: auth.GetChannelBinding(),
 		maxMessageSize: smaller(v.Spec.GetLimits().GetMaxMessageSize(), conf.Organization().Spec.GetMaxMessageSize()),

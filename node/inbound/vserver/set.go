@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -28,6 +29,7 @@ type Set struct {
 
 	rates     *rates
 	passwords *ldap.Passwords
+	windows   *winauth.Acceptor
 
 	accepting sync.WaitGroup // sockets
 	wg        sync.WaitGroup // PROXY headers, and the ends of removed virtual servers
@@ -81,7 +83,7 @@ type Address struct {
 // NewSet builds the set; nothing listens before Start.
 func NewSet(deps Deps) *Set {
 	s := &Set{deps: deps.withDefaults(), guard: smtpd.NewAuthGuard(), running: map[directory.GUID]*virtual{}, status: map[string]*Status{}}
-	s.rates, s.passwords = newRates(), ldap.NewPasswords()
+	s.rates, s.passwords, s.windows = newRates(), ldap.NewPasswords(), winauth.NewAcceptor()
 	s.crowd.max = int64(s.deps.MaxConnections)
 	s.metrics = newMetrics(s, deps.Metrics)
 	s.sockets = map[place]*socket{}
@@ -179,7 +181,7 @@ func (s *Set) prepare(wanted []directory.VirtualServer, conf *directory.Configur
 		p := &plan{v: s.running[e.GUID], settings: e}
 		if p.v == nil {
 			p.v = newVirtual(s.deps, s.metrics, s.guard, e.Name)
-			p.v.rates, p.v.passwords = s.rates, s.passwords
+			p.v.rates, p.v.passwords, p.v.windows = s.rates, s.passwords, s.windows
 		}
 		var err error
 		if apply[p], err = p.v.prepare(e, conf); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/inbound/w3clog"
 	"github.com/postroad/postroad/node/mail"
@@ -32,6 +33,7 @@ type virtual struct {
 	// These belong to the node too, and are nil in a rehearsal.
 	rates     *rates
 	passwords *ldap.Passwords
+	windows   *winauth.Acceptor
 
 	listeners map[string]*socket             // by binding
 	applied   directory.VirtualServer        // the settings that hold

@@ -141,7 +141,7 @@ func portable(e *Edit, name string, from *directoryv1.VirtualServer) *directoryv
 		e.notef("%s relays for %s.", name, strings.Join(slices.Concat(r.GetNetworks(), r.GetDomains()), ", "))
 	}
 	needs := []string{v.GetAuthentication().GetDovecotSocket(), v.GetOutbound().GetCredentials().GetPasswordFile(),
-		v.GetBadmailDirectory(), v.GetProtocolLog().GetDirectory()}
+		v.GetBadmailDirectory(), v.GetProtocolLog().GetDirectory(), v.GetAuthentication().GetWindows().GetKeytabFile()}
 	if o := directory.OAuth(v.GetOutbound().GetCredentials()); o != nil {
 		needs = append(needs, o.Files()...)
 	}
