@@ -68,6 +68,7 @@ func (x *exchangeReceive) rows(c columns) func(string) bool {
 		case "*":
 			if context.of(row) == "authenticated" {
 				s.client.Account, s.client.SignedIn = keep(data.of(row)), true
+				x.r.signedIn(&s.client)
 			}
 		}
 		return true
@@ -83,6 +84,9 @@ func (s *receiveSession) command(line string) {
 		if s.client.Hello == "" {
 			s.client.Hello = keep(argument)
 		}
+	case "AUTH":
+		mechanism, _ := word(argument)
+		s.client.Mechanism = keep(strings.ToUpper(mechanism))
 	case "STARTTLS":
 		s.client.TLS = Yes
 	case "X-ANONYMOUSTLS", "X-EXPS", "XPROXYFROM":

@@ -46,7 +46,9 @@ type Client struct {
 	// Account may be empty although the client has SignedIn, because some logs do not name it.
 	Account  string
 	SignedIn bool
-	TLS      Answer
+	// Mechanism is that of the client's last AUTH in upper case, if the log has it.
+	Mechanism string
+	TLS       Answer
 	// Port is the port to which the client connected, or 0 if the log does not say.
 	Port int
 }

@@ -81,6 +81,9 @@ func (p *postfix) join(e *entry, rec *record, attributes string) {
 	if account, ok := attribute(attributes, "sasl_username=", ", "); ok {
 		account, _, _ = strings.Cut(account, " sasl_")
 		e.Client.Account, e.Client.SignedIn = keep(account), true
+		mechanism, _ := attribute(attributes, "sasl_method=", ",")
+		e.Client.Mechanism = keep(strings.ToUpper(mechanism))
+		p.r.signedIn(&e.Client)
 	}
 	s, ok := p.sessions.get(onHost{rec.host, rec.pid})
 	if !ok || s.client.Addr != e.Client.Addr {

@@ -28,6 +28,8 @@ type Summary struct {
 	LeftOut map[string]int64 `json:"messages_left_out"`
 	// Gaps says which files or nodes could not be read to their end.
 	Gaps []string `json:"gaps"`
+	// WindowsClients are sorted by their addresses.
+	WindowsClients []WindowsClient `json:"windows_clients,omitempty"`
 }
 
 // Line is a line of a log.

@@ -55,6 +55,9 @@ func (f *finding) whyStopped() (because, cure string) {
 	case "auth_failed":
 		return "the client could not sign in at {vs}",
 			"Create an Account for each name, or set authentication.ldap or authentication.dovecotSocket of {vs}. Do not set authentication.noBasic."
+	case "windows_auth":
+		return "the client could not sign in with Kerberos or NTLM at {vs}",
+			"Set authentication.windows of {vs}, with ntlm or inClear if the clients need it, and list each name in principals of an Account."
 	case "send_as":
 		return "the account may not use the sender address", "Add the senders to sendAs of the Account."
 	case "own_domain":

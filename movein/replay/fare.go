@@ -106,7 +106,7 @@ func (s *server) fare(ctx context.Context, m *maillog.Message, to []string, door
 	c := &m.Client
 	answer := e.Try(ctx, &vserver.Attempt{
 		Client: c.Addr, Name: c.Name, NameKnown: c.NameKnown, Hello: c.Hello, Binding: e.binding(door), TLS: c.TLS != maillog.No,
-		Account: c.Account, SignedIn: c.SignedIn, Sender: m.Sender, Size: m.Size, Recipients: to,
+		Account: c.Account, SignedIn: c.SignedIn, Mechanism: c.Mechanism, Sender: m.Sender, Size: m.Size, Recipients: to,
 	})
 	if answer.Refused != nil {
 		t.stopAll(t.refusal(c, answer.Refused))

@@ -115,7 +115,7 @@ func (f *finding) subject() (subject, name string) {
 		return "recipients", f.to
 	case codeSender, "send_as", "own_domain", "message_filter", "null_mx", reasonRule, reasonSyntax:
 		return "senders", cmp.Or(m.Sender, "<>")
-	case "auth_failed":
+	case "auth_failed", "windows_auth":
 		return "accounts", cmp.Or(m.Client.Account, "(not named)")
 	}
 	return "clients", clientOf(&m.Client)

@@ -54,6 +54,7 @@ func (r *Report) Text(all bool) string {
 			p.linef("  %s", text)
 		}
 	}
+	p.windows(r.Log.WindowsClients, all)
 	p.log(r)
 	return p.String()
 }

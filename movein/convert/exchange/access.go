@@ -92,16 +92,17 @@ func (c *conversion) access(o *object, v *directoryv1.VirtualServer, name string
 	users := (o.has("PermissionGroups", "ExchangeUsers") || custom) && (o.has("AuthMechanism", "BasicAuth") || o.has("AuthMechanism", "Integrated"))
 	passwords := users && o.has("AuthMechanism", "BasicAuth")
 	a := &directoryv1.ServerAuthentication{Required: !anonymous, NoBasic: !passwords, BasicInClear: passwords && !o.has("AuthMechanism", "BasicAuthRequireTLS")}
-	if v.Relay != nil && a.NoBasic && len(v.Clients) > 0 {
+	if users {
+		a.Windows = c.windows(o)
+	}
+	if v.Relay != nil && a.NoBasic && a.Windows == nil && len(v.Clients) > 0 {
 		v.Preset, v.Relay = directoryv1.Preset_PRESET_RELAY, nil // it says the same with one list to maintain
 	} else if a.Required || a.NoBasic || a.BasicInClear {
 		v.Authentication = a
 	}
 	c.converted(o, "authentication of "+name, "AuthMechanism", "PermissionGroups")
 	if users {
-		c.NotPossible("The users of "+o.String(),
-			"Their passwords are in Active Directory, so they cannot sign in yet. Windows authentication (NTLM) is not offered.",
-			"Add a DirectorySource for the domain, name it in authentication.ldap, and remove noBasic if it is set. Skip this if no device signs in.")
+		c.noteUsers(o, a)
 	}
 	if o.has("PermissionGroups", "Partners") {
 		c.NotPossible("The group Partners of "+o.String(), "Partners are not recognised by their certificate.",

@@ -65,7 +65,7 @@ func (c *conversion) receiveConnector(o *object, v *directoryv1.VirtualServer) e
 	c.rest(o,
 		excuse{"Server TransportRole EnableAuthGSSAPI ExtendedProtectionPolicy SuppressXAnonymousTls ProxyEnabled AdvertiseClientSettings " +
 			"ServiceDiscoveryFqdn MaxAcknowledgementDelay MaxLocalHopCount LiveCredentialEnabled LongAddressesEnabled OrarEnabled",
-			"These concern Exchange's own services and Windows authentication."},
+			"These concern Exchange's own services, and details of Windows authentication."},
 		excuse{"ConnectionTimeout MaxInboundConnection MaxInboundConnectionPercentagePerSource MaxLogonFailures MaxProtocolErrors MaxHeaderSize " +
 			"MaxHopCount TarpitInterval AuthTarpitInterval",
 			"Postroad protects itself with limits of its own; see `postroadctl explain virtualserver.limits`."},

@@ -1,0 +1,28 @@
+package exchange_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/postroad/postroad/movein/convert"
+)
+
+func TestIntegratedAuthentication(t *testing.T) {
+	for _, c := range []struct {
+		settings         string
+		offered, inClear bool
+		missing          string
+	}{
+		{"AuthMechanism=Integrated PermissionGroups=ExchangeUsers", true, true, "needs a keytab"},
+		{"AuthMechanism=Integrated PermissionGroups=ExchangeUsers RequireTLS=true ExtendedProtectionPolicy=Require", true, false, "ExtendedProtectionPolicy"},
+		{"AuthMechanism=Integrated PermissionGroups=AnonymousUsers", false, false, ""},
+		{"AuthMechanism=BasicAuth PermissionGroups=ExchangeUsers", false, false, "cannot sign in yet"},
+	} {
+		r, conf := applied(t, receive("Apps", strings.Fields(c.settings)...), send("out"), accepted("corp.example", "InternalRelay"))
+		w := conf.VirtualServersOf("ex1")[0].Spec.GetAuthentication().GetWindows()
+		missing := findings(r, convert.NotPossible)
+		if (w.GetKeytabFile() != "") != c.offered || w.GetInClear() != c.inClear || w.GetNtlm() || !strings.Contains(missing, c.missing) {
+			t.Errorf("%s: got {%v}, and missing:\n%s", c.settings, w, missing)
+		}
+	}
+}
