@@ -145,7 +145,7 @@ func (d demo) TestFindARefusedPrinter(t *testing.T) {
 	s := d.searcher(t, viewer)
 	s.finds([]string{"q", "127.0.8.0/24"}, "Refused", "127.0.8.12", "not allowed to relay", "your own administrator")
 	s.Press("May it relay now?")
-	s.See("127.0.8.12 may not relay at virtual server paris-1-smtp")
+	s.See("The client 127.0.8.12 may not relay", "127.0.8.12 may not relay at virtual server paris-1-smtp")
 	s.picture("route")
 	d.searcher(t, viewer).finds([]string{"q", "=payroll"}, "Sign-in failed", "could not sign in as =payroll")
 	if csv := d.Ctl("track", "find", "=payroll", "--csv").OK(t).Stdout; !strings.Contains(csv, ",'=payroll,") {

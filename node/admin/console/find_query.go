@@ -31,7 +31,7 @@ func searchPeriods(since string) []searchChoice {
 }
 
 func searchStates() []searchChoice {
-	return []searchChoice{{"", "Any"}, {"refused", "Refused, or sign-in failed"}, {"failed", "Not delivered"}, {"held", "Frozen"},
+	return []searchChoice{{"", "Any"}, {"refused", "Refused"}, {"failed", "Not delivered"}, {"held", "Frozen"},
 		{"deferred,queued", "Waiting or delayed"}, {"deferred", "Delayed"}, {"sent,delivered", "Sent or delivered"}, {"unknown", "Unknown"}}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -94,6 +95,11 @@ func TestRowsAndFindingsLeadSomewhere(t *testing.T) {
 	} {
 		if got := newDoctorFinding(&doctorv1.Finding{Code: doctor.MX, Object: object, Nodes: []string{"paris-1"}}).Link(); got != want {
 			t.Errorf("%s leads to %q, want %q", object, got, want)
+		}
+		if to, _ := url.Parse(want); to.Query().Has("filter") {
+			if _, err := filter.Parse(filter.Messages, to.Query().Get("filter")); err != nil {
+				t.Errorf("%s: %v", object, err)
+			}
 		}
 	}
 }

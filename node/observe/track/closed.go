@@ -110,7 +110,7 @@ func (s *search) candidates(f io.ReaderAt, seg segment) (all eventSet, err error
 
 func (s *search) searchBlock(f io.ReaderAt, b extent, candidate func(n int) bool) error {
 	columns, err := s.frames.columns(f, blockFrame, b)
-	if err != nil {
+	if err != nil || len(s.terms) == 0 && s.lacksAWord(columns) {
 		return err
 	}
 	return readBlock(columns, func(n int, at int64) bool { return s.within(at) && candidate(n) }, func(n int, r *row) {

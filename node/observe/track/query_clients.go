@@ -20,10 +20,7 @@ func (m *matcher) clients(networks []netip.Prefix) {
 			keys = append(keys, keyOf(hostClass, a.String()))
 		}
 	}
-	word := ""
-	if len(keys) == 1 {
-		word = networks[0].Addr().String()
-	} else if len(keys) > maxClientKeys {
+	if len(keys) > maxClientKeys {
 		keys = nil
 	}
 	m.require(func(e *mail.Event) bool {
@@ -32,7 +29,19 @@ func (m *matcher) clients(networks []netip.Prefix) {
 		}
 		ip := mail.ClientAddress(e.Peer)
 		return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(ip) })
-	}, word, keys...)
+	}, sharedStart(networks), keys...)
+}
+
+// sharedStart returns a text with which every address of a single network begins.
+func sharedStart(networks []netip.Prefix) string {
+	switch n := networks[0]; {
+	case len(networks) > 1:
+	case n.IsSingleIP():
+		return n.Addr().String()
+	case n.Addr().Is4():
+		return strings.Join(strings.SplitAfter(n.Addr().String(), ".")[:n.Bits()/8], "")
+	}
+	return ""
 }
 
 // account has no key, because the files that are already closed would lack it.
@@ -75,4 +84,15 @@ func (m *matcher) anyOf(queries []Query) error {
 		}
 	}
 	return nil
+}
+
+// lacksAWord says whether a block cannot have a matching event. Looking for the words costs far less
+// than reading the events, which matters where the index does not help.
+func (m *matcher) lacksAWord(columns [][]byte) bool {
+	return slices.ContainsFunc(m.words, func(word []byte) bool {
+		return !slices.ContainsFunc(columns, func(column []byte) bool {
+			m.lower = appendLower(m.lower[:0], column)
+			return bytes.Contains(m.lower, word)
+		})
+	})
 }
