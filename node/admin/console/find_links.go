@@ -72,14 +72,13 @@ func (f doctorFinding) Link() string {
 	if queue, ok := strings.CutPrefix(object, "queue "); ok { // the name is a destination, or else the ID of a queue
 		return link("/queues/messages", "node", node, "filter", fmt.Sprintf("destination = %q or queue = %q", queue, queue))
 	}
-	if node, ok := strings.CutPrefix(object, "failed mail of "); ok {
-		return link("/queues/messages", "node", node, "queue", mail.QueueFailed)
-	}
 	switch kind, name, _ := strings.Cut(object, "/"); {
 	case f.GetCode() == doctor.RateLimit:
 		return link("/traffic", "table", "limits", "since", "24h")
 	case kind == directory.KindServer && name != "":
 		return "/nodes/" + url.PathEscape(name)
+	case f.GetCode() == doctor.MailFailed:
+		return link("/queues/messages", "node", node, "queue", mail.QueueFailed)
 	case directory.IsKind(kind) && name != "":
 		return objectLink(directory.Key{Kind: kind, Name: name})
 	case slices.Contains([]string{doctor.MX, doctor.SPFRecord, doctor.SPFAddress, doctor.DKIM, doctor.DMARC}, f.GetCode()) && object != "":

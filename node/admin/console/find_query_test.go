@@ -90,10 +90,11 @@ func TestRowsAndFindingsLeadSomewhere(t *testing.T) {
 	}
 	for object, want := range map[string]string{
 		"VirtualServer/mx": "/configuration/object?kind=VirtualServer&name=mx", "Server/oslo-1": "/nodes/oslo-1", "a.test": "/tasks/dns?domain=a.test",
-		"failed mail of oslo-1": "/queues/messages?node=oslo-1&queue=failed",
-		"queue a.test":          link("/queues/messages", "node", "paris-1", "filter", `destination = "a.test" or queue = "a.test"`),
+		"failed mail of paris-1": "/queues/messages?node=paris-1&queue=failed",
+		"queue a.test":           link("/queues/messages", "node", "paris-1", "filter", `destination = "a.test" or queue = "a.test"`),
 	} {
-		if got := newDoctorFinding(&doctorv1.Finding{Code: doctor.MX, Object: object, Nodes: []string{"paris-1"}}).Link(); got != want {
+		code := map[string]string{"a.test": doctor.MX, "failed mail of paris-1": doctor.MailFailed}[object]
+		if got := newDoctorFinding(&doctorv1.Finding{Code: code, Object: object, Nodes: []string{"paris-1"}}).Link(); got != want {
 			t.Errorf("%s leads to %q, want %q", object, got, want)
 		}
 		if to, _ := url.Parse(want); to.Query().Has("filter") {

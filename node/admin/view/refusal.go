@@ -3,8 +3,8 @@ package view
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/dsn/codes"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -16,7 +16,7 @@ func WantsDevice(e *trackingv1.Event) bool {
 }
 
 func relayRefused(e *trackingv1.Event) bool {
-	return e.GetKind() == trackingv1.EventKind_EVENT_KIND_REFUSE && strings.HasPrefix(e.GetDetail(), "550 5.7.1 Unable to relay for ")
+	return e.GetKind() == trackingv1.EventKind_EVENT_KIND_REFUSE && ("550 5.7.1 " + phrase.UnableToRelay).Begins(e.GetDetail())
 }
 
 // refusal puts a refusal by one of our own nodes into plain words. The cures of the status codes do

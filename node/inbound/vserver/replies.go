@@ -83,6 +83,7 @@ func deny(reason string, code int, s mail.Status, format string, args ...any) *d
 
 // These replies keep the wording of Exchange 2000 where it has one.
 
+// relayDenied spells phrase.UnableToRelay out, because the reference of replies is made from these texts.
 func relayDenied(a mail.Address) error {
 	return deny(reasonRelay, 550, mail.StatusNoPermission, "Unable to relay for %s", a)
 }
