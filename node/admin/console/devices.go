@@ -50,7 +50,7 @@ type refusedDevice struct {
 func deviceTabs() []deviceTab {
 	return []deviceTab{
 		{List: "allowed", Title: "Allowed", Empty: "No device has a name yet. Allow a device, or name one of the unnamed addresses.",
-			About: "These devices may send to any address without a password. A state is “not known” while no mail was seen, but the records do not cover 90 days."},
+			About: "These devices may send to any address without a password. A device without mail is “not known” until the records cover 90 days."},
 		{List: "refused", Title: "Refused", Empty: "No client of your networks was refused in the last seven days.",
 			About: "These clients were refused in the last seven days, and have not relayed since. Unknown hosts on the Internet are left out."},
 		{List: "old-tls", Title: "Old TLS", Empty: "No device needed old TLS for its last message.",

@@ -62,7 +62,7 @@ func allowDevice(f *form) error {
 	if len(at) == 0 {
 		at = byDefault
 	}
-	f.say("%s may send from %s to any address, without a password. This applies at the virtual servers: %s.", name, someOf(d.Addresses), someOf(at))
+	f.say("%s may send from %s to any address, without a password. Its virtual servers are: %s.", name, someOf(d.Addresses), someOf(at))
 	if slices.ContainsFunc(directory.DeviceRanges(d), func(r directory.ClientRange) bool { return !directory.IsSiteAddress(r.First) }) {
 		f.edit.Notes = append(f.edit.Notes, "The device has a public IP address. Everybody who shares that address, or gets it later, can relay too.")
 	}

@@ -40,6 +40,15 @@ func (l Layout) AllowDevice(name string, given *directoryv1.Device) (e Edit, err
 	return e, nil
 }
 
+// extendDevices lets the devices that name a virtual server relay at its copy too, as its relay networks do.
+func (l Layout) extendDevices(e *Edit, model, copied string) {
+	for _, o := range l.Of(directory.KindDevice) {
+		if slices.Contains(o.GetDevice().GetVirtualServers(), model) {
+			e.change(o, func(o *directory.Object) { o.GetDevice().VirtualServers = append(o.GetDevice().VirtualServers, copied) })
+		}
+	}
+}
+
 // takesAllDevices returns an error unless some virtual server takes a device that names none.
 func (l Layout) takesAllDevices() error {
 	var others []string

@@ -62,6 +62,9 @@ func (l Layout) copyVirtualServers(e *Edit, model, server *directory.Object) {
 	}
 	e.notef("The virtual servers have the settings of those on %s.", nameOf(model))
 	first := add(l.withSending(model, inbound), []string{port})
+	if !exposed(server.GetServer()) {
+		l.extendDevices(e, nameOf(inbound), nameOf(e.Put[len(e.Put)-1]))
+	}
 	used := []string{port}
 	for _, o := range l.virtualServersOf(nameOf(model)) {
 		v := o.GetVirtualServer()
