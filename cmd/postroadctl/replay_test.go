@@ -34,6 +34,22 @@ func TestReplay(t *testing.T) {
 	golden(t, "replay.golden", got.String())
 }
 
+func TestReplayWritesDevicesOnce(t *testing.T) {
+	file := t.TempDir() + "/devices.yaml"
+	replay := func(more ...string) (int, string, string) {
+		return run(t, "", append([]string{"replay", "-f", "testdata/replay.yaml", "../../movein/maillog/testdata/postfix.log"}, more...)...)
+	}
+	if _, _, stderr := replay("--devices", file); !strings.Contains(stderr, "has 1 device") {
+		t.Fatal(stderr)
+	}
+	if code, _, stderr := replay("--devices", file); code != exitUsage || !strings.Contains(stderr, "name a new file") {
+		t.Errorf("the second time, the exit code is %d: %s", code, stderr)
+	}
+	if _, _, stderr := replay("-f", file, "--devices", file); !strings.Contains(stderr, "no further client") {
+		t.Errorf("with the file applied: %s", stderr)
+	}
+}
+
 func TestProgressBar(t *testing.T) {
 	var screen strings.Builder
 	began := time.Now().Add(-time.Hour)

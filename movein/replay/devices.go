@@ -61,7 +61,7 @@ func isDevice(m *maillog.Message, t *trial) bool {
 
 func (y *tally) device(m *maillog.Message, t *trial, recipients int, different, needMX int64) {
 	c := &m.Client
-	if !c.SignedIn && directory.IsSiteAddress(c.Addr) && len(y.denied) < maxDevices && slices.ContainsFunc(m.Results, deniedRelay) {
+	if !c.SignedIn && c.Addr.IsPrivate() && len(y.denied) < maxDevices && slices.ContainsFunc(m.Results, deniedRelay) {
 		y.denied[c.Addr.String()] = true
 	}
 	if m.Results[0].Fate == maillog.Refused {
@@ -96,17 +96,12 @@ func (y *tally) device(m *maillog.Message, t *trial, recipients int, different, 
 	}
 }
 
-// deniedRelay knows Postfix's "Relay access denied", and "Unable to relay" of Exchange and IIS.
-func deniedRelay(r maillog.Result) bool {
-	text := strings.ToLower(r.Text)
-	return r.Fate == maillog.Refused && (strings.Contains(text, "relay access denied") || strings.Contains(text, "unable to relay"))
-}
+func deniedRelay(r maillog.Result) bool { return r.Fate == maillog.Refused && groundOf(&r) == "relay" }
 
 // showsRelaying says whether a message proves that the old server trusted the address of a client
 // in the site. Any client may send to our own domains, and to those of connectors with allowRelay.
-// A loopback address stood for the old host itself.
 func showsRelaying(m *maillog.Message, t *trial) bool {
-	if c := &m.Client; c.SignedIn || !directory.IsSiteAddress(c.Addr) || c.Addr.IsLoopback() {
+	if m.Client.SignedIn || !m.Client.Addr.IsPrivate() {
 		return false
 	}
 	conf := t.server.cluster.conf
