@@ -21,6 +21,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/track"
 	"github.com/postroad/postroad/node/queue"
@@ -43,6 +44,7 @@ type Parts struct {
 	Tracking       *track.Log
 	Identity       *trust.Identity
 	Top            func(table trackingv1.TopTableKind, name string, counts *trackingv1.TopCounts)
+	Devices        vserver.DeviceRecorder
 	Listen         func(binding string) (net.Listener, error)
 	Connections    *cutoff.Set
 	Metrics        prometheus.Registerer

@@ -76,7 +76,7 @@ func heading(column string) string {
 	words := strings.Fields(column)
 	for i, w := range words {
 		switch {
-		case strings.Contains(" ID SMTP TLS DNS IP MX DKIM CPU PID GUID ", " "+w+" "):
+		case strings.Contains(" ID EHLO SMTP TLS DNS IP MX DKIM CPU PID GUID ", " "+w+" "):
 		case i == 0:
 			words[i] = w[:1] + strings.ToLower(w[1:])
 		default:
