@@ -25,15 +25,10 @@ installed="$installed krb5-user python3-gssapi gss-ntlmssp"
 installed="$installed rspamd opendkim opendkim-tools clamav-milter clamav-daemon python3-dkim python3-nacl bind9 bind9-utils unbound"
 # Backups are encrypted in its format.
 installed="$installed age"
-<<<<<<< HEAD
 # Unpacked rich text is compared with its files.
 installed="$installed tnef"
-# The browser for the web console.
-installed="$installed chromium"
-=======
 # The browser for the web console, and the tool that gives it a client certificate.
 installed="$installed chromium libnss3-tools"
->>>>>>> f9ff0ae5 (wip)
 # The RPM package is installed with it. The arguments name further packages.
 installed="$installed rpm $*"
 
