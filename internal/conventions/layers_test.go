@@ -116,6 +116,7 @@ var rules = []rule{
 	{pkg: "node/cluster/dirsync", imports: []string{"proto/", "store/directory", "store/ldap"}},
 	{pkg: "node/cluster/gossip", imports: []string{"linkstate", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/cluster/history", imports: []string{"proto/"}},
+	{pkg: "node/cluster/identity", imports: []string{"proto/", "store/directory", "store/ldap", "store/textfile"}},
 	{pkg: "node/cluster/issuer", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},

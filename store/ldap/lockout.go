@@ -100,11 +100,14 @@ func putBounded[V any](m map[digest]V, key digest, value V) {
 	m[key] = value
 }
 
+// Windows counts in steps of 100 ns, times since 1601, and periods as negative numbers.
+const stepsPerSecond, secondsBefore1970 = 10_000_000, 11_644_473_600
+
 // spare returns errNearLock if Active Directory would lock the account after one more wrong password.
 // Otherwise any stranger who reaches the SMTP port could lock a person out of Windows. It reads the
 // domain's policy; fine-grained password policies are hidden from ordinary accounts.
 func (c *conn) spare(u User, now time.Time) error {
-	if u.value("useraccountcontrol") == "" {
+	if !u.inActiveDirectory() {
 		return nil
 	}
 	failures, err := c.numbers(u.entry.DN, "badPwdCount", "badPasswordTime")
@@ -116,8 +119,6 @@ func (c *conn) spare(u User, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	// Windows counts in steps of 100 ns, times since 1601, and periods as negative numbers.
-	const stepsPerSecond, secondsBefore1970 = 10_000_000, 11_644_473_600
 	quiet := now.Unix() + secondsBefore1970 - failures[1]/stepsPerSecond
 	if policy[0] > 0 && failures[0]+1 >= policy[0] && quiet <= -(policy[1]/stepsPerSecond) {
 		return errNearLock

@@ -44,6 +44,8 @@ const maxUserName = 254
 
 func (u User) value(attribute string) string { return cmp.Or(u.entry.Values[attribute]...) }
 
+func (u User) inActiveDirectory() bool { return u.value("useraccountcontrol") != "" }
+
 // passwordSet is the time at which the password was set, or "" if the server does not record it.
 func (u User) passwordSet() string { return cmp.Or(u.value("pwdlastset"), u.value("pwdchangedtime")) }
 

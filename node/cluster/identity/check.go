@@ -1,0 +1,31 @@
+package identity
+
+import (
+	"context"
+	"fmt"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// Check returns nil if this host reaches the provider or the LDAP directory of a SignIn now. It returns
+// a refusal if the LDAP directory lacks a group that has a role. source is nil for OpenID Connect.
+func (c *Client) Check(ctx context.Context, s *directoryv1.SignIn, source *directoryv1.DirectorySource) error {
+	if s.GetOidc() != nil {
+		p, err := discover(ctx, s.GetOidc())
+		if err != nil {
+			return err
+		}
+		return p.checkKeys(ctx)
+	}
+	missing, err := c.passwords.MissingGroups(ctx, realmOf(s, source), groupsOf(s))
+	if err == nil && len(missing) > 0 {
+		return Refusal(fmt.Sprintf("the LDAP directory does not show the groups %q; correct their names, or the rights of the source's account", missing))
+	}
+	return err
+}
+
+// CheckSecret returns nil if this host has the client secret of a provider, or if none is needed.
+func CheckSecret(spec *directoryv1.OpenIDProvider) error {
+	_, err := readSecret(spec)
+	return err
+}
