@@ -68,13 +68,14 @@ func TestConvertedFileIsNotNeededAgain(t *testing.T) {
 	h := newHosts(t, "relay")["relay"]
 	h.start("sudo postroad init --foreground --type relay --domain corp.example --hostname relay.example.test --smart-host 127.0.0.1:2525").says(setUp)
 	h.env = []string{harness.Editor, "PATH=/usr/bin"}
-	h.write("/old/main.cf", "myhostname = old.corp.example\nmynetworks = 10.1.0.0/16\nrelayhost = [127.0.0.1]:2526\n")
-	h.write("/old/master.cf", "smtp inet n - y - - smtpd\n")
+	h.write("/old/main.cf", "myhostname = old.corp.example\nmydestination =\nmynetworks = 10.1.0.0/16\nrelayhost = [127.0.0.1]:2526\n")
+	h.write("/old/master.cf", "smtp inet n - y - - smtpd\nsmtp unix - - y - - smtp\n")
+	harness.Ctl(t, "", "convert", "collect-postfix", "--from", h.path("/old"), h.path("/old.tar.gz")).OK(t)
 	page := harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/move-from-postfix.md"))
 	steps := regexp.MustCompile(`(?m)^sudo postroadctl (convert|apply) .*\n`).FindAllString(page, -1)
 	h.write("/step", strings.ReplaceAll(strings.Join(steps, ""), "sudo ", ""))
 	harness.InstallEditor(t, h.root, "  greeting: Later\n")
-	harness.Has(t, h.run("sudo sh /step").OK(t).Stdout, "VirtualServer/mx changed")
+	harness.Has(t, h.run("sudo sh -e /step").OK(t).Stdout, "VirtualServer/mx changed")
 	r := h.run("sudo postroadctl edit VirtualServer mx").OK(t)
 	harness.Has(t, r.Stdout+r.Stderr, "10.1.0.0/16", "Later", "!relay.yaml", "!from the file")
 }
