@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-ldap/ldap/v3"
+
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -20,6 +22,8 @@ type (
 const GoogleIssuer = "https://accounts.google.com"
 
 const (
+	// entraIssuers is the beginning of the issuer of each tenant of Microsoft Entra.
+	entraIssuers = "https://login.microsoftonline.com/"
 	// maxSignIns and maxRoleGroups bound the requests that one sign-in causes.
 	maxSignIns    = 8
 	maxRoleGroups = 16
@@ -109,41 +113,62 @@ func (c *checker) signIn(s *directoryv1.SignIn) {
 	default:
 		c.ldapUsers("ldap", s.GetLdap())
 	}
-	holders := 0
-	for field, h := range map[string]*directoryv1.RoleHolders{"admins": s.GetAdmins(), "operators": s.GetOperators(), "viewers": s.GetViewers()} {
-		holders += len(h.GetGroups()) + len(h.GetUsers())
-		if len(h.GetGroups()) > maxRoleGroups {
-			c.failf(field+".groups", "has %d groups, and may have at most %d; put the people into one group", len(h.GetGroups()), maxRoleGroups)
-		}
-		if slices.Contains(h.GetGroups(), "") || slices.Contains(h.GetUsers(), "") {
-			c.failf(field, "has an empty entry; remove it")
-		}
-		for i, group := range h.GetGroups() {
-			if s.GetLdap() != nil && !strings.Contains(group, "=") {
-				c.failf(item(field+".groups", i), `is %q, which is no distinguished name; write it in quotes, like "CN=Help Desk,OU=Groups,DC=corp,DC=example"`, group)
-			} else if s.GetLdap() != nil && !strings.Contains(group, ",") {
-				c.failf(item(field+".groups", i), "is only %q; put the whole distinguished name in quotes, because YAML splits a list at commas", group)
-			}
-		}
-		if len(h.GetGroups()) > 0 && s.GetOidc().GetIssuer() == GoogleIssuer {
-			c.failf(field+".groups", "cannot match, because Google's tokens name no groups; list the people's addresses under users")
-		}
-	}
-	if holders == 0 {
+	if c.roleHolders("admins", s, s.GetAdmins())+c.roleHolders("operators", s, s.GetOperators())+c.roleHolders("viewers", s, s.GetViewers()) == 0 {
 		c.failf("admins", "is missing, and so are operators and viewers; give a role to a group or a user")
 	}
 }
 
+// roleHolders checks the groups and users of one role, and returns their number.
+func (c *checker) roleHolders(field string, s *directoryv1.SignIn, h *directoryv1.RoleHolders) int {
+	if len(h.GetGroups()) > maxRoleGroups {
+		c.failf(field+".groups", "has %d groups, and may have at most %d; put the people into one group", len(h.GetGroups()), maxRoleGroups)
+	}
+	for i, group := range h.GetGroups() {
+		switch dn, err := ldap.ParseDN(group); {
+		case group == "":
+			c.failf(item(field+".groups", i), "is empty; remove it")
+		case s.GetOidc().GetIssuer() == GoogleIssuer:
+			c.failf(item(field+".groups", i), "cannot match, because Google's tokens name no groups; list the people's addresses under users")
+		case s.GetLdap() == nil:
+		case err != nil || len(dn.RDNs) == 0:
+			c.failf(item(field+".groups", i), `is %q, which is no distinguished name; write it in quotes, like "CN=Help Desk,OU=Groups,DC=corp,DC=example"`, group)
+		case len(dn.RDNs) == 1:
+			c.failf(item(field+".groups", i), "is only %q; put the whole distinguished name in quotes, because YAML splits a list at commas", group)
+		}
+	}
+	for i, user := range h.GetUsers() {
+		switch {
+		case user == "":
+			c.failf(item(field+".users", i), "is empty; remove it")
+		case strings.Contains(user, "*") || strings.HasPrefix(user, "@"):
+			c.failf(item(field+".users", i), "is %q, but patterns and domains match nobody; list each person, or use a group", user)
+		case strings.Contains(user, "@") && strings.HasPrefix(s.GetOidc().GetIssuer(), entraIssuers):
+			c.warnf(item(field+".users", i), "matches only if Entra vouches for the address; add the optional claims email and xms_edov, or use an app role")
+		}
+	}
+	return len(h.GetGroups()) + len(h.GetUsers())
+}
+
 func (c *checker) openIDProvider(p *directoryv1.OpenIDProvider) {
+	tenant, _, _ := strings.Cut(strings.TrimPrefix(p.GetIssuer(), entraIssuers), "/")
 	switch u, err := url.Parse(p.GetIssuer()); {
-	case err != nil || !IsProtectedURL(u) || u.User != nil || u.RawQuery != "":
+	case err != nil || !IsProtectedURL(u) || u.User != nil || strings.ContainsAny(p.GetIssuer(), "?#"):
 		c.failf("oidc.issuer", "must be an https URL without a user or a query; write it like https://id.example.com/realms/staff")
 	case strings.Contains(u.Path, "/.well-known/"):
 		c.failf("oidc.issuer", "is the address of the discovery document; remove the part from /.well-known on")
-	case u.Host == "login.microsoftonline.com" && slices.Contains([]string{"/common/v2.0", "/organizations/v2.0", "/consumers/v2.0"}, u.Path):
-		c.failf("oidc.issuer", "stands for all of Microsoft's tenants; write https://login.microsoftonline.com/TENANT-ID/v2.0")
+	case slices.Contains([]string{"common", "organizations", "consumers"}, tenant):
+		c.failf("oidc.issuer", "stands for all of Microsoft's tenants; write %sTENANT-ID/v2.0", entraIssuers)
+	case strings.EqualFold(u.Hostname(), "accounts.google.com") && p.GetIssuer() != GoogleIssuer:
+		c.failf("oidc.issuer", "is not what Google's tokens name; write exactly %s", GoogleIssuer)
 	case p.GetIssuer() == GoogleIssuer && p.GetHostedDomain() == "":
 		c.failf("oidc.hostedDomain", "is missing, so a private Google account with one of your addresses could sign in; write your Workspace domain")
+	case p.GetIssuer() != GoogleIssuer && p.GetHostedDomain() != "":
+		c.warnf("oidc.hostedDomain", "refuses everybody unless the provider sends Google's claim hd; remove it for other providers")
+	}
+	for i, scope := range p.GetScopes() {
+		if scope == "" || strings.ContainsFunc(scope, func(r rune) bool { return r <= ' ' || r > '~' }) {
+			c.failf(item("oidc.scopes", i), "is %q, must be one word; write a list like [email, profile]", scope)
+		}
 	}
 	if p.GetClientId() == "" {
 		c.failf("oidc.clientId", "is missing; write the ID that the provider has given to the application")
