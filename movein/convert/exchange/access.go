@@ -97,7 +97,7 @@ func (c *conversion) access(o *object, v *directoryv1.VirtualServer, name string
 	}
 	if v.Relay != nil && a.NoBasic && a.Windows == nil && len(v.Clients) > 0 {
 		v.Preset, v.Relay = directoryv1.Preset_PRESET_RELAY, nil // it says the same with one list to maintain
-	} else if a.Required || a.NoBasic || a.BasicInClear {
+	} else if a.Required || a.NoBasic || a.BasicInClear || a.Windows != nil {
 		v.Authentication = a
 	}
 	c.converted(o, "authentication of "+name, "AuthMechanism", "PermissionGroups")

@@ -1,6 +1,7 @@
 package exchange_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,10 +16,11 @@ func TestIntegratedAuthentication(t *testing.T) {
 	}{
 		{"AuthMechanism=Integrated PermissionGroups=ExchangeUsers", true, true, "needs a keytab"},
 		{"AuthMechanism=Integrated PermissionGroups=ExchangeUsers RequireTLS=true ExtendedProtectionPolicy=Require", true, false, "ExtendedProtectionPolicy"},
+		{"AuthMechanism=Integrated, BasicAuth, BasicAuthRequireTLS PermissionGroups=AnonymousUsers, ExchangeUsers", true, true, "needs a keytab"},
 		{"AuthMechanism=Integrated PermissionGroups=AnonymousUsers", false, false, ""},
 		{"AuthMechanism=BasicAuth PermissionGroups=ExchangeUsers", false, false, "cannot sign in yet"},
 	} {
-		r, conf := applied(t, receive("Apps", strings.Fields(c.settings)...), send("out"), accepted("corp.example", "InternalRelay"))
+		r, conf := applied(t, receive("Apps", regexp.MustCompile(`\w+=\w+(, \w+)*`).FindAllString(c.settings, -1)...), send("out"), accepted("corp.example", "InternalRelay"))
 		w := conf.VirtualServersOf("ex1")[0].Spec.GetAuthentication().GetWindows()
 		missing := findings(r, convert.NotPossible)
 		if (w.GetKeytabFile() != "") != c.offered || w.GetInClear() != c.inClear || w.GetNtlm() || !strings.Contains(missing, c.missing) {
