@@ -13,6 +13,16 @@ import (
 	"github.com/postroad/postroad/node/mail/dialog"
 )
 
+const gssapi = "GSSAPI"
+
+// authLineLimit is how long a line of AUTH may be, with CRLF. No other command may be as long.
+func (c *Conn) authLineLimit() int {
+	if c.tickets {
+		return maxTicketLine
+	}
+	return maxAuthLine
+}
+
 // mechanisms are those the session offers and the connection permits.
 func (c *Conn) mechanisms() []string {
 	a, ok := c.session.(Authenticator)
@@ -129,7 +139,7 @@ func (c *Conn) converse(name string, server sasl.Server, response []byte) reply 
 			break
 		}
 		c.send(ok(334, none, base64.StdEncoding.EncodeToString(challenge)))
-		line, err := c.readLine(maxAuthLine)
+		line, err := c.readLine(c.authLineLimit())
 		if err != nil {
 			return c.responseError(err)
 		}
@@ -142,7 +152,7 @@ func (c *Conn) converse(name string, server sasl.Server, response []byte) reply 
 			return badBase64()
 		}
 		// .NET writes an empty response of GSSAPI as two line ends, and expects one reply.
-		if name == "GSSAPI" && len(line) == 0 && bytes.HasPrefix(c.in.window(), []byte("\r\n")) {
+		if name == gssapi && len(line) == 0 && bytes.HasPrefix(c.in.window(), []byte("\r\n")) {
 			c.in.advance(2)
 		}
 		if done {

@@ -75,6 +75,9 @@ func (c *Conn) readLine(limit int) ([]byte, error) {
 		if seen >= limit {
 			return nil, c.skipLine(deadline)
 		}
+		if seen == busyBuffer {
+			c.in.enlarge(limit)
+		}
 		if deadline.IsZero() {
 			deadline = time.Now().Add(c.cfg.Timeouts.Command)
 		}

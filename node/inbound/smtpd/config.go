@@ -190,6 +190,9 @@ const (
 	maxPassportLine = 4096
 	// maxAuthLine is RFC 4954 section 4's 12,288 octets and CRLF.
 	maxAuthLine = 12288 + 2
+	// maxTicketLine takes its place where GSSAPI is offered. A Kerberos ticket lists the user's groups,
+	// and Windows lets it grow to 48,000 bytes (MaxTokenSize), which are 64,000 in base64.
+	maxTicketLine = 64 << 10
 	// maxDiscardedLine is how much of a line that is too long is read away
 	// before the connection is given up.
 	maxDiscardedLine = 64 << 10

@@ -47,6 +47,7 @@ type Conn struct {
 
 	helo      string
 	esmtp     bool
+	tickets   bool // the last reply to EHLO has offered GSSAPI
 	session   Session
 	mechanism string // of the successful AUTH
 	attempt   attempt

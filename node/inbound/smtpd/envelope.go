@@ -75,7 +75,7 @@ func (c *Conn) maxSize() int64 {
 func (c *Conn) lineLimit(verb string) int {
 	switch {
 	case verb == "AUTH":
-		return maxAuthLine
+		return c.authLineLimit()
 	case verb == "MAIL" && c.acceptsPassport():
 		return maxPassportLine
 	}

@@ -1,6 +1,7 @@
 package smtpd
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -142,7 +143,8 @@ func (c *Conn) keywords() []string {
 	add(c.cfg.offers(ExtChunking), "CHUNKING")
 	add(c.offersUTF8(), "SMTPUTF8")
 	add(c.offersTLS(), "STARTTLS")
-	if m := c.mechanisms(); len(m) > 0 {
+	m := c.mechanisms()
+	if c.tickets = slices.Contains(m, gssapi); len(m) > 0 {
 		list = append(list, "AUTH "+strings.Join(m, " "))
 	}
 	add(c.offersRequireTLS(), "REQUIRETLS")

@@ -8,7 +8,7 @@ import (
 
 const (
 	idleBuffer = 1 << 10  // holds a first group of commands; more is lent
-	busyBuffer = 32 << 10 // more than any line may have
+	busyBuffer = 32 << 10 // more than any line may have that carries no Kerberos ticket
 
 	maxEmptyReads = 100
 )
@@ -86,6 +86,12 @@ func (in *input) grow() {
 	in.w = copy(in.busy[:], in.window())
 	in.r = 0
 	in.buf = in.busy[:]
+}
+
+// enlarge makes room for a line that has filled the busy buffer. The room lasts until shrink.
+func (in *input) enlarge(size int) {
+	larger := make([]byte, size)
+	in.buf, in.r, in.w = larger, 0, copy(larger, in.window())
 }
 
 // shrink gives the busy buffer back; the window must be empty.

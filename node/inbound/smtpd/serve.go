@@ -72,7 +72,7 @@ func (c *Conn) begin() bool {
 
 // readCommand reads the next command within the line limit of its verb.
 func (c *Conn) readCommand() (command, error) {
-	line, err := c.readLine(maxAuthLine)
+	line, err := c.readLine(c.authLineLimit())
 	if err != nil {
 		c.observeUnread(err)
 		return command{}, err
