@@ -13,6 +13,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/tnef"
@@ -35,12 +36,21 @@ type splice struct {
 	with       []byte
 }
 
-// Unpack reads a message and unpacks its TNEF parts in memory. An error is one of reading.
-func Unpack(c mail.Content) (*Unpacked, error) {
-	u := &unpacker{out: &Unpacked{Content: c}, room: tnef.MaxSize}
+// smallTNEF is how much encoded TNEF a message may have before its memory counts. Rich text can
+// grow to eight times its size.
+const smallTNEF = 128 << 10
+
+// Unpack reads a message and unpacks its TNEF parts in memory. It calls reserve once before it
+// takes more than a few megabytes. An error is one of reading, or that of reserve.
+func Unpack(c mail.Content, reserve func() error) (*Unpacked, error) {
+	u := &unpacker{out: &Unpacked{Content: c}, room: tnef.MaxSize, reserve: reserve}
 	err := walk(c.Open, u, false)
-	if no := (*Refusal)(nil); errors.As(err, &no) {
-		return &Unpacked{Content: c, Kept: no.Reason}, nil
+	if no, refused := errors.AsType[*Refusal](err); refused {
+		kept := u.out.Kept
+		if u.read > 0 {
+			kept = no.Reason
+		}
+		return &Unpacked{Content: c, Kept: kept}, nil
 	}
 	u.out.Parts = len(u.out.splices)
 	return u.out, err
@@ -93,6 +103,8 @@ type unpacker struct {
 	part      *entity // the TNEF part that is being read
 	encoded   []byte
 	room      int // the octets that unpacked files may still take
+	read      int // the octets of all TNEF parts so far
+	reserve   func() error
 	signed    bool
 	report    bool
 }
@@ -112,15 +124,21 @@ func (u *unpacker) header(e *entity) error {
 }
 
 func (u *unpacker) body(b []byte, end bool) error {
-	if u.part != nil {
-		if u.encoded = append(u.encoded, b...); end {
-			u.encoded = append(u.encoded, crlf...)
-		}
-		if len(u.encoded) > u.room/5*7 { // base64 with its line ends
-			u.part, u.encoded, u.out.Kept = nil, nil, tooLarge
+	if u.part == nil {
+		return u.filler(b, end)
+	}
+	if end { // the walker gives a line end by itself
+		b = crlf
+	}
+	if u.read += len(b); u.read > smallTNEF && u.read-len(b) <= smallTNEF {
+		if err := u.reserve(); err != nil {
+			return err
 		}
 	}
-	return u.filler(b, end)
+	if u.encoded = append(u.encoded, b...); len(u.encoded) > u.room/5*7 { // base64 with its line ends
+		u.part, u.encoded, u.out.Kept = nil, nil, tooLarge
+	}
+	return u.frame(b)
 }
 
 func (u *unpacker) frame(b []byte) error { return u.filler(b, false) }
@@ -201,11 +219,11 @@ func attachments(part *entity, encoded []byte, files []tnef.File) (out []byte) {
 
 // disposition names a file. A name that would be too long for a line loses its beginning.
 func disposition(name string) string {
-	for runes := []rune(name); ; runes = runes[1:] {
-		if s := mime.FormatMediaType("attachment", map[string]string{"filename": string(runes)}); len(s) < maxContentLine {
-			return s
-		}
+	const longest = 320 // RFC 2231 may write each octet as three
+	for len(name) > longest || name != "" && !utf8.RuneStart(name[0]) {
+		name = name[1:]
 	}
+	return mime.FormatMediaType("attachment", map[string]string{"filename": name})
 }
 
 // mediaType is the type that the sender gave, or that of the file's extension. Composite types must not

@@ -32,7 +32,7 @@ func among(subtype string, parts ...string) string {
 }
 
 func unpacked(t *testing.T, in string) (*Unpacked, string) {
-	u, err := Unpack(stored(in))
+	u, err := Unpack(stored(in), func() error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,6 +62,8 @@ func TestUnpack(t *testing.T) {
 		"DKIM":               {in: "DKIM-Signature: v=1\r\n" + among("mixed", letter), kept: "signed"},
 		"S/MIME":             {in: among("signed", letter, "\r\nsignature"), kept: "signed"},
 		"bounce":             {in: among("report", "Content-Type: message/rfc822\r\n\r\n"+letter), kept: "report"},
+		"bad header":         {in: among("mixed", letter, strings.Repeat("x", maxLine)), kept: "too long"},
+		"only a bad header":  {in: among("mixed", strings.Repeat("x", maxLine))},
 		"ordinary mail":      {in: among("mixed", "\r\nhello")},
 	} {
 		t.Run(name, func(t *testing.T) {

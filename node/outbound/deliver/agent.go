@@ -143,6 +143,7 @@ type Agent struct {
 	dials      dialLog
 	dialer     Dialer
 	flowOf     func(net.Conn) (flow, bool)
+	unpacked   chan struct{} // has one entry for each large winmail.dat in memory
 
 	sessions tls.ClientSessionCache
 	// checking says that the agent only tests hosts.
@@ -174,7 +175,7 @@ func New(o Options) *Agent {
 	o.Timeouts.fill(outsideTimeouts)
 	o.NodeTimeouts.fill(nodeTimeouts)
 	return &Agent{opts: o, log: cmp.Or(o.Logger, zap.NewNop()), unreliable: newUnreliableHosts(), dialer: o.Dialer,
-		flowOf: tcpFlow, sessions: tls.NewLRUClientSessionCache(maxSessions)}
+		flowOf: tcpFlow, unpacked: make(chan struct{}, maxUnpacked), sessions: tls.NewLRUClientSessionCache(maxSessions)}
 }
 
 var (

@@ -115,13 +115,13 @@ func inTime(ctx context.Context, o mail.Outcome) mail.Outcome {
 func (a *Agent) offer(p *peer, t *mail.Transaction) (o mail.Outcome, err error) {
 	s, d := &session{agent: a, peer: p, lmtp: p.hop.Kind == mail.HopLMTP}, newDelivery(t)
 	p.phase = PhaseMail
-	if d.plan, err = a.makePlan(t, p, a.opts.Clock()); err != nil {
+	if d.plan, err = a.makePlan(t, p, a.opts.Clock(), func() error { return nil }); err != nil {
 		return o, err
 	}
 	if d.plan.refusal != nil {
 		return *d.plan.refusal, nil
 	}
-	f := &flight{d: d, size: d.plan.content.Size()}
+	f := &flight{d: d, plan: &d.plan, size: d.plan.content.Size()}
 	if o, err = p.try(p.limits.Mail, s.appendMail(nil, f)); err != nil || o.Result != mail.Delivered {
 		return o, err
 	}

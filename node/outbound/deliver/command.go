@@ -13,28 +13,28 @@ import (
 func (s *session) appendMail(b []byte, f *flight) []byte {
 	env, ext := f.d.t.Envelope, &s.peer.ext
 	b = append(b, "MAIL FROM:<"...)
-	b = append(b, f.d.plan.address(f.d.plan.from)...)
+	b = append(b, f.plan.address(f.plan.from)...)
 	b = append(b, '>')
 	if ext.size {
 		b = strconv.AppendInt(append(b, " SIZE="...), f.size, 10)
 	}
-	switch f.d.plan.body {
+	switch f.plan.body {
 	case mail.Body8BitMIME:
 		b = append(b, " BODY=8BITMIME"...)
 	case mail.BodyBinaryMIME:
 		b = append(b, " BODY=BINARYMIME"...)
 	}
-	if f.d.plan.utf8 {
+	if f.plan.utf8 {
 		b = append(b, " SMTPUTF8"...)
 	}
-	if f.d.plan.requireTLS {
+	if f.plan.requireTLS {
 		b = append(b, " REQUIRETLS"...)
 	}
 	if env.MTPriority != 0 && ext.mtPriority {
 		b = strconv.AppendInt(append(b, " MT-PRIORITY="...), int64(env.MTPriority), 10)
 	}
-	if f.d.plan.by != "" {
-		b = append(append(b, " BY="...), f.d.plan.by...)
+	if f.plan.by != "" {
+		b = append(append(b, " BY="...), f.plan.by...)
 	}
 	if s.passesDSN() {
 		if env.Return != "" {
@@ -54,20 +54,20 @@ func (s *session) appendMail(b []byte, f *flight) []byte {
 
 // appendRcpt writes the RCPT command of one target.
 func (s *session) appendRcpt(b []byte, f *flight, target int) []byte {
-	t := &f.d.plan.targets[target]
+	t := &f.plan.targets[target]
 	b = append(b, "RCPT TO:<"...)
 	to := s.wireAddress(t)
 	if s.tagged(f.d, target) {
 		to.Local += t.Tag
 	}
-	b = append(b, f.d.plan.address(to)...)
+	b = append(b, f.plan.address(to)...)
 	b = append(b, '>')
 	if s.passesDSN() {
 		if t.Notify != 0 {
 			b = t.Notify.Append(append(b, " NOTIFY="...))
 		}
 		if t.Original != "" {
-			b = appendOriginal(append(b, " ORCPT="...), t.Original, f.d.plan.utf8)
+			b = appendOriginal(append(b, " ORCPT="...), t.Original, f.plan.utf8)
 		}
 	}
 	return append(b, '\r', '\n')

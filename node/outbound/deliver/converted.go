@@ -3,7 +3,6 @@ package deliver
 import (
 	"errors"
 	"io"
-	"slices"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/recode"
@@ -48,25 +47,6 @@ func (p *plan) convert(form recode.Form) error {
 	}
 	if r.Changed {
 		p.content, p.recoded = converted{p.content, r}, r
-	}
-	return nil
-}
-
-// unpack replaces winmail.dat by ordinary attachments if the domain of any target asks for that. The
-// targets of a transaction share one copy, and Outlook reads ordinary attachments too.
-func (p *plan) unpack(set *Settings) error {
-	if set.UnpackTNEF == nil || !slices.ContainsFunc(p.targets, func(to mail.Target) bool { return set.UnpackTNEF(to.Address.Domain) }) {
-		return nil
-	}
-	u, err := recode.Unpack(p.content)
-	if err != nil {
-		return err
-	}
-	if u.Parts > 0 {
-		p.content, p.unpacked, p.remark = u, true, "winmail.dat was unpacked"
-	}
-	if u.Kept != "" {
-		p.remark = "winmail.dat was not unpacked: " + u.Kept
 	}
 	return nil
 }

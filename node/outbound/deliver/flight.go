@@ -40,6 +40,7 @@ func (d *delivery) decide(target int, o mail.Outcome, remote string, now time.Ti
 // Its fields are guarded by session.mu from when it enters the window until it is answered.
 type flight struct {
 	d       *delivery
+	plan    *plan // of its targets
 	targets []int // indexes into d.t.Targets
 	size    int64
 

@@ -28,6 +28,10 @@ type plan struct {
 	// unpacked says that winmail.dat was unpacked. remark tells tracking of that, or why it was not.
 	unpacked bool
 	remark   string
+	// packed is the plan for the targets that keep their winmail.dat while others get it unpacked. It
+	// is nil if all targets get the same copy. unpacks has an entry for each target.
+	packed  *plan
+	unpacks []bool
 	// by is the value of BY; "" sends none.
 	by string
 	// traced says that the sender gets a "relayed" report (RFC 2852 section 4).
@@ -63,8 +67,8 @@ var (
 )
 
 // makePlan compares what the message needs with what the peer offers. It also rewrites, converts and signs
-// the copy. It reads the content only if that is necessary.
-func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time) (plan, error) {
+// the copy. It reads the content only if that is necessary. For reserve, see [recode.Unpack].
+func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time, reserve func() error) (plan, error) {
 	env, ext := t.Envelope, &p.ext
 	pl := plan{body: env.Body, utf8: ext.utf8 && (env.UTF8 || needsUTF8(t)), content: t.Content, from: env.From, targets: t.Targets}
 	pl.ascii = !pl.utf8
@@ -81,15 +85,20 @@ func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time) (plan, err
 	if pl.refusal != nil {
 		return pl, nil
 	}
-	leaves := p.leaves()
-	if leaves {
+	if p.leaves() {
 		if err := pl.depart(t, &p.set); err != nil {
 			return pl, err
 		}
-		if err := pl.unpack(&p.set); err != nil {
-			return pl, err
+		if pl.unpacks = p.set.unpacks(t.Targets); pl.unpacks != nil {
+			return a.unpack(pl, env, p, reserve)
 		}
 	}
+	return a.finishPlan(pl, env, p)
+}
+
+// finishPlan converts and signs the copy, whose text is final.
+func (a *Agent) finishPlan(pl plan, env *mail.Envelope, p *peer) (plan, error) {
+	ext := &p.ext
 	if !ext.utf8 && !sendable(pl.from, true) {
 		return pl.refuse(statusNoUTF8, "the sender's address is not ASCII, and the next host does not offer SMTPUTF8"), nil
 	}
@@ -106,7 +115,7 @@ func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time) (plan, err
 		if pl.content, err = withoutRepeats(pl.content); err != nil {
 			return pl, err
 		}
-	} else if leaves && a.opts.Sign != nil { // last: any change would break it
+	} else if p.leaves() && a.opts.Sign != nil { // last: any change would break it
 		signed, err := a.opts.Sign(env, pl.content, pl.recoded != nil || pl.unpacked)
 		if err != nil {
 			o := mail.Defer(mail.Status{Class: 4, Subject: 3}, "the message cannot be signed: "+err.Error())

@@ -312,9 +312,9 @@ func (s *session) final(f *flight, r *reply) mail.Outcome {
 	// 5.2.2). LMTP is final delivery, unless the host is a gateway behind a connector (section 5.2.4).
 	gateway := s.lmtp && s.peer.hop.ConnectorName != ""
 	o.Relayed = o.Result == mail.Delivered && (gateway || !s.lmtp && !s.peer.ext.dsn)
-	o.Traced = o.Result == mail.Delivered && f.d.plan.traced
+	o.Traced = o.Result == mail.Delivered && f.plan.traced
 	o.ToNode, o.ToScanner = o.Result == mail.Delivered && s.peer.node, o.Result == mail.Delivered && s.peer.outside() && !s.peer.leaves()
-	if remark := f.d.plan.remark; remark != "" && o.Result == mail.Delivered {
+	if remark := f.plan.remark; remark != "" && o.Result == mail.Delivered {
 		o.Text += " (" + remark + ")"
 	}
 	return o

@@ -23,6 +23,8 @@ type session struct {
 	feed  mail.Feed
 	lmtp  bool
 
+	cancelled <-chan struct{} // is closed when the connection is given up
+
 	// Only the writer uses these fields.
 	scratch  []byte
 	steps    []expectation
@@ -30,6 +32,7 @@ type session struct {
 	mails    int         // MAIL commands
 	first    []*delivery // to be sent before the feed is asked
 	mustRset bool        // a transaction may be open at the peer
+	reserved bool        // the delivery in hand has an entry in Agent.unpacked
 
 	midReply bool // only for the reader: a reply has begun
 
@@ -48,7 +51,7 @@ type session struct {
 	refusedEarly  bool               // content was refused before its end, so a stray reply may follow
 	draining      bool               // a write has failed; replies that have arrived are still read
 	paced         bool               // the writer waits for bandwidth
-	scanning      bool               // the writer waits for a filter
+	scanning      bool               // the writer waits for a filter, or for room to unpack
 	gone          bool               // the reader has ended; no more replies will come
 	carry         []*delivery        // deliveries for the next connection
 	deadline      time.Time          // as set on the connection
@@ -70,7 +73,7 @@ var errClosed = errors.New("the host has closed the idle connection")
 // runSession sends the deliveries in first and then those of the feed, and closes the connection. It
 // returns the deliveries that have to be carried over to another connection.
 func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first []*delivery) ([]*delivery, error) {
-	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP}
+	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, cancelled: ctx.Done()}
 	s.changed.L = &s.mu
 	_ = p.wire.SetDeadline(time.Time{})
 	if a.unreliable.ambiguous.holds(p.at.address, a.opts.Clock()) {

@@ -2,6 +2,7 @@ package deliver
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -98,6 +99,7 @@ func (s *session) leave() {
 // submit sends one delivery, in as many flights as its recipients need. Flights that this connection no
 // longer takes are carried over to another one.
 func (s *session) submit(d *delivery) {
+	defer s.release(d)
 	groups := s.prepare(d)
 	if len(groups) == 0 {
 		s.feed.Done(d.t, d.outcomes)
@@ -105,7 +107,8 @@ func (s *session) submit(d *delivery) {
 	}
 	d.flights = len(groups)
 	for i, g := range groups {
-		f := &flight{d: d, targets: g, size: d.plan.content.Size(), parts: 2}
+		pl := d.plan.of(g[0])
+		f := &flight{d: d, plan: pl, targets: g, size: pl.content.Size(), parts: 2}
 		if s.exhausted() || s.transmit(f) != nil {
 			s.carryRest(d, len(groups)-i)
 			return
@@ -131,36 +134,42 @@ func (s *session) carryRest(d *delivery, flights int) {
 func (s *session) prepare(d *delivery) [][]int {
 	now := s.agent.opts.Clock()
 	var err error
-	if d.plan, err = s.agent.makePlan(d.t, s.peer, now); err != nil {
+	if d.plan, err = s.agent.makePlan(d.t, s.peer, now, s.reserve); err != nil {
 		o := unreadable(err)
-		d.plan.refusal = &o
+		if errors.Is(err, errUnpackBusy) {
+			o.Text = err.Error()
+		}
+		d.plan = plan{refusal: &o}
 	}
 	if r := d.plan.recoded; r != nil && d.plan.refusal == nil {
 		s.agent.log.Info("message_converted", zap.Stringer("id", d.t.Envelope.ID), zap.String("next_hop", s.peer.hop.Name),
 			zap.String("remote", s.peer.remote), zap.Int64("size", r.Size), zap.Bool("dkim_signed", r.Signed))
 	}
-	send := make([]int, 0, len(d.t.Targets))
+	send, packed := make([]int, 0, len(d.t.Targets)), []int(nil)
 	for i := range d.t.Targets {
 		if d.decided[i] {
 			continue
 		}
-		o := d.plan.refusal
+		pl := d.plan.of(i)
+		o := pl.refusal
 		if o == nil {
-			o = d.plan.check(s.wireAddress(&d.plan.targets[i]))
+			o = pl.check(s.wireAddress(&pl.targets[i]))
 		}
-		if o == nil {
+		switch {
+		case o != nil:
+			d.decide(i, *o, s.peer.remote, now)
+		case pl == d.plan.packed:
+			packed = append(packed, i)
+		default:
 			send = append(send, i)
-			continue
 		}
-		d.decide(i, *o, s.peer.remote, now)
-	}
-	if len(send) == 0 {
-		return nil
 	}
 	limit := cmp.Or(s.peer.ext.rcptMax, s.peer.set.MaxRecipients, maxRecipients)
 	var groups [][]int
-	for _, part := range s.byDomains(d.plan.targets, send) {
-		groups = slices.AppendSeq(groups, slices.Chunk(part, limit))
+	for _, sameCopy := range [...][]int{send, packed} {
+		for _, part := range s.byDomains(d.plan.targets, sameCopy) {
+			groups = slices.AppendSeq(groups, slices.Chunk(part, limit))
+		}
 	}
 	return groups
 }
@@ -196,7 +205,7 @@ func unreadable(err error) mail.Outcome {
 // transmit sends one flight, and returns when all of it is written. The reader or a failure then answers
 // it. An error says that the session had already ended cleanly, and nothing was sent.
 func (s *session) transmit(f *flight) error {
-	rc, err := f.d.plan.content.Open()
+	rc, err := f.plan.content.Open()
 	if err != nil {
 		s.failUnsent(f, unreadable(err))
 		return nil
@@ -301,7 +310,7 @@ func (s *session) sendStepwise(f *flight, rc io.Reader) {
 		s.endEarly(f)
 		return
 	}
-	if f.d.plan.body == mail.BodyBinaryMIME { // BDAT is its only way (RFC 3030 section 3)
+	if f.plan.body == mail.BodyBinaryMIME { // BDAT is its only way (RFC 3030 section 3)
 		b = fmt.Appendf(s.scratch[:0], "BDAT %d LAST\r\n", f.size)
 		s.step(f, stepEnd, 0, int64(len(b))+f.size)
 		if s.flushSteps(b) && s.copyExact(f, rc) && s.flush() {

@@ -1,0 +1,89 @@
+package deliver
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/recode"
+)
+
+// Unpacked files are in memory until they are sent. Without a limit, one large winmail.dat to many
+// domains would be held once for each connection.
+const (
+	maxUnpacked  = 4
+	unpackWithin = time.Minute
+)
+
+var errUnpackBusy = errors.New("its winmail.dat waits to be unpacked until other large ones have been sent")
+
+// unpacks says for each target whether its domain asks for ordinary attachments. It is nil if none does.
+func (s *Settings) unpacks(targets []mail.Target) (asks []bool) {
+	for i, to := range targets {
+		if s.UnpackTNEF != nil && s.UnpackTNEF(to.Address.Domain) {
+			if asks == nil {
+				asks = make([]bool, len(targets))
+			}
+			asks[i] = true
+		}
+	}
+	return asks
+}
+
+// of returns the plan by which a target gets its copy.
+func (p *plan) of(target int) *plan {
+	if p.packed != nil && !p.unpacks[target] {
+		return p.packed
+	}
+	return p
+}
+
+// unpack finishes a plan in which some targets ask for ordinary attachments in place of winmail.dat.
+func (a *Agent) unpack(packed plan, env *mail.Envelope, p *peer, reserve func() error) (plan, error) {
+	const kept = "winmail.dat was not unpacked: "
+	u, err := recode.Unpack(packed.content, reserve)
+	if err != nil {
+		return packed, err
+	}
+	pl := packed
+	if u.Parts > 0 {
+		pl.content, pl.unpacked, pl.remark = u, true, "winmail.dat was unpacked"
+	}
+	if u.Kept != "" {
+		pl.remark = kept + u.Kept
+	}
+	switch pl, err = a.finishPlan(pl, env, p); {
+	case err != nil || !pl.unpacked:
+	case pl.refusal != nil && pl.refusal.Status == mail.StatusTooBigForHost: // rich text grows when it is unpacked
+		packed.remark = kept + "the message would be too large for the next host"
+		return a.finishPlan(packed, env, p)
+	case slices.Contains(pl.unpacks, false):
+		packed, err = a.finishPlan(packed, env, p)
+		pl.packed = &packed
+	}
+	return pl, err
+}
+
+// reserve waits until the node has room for another large winmail.dat.
+func (s *session) reserve() error {
+	s.flush() // the end of the message before must not wait too
+	s.setScanning(true)
+	defer s.setScanning(false)
+	select {
+	case s.agent.unpacked <- struct{}{}:
+		s.reserved = true
+		return nil
+	case <-time.After(unpackWithin):
+	case <-s.cancelled:
+	}
+	return errUnpackBusy
+}
+
+// release gives the room back once a delivery is written, because the host's reply may take minutes.
+func (s *session) release(d *delivery) {
+	if s.reserved {
+		s.reserved, d.plan.content = false, nil
+		<-s.agent.unpacked
+	}
+}
