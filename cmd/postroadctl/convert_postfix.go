@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -41,6 +42,9 @@ defaults. It has no TLS keys, but it has passwords, so only its owner can read i
 		Example: "  sudo postroadctl convert collect-postfix old.tar.gz",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if info, err := os.Lstat(args[0]); err == nil && !info.Mode().IsRegular() { // root would replace /dev/stdout
+				return failed(fmt.Errorf("%s is not a regular file, and would be replaced; name a new file such as old.tar.gz", args[0]))
+			}
 			archive, err := postfix.Collect(cmd.Context(), folder)
 			if err != nil {
 				return failed(err)
@@ -54,6 +58,9 @@ defaults. It has no TLS keys, but it has passwords, so only its owner can read i
 			}
 			for _, path := range archive.Paths() {
 				fmt.Fprintf(c.stderr, "Collected %q\n", path)
+			}
+			for _, home := range archive.ClosedHomes {
+				fmt.Fprintf(c.stderr, "Could not open %q. Look for a .forward file there yourself.\n", home)
 			}
 			fmt.Fprintf(c.stderr, "Wrote %s. It contains passwords.\n", args[0])
 			if len(archive.Warnings) > 0 {

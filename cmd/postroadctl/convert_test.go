@@ -30,6 +30,16 @@ func TestConvertExitCodes(t *testing.T) {
 	}
 }
 
+func TestCollectReplacesOnlyFiles(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "stdout")
+	if err := os.Symlink("elsewhere", link); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, stderr := run(t, "", "convert", "collect-postfix", link); code != exitFailed || !strings.Contains(stderr, "not a regular file") {
+		t.Errorf("exit code %d:\n%s", code, stderr)
+	}
+}
+
 func TestConvertKeepsPasswordsApart(t *testing.T) {
 	source, folder := t.TempDir(), filepath.Join(t.TempDir(), "passwords")
 	convert := func(networks, password string) (int, string, string) {

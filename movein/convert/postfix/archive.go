@@ -51,6 +51,8 @@ type Archive struct {
 	files map[string][]byte // by absolute path
 	// Warnings name the files that exist but could not be read.
 	Warnings []string
+	// ClosedHomes could not be searched for .forward files, as happens to root on NFS.
+	ClosedHomes []string
 }
 
 // Paths lists the files in the archive.

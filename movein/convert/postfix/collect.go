@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"net/netip"
@@ -13,8 +14,10 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/postroad/postroad/movein/convert"
 )
@@ -64,7 +67,8 @@ func (c *collector) keep(name string) ([]byte, error) {
 	if file, ok := c.files[name]; ok {
 		return file, nil
 	}
-	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // a user's pipe would block
+	// A pipe would block. Users control their .forward files, so only forwards may read those.
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() || isForward(name) {
 		return nil, fs.ErrNotExist
 	}
 	file, err := readFile(name)
@@ -128,7 +132,7 @@ func (c *collector) addresses() error {
 	return err
 }
 
-// users asks getent, which also knows the users from LDAP.
+// users asks getent, which also lists the users from LDAP unless their enumeration is off.
 func (c *collector) users() error {
 	passwd, err := exec.CommandContext(c.ctx, "getent", "passwd").Output()
 	if err != nil {
@@ -142,19 +146,57 @@ func (c *collector) users() error {
 			continue
 		}
 		uid, _ := strconv.Atoi(f[2])
-		c.host.Users = append(c.host.Users, user{f[0], uid, f[5], f[6]})
-		entries, _ := os.ReadDir(f[5]) // many users have no home
-		for _, e := range entries {
-			switch name := path.Join(f[5], e.Name()); {
-			case !strings.HasPrefix(e.Name(), ".forward"):
-			case e.Type().IsRegular():
-				_, _ = c.keep(name)
-			default: // a link would let a user put any of root's files into the archive
-				c.Warnings = append(c.Warnings, name+" is no plain file")
+		u := user{f[0], uid, f[5], f[6]}
+		c.host.Users = append(c.host.Users, u)
+		c.forwards(u)
+	}
+	return nil
+}
+
+// maxForwards is the size of all .forward files of one user, who must not be able to fill root's memory.
+const maxForwards = 1 << 20
+
+func isForward(name string) bool { return strings.HasPrefix(path.Base(name), ".forward") }
+
+// forwards keeps the .forward files of a user.
+func (c *collector) forwards(u user) {
+	entries, err := os.ReadDir(u.Home) // many users have no home
+	if errors.Is(err, fs.ErrPermission) {
+		c.ClosedHomes = append(c.ClosedHomes, u.Home)
+	}
+	room := maxForwards
+	for _, e := range entries {
+		if name := path.Join(u.Home, e.Name()); isForward(name) && e.Type().IsRegular() {
+			file, err := readForward(name, u.UID, room)
+			if err != nil {
+				c.Warnings = append(c.Warnings, err.Error())
+			} else if file != nil {
+				c.files[name], room = file, room-len(file)
 			}
 		}
 	}
-	return nil
+}
+
+// readForward returns nil for a file that Postfix ignores because somebody else could have written it.
+// It checks the open file, since a user could swap it for a link to a secret at any time.
+func readForward(name string, uid, room int) ([]byte, error) {
+	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if owner := int(info.Sys().(*syscall.Stat_t).Uid); !info.Mode().IsRegular() || owner != 0 && owner != uid || info.Mode()&0o002 != 0 {
+		return nil, nil
+	}
+	file, err := io.ReadAll(io.LimitReader(f, int64(room)+1))
+	if len(file) > room {
+		return nil, fmt.Errorf("%s is too large, since the .forward files of a user may have 1 MiB in all", name)
+	}
+	return file, err
 }
 
 // tableFile finds the tables that have a file. Those of databases have the query.
@@ -164,9 +206,13 @@ var tableFile = regexp.MustCompile(`\b(hash|btree|lmdb|cdb|dbm|sdbm|texthash|reg
 func (c *collector) tables() error {
 	_, _ = c.keep("/etc/mailname")
 	_, _ = c.keep("/etc/hosts")
-	aliases := c.view(nil).get("alias_maps")
-	values := aliases
+	values := c.view(nil).get("alias_maps")
+	aliases := tableFile.FindAllString(values, -1)
+	var withKeys []string // `postmap -F` has put the TLS keys themselves into these databases
 	for _, s := range c.source.settings {
+		if s.name == "tls_server_sni_maps" {
+			withKeys = append(withKeys, tableFile.FindAllString(c.view(s.service).get(s.name), -1)...)
+		}
 		if !strings.HasSuffix(s.name, "_database") && !strings.Contains(s.name, "_cache") && s.name != "address_verify_map" {
 			values += " " + c.view(s.service).get(s.name)
 		}
@@ -174,8 +220,8 @@ func (c *collector) tables() error {
 	c.host.Tables = map[string]string{}
 	for _, m := range tableFile.FindAllStringSubmatch(values, -1) {
 		_, _ = c.keep(path.Clean(m[2]))
-		if _, done := c.host.Tables[m[0]]; !done && isStale(m[1], m[2]) {
-			program := map[bool]string{true: "postalias", false: "postmap"}[strings.Contains(aliases, m[0])]
+		if _, done := c.host.Tables[m[0]]; !done && !slices.Contains(withKeys, m[0]) && isStale(m[1], m[2]) {
+			program := map[bool]string{true: "postalias", false: "postmap"}[slices.Contains(aliases, m[0])]
 			if text, err := c.run(program, "-s", m[0]); err != nil {
 				c.Warnings = append(c.Warnings, err.Error())
 			} else {

@@ -1,6 +1,8 @@
 package postfix
 
 import (
+	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -49,6 +51,41 @@ func TestArchive(t *testing.T) {
 	must(t, os.WriteFile(archive, file[:len(file)-4], 0o600))
 	if _, err := Convert(archive, convert.Target{}); err == nil || !strings.Contains(err.Error(), "no whole archive") {
 		t.Errorf("an archive without its end gives %v", err)
+	}
+}
+
+// The name of the table "v" begins that of the aliases, and the database of SNI has the key itself.
+func TestDumpsOfStaleTables(t *testing.T) {
+	etc := folderOf(t, usual+"alias_maps = hash:$config_directory/valiases\nvirtual_alias_maps = hash:$config_directory/v\n"+
+		"tls_server_sni_maps = hash:$config_directory/sni\n-- master.cf --\n"+standardServices+"-- v --\na@x.test b@y.test\n-- key --\nsecret\n")
+	must(t, os.Chtimes(filepath.Join(etc, "main.cf"), time.Time{}, time.Now().Add(-time.Hour)))
+	must(t, os.WriteFile(etc+"/sni", []byte("x.test "+etc+"/key\n"), 0o600))
+	must(t, exec.Command("/usr/sbin/postmap", "-c", etc, etc+"/v").Run())
+	must(t, exec.Command("/usr/sbin/postmap", "-c", etc, "-F", etc+"/sni").Run())
+	must(t, errors.Join(os.Remove(etc+"/v"), os.Remove(etc+"/sni")))
+	a, err := Collect(t.Context(), etc)
+	must(t, err)
+	if want := map[string]string{"hash:" + etc + "/v": "a@x.test\tb@y.test\n"}; !maps.Equal(a.host.Tables, want) {
+		t.Errorf("got %q, want %q", a.host.Tables, want)
+	}
+}
+
+func TestOnlyForwardsThatPostfixObeysAreCollected(t *testing.T) {
+	home := t.TempDir()
+	for _, name := range []string{".forward", ".forward+open", ".forward+huge", "secret"} {
+		must(t, os.WriteFile(filepath.Join(home, name), []byte("a@x.test\n"), 0o600))
+	}
+	must(t, os.Chmod(home+"/.forward+open", 0o666))
+	must(t, os.Truncate(home+"/.forward+huge", maxForwards))
+	must(t, os.Symlink("secret", home+"/.forward+link"))
+	c := &collector{Archive: &Archive{files: map[string][]byte{}}}
+	c.forwards(user{UID: os.Getuid(), Home: home})
+	_, _ = c.keep(home + "/.forward+link") // as a conversion would
+	if !slices.Equal(c.Paths(), []string{home + "/.forward"}) || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "huge is too large") {
+		t.Errorf("collected %q with the warnings %q", c.Paths(), c.Warnings)
+	}
+	if file, err := readForward(home+"/.forward+link", os.Getuid(), maxForwards); err == nil {
+		t.Errorf("a file that has become a link gives %q", file)
 	}
 }
 
