@@ -42,14 +42,16 @@ mail that would be refused, would go elsewhere, or would be accepted although it
 report also lists the devices and applications that sent mail. Nothing is sent or changed.
 
 LOG is a file, a folder, or - for standard input. It may be the log of Postfix (syslog,
-maillog_file or journalctl), the message tracking or SMTP receive log of Exchange, or the W3C log
-of IIS SMTP. Files may be compressed with gzip, bzip2, xz, zstd or zip, and given in any order.
+maillog_file, journalctl or docker logs), the message tracking or SMTP receive log of Exchange, or
+the W3C log of IIS SMTP. Files may be compressed with gzip, bzip2, xz, zstd or zip, and given in any
+order.
 
 Without -f, the configuration is that of the running cluster. With -f, it is that of the files, and
 no cluster is needed. With -f and --cluster, the files are laid over the cluster's configuration.
 
 The exit code is 0 if no difference was found, 1 if there are differences, 2 if the files or logs
-cannot be used, and 6 if no difference was found but a log or a node could be read only in part.`,
+cannot be used, and 6 if no recipient could be judged, or if no difference was found but a log or
+a node could be read only in part.`,
 		Example: `  postroadctl replay -f relay.yaml /var/log/mail.log*
   journalctl -u 'postfix*' --since -7d | postroadctl replay -
   postroadctl replay --server relay-1 --dns MessageTracking/`,
@@ -135,6 +137,8 @@ func (c *cli) replay(ctx context.Context, r *replaying, logs []string) error {
 		return &failure{errors.New("the logs have no message that can be replayed; 'postroadctl replay --help' lists the formats"), exitUsage}
 	case len(log.Gaps) > 0:
 		return &failure{errors.New(log.Gaps[0]), exitPartial}
+	case report.Same == 0:
+		return &failure{errors.New("no recipient could be judged, so the replay proves nothing; the report says what is missing"), exitPartial}
 	}
 	return nil
 }

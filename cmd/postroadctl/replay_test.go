@@ -34,6 +34,14 @@ func TestReplay(t *testing.T) {
 	golden(t, "replay.golden", got.String())
 }
 
+func TestReplayThatJudgesNothingFails(t *testing.T) {
+	const greylisted = "May  4 08:00:01 old postfix/smtpd[1]: NOQUEUE: reject: RCPT from unknown[10.20.4.8]: 450 4.2.0 Greylisted; " +
+		"from=<erp@example.test> to=<x@example.net> proto=ESMTP helo=<erp>\n"
+	if code, _, stderr := run(t, greylisted, "replay", "-f", "testdata/replay.yaml", "-"); code != exitPartial || !strings.Contains(stderr, "no recipient could be judged") {
+		t.Errorf("the exit code is %d: %s", code, stderr)
+	}
+}
+
 func TestReplayWritesDevicesOnce(t *testing.T) {
 	file := t.TempDir() + "/devices.yaml"
 	replay := func(more ...string) (int, string, string) {

@@ -8,19 +8,19 @@ import (
 
 const journalTime = "__REALTIME_TIMESTAMP"
 
-// journalJSON reads a line of `journalctl -o json`.
-func (r *reader) journalJSON(line string) bool {
+// parseJournalJSON reads an entry of `journalctl -o json`.
+func parseJournalJSON(line string) (record, bool) {
 	rec := record{form: stampMicro}
 	var timed bool
 	if rec.stamp, timed = jsonField(line, `"`+journalTime+`"`); !timed || !strings.HasSuffix(line, "}") {
-		return false
+		return rec, false
 	}
-	if rec.tag, _ = jsonField(line, `"SYSLOG_IDENTIFIER"`); strings.Contains(rec.tag, "/") {
+	if rec.tag, _ = jsonField(line, `"SYSLOG_IDENTIFIER"`); daemonOf(rec.tag) != "" || strings.Contains(line, `"CONTAINER_ID"`) {
 		rec.host, _ = jsonField(line, `"_HOSTNAME"`)
 		rec.pid, _ = jsonField(line, `"_PID"`)
 		rec.text, _ = jsonField(line, `"MESSAGE"`)
 	}
-	return r.postfix.record(&rec)
+	return rec, true
 }
 
 // jsonField finds a member of a flat object by its quoted name. Decoding all thirty members of an
@@ -52,9 +52,12 @@ func jsonField(object, name string) (value string, ok bool) {
 }
 
 // export is the entry of `journalctl -o export` that is being read. An empty line ends it.
+// It also collects the indented lines of an entry of `-o verbose` and `-o json-pretty`.
 type export struct {
-	open bool
-	rec  record
+	open    bool
+	verbose bool
+	pretty  []byte
+	rec     record
 	// A field whose value is not plain text has its name on one line. A length of eight octets, the
 	// value and a line end follow.
 	name string
@@ -75,9 +78,39 @@ func (r *reader) exportLine(line string) {
 	}
 }
 
+// indented says whether a line belongs to an entry of `-o verbose` or `-o json-pretty`, and takes it.
+func (r *reader) indented(line string) bool {
+	x := &r.export
+	switch {
+	case x.verbose && strings.HasPrefix(line, "    "):
+		name, value, _ := strings.Cut(line[len("    "):], "=")
+		x.field(name, value)
+	case x.pretty != nil && len(x.pretty) < maxLine && (line == "}" || strings.HasPrefix(line, "\t")):
+		x.pretty = append(x.pretty, line...)
+	default:
+		r.endExport()
+		if line == "{" {
+			x.pretty = []byte(line)
+		} else if strings.HasSuffix(line, "]") && strings.Contains(line, " [s=") {
+			rest, _ := x.rec.cutStamp(line)
+			x.verbose = strings.HasPrefix(rest, "[s=")
+		}
+		return x.verbose || x.pretty != nil
+	}
+	return true
+}
+
 func (r *reader) endExport() {
-	if x := &r.export; x.open && !r.postfix.record(&x.rec) {
-		r.notUnderstood(x.rec.text)
+	x := &r.export
+	if !x.open && !x.verbose && x.pretty == nil {
+		return
+	}
+	rec, ok := x.rec, true
+	if x.pretty != nil {
+		rec, ok = parseJournalJSON(string(x.pretty))
+	}
+	if rec = rec.ofContainer(); !ok || !r.postfix.record(&rec) {
+		r.notUnderstood(rec.text + string(x.pretty))
 	}
 	r.export = export{}
 }

@@ -40,6 +40,9 @@ func show(m *Message) string {
 		if r.Fate == Sent {
 			text += fmt.Sprintf(" %s %v %d", r.Host, r.Addr, r.Port)
 		}
+		if r.Filter != "" {
+			text += " through " + r.Filter
+		}
 		if r.ByContent {
 			text += " by content"
 		}
@@ -76,7 +79,7 @@ func write(t *testing.T, folder, name string, content []byte) string {
 	return path
 }
 
-var samples = []string{"postfix", "exchange-tracking", "exchange-receive", "iis"}
+var samples = []string{"postfix", "postfix-filters", "exchange-tracking", "exchange-receive", "iis"}
 
 func TestSamples(t *testing.T) {
 	for _, name := range samples {

@@ -92,6 +92,8 @@ type Result struct {
 	Text string
 	// ByContent says that a milter or a check of the content decided.
 	ByContent bool
+	// Filter names the content filter that the mail went through. With the fate Accepted, it did not come back.
+	Filter string
 
 	provisional bool // a later attempt may end in another way
 }
@@ -118,8 +120,13 @@ type entry struct {
 	queued  bool     // it has got into a queue
 	own     bool     // the server has written it
 	session *session // nil if its connection is not in the log
-	parent  *entry   // the message that an alias has forwarded as this one
+	parent  *entry   // the message that an alias has forwarded, or a filter has returned, as this one
 	waits   int      // for so many other parts before it is complete
+
+	number    int64 // in the order of the log
+	messageID string
+	mayReturn bool     // it went to a program or a port of its own host
+	returned  []*entry // the messages that a filter has made of it
 }
 
 func (e *entry) weight() int { return 1 + len(e.Results) + len(e.listed) }

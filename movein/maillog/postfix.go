@@ -12,6 +12,11 @@ type postfix struct {
 	messages table[onHost, *entry]   // by queue ID
 	sessions table[onHost, *session] // by the process ID of smtpd
 	held     int                     // the weight of the messages that wait for their sessions
+	removed  table[onHost, *entry]   // the latest messages that have left the queue
+	count    int64                   // of the messages so far
+
+	filters   map[string]bool // the hops that are known to be content filters
+	mayReturn bool            // some message has that mark
 }
 
 // onHost is an ID that is unique on one host. A central syslog has the lines of several.
@@ -25,11 +30,13 @@ type session struct {
 	client Client
 	over   bool
 	done   []*entry
+	// proxied is the client, with its account, while a filter before the queue has its message.
+	proxied *Client
 }
 
 func newPostfix(r *reader) *postfix {
-	p := &postfix{r: r}
-	p.messages.evict, p.sessions.evict = p.finish, p.endSession
+	p := &postfix{r: r, filters: map[string]bool{}}
+	p.messages.evict, p.removed.evict, p.sessions.evict = p.finish, p.finish, p.endSession
 	return p
 }
 
@@ -93,6 +100,9 @@ func (p *postfix) record(rec *record) bool {
 	if text, ok := strings.CutPrefix(rec.text, "message repeated "); ok {
 		return p.repeated(rec, text)
 	}
+	if daemon == rec.tag {
+		daemon = daemonByText(rec.text)
+	}
 	id, text, _ := strings.Cut(rec.text, ": ")
 	if id != "NOQUEUE" && !isQueueID(id) {
 		if daemon == "smtpd" {
@@ -109,15 +119,15 @@ func (p *postfix) record(rec *record) bool {
 	case text == "removed":
 		if e, ok := p.messages.take(key); ok {
 			e.Complete = true
-			p.finish(e)
+			p.remove(key, e)
 		}
 		return true
 	case strings.HasPrefix(text, "message-id="):
 		e := p.entry(key)
-		e.own = !e.began
+		e.own, e.messageID = !e.began, keep(text[len("message-id="):])
 		return true
 	case strings.HasPrefix(text, "client="):
-		return id == "NOQUEUE" || p.client(key, rec, text[len("client="):])
+		return p.client(key, rec, text[len("client="):])
 	case strings.HasPrefix(text, "uid="):
 		e := p.begin(key, rec)
 		uid, _ := word(text[len("uid="):])
@@ -127,11 +137,11 @@ func (p *postfix) record(rec *record) bool {
 	action, text, _ := strings.Cut(text, ": ")
 	switch strings.TrimPrefix(action, "milter-") {
 	case "reject":
-		return p.verdict(key, rec, action, Refused, text)
+		return p.verdict(key, rec, daemon, action, Refused, text)
 	case "discard":
-		return p.verdict(key, rec, action, Discarded, text)
+		return p.verdict(key, rec, daemon, action, Discarded, text)
 	case "hold":
-		return p.verdict(key, rec, action, Held, text)
+		return p.verdict(key, rec, daemon, action, Held, text)
 	}
 	return isRemark(action)
 }
@@ -162,7 +172,8 @@ func (p *postfix) repeated(rec *record, text string) bool {
 func (p *postfix) entry(key onHost) *entry {
 	e, ok := p.messages.get(key)
 	if !ok {
-		e = &entry{}
+		p.count++
+		e = &entry{number: p.count}
 		p.messages.add(key.keep(), e)
 	}
 	return e
@@ -178,18 +189,27 @@ func (p *postfix) begin(key onHost, rec *record) *entry {
 	return e
 }
 
-// finish hands a message over, unless it has to wait for forwarded copies or for its session.
+// finish hands a message over, unless it has to wait for its other parts or for its session.
 func (p *postfix) finish(e *entry) {
 	if e.waits--; e.waits >= 0 {
 		return
 	}
-	switch s := e.session; {
-	case e.parent != nil:
+	p.skipFilter(e)
+	if e.parent == nil {
+		p.release(e)
+		return
+	}
+	if !e.began { // an alias has forwarded it
 		for _, r := range e.Results {
 			e.parent.set(r)
 		}
 		e.parent.Complete = e.parent.Complete && e.Complete
-		p.finish(e.parent)
+	}
+	p.finish(e.parent)
+}
+
+func (p *postfix) release(e *entry) {
+	switch s := e.session; {
 	case len(e.Results) == 0 && !e.queued: // the client gave up
 	case e.own:
 		p.r.LeftOut[leftOwn]++
@@ -232,6 +252,9 @@ func (p *postfix) queued(key onHost, text string) bool {
 		size, _, _ := strings.Cut(rest, ",")
 		e.queued, e.Sender = true, keep(sender)
 		e.Size, _ = strconv.ParseInt(size, 10, 64)
+		if p.mayReturn && e.isFromThisHost() {
+			p.nearby(key.host, func(first *entry) { first.adoptTwin(e) })
+		}
 	}
 	return true
 }
@@ -255,7 +278,7 @@ func (p *postfix) delivery(key onHost, daemon, text string) bool {
 	}
 	e := p.entry(key)
 	if id, forwarded := strings.CutPrefix(reason, "forwarded as "); forwarded && daemon == "local" {
-		switch child, ok := p.messages.get(onHost{key.host, id}); {
+		switch child, ok := p.lookUp(onHost{key.host, id}); {
 		case ok && child.parent == e:
 			return true
 		case ok && child.own && child.parent == nil && child.waits == 0 && child != e:
@@ -266,6 +289,7 @@ func (p *postfix) delivery(key onHost, daemon, text string) bool {
 		r.Fate = Accepted
 	}
 	e.set(r)
+	p.handedOn(key.host, e, &r, reason)
 	p.messages.weigh(key, e.weight())
 	return true
 }
@@ -285,7 +309,7 @@ func resultOf(daemon, relay, status, reason string) Result {
 	case daemon == "discard":
 		r.Fate, r.Text = Discarded, reason
 	case status == "sent" || daemon == "lmtp" && relay != "none":
-		r = Result{Fate: Delivered, Text: relay, provisional: r.provisional}
+		r = Result{Fate: Delivered, Addr: r.Addr, Text: relay, provisional: r.provisional}
 	case status == "bounced":
 		r.Fate, r.Text = Bounced, reason
 		r.ByMX = strings.Contains(reason, "Name service error") || strings.Contains(reason, "nullMX")

@@ -57,6 +57,9 @@ func (p *postfix) connection(rec *record) {
 	s, ok := p.sessions.get(key)
 	switch {
 	case !ok:
+	case strings.HasPrefix(rec.text, proxyAccept):
+		p.proxied(rec, s)
+	case !s.isClientOf(rec.text):
 	case strings.HasPrefix(rec.text, "disconnect from "):
 		// Since Postfix 3.0 the line counts the commands. "auth=0/1" is one that failed.
 		succeeded := func(command string) bool {
@@ -73,6 +76,13 @@ func (p *postfix) connection(rec *record) {
 	case strings.Contains(rec.text, "TLS connection established from "):
 		s.client.TLS = Yes
 	}
+}
+
+// isClientOf keeps sessions apart whose process IDs are cut short or missing.
+func (s *session) isClientOf(text string) bool {
+	_, client, _ := strings.Cut(text, " from ")
+	_, addr, _, _, _ := cutHost(client)
+	return addr == s.client.Addr
 }
 
 // join finds the session of a message, and shares the account with it: before Postfix 3.9, a
@@ -98,12 +108,20 @@ func (p *postfix) join(e *entry, rec *record, attributes string) {
 // client reads "name[192.0.2.1], sasl_method=PLAIN, sasl_username=ada".
 func (p *postfix) client(key onHost, rec *record, text string) bool {
 	c, attributes, ok := cutClient(text, rec.tag)
-	if ok {
+	switch {
+	case !ok:
+		return key.id == "NOQUEUE"
+	case key.id == "NOQUEUE":
+		e := &entry{Message: Message{Client: c}}
+		if p.join(e, rec, attributes); e.session != nil {
+			e.session.proxied = &e.Client
+		}
+	default:
 		e := p.begin(key, rec)
 		e.Client = c
 		p.join(e, rec, attributes)
 	}
-	return ok
+	return true
 }
 
 // verdict reads what follows "reject: ", "discard: " or "hold: ". smtpd and milters write
@@ -113,7 +131,7 @@ func (p *postfix) client(key onHost, rec *record, text string) bool {
 // and the checks of the content write
 //
 //	header Subject: x from name[192.0.2.1]; from=<a> to=<b> proto=ESMTP helo=<c>: 5.7.1 TEXT
-func (p *postfix) verdict(key onHost, rec *record, action string, fate Fate, text string) bool {
+func (p *postfix) verdict(key onHost, rec *record, daemon, action string, fate Fate, text string) bool {
 	reason, attributes := text, ""
 	for _, first := range []string{"; from=<", "; proto="} {
 		if i := strings.Index(text, first); i >= 0 {
@@ -130,7 +148,7 @@ func (p *postfix) verdict(key onHost, rec *record, action string, fate Fate, tex
 	if named && !strings.Contains(stage, " ") {
 		r.Text = strings.TrimPrefix(reply, ": ")
 	}
-	if daemonOf(rec.tag) == "cleanup" {
+	if daemon == "cleanup" {
 		// Only the last recipient is named.
 		r.ByContent = true
 		e := p.entry(key)

@@ -221,16 +221,17 @@ func (r *reader) line(line string) error {
 	switch {
 	case r.export.open || strings.HasPrefix(line, "__CURSOR="):
 		r.exportLine(line)
-	case line == "" || strings.HasPrefix(line, "-- "): // journalctl's remarks
+	case r.indented(line):
+	case line == "" || line == "--" || strings.HasPrefix(line, "-- "): // remarks of grep and journalctl
 	case line[0] == '#':
 		return r.directive(line)
 	case r.w3c.row != nil:
 		understood = r.w3c.row(line)
-	case line[0] == '{':
-		understood = r.journalJSON(line)
 	default:
-		rec, ok := parseSyslog(line)
-		understood = ok && r.postfix.record(&rec)
+		rec, ok := parseLine(line, 0)
+		// A line of Postfix whose tag was not found must not pass for that of another program.
+		lost := (rec.tag == "" || isQueueID(rec.tag) || rec.tag == "NOQUEUE") && strings.Contains(line, "postfix/")
+		understood = ok && !lost && r.postfix.record(&rec)
 	}
 	if !understood {
 		r.notUnderstood(line)
@@ -252,6 +253,7 @@ func (r *reader) found(format string) {
 
 // finish hands over the messages that are still incomplete.
 func (r *reader) finish() {
+	r.postfix.removed.shrink(0)
 	r.postfix.messages.shrink(0)
 	r.postfix.sessions.shrink(0)
 	r.tracking.messages.shrink(0)
@@ -269,7 +271,7 @@ func timeOfLine(line string, modified time.Time) time.Time {
 	if micro, ok := jsonField(line, `"`+journalTime+`"`); ok {
 		return parseMicro(micro)
 	}
-	if rec, ok := parseSyslog(line); ok {
+	if rec, ok := parseLine(line, 0); ok {
 		return rec.time(modified)
 	}
 	return time.Time{}

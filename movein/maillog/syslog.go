@@ -52,19 +52,36 @@ func isClock(s string) bool { return len(s) >= 8 && s[2] == ':' && s[5] == ':' &
 func parseSyslog(line string) (rec record, ok bool) {
 	if strings.HasPrefix(line, "<") { // as it came over the network
 		_, line, _ = strings.Cut(line, ">")
-		if rest, ok := strings.CutPrefix(line, "1 "); ok {
-			return parseRFC5424(rest)
-		}
+	}
+	if rest, ok := strings.CutPrefix(line, "1 "); ok {
+		return parseRFC5424(rest)
 	}
 	rest, ok := rec.cutStamp(line)
 	if !ok {
 		return rec, false
 	}
-	// Some programs write no host, and some write the facility behind it.
-	for i := range 4 {
+	// Docker and Kubernetes put their own time before the line.
+	rest = strings.TrimPrefix(strings.TrimPrefix(rest, "stdout F "), "stderr F ")
+	if inner, ok := new(record).cutStamp(rest); ok {
+		rest = inner
+	}
+	rec.cutTag(rest, 4) // some programs write no host, and some write the facility behind it
+	return rec, true
+}
+
+// cutTagLength is where rsyslog cuts a tag that it forwards, with the colon and perhaps a part of the process ID.
+const cutTagLength = 32
+
+func isTag(w string) bool {
+	return strings.HasSuffix(w, ":") || strings.IndexByte(w, '[') > 0 || len(w) == cutTagLength && strings.HasPrefix(w, "postfix") && strings.Contains(w, "/")
+}
+
+// cutTag reads the host, the tag and the text, if the tag is among the first words.
+func (rec *record) cutTag(rest string, words int) {
+	for i := range words {
 		var w string
-		if w, rest = word(rest); strings.HasSuffix(w, ":") {
-			rec.tag, rec.pid, _ = strings.Cut(w[:len(w)-1], "[")
+		if w, rest = word(rest); isTag(w) {
+			rec.tag, rec.pid, _ = strings.Cut(strings.TrimSuffix(w, ":"), "[")
 			rec.text = rest
 			if strings.HasPrefix(rest, "[ID ") { // Solaris
 				_, rec.text, _ = strings.Cut(rest, "] ")
@@ -75,7 +92,6 @@ func parseSyslog(line string) (rec record, ok bool) {
 			rec.host = w
 		}
 	}
-	return rec, true
 }
 
 // cutStamp takes the time off the beginning of a line.
@@ -89,11 +105,11 @@ func (rec *record) cutStamp(line string) (rest string, ok bool) {
 	third, afterThird := word(afterSecond)
 	seconds, fraction, _ := strings.Cut(first, ".")
 	switch {
-	case len(second) <= 2 && isDigits(second) && isClock(third):
+	case !strings.Contains(first, ":") && len(second) <= 2 && isDigits(second) && isClock(third):
 		rec.stamp, rec.form, rest = line[:len(line)-len(afterThird)], stampClassic, afterThird
 	case isDate(first) && isClock(second):
 		rec.stamp, rec.form, rest = line[:len(line)-len(afterSecond)], stampWords, afterSecond
-	case isDate(second) && isClock(third): // short-full, with the weekday and the zone
+	case isDate(second) && isClock(third) && !strings.Contains(first, ":"): // short-full, with the weekday and the zone
 		rec.stamp, rec.form = afterFirst[:len(afterFirst)-len(afterThird)], stampWords
 		_, rest = word(afterThird)
 	case len(seconds) == 10 && isDigits(seconds) && isDigits(fraction):
@@ -113,7 +129,7 @@ func parseRFC5424(s string) (rec record, ok bool) {
 	rec.pid, s = word(s)
 	_, s = word(s)
 	if strings.HasPrefix(s, "[") {
-		_, s, _ = strings.Cut(s, "] ")
+		_, s, _ = strings.Cut(strings.ReplaceAll(s, `\] `, `\]`), "] ")
 	} else {
 		_, s = word(s)
 	}

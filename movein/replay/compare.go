@@ -83,6 +83,8 @@ func (c *comparison) pair(o, n *outcome) verdict {
 		return is(c.letThrough(o))
 	case !goesOn(n.Fate):
 		return is(Stopped, n.reason)
+	case o.Fate == maillog.Accepted && o.Filter != "":
+		return is(NotJudged, codeFilter)
 	case o.Fate == maillog.Accepted:
 		return is(NotJudged, codeNoRoute)
 	case o.Fate != n.Fate:

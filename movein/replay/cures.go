@@ -31,17 +31,67 @@ func (f *finding) words() (text, cure string) {
 	return fill.Replace(text), fill.Replace(cure)
 }
 
-func (f *finding) whyStopped() (because, cure string) {
+// whyShutOut has the causes that trust in the client would cure. Any host may have sent mail to a
+// domain that the configuration lacks, so no cure asks for trust in a host on the Internet.
+func (f *finding) whyShutOut() (because, cure string) {
+	const (
+		addDomains = "to a RecipientPolicy, or to addressSpaces of an SMTPConnector with allowRelay."
+		forAnybody = "For mail from the Internet, port {port} needs a virtual server without clients, connectionControl and preset relay."
+	)
+	switch f.lack() {
+	case lacksDomain:
+		return "the recipient's domain is not in the configuration", "Add the domains " + addDomains
+	case lacksDomainOrAccount:
+		return "the client is on the Internet, and the recipient's domain is not in the configuration",
+			"Add the domains that you receive mail for " + addDomains + " Add no other domain. If a client of yours sent the rest, give it an Account."
+	case lacksUserRight:
+		return "clients that have signed in may not relay at {vs}", "Remove relay.authenticatedMayNot from {vs}."
+	case lacksPublicPort:
+		if f.code == "relay" {
+			return "{vs} takes mail only from clients that may relay", "For mail from the Internet, remove relay.only from {vs}."
+		}
+		return "no virtual server on port {port} lets this host on the Internet connect", forAnybody
+	}
 	switch f.code {
 	case "relay":
-		return "the client may not relay at {vs}", "Add the clients to relay.networks of {vs}, or give them an Account."
-	case "sender_routing":
-		return "the recipient has %, ! or @ in its local part, and the client may not relay at {vs}",
-			"Correct the address at the client. If the address is a real one, add it to a Recipient."
+		return "the client may not relay at {vs}",
+			"If the recipients' domain is yours, add that domain. Otherwise add the clients to relay.networks of {vs}, or give them an Account."
 	case "connection_control":
 		return "{vs} does not let the client connect", "Allow the clients in connectionControl of {vs}. With preset relay, add them to relay.networks."
 	case reasonNoClient:
 		return "no virtual server on port {port} lists the client", "Add the clients to the field clients of a virtual server on port {port}."
+	}
+	return "", ""
+}
+
+// warnOfDenied takes clients out of a cure that would let them relay, if the old server denied them that.
+// A proxy or a NAT router gives all hosts of the Internet one private address.
+func (c *Cause) warnOfDenied(denied map[string]bool) {
+	if c.Kind != Stopped || !asksForTrust(c.Code) {
+		return
+	}
+	var names []string
+	for _, m := range c.Most {
+		if denied[m.Name] {
+			names = append(names, m.Name)
+		}
+	}
+	if usual := c.Cure; len(names) > 0 {
+		c.Cure = "Do not let " + strings.Join(names, ", ") + " relay, because the old server denied that. Add the domains of that mail instead."
+		if len(names) < len(c.Most) {
+			c.Cure += " For the other clients: " + usual
+		}
+	}
+}
+
+func (f *finding) whyStopped() (because, cure string) {
+	if because, cure = f.whyShutOut(); because != "" {
+		return because, cure
+	}
+	switch f.code {
+	case "sender_routing":
+		return "the recipient has %, ! or @ in its local part, and the client may not relay at {vs}",
+			"Correct the address at the client. If the address is a real one, add it to a Recipient."
 	case reasonNoPort:
 		return "no virtual server listens on port {port}", `Add a VirtualServer with bindings: [":{port}"].`
 	case reasonStopped, "paused", "drained":
@@ -167,6 +217,8 @@ func (f *finding) whyOpen() (text, cure string) {
 	case codeNoRoute:
 		return "Postroad would accept the mail too, but the log does not say where it went.",
 			"Replay a log that has the deliveries, such as Exchange's message tracking."
+	case codeFilter:
+		return "The mail went to a content filter, and the log does not show that it came back.", "Nothing is needed if the filter stopped it."
 	case codeAccount:
 		return "The client signed in and was refused, but the log does not name its account.",
 			"Compare sendAs of the Accounts with the rights on the old server."

@@ -52,16 +52,18 @@ const (
 )
 
 // isDevice tells the site's own clients from the Internet's mail servers. A client is the site's if
-// it is local, has a private address, signs in or may relay, or if it relayed and no longer could.
+// it is local, has a private address, signs in or may relay.
 func isDevice(m *maillog.Message, t *trial) bool {
-	a := m.Client.Addr
-	return !a.IsValid() || a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast() || m.Client.SignedIn || t.trusted ||
-		slices.ContainsFunc(t.outcomes, func(list []outcome) bool { return len(list) > 0 && list[0].reason == "relay" })
+	return isInSite(m.Client.Addr) || m.Client.SignedIn || t.trusted
+}
+
+func isInSite(a netip.Addr) bool {
+	return !a.IsValid() || a.IsPrivate() || a.IsLoopback() || a.IsLinkLocalUnicast()
 }
 
 func (y *tally) device(m *maillog.Message, t *trial, recipients int, different, needMX int64) {
 	c := &m.Client
-	if !c.SignedIn && c.Addr.IsPrivate() && len(y.denied) < maxDevices && slices.ContainsFunc(m.Results, deniedRelay) {
+	if !c.SignedIn && isInSite(c.Addr) && len(y.denied) < maxDevices && slices.ContainsFunc(m.Results, deniedRelay) {
 		y.denied[c.Addr.String()] = true
 	}
 	if m.Results[0].Fate == maillog.Refused {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/movein/maillog"
+	"github.com/postroad/postroad/node/inbound/vserver"
 )
 
 // Codes of causes, beside the reasons for which Postroad stops mail.
@@ -29,6 +30,7 @@ const (
 	codeSRS     = "srs"
 	codeDNS     = "dns"
 	codeEarly   = "no_recipient"
+	codeFilter  = "filter"
 	codeNoRoute = "no_next_hop"
 	codePort    = "port"
 )
@@ -48,9 +50,44 @@ func (f *finding) virtualServer() string {
 	return ""
 }
 
+// lack says what the configuration lacks for mail that trust in its client would let in.
+type lack uint8
+
+const (
+	lacksOther lack = iota // trust in a client of the site, or the cause is another one
+	lacksDomain
+	lacksDomainOrAccount
+	lacksUserRight
+	lacksPublicPort
+)
+
+func asksForTrust(code string) bool {
+	return code == "relay" || code == "connection_control" || code == reasonNoClient
+}
+
+func (f *finding) lack() lack {
+	if f.kind != Stopped || !asksForTrust(f.code) {
+		return lacksOther
+	}
+	client, conf, domain := &f.message.Client, f.trial.server.cluster.conf, domainOf(f.to)
+	ours, _ := conf.Domain(domain)
+	foreign := f.code == "relay" && !ours && !vserver.RelaysForAnybody(conf, domain)
+	switch {
+	case foreign && f.old.Fate == maillog.Delivered:
+		return lacksDomain
+	case f.code == "relay" && client.SignedIn:
+		return lacksUserRight
+	case isInSite(client.Addr):
+		return lacksOther
+	case foreign:
+		return lacksDomainOrAccount
+	}
+	return lacksPublicPort
+}
+
 // key is the same for all findings that one change cures.
 func (f *finding) key() causeKey {
-	k := causeKey{kind: f.kind, code: f.code}
+	k := causeKey{kind: f.kind, code: f.code, lack: f.lack()}
 	switch {
 	case f.kind == NotJudged:
 		k.needsMX = f.needsMX()
@@ -106,10 +143,13 @@ func domainOf(address string) string {
 // subject is what an administrator needs a list of to cure the cause.
 func (f *finding) subject() (subject, name string) {
 	m := f.message
+	if l := f.lack(); l == lacksDomain || l == lacksDomainOrAccount {
+		return "domains", domainOf(f.to)
+	}
 	switch f.code {
 	case codeDNS:
 		return "old hosts", way(f.old)
-	case codeHost, reasonNoRoute, codeNoRoute:
+	case codeHost, reasonNoRoute, codeNoRoute, codeFilter:
 		return "domains", domainOf(cmp.Or(f.old.Final, f.to))
 	case codeAddress, codeAdditional, codeQueue, reasonUnknown, reasonOther, "recipient_filter":
 		return "recipients", f.to

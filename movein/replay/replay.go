@@ -102,6 +102,7 @@ func (r *Replay) Add(ctx context.Context, m *maillog.Message) {
 	}
 	t := s.fare(ctx, m, to, door)
 	verdicts := r.compare(ctx, m, t, to, old)
+	r.tally.noteFilter(t, old)
 	if !sure && r.before == nil && slices.ContainsFunc(verdicts, verdict.atTheDoor) {
 		r.doubtDoor(ctx, m, t, to, old, verdicts)
 	}
@@ -119,6 +120,9 @@ func (r *Replay) compare(ctx context.Context, m *maillog.Message, t *trial, to [
 		case to[i] == "" && !t.whole && old[i][0].reason != reasonSyntax: // or the earlier configuration got as far
 			verdicts[i] = verdict{NotJudged, codeEarly, &old[i][0], nil}
 		default:
+			if m.Server == "" { // Postroad's own tracking has the hop to a scanner as a delivery
+				t.outcomes[i] = c.pastScanner(old[i], t.outcomes[i])
+			}
 			// The old server drops an address that two recipients share, so it may be missing for one of them.
 			verdicts[i] = c.recipient(old[i], t.outcomes[i], r.before != nil || m.Complete && len(to) == 1)
 		}

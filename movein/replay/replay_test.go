@@ -99,7 +99,7 @@ func TestVerdicts(t *testing.T) {
 		want, says string
 	}{
 		"over two servers":         {logOf(lan, from, to, provider), "same", ""},
-		"relay":                    {logOf(stranger, from, to, provider), "stopped relay", "relay.networks of VirtualServer/smtp"},
+		"relay":                    {logOf("10.9.0.1", from, to, provider), "stopped relay", "relay.networks of VirtualServer/smtp"},
 		"refused by both":          {logOf(stranger, from, to, refused("454 4.7.1 Relay access denied")), "same", ""},
 		"relays now":               {logOf(lan, from, to, refused("454 4.7.1 Relay access denied")), "let_through relay", "out of relay.networks"},
 		"routing by a stranger":    {logOf(stranger, from, "ada+x%y.test@example.test", mailbox), "stopped sender_routing", "Recipient"},

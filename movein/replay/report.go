@@ -99,6 +99,7 @@ type causeKey struct {
 	code          string
 	fate          maillog.Fate
 	needsMX       bool
+	lack          lack
 	first, second string
 }
 
@@ -108,6 +109,9 @@ type tally struct {
 	devices map[deviceKey]*Device
 	denied  map[string]bool // the clients that the old server did not let relay
 	sole    soleHost
+	// unfiltered counts the recipients whose mail only the old server passed through a content filter, such as filter.
+	unfiltered int64
+	filter     string
 	// unsureTLS counts the messages whose TLS is not in the log, at a virtual server that requires it.
 	unsureTLS, signedIn int64
 }
@@ -226,11 +230,12 @@ func (r *Replay) Report(log maillog.Summary) *Report {
 	all := slices.SortedFunc(maps.Values(causes), func(a, b *Cause) int {
 		return cmp.Or(cmp.Compare(b.Recipients, a.Recipients), cmp.Compare(a.Text, b.Text))
 	})
-	for _, c := range all {
+	for _, counted := range all {
+		c := new(*counted)
 		if c.Most = c.sorted(); len(c.Most) > maxMost {
 			c.Most, c.More = c.Most[:maxMost], true
 		}
-		if c.Kind == NotJudged {
+		if c.warnOfDenied(y.denied); c.Kind == NotJudged {
 			out.Open = append(out.Open, c)
 		} else {
 			out.Differences = append(out.Differences, c)
@@ -255,6 +260,10 @@ func (r *Replay) unchecked() []string {
 	if n := r.tally.unsureTLS; n > 0 && r.before == nil {
 		list = append(list,
 			fmt.Sprintf("Required TLS: for %s the log does not say whether the client used TLS, so it was assumed.", syntax.Count(n, "message")))
+	}
+	if n := r.tally.unfiltered; n > 0 {
+		list = append(list, fmt.Sprintf("Content filter: the mail for %s went through %s, and Postroad would send it to no scanner.",
+			syntax.Count(n, "recipient"), r.tally.filter))
 	}
 	if n := r.tally.signedIn; n > 0 {
 		list = append(list, fmt.Sprintf("Passwords: the clients of %s signed in, and their passwords were taken to be right.", syntax.Count(n, "message")))

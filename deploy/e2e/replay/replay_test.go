@@ -71,7 +71,7 @@ May  4 08:00:01 old postfix/smtp[3]: 1A2B3C4D5E: to=<b@partner.example>, relay=f
 	hold := harness.TempFile(t, `{kind: MailRule, name: a, spec: {match: "sender = @shop.example or recipient = b@partner.example", action: hold}}`)
 	rename := harness.TempFile(t, `{kind: MailRule, name: rename, spec: {action: rewrite, fields: [recipient], addresses: [{address: "@old.example", to: "@shop.example"}]}}`)
 	for _, err := range []error{
-		replay(0, "0 of 2 the same []", "replay", "--server", "front", log),
+		replay(6, "0 of 2 the same []", "replay", "--server", "front", log),
 		replay(1, "1 of 2 the same [{elsewhere host 1}]", "replay", "--server", "front", "--dns", log),
 		replay(1, "0 of 2 the same [{stopped relay 2}]", "replay", "--server", "back", log),
 		replay(1, "1 of 2 the same [{stopped mail_rule 1}]", "replay", "--server", "front", "--dns", "--cluster", "-f", hold, log),

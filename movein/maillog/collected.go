@@ -1,0 +1,98 @@
+package maillog
+
+import (
+	"regexp"
+	"strings"
+)
+
+// prefix matches what a tool has put before the line that Postfix wrote.
+var prefix = regexp.MustCompile(`^(?:` + strings.Join([]string{
+	`\S+ +\| `,                // docker compose logs
+	`\[pod/\S+\] `,            // kubectl logs --prefix
+	`\[[ \d.<>*]+\] `,         // journalctl -o short-monotonic and short-delta
+	`data: |\x1e`,             // journalctl -o json-sse and json-seq
+	` *\d+\s`,                 // cat -n, and the length of a syslog message over TCP
+	`(?:[A-Z]:\\)?[^\s:\[]+:`, // a file name or a line number of grep
+}, "|") + `)`)
+
+var colour = regexp.MustCompile("\x1b\\[[0-9;]*[mK]")
+
+// maxWrappers bounds the work for a line that consists of prefixes.
+const maxWrappers = 5
+
+// parseLine reads a line of a system log, after it has taken off the wrappers of the tools that collected it.
+func parseLine(line string, wrappers int) (rec record, ok bool) {
+	if strings.IndexByte(line, '\x1b') >= 0 {
+		line = colour.ReplaceAllString(line, "")
+	}
+	var inner string
+	if !strings.HasPrefix(line, "{") {
+		rec, ok = parseSyslog(line)
+	} else if rec, ok = parseJournalJSON(line); !ok {
+		inner, _ = jsonField(line, `"log"`) // Docker's json-file
+	}
+	switch {
+	case wrappers == maxWrappers:
+		return rec, ok
+	case ok:
+		return rec.ofContainer(), true
+	case inner == "":
+		if n := len(prefix.FindString(line)); n > 0 {
+			inner = line[n:]
+		}
+	}
+	if inner != "" {
+		if rec, ok = parseLine(clean(inner), wrappers+1); ok {
+			return rec, true
+		}
+	}
+	return parseBare(line)
+}
+
+// ofContainer is the line of Postfix that Docker's logging driver has made the text of a record, or else the record itself.
+func (rec record) ofContainer() record {
+	if daemonOf(rec.tag) == "" {
+		if inner, ok := parseSyslog(clean(rec.text)); ok && daemonOf(inner.tag) != "" {
+			return inner
+		}
+	}
+	return rec
+}
+
+// parseBare reads a line of Postfix that has no time. The lines of `journalctl -o cat` have no tag either.
+func parseBare(line string) (rec record, ok bool) {
+	id, _, _ := strings.Cut(line, ": ")
+	if id == "NOQUEUE" || isQueueID(id) && id != line || isAboutSession(line) {
+		return record{tag: "postfix", text: line}, true
+	}
+	rec.cutTag(line, 2)
+	return rec, daemonOf(rec.tag) != "" && !strings.Contains(rec.host, `"`)
+}
+
+func isAboutSession(text string) bool {
+	_, afterFirst := word(text)
+	return strings.HasPrefix(text, "connect from ") || strings.HasPrefix(text, "disconnect from ") ||
+		strings.HasPrefix(afterFirst, "TLS connection established from ") || strings.HasPrefix(text, proxyAccept)
+}
+
+// daemonByText tells the programs apart whose lines are read differently. It serves where the tag is only
+// "postfix", as in rsyslog's RFC 5424 form, or the name of a unit.
+func daemonByText(text string) string {
+	_, rest, _ := strings.Cut(text, ": ")
+	_, stage, _ := strings.Cut(rest, ": ")
+	relay, _ := attribute(rest, ">, relay=", ", ")
+	switch {
+	case isAboutSession(text):
+		return "smtpd"
+	case strings.HasPrefix(stage, "header ") || strings.HasPrefix(stage, "body ") ||
+		strings.HasPrefix(rest, "milter-") && strings.HasPrefix(stage, "END-OF-MESSAGE "):
+		return "cleanup"
+	case relay == "local":
+		return "local"
+	case relay == "none" && strings.Contains(rest, " status=sent "):
+		return "discard"
+	case strings.HasSuffix(relay, "]:24"):
+		return "lmtp"
+	}
+	return "other"
+}
