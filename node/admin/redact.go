@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/doctor"
@@ -84,6 +86,13 @@ func hideContent(ctx context.Context, resp any) {
 		for _, o := range r.GetOutlooks() {
 			redactOutlook(o)
 		}
+		for _, m := range r.GetFailed() {
+			redactMessage(m)
+		}
+	case *trackingv1.ListDevicesResponse:
+		redactRefused(r.GetRefused())
+	case *trackingv1.GetDeviceRecordsResponse:
+		redactRefused(r.GetRefused())
 	case *probev1.SightingsResponse: // a probe that waits tells the last error of its queue
 		for _, s := range r.GetSightings() {
 			envelope(nil).redact(&s.Reason)
@@ -137,6 +146,14 @@ func redactEvents(events []*trackingv1.Event) {
 		if !ofConfiguration(strings.TrimPrefix(e.GetKind().String(), "EVENT_KIND_"), e.GetSource()) {
 			envelopes[i].redact(&e.Detail)
 		}
+	}
+}
+
+// redactRefused replaces the clients by copies, because the node's recorder shares its own.
+func redactRefused(clients []*trackingv1.RefusedClient) {
+	for i, c := range clients {
+		clients[i] = proto.CloneOf(c)
+		envelope{}.add(c.GetSender()).redact(&clients[i].Reply)
 	}
 }
 

@@ -48,6 +48,9 @@ func TestOnlyAdministratorsSeeQuotedHeaders(t *testing.T) {
 		{&queuev1.ListResponse{Queues: []*queuev1.Queue{{LastError: quoting, WaitingFor: quoting, Advice: quoting, Site: &queuev1.Site{SlowedBy: quoting}}}}, "SendAsDenied"},
 		{&queuev1.MessagesResponse{Messages: []*queuev1.Message{message}}, sender + " not allowed"},
 		{&queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{{Message: message, Blocks: []*queuev1.Block{{Text: quoting}}, Attempts: []*queuev1.LastAttempt{{Text: quoting}}}}}, sender},
+		{&queuev1.ShowResponse{Failed: []*queuev1.Message{message}}, sender + " not allowed"},
+		{&trackingv1.ListDevicesResponse{Refused: []*trackingv1.RefusedClient{{Sender: sender, Reply: quoting}}}, sender + " not allowed"},
+		{&trackingv1.GetDeviceRecordsResponse{Refused: []*trackingv1.RefusedClient{{Sender: sender, Reply: quoting}}}, sender + " not allowed"},
 		{&probev1.SightingsResponse{Sightings: []*probev1.Sighting{{Reason: quoting}}}, "SendAsDenied"},
 		{&probev1.MatrixResponse{Cells: []*probev1.Cell{{Trips: []*probev1.Trip{{Reason: quoting}}}}}, "SendAsDenied"},
 		{&doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
