@@ -39,7 +39,7 @@ func (d *directoryService) applyContext(ctx context.Context, req *directoryv1.Ap
 // applyWarnings adds the side effects of an apply to the warnings of its validation.
 func (d *directoryService) applyWarnings(ctx context.Context, warnings []directory.Problem, changes []directory.Change) []directory.Problem {
 	return slices.Concat(warnings, directory.Resets(changes), directory.Stranded(changes, d.server),
-		directory.Weakenings(changes), d.strictWarnings(ctx, changes))
+		directory.Weakenings(changes), directory.PublicDevices(changes), d.strictWarnings(ctx, changes))
 }
 
 // applyInParts is [answerInParts] for the kinds of apply, which share their author and warnings.

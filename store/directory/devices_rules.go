@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"unicode"
@@ -75,6 +76,9 @@ func (c *checker) device(d *directoryv1.Device) {
 			c.failf(item("addresses", i), "is %q, which %v", text, err)
 		} else if r.First != r.Last && slices.ContainsFunc(r.Networks(), isMuchOfTheInternet) {
 			c.failf(item("addresses", i), "is %s, which makes an open relay; list only the addresses of the device", text)
+		} else if p, err := netip.ParsePrefix(text); err == nil && p != p.Masked() { // a device shows its own address in this form
+			c.failf(item("addresses", i), "is %s, which would let the whole network relay; write %s for the device alone, or %s for the network",
+				text, p.Addr(), p.Masked())
 		}
 	}
 	c.oneLine("owner", d.GetOwner(), MaxDeviceOwner)
@@ -135,4 +139,23 @@ func (c *checker) devicesExposure() {
 			return
 		}
 	}
+}
+
+// PublicDevices warns of the public addresses that changes give to devices. A slip in one digit makes
+// a private address public.
+func PublicDevices(changes []Change) (warnings []Problem) {
+	for _, ch := range changes {
+		for i, text := range ch.After.GetDevice().GetAddresses() {
+			r, err := ParseClientRange(text)
+			if err == nil && !r.inSite() && !slices.Contains(ch.Before.GetDevice().GetAddresses(), text) {
+				warnings = append(warnings, Problem{KindDevice, ch.Key().Name, item("addresses", i),
+					"is public, so everybody who shares the address, or gets it later, can relay too; check that it is yours"})
+			}
+		}
+	}
+	return Summarize(warnings)
+}
+
+func (r ClientRange) inSite() bool {
+	return !slices.ContainsFunc(r.Networks(), func(p netip.Prefix) bool { return !IsSiteAddress(p.Addr()) || !IsSiteAddress(netipx.PrefixLastIP(p)) })
 }

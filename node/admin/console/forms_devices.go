@@ -63,9 +63,7 @@ func allowDevice(f *form) error {
 		at = byDefault
 	}
 	f.say("%s may send from %s to any address, without a password. Its virtual servers are: %s.", name, someOf(d.Addresses), someOf(at))
-	if slices.ContainsFunc(directory.DeviceRanges(d), func(r directory.ClientRange) bool { return !directory.IsSiteAddress(r.First) }) {
-		f.edit.Notes = append(f.edit.Notes, "The device has a public IP address. Everybody who shares that address, or gets it later, can relay too.")
-	}
+	f.say("If the address is that of a mail gateway, a load balancer or a NAT router, every client behind it can relay too.")
 	return nil
 }
 

@@ -34,7 +34,7 @@ func (s *session) recordSender() {
 }
 
 // recordRefused records a refusal that keeps a client of the site from sending. A temporary refusal
-// does not, and neither does one that follows accepted mail. The mail programs of people are no devices.
+// does not, and neither does one that follows accepted mail.
 func (v *virtual) recordRefused(c *smtpd.Conn, x smtpd.Exchange, e *mail.Event) {
 	if v.deps.Devices == nil || x.Code/100 == 4 && x.Lacks == 0 || c.Turned() {
 		return
@@ -43,9 +43,17 @@ func (v *virtual) recordRefused(c *smtpd.Conn, x smtpd.Exchange, e *mail.Event) 
 	listed := !relay.allExcept && relay.list.hasAddress(ip)
 	switch {
 	case s != nil && (s.client.node || s.octets > 0):
-	case listed || directory.IsSiteAddress(ip) && e.Account == "" && e.Command != "AUTH":
+	case listed || directory.IsSiteAddress(ip) && mayBeDevice(x, e):
 		v.deps.Devices.Refused(ip, &trackingv1.RefusedClient{
 			LastUnix: time.Now().Unix(), VirtualServer: v.name, Reply: e.Detail, Hello: c.Hostname(), Sender: e.Sender, MayRelay: listed,
 		})
 	}
+}
+
+// mayBeDevice says whether a refusal of an untrusted client is a reason to offer it as a device. Mail
+// programs sign in. Unknown recipients and bad content are the daily refusals of a gateway that
+// brings Internet mail, and allowing that gateway could open the relay to the Internet.
+func mayBeDevice(x smtpd.Exchange, e *mail.Event) bool {
+	ofTheMessage := e.Command == "DATA" || e.Command == "BDAT" || e.Status == mail.StatusUnknownUser.String()
+	return e.Account == "" && e.Command != "AUTH" && (!ofTheMessage || x.Lacks != 0)
 }

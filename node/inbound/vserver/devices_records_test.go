@@ -33,6 +33,9 @@ func TestWhatIsRecordedOfDevices(t *testing.T) {
 		"may not relay":   {"", begin + foreign + "DATA\r\n", "127.0.0.1 got 550, may relay: false;"},
 		"another cause":   {relays, "HELO c\r\nMAIL FROM:<scanner>\r\n", "127.0.0.1 got 501, may relay: true;"},
 		"not in clients":  {", clients: [10.0.0.1]", "", "127.0.0.1 got 554, may relay: false;"},
+		"unknown user":    {"", begin + "RCPT TO:<nobody@example.test>\r\n", ""},
+		"too large":       {", limits: {maxMessageSize: 5}", begin + "RCPT TO:<bob@example.test>\r\n" + content, ""},
+		"a device's typo": {relays, begin + "RCPT TO:<nobody@example.test>\r\n", "127.0.0.1 got 550, may relay: true;"},
 		"a mail program":  {", authentication: {basicInClear: true}", "EHLO c\r\nAUTH PLAIN " + plain("a", "b") + "\r\n", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
