@@ -119,8 +119,7 @@ func mailHosts(r *request) ([]string, error) {
 	for _, o := range listeners {
 		v := o.GetVirtualServer()
 		i := slices.IndexFunc(servers, func(s *directoryv1.Object) bool { return s.GetMetadata().GetName() == v.GetServer() })
-		port25 := len(v.GetBindings()) == 0 || slices.ContainsFunc(v.GetBindings(), func(b string) bool { return directory.ParseBinding(b).Port() == 25 })
-		if i < 0 || !port25 || v.GetPreset() != directoryv1.Preset_PRESET_UNSPECIFIED || len(v.GetClients()) > 0 {
+		if i < 0 || !takesInternetMail(v) {
 			continue
 		}
 		host := cmp.Or(v.GetFqdn(), servers[i].GetServer().GetFqdn())
@@ -133,4 +132,14 @@ func mailHosts(r *request) ([]string, error) {
 	}
 	slices.Sort(all)
 	return slices.Compact(all), err
+}
+
+// takesInternetMail is false for an inside relay, whose MX record would make all mail of the domain bounce.
+func takesInternetMail(v *directoryv1.VirtualServer) bool {
+	restricted := v.GetPreset() != directoryv1.Preset_PRESET_UNSPECIFIED || len(v.GetClients()) > 0 ||
+		v.GetRelay().GetOnly() || v.GetAuthentication().GetRequired() || v.GetConnectionControl().GetOnly()
+	return !restricted && slices.ContainsFunc(directory.Bindings(v), func(b string) bool {
+		at := directory.ParseBinding(b)
+		return at.Port() == 25 && !at.Addr().IsLoopback()
+	})
 }

@@ -120,6 +120,18 @@ func TestFormsNeedAnAdministrator(t *testing.T) {
 	}
 }
 
+func TestNoMXRecordForAnInsideRelay(t *testing.T) {
+	for _, v := range []*directoryv1.VirtualServer{
+		{Relay: &directoryv1.RelayPolicy{Only: true}},
+		{ConnectionControl: &directoryv1.ConnectionControl{Only: true}},
+		{Bindings: []string{"127.0.0.1:25", ":2525"}},
+	} {
+		c := newFormsRig(t)
+		proto.Merge(c.stored[directory.Key{Kind: directory.KindVirtualServer, Name: "mx"}].GetVirtualServer(), v)
+		c.get(trust.RoleViewer, "/tasks/dns").has("None of your servers is set up").lacks("10 mail.example.test.", "v=spf1")
+	}
+}
+
 func TestFormsPutProblemsAtTheField(t *testing.T) {
 	for _, tc := range []struct {
 		task, field, problem string
