@@ -98,7 +98,10 @@ func (y *tally) device(m *maillog.Message, t *trial, recipients int, different, 
 	}
 }
 
-func deniedRelay(r maillog.Result) bool { return r.Fate == maillog.Refused && groundOf(&r) == "relay" }
+// deniedRelay takes a bare 550 for a recipient as a denial, because IIS logs only the code.
+func deniedRelay(r maillog.Result) bool {
+	return r.Fate == maillog.Refused && (groundOf(&r) == "relay" || r.Text == "550" && r.Recipient != "")
+}
 
 // showsRelaying says whether a message proves that the old server trusted the address of a client
 // in the site. Any client may send to our own domains, and to those of connectors with allowRelay.
