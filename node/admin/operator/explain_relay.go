@@ -13,10 +13,14 @@ import (
 )
 
 // relaying replaces the routes by a refusal if no virtual server lets the question's client relay to
-// the address. If only some refuse it, or its host name decides, a line says so.
+// the address. If only some refuse it, or the question leaves a deciding fact open, a line says so.
 func (e *entrance) relaying(dir vserver.Directory, env *mail.Envelope, out *topologyv1.ExplainResponse) {
-	ip, err := netip.ParseAddr(env.ClientHost)
-	if err != nil || env.Authenticated() || e.to.IsZero() {
+	ip, _ := netip.ParseAddr(env.ClientHost)
+	account, cure := "", "to let the client relay, add a Device with its address, or let it sign in"
+	if env.Authenticated() {
+		account, cure = cmp.Or(env.Account, "anybody"), "to let the client relay, add a Device with its address, or remove relay.authenticatedMayNot"
+	}
+	if e.to.IsZero() || !ip.IsValid() && account == "" {
 		return
 	}
 	var refusals, lines []string
@@ -24,12 +28,17 @@ func (e *entrance) relaying(dir vserver.Directory, env *mail.Envelope, out *topo
 	for _, v := range e.servers {
 		rules := vserver.StrangersAt(v, e.conf)
 		_, certain := vserver.Trusts(e.conf, v, ip)
-		switch denied := rules.RelayDenied(dir, ip, e.to); {
+		switch denied := rules.RelayDenied(dir, ip, account, e.to); {
 		case !denied:
-			accepted = accepted || rules.MaySend(ip)
+			accepted = accepted || account != "" || rules.MaySend(ip)
+		case !ip.IsValid():
+			accepted = true
+			lines = append(lines, fmt.Sprintf("virtual server %s has relay.authenticatedMayNot, so the client's address decides there; the question does not give it", v.Name))
 		case !certain:
 			accepted = true
 			lines = append(lines, fmt.Sprintf("virtual server %s lets %s relay only if its host name is in relay.domains", v.Name, ip))
+		case account != "":
+			refusals = append(refusals, fmt.Sprintf("virtual server %s has relay.authenticatedMayNot, and %s is not in its relay.networks or among its devices", v.Name, ip))
 		case v.Spec.GetRelay().GetOnly():
 			refusals = append(refusals, fmt.Sprintf("virtual server %s has relay.only, and %s is not in its relay.networks or among its devices", v.Name, ip))
 		default:
@@ -42,13 +51,13 @@ func (e *entrance) relaying(dir vserver.Directory, env *mail.Envelope, out *topo
 			lines = append(lines, r+"; the way below is for the other virtual servers")
 		}
 		out.Category = append(out.Category, lines...)
-	case refusals == nil:
-		out.Category = append(out.Category, fmt.Sprintf("no virtual server of %s takes mail from %s without a sign-in; the way below is for other clients", e.server, ip))
-	default:
+	case refusals != nil:
 		refused := failed(out.GetAddress(), mail.Fail(mail.StatusNoPermission, "Unable to relay: "+strings.Join(refusals, "; ")))
-		refused.Reasons = append(refused.Reasons, "to let the client relay, add a Device with its address, or let it sign in")
+		refused.Reasons = append(refused.Reasons, cure)
 		out.Category, out.Journals, out.Rewritings = nil, nil, nil // the message is never accepted
 		out.Refusal, out.RelayDenied, out.Routes = refused.GetStatus(), true, []*topologyv1.Route{refused}
+	case account == "":
+		out.Category = append(out.Category, fmt.Sprintf("no virtual server of %s takes mail from %s without a sign-in; the way below is for other clients", e.server, ip))
 	}
 }
 

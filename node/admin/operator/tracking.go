@@ -2,7 +2,6 @@ package operator
 
 import (
 	"fmt"
-	"net/netip"
 	"strings"
 	"time"
 
@@ -43,7 +42,7 @@ func trackingQuery(conf *directory.Configuration, req *trackingv1.SearchRequest)
 		}
 	}
 	if text := strings.TrimSpace(req.GetText()); text != "" {
-		q.AnyOf = meanings(conf, text, q.Refused)
+		q.AnyOf = meanings(conf, text)
 	}
 	for _, kind := range req.GetKinds() {
 		q.Kinds = append(q.Kinds, mail.EventKind(kind))
@@ -91,10 +90,6 @@ func (op *Operator) deviceOf(e *mail.Event) string {
 	if e.Kind != mail.EventRefuse && (e.Kind != mail.EventReceive || e.ID != e.Origin) {
 		return ""
 	}
-	ip, err := netip.ParseAddr(strings.TrimSuffix(e.Peer[strings.LastIndexByte(e.Peer, '[')+1:], "]"))
-	if err != nil {
-		return ""
-	}
-	d, _ := op.stages.Catalog.Config().DeviceAt(ip)
+	d, _ := op.stages.Catalog.Config().DeviceAt(mail.ClientAddress(e.Peer))
 	return d.Name
 }

@@ -27,10 +27,7 @@ func clientNetworks(conf *directory.Configuration, text string) (networks []neti
 }
 
 // meanings returns a query for each thing that a text may name.
-//
-// Accounts have no index. A text that looks like an address or a domain is therefore taken for an
-// account only among the refusals, which are few, so that the commonest search stays fast.
-func meanings(conf *directory.Configuration, text string, refused bool) (all []track.Query) {
+func meanings(conf *directory.Configuration, text string) (all []track.Query) {
 	if i := strings.LastIndex(text, "<"); i > 0 && strings.HasSuffix(text, ">") { // a mail program copies "Ada <ada@example.com>"
 		text = text[i:]
 	}
@@ -43,14 +40,13 @@ func meanings(conf *directory.Configuration, text string, refused bool) (all []t
 	networks, _ := clientNetworks(conf, text)
 	bare := syntax.BareAddress(text)
 	_, isPattern := syntax.Domain(bare)
-	_, isAccount := conf.Account(bare)
 	switch {
 	case text == "<>":
 		return []track.Query{{Sender: text}}
 	case isPattern:
 		return []track.Query{{Sender: bare}, {Recipient: bare}}
 	case strings.Contains(bare, "@"):
-		all, isAccount = []track.Query{{Sender: bare}, {Recipient: bare}}, false
+		all = []track.Query{{Sender: bare}, {Recipient: bare}}
 	case networks != nil:
 		all = []track.Query{{Clients: networks}}
 	default:
@@ -58,13 +54,9 @@ func meanings(conf *directory.Configuration, text string, refused bool) (all []t
 		if !strings.ContainsAny(bare, "*/:[] \t,") && !strings.HasSuffix(bare, ".") {
 			all = append(all, track.Query{Host: bare})
 		}
-		isAccount = isAccount || !strings.Contains(bare, ".")
 	}
 	if id := strings.Trim(bare, "<> \t"); networks == nil && id != "" {
 		all = append(all, track.Query{Message: id})
 	}
-	if isAccount || refused {
-		all = append(all, track.Query{Account: bare})
-	}
-	return all
+	return append(all, track.Query{Account: bare})
 }

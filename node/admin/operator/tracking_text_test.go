@@ -23,6 +23,8 @@ func withEvents(t *testing.T) func(*trackingv1.SearchRequest) (string, error) {
 	for _, e := range []mail.Event{
 		{Kind: mail.EventReceive, Source: "a", ID: mail.ID{1}, Peer: "mfp.lan.test [10.20.4.11]", Sender: "scan@mfp.test", MessageID: "one@mfp.test"},
 		{Kind: mail.EventReceive, Source: "b", Peer: "pc [10.9.0.1]", Account: "shop", Recipients: []string{"scan@mfp.test"}},
+		{Kind: mail.EventReceive, Source: "e", Peer: "pc [10.8.0.1]", Sender: "info@example.test", Account: "ada@example.test"},
+		{Kind: mail.EventReceive, Source: "f", Peer: "pc [10.8.0.1]", Sender: "info@example.test", Account: "a.berg"},
 		{Kind: mail.EventRefuse, Source: "c", Command: "AUTH", Peer: "pc [10.9.0.1]", Account: "ada@example.test"},
 		{Kind: mail.EventRefuse, Source: "d", Command: "CONNECT", Peer: "[10.20.5.2]"},
 	} {
@@ -46,9 +48,9 @@ func withEvents(t *testing.T) func(*trackingv1.SearchRequest) (string, error) {
 func TestOneTextFindsMailAndRefusals(t *testing.T) {
 	search := withEvents(t)
 	for text, want := range map[string]string{
-		"scan@mfp.test": "ab", "Scanner <scan@mfp.test>": "ab", "mfp.test": "ab", "*.test": "ab", "<one@mfp.test>": "a", mail.ID{1}.String(): "a", "<>": "b",
+		"scan@mfp.test": "ab", "Scanner <scan@mfp.test>": "ab", "mfp.test": "ab", "*.test": "abef", "<one@mfp.test>": "a", mail.ID{1}.String(): "a", "<>": "b",
 		"10.9.0.1": "bc", "[10.20.5.2]": "d", "10.20.0.0/16": "ad", "10.20.5.1-10.20.5.9": "d", "MFP3": "ad", "mfp.lan.test": "a",
-		"shop": "b", "ADA@example.test": "c", "nobody": "", "two words": "", "<": "",
+		"shop": "b", "ADA@example.test": "ec", "a.berg": "f", "nobody": "", "two words": "", "<": "",
 	} {
 		if got, err := search(&trackingv1.SearchRequest{Text: text}); got != want || err != nil {
 			t.Errorf("%q finds %q (%v), want %q", text, got, err, want)
@@ -68,7 +70,7 @@ func FuzzSearchText(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		got, err := withEvents(t)(&trackingv1.SearchRequest{Text: text})
-		if everything := strings.TrimSpace(text) == "" || strings.ContainsAny(text, "/-"); err != nil || got == "abcd" && !everything {
+		if everything := strings.TrimSpace(text) == "" || strings.ContainsAny(text, "/-"); err != nil || got == "abefcd" && !everything {
 			t.Errorf("%q finds %q (%v)", text, got, err)
 		}
 	})
@@ -95,6 +97,30 @@ func TestExplainAClientThatMayNotRelay(t *testing.T) {
 		}
 		if text := view.Route(m); m.GetRelayDenied() != c.denied || c.denied && m.GetRefusal() != "5.7.1" || !strings.Contains(text, c.says) {
 			t.Errorf("%+v: denied %v, refusal %q:\n%s", c, m.GetRelayDenied(), m.GetRefusal(), text)
+		}
+	}
+}
+
+func TestExplainAnAccountThatMayNotRelay(t *testing.T) {
+	op := withObjects(t, printerAndGates+`
+{kind: VirtualServer, name: closed, spec: {server: paris-1, bindings: ["127.0.0.5:0"], relay: {networks: [10.0.0.0/16], only: true, authenticatedMayNot: true}}}`)
+	for _, c := range []struct {
+		to, client, server string
+		denied, told       bool
+	}{
+		{"pat@partner.test", "192.0.2.1", "closed", true, true},
+		{"pat@partner.test", "", "closed", false, true},
+		{"pat@partner.test", "192.0.2.1", "", false, true},
+		{"pat@partner.test", "10.0.0.1", "closed", false, false},
+		{"olav@example.test", "192.0.2.1", "closed", false, false},
+		{"pat@partner.test", "192.0.2.1", "inside", false, false},
+	} {
+		m, err := op.Explain(&topologyv1.ExplainRequest{Address: c.to, Client: c.client, VirtualServer: c.server, Account: "ada"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text := view.Route(m); m.GetRelayDenied() != c.denied || strings.Contains(text, "authenticatedMayNot") != c.told {
+			t.Errorf("%+v: denied %v:\n%s", c, m.GetRelayDenied(), text)
 		}
 	}
 }

@@ -74,10 +74,12 @@ func (d withoutRecipients) Config() *directory.Configuration { return d.conf }
 
 func (withoutRecipients) Lookup(string) (*directory.Object, bool, error) { return nil, false, nil }
 
-// RelayDenied says whether the client at an address gets "Unable to relay" for a recipient.
-func (s Strangers) RelayDenied(dir Directory, ip netip.Addr, a mail.Address) bool {
-	allowed, _ := s.rules.relay.allows(client{ip: ip}, a.Domain)
-	return !allowed && (s.rules.relay.only || deniedFor(s.rules.accept(dir, client{ip: ip}, a), reasonRelay))
+// RelayDenied says whether the client at an address gets "Unable to relay" for a recipient. With an
+// account, it answers for that client after a sign-in.
+func (s Strangers) RelayDenied(dir Directory, ip netip.Addr, account string, a mail.Address) bool {
+	c := client{ip: ip, account: account}
+	allowed, _ := s.rules.relay.allows(c, a.Domain)
+	return !allowed && (s.rules.relay.only && c.stranger() || deniedFor(s.rules.accept(dir, c, a), reasonRelay))
 }
 
 // RelaysForAnybody says whether a connector with allowRelay lets every client send to a domain.

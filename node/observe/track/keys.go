@@ -24,6 +24,8 @@ const (
 	hostClass      = 'h'
 	codeClass      = 'c'
 	wordClass      = 'w'
+	// accountClass is missing in the files that version 0.4.0 has closed.
+	accountClass = 'a'
 )
 
 // idKeys is how many of the lowest keys belong to IDs. A summary looks many IDs up at once,
@@ -74,6 +76,9 @@ func eachKey(e *mail.Event, add func(key)) {
 	eachAddressForm(e.Sender, func(s string) { add(keyOf(senderClass, s)) })
 	for _, r := range e.Recipients {
 		eachAddressForm(r, func(s string) { add(keyOf(recipientClass, s)) })
+	}
+	if e.Account != "" {
+		add(keyOf(accountClass, e.Account))
 	}
 	eachHost(e, func(s string) { add(keyOf(hostClass, s)) })
 	eachCode(e, func(s string) { add(keyOf(codeClass, s)) })

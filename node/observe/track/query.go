@@ -39,6 +39,7 @@ type Query struct {
 	// Kinds are the kinds of which the event must be one.
 	Kinds []mail.EventKind
 	// AnyOf are queries of which the event must meet one. Only their conditions count, not their times.
+	// Their accounts are looked up in the index, which has no accounts in older files.
 	AnyOf []Query
 	// Origins are the origin IDs of which the event must have one.
 	Origins []mail.ID

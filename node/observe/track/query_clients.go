@@ -44,7 +44,7 @@ func sharedStart(networks []netip.Prefix) string {
 	return ""
 }
 
-// account has no key, because the files that are already closed would lack it.
+// account does not use the index, so that it also finds the events in older files.
 func (m *matcher) account(name string) {
 	m.require(func(e *mail.Event) bool { return strings.EqualFold(e.Account, name) }, name)
 }
@@ -61,6 +61,9 @@ func (m *matcher) anyOf(queries []Query) error {
 		}
 		if len(one.conditions) == 0 {
 			continue // it would match every event
+		}
+		if q.Account != "" { // otherwise each search for an address would read all events
+			one.terms = append(one.terms, []key{keyOf(accountClass, q.Account)})
 		}
 		if all = append(all, one); len(one.terms) > 0 {
 			keys = append(keys, one.terms[0]...)

@@ -27,6 +27,7 @@ func TestClientsAccountsAndAlternatives(t *testing.T) {
 		{Query{AnyOf: []Query{{Recipient: "@shop"}, {Account: "shop"}}}, "bc"},
 		{Query{AnyOf: []Query{{Sender: "@mfp.test"}, in("192.0.2.7/32")}}, "ab"},
 		{Query{AnyOf: []Query{{Sender: "@mfp.test"}, {Account: "shop"}}, Host: "mfp"}, "a"},
+		{Query{AnyOf: []Query{{Account: "SHOPPER"}}}, "d"},
 		{Query{AnyOf: []Query{{Message: "<>"}}}, ""},
 	} {
 		for form, file := range map[string][]byte{"open": lines, "closed": packed(t, lines)} {
