@@ -121,10 +121,10 @@ func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
 	for _, o := range s.GetOutcomes() {
 		found.Fates = append(found.Fates, fateOf(o))
 		if e := o.GetEvent(); view.WantsDevice(e) && len(e.GetRecipients()) > 0 {
-			ip := mail.ClientAddress(e.GetPeer()).String()
-			found.Route = link("/map", "address", e.GetRecipients()[0], "client", ip, "from", e.GetNode())
-			if e.GetDevice() == "" {
-				found.Allow = link("/tasks/device", "address", ip)
+			ip := mail.ClientAddress(e.GetPeer())
+			found.Route = link("/map", "address", e.GetRecipients()[0], "client", ip.String(), "from", e.GetNode())
+			if e.GetDevice() == "" && directory.IsSiteAddress(ip) { // a public client is mostly a spammer who looks for an open relay
+				found.Allow = link("/tasks/device", "address", ip.String())
 			}
 		}
 	}

@@ -104,3 +104,14 @@ func TestRowsAndFindingsLeadSomewhere(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyClientsOfTheSiteAreOfferedAsDevices(t *testing.T) {
+	for peer, offered := range map[string]bool{"mfp [10.20.4.11]": true, "[10.20.4.11] [203.0.113.9]": false} {
+		e := &trackingv1.Event{Kind: trackingv1.EventKind_EVENT_KIND_REFUSE, Peer: peer, Recipients: []string{"pat@partner.test"},
+			Detail: "550 5.7.1 Unable to relay for pat@partner.test"}
+		found := newFoundMessage(&trackingv1.MessageSummary{Outcomes: []*trackingv1.Outcome{{State: trackingv1.State_STATE_REFUSED, Event: e}}})
+		if found.Route == "" || (found.Allow != "") != offered {
+			t.Errorf("%s: the links are %q and %q", peer, found.Allow, found.Route)
+		}
+	}
+}

@@ -25,8 +25,6 @@ type task struct {
 	// fill asks for the form's fields and, once the form is ready, plans the change. It runs for
 	// every request, so a change always starts from the objects as they are now.
 	fill func(*form) error
-	// atOnce is true for a task whose address says everything, so that it begins with the review.
-	atOnce bool
 	// ForAll is true for an entry of the page Tasks that only shows something, and so has no form.
 	ForAll bool
 }
@@ -76,7 +74,7 @@ type formList struct {
 
 func (t task) load(r *request) (*content, error) {
 	f := &form{review: review{Button: "Apply"}, About: t.About, Back: "/tasks", r: r, title: t.Title,
-		sent: (t.atOnce || r.Method == http.MethodPost) && !r.PostForm.Has("back")}
+		sent: r.Method == http.MethodPost && !r.PostForm.Has("back")}
 	if err := t.fill(f); err != nil && r.Method == http.MethodGet {
 		return nil, err
 	} else if err != nil {

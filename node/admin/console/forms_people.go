@@ -158,10 +158,11 @@ func (f *form) openGroup(typed string, isNew bool) (*directoryv1.Object, error) 
 		address := syntax.BareAddress(typed)
 		name, _, _ := strings.Cut(strings.ToLower(address), "@")
 		other, _, err := f.find(directory.Key{Kind: directory.KindRecipient, Name: name})
-		if other != nil {
+		account, _, unread := f.find(directory.Key{Kind: directory.KindAccount, Name: name}) // it could send as a group of its name
+		if other != nil || account != nil {
 			name = strings.ToLower(address)
 		}
-		if err = cmp.Or(err, f.checkOwnAddress("group", address)); err != nil || f.Faulty() {
+		if err = cmp.Or(err, unread, f.checkOwnAddress("group", address)); err != nil || f.Faulty() {
 			return nil, err
 		}
 		o := &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name}, Spec: &directoryv1.Object_Recipient{Recipient: &directoryv1.Recipient{

@@ -132,6 +132,12 @@ func TestNoMXRecordForAnInsideRelay(t *testing.T) {
 	}
 }
 
+func TestANewGroupDoesNotGetTheNameOfAnAccount(t *testing.T) {
+	c := newFormsRig(t)
+	c.stored[directory.Key{Kind: directory.KindAccount, Name: "shop"}] = newAccount("shop", "")
+	c.send("/tasks/group", reply{}, "group", "shop@example.test", "new", "true", "add", "ann").is(http.StatusOK).has("shop@example.test then has 1")
+}
+
 func TestFormsPutProblemsAtTheField(t *testing.T) {
 	for _, tc := range []struct {
 		task, field, problem string
