@@ -25,6 +25,7 @@ func parseLine(line string, wrappers int) (rec record, ok bool) {
 	if strings.IndexByte(line, '\x1b') >= 0 {
 		line = colour.ReplaceAllString(line, "")
 	}
+	line = strings.ReplaceAll(line, "\u00a0", " ") // as in text that was copied from a web page
 	var inner string
 	if !strings.HasPrefix(line, "{") {
 		rec, ok = parseSyslog(line)

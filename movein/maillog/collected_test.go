@@ -16,6 +16,7 @@ func TestAnyWayOfCollecting(t *testing.T) {
 	forms := map[string]string{
 		"forwarded by rsyslog":  classic + " old CUT TEXT",
 		"no colon":              classic + " old TAG[PID] TEXT",
+		"copied from a page":    classic + "\u00a0old\u00a0TAG[PID]:\u00a0TEXT",
 		"no time":               "TAG[PID]: TEXT",
 		"TCP":                   "123 <22>1 " + iso + ` old TAG PID - [x@1 a="b\] c"] TEXT`,
 		"grep":                  "/var/log/mail.log.1:LINE",

@@ -13,6 +13,7 @@ type postfix struct {
 	sessions table[onHost, *session] // by the process ID of smtpd
 	held     int                     // the weight of the messages that wait for their sessions
 	removed  table[onHost, *entry]   // the latest messages that have left the queue
+	hosts    []string                // the first few that have had messages
 	count    int64                   // of the messages so far
 
 	filters   map[string]bool // the hops that are known to be content filters
@@ -113,7 +114,7 @@ func (p *postfix) record(rec *record) bool {
 	key := onHost{rec.host, id}
 	switch {
 	case strings.HasPrefix(text, "to=<"):
-		return p.delivery(key, daemon, text)
+		return p.delivery(p.underAnyHost(key), daemon, text)
 	case strings.HasPrefix(text, "from=<"):
 		return p.queued(key, text)
 	case text == "removed":
@@ -123,6 +124,12 @@ func (p *postfix) record(rec *record) bool {
 		}
 		return true
 	case strings.HasPrefix(text, "message-id="):
+		if first := p.underAnyHost(key); first != key {
+			if e, _ := p.messages.get(first); !e.queued {
+				p.messages.take(first)
+				p.messages.add(key.keep(), e)
+			}
+		}
 		e := p.entry(key)
 		e.own, e.messageID = !e.began, keep(text[len("message-id="):])
 		return true
@@ -175,8 +182,26 @@ func (p *postfix) entry(key onHost) *entry {
 		p.count++
 		e = &entry{number: p.count}
 		p.messages.add(key.keep(), e)
+		if len(p.hosts) < maxHosts && !slices.Contains(p.hosts, key.host) {
+			p.hosts = append(p.hosts, keep(key.host))
+		}
 	}
 	return e
+}
+
+const maxHosts = 64
+
+// underAnyHost finds a message that the line's own host does not have. In maillog_file, a service
+// with its own myhostname writes that name as the host.
+func (p *postfix) underAnyHost(key onHost) onHost {
+	if _, ok := p.messages.get(key); !ok {
+		for _, host := range p.hosts {
+			if _, ok := p.messages.get(onHost{host, key.id}); ok {
+				return onHost{host, key.id}
+			}
+		}
+	}
+	return key
 }
 
 // begin starts a message. Short queue IDs are used again.

@@ -31,16 +31,13 @@ func (p *postfix) lookUp(key onHost) (*entry, bool) {
 	return p.removed.get(key)
 }
 
-// queuedAs finds the message of the same host that a reply names.
-func (p *postfix) queuedAs(host, reply string) (*entry, bool) {
-	_, id, ok := strings.Cut(reply, "queued as ")
-	if !ok {
-		return nil, false
-	}
+// queuedAs is the queue ID that a reply names, or "".
+func queuedAs(reply string) string {
+	_, id, _ := strings.Cut(reply, "queued as ")
 	if i := strings.IndexAny(id, " ;,)"); i >= 0 {
 		id = id[:i]
 	}
-	return p.lookUp(onHost{host, id})
+	return id
 }
 
 // nearby visits the latest messages of a host.
@@ -56,7 +53,7 @@ func (p *postfix) nearby(host string, visit func(*entry)) {
 
 // handedOn looks for the message as which a delivery has come back. A pipe's reply names none.
 func (p *postfix) handedOn(host string, e *entry, r *Result, reply string) {
-	if back, ok := p.queuedAs(host, reply); ok {
+	if back, ok := p.lookUp(onHost{host, queuedAs(reply)}); ok {
 		e.adopt(back)
 	} else if r.Addr.IsLoopback() || strings.HasPrefix(reply, "delivered via ") {
 		e.mayReturn, p.mayReturn = true, true
@@ -143,7 +140,7 @@ func (p *postfix) skipFilter(e *entry) {
 
 // proxied gives the real client to a message that smtpd_proxy_filter has passed to a second smtpd.
 func (p *postfix) proxied(rec *record, s *session) {
-	if e, ok := p.queuedAs(rec.host, rec.text); ok && s.proxied != nil {
+	if e, ok := p.lookUp(p.underAnyHost(onHost{rec.host, queuedAs(rec.text)})); ok && s.proxied != nil {
 		e.Client, e.session = *s.proxied, s
 	}
 }

@@ -37,6 +37,7 @@ isp.example.test. MX 10 mx.isp.example.test.
 corp.example.test. MX 10 mx.corp.example.test.
 lab.corp.example.test. MX 10 mx.corp.example.test.
 other.corp.example.test. MX 10 mx.corp.example.test.
+gate.partner.example.test. MX 10 mx.world.example.test.
 secure.example.test. MX 10 mx.world.example.test.
 world.example.test. MX 10 mx.world.example.test.
 66.113.0.203.bl.example.test. A 127.0.0.2

@@ -1,6 +1,7 @@
 package postfix
 
 import (
+	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -46,8 +47,13 @@ func differential(t *testing.T) map[string]bool {
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		must(t, err)
-		for _, m := range regexp.MustCompile(`(?m)(?:^|-o (?:\{ )?)(\w+) ?=`).FindAllSubmatch(text, -1) {
-			set[string(m[1])] = true
+		for _, section := range strings.Split("\n"+string(text), "\n-- ") {
+			if !strings.HasPrefix(section, "main.cf --") && !strings.HasPrefix(section, "master.cf --") {
+				continue
+			}
+			for _, m := range regexp.MustCompile(`(?m)(?:^|-o (?:\{ )?)(\w+) ?=`).FindAllStringSubmatch(section, -1) {
+				set[m[1]] = true
+			}
 		}
 	}
 	return set
@@ -72,10 +78,28 @@ func otherValues(name, usual string) []string {
 // Each parameter of Postfix is changed in a site that uses many features. If the converter then misses nothing,
 // a differential case or a row that gives the reason must stand behind that.
 func TestEveryClaimIsEarned(t *testing.T) {
+	for _, claim := range unearned(t, differential(t), "*") {
+		t.Error(claim)
+	}
+}
+
+// The converter reports on the first parameter itself, and the second has a row of the kind same.
+func TestClaimWithoutItsCaseIsFound(t *testing.T) {
+	for _, name := range []string{"message_size_limit", "disable_vrfy_command"} {
+		cases := differential(t)
+		delete(cases, name)
+		if claims := unearned(t, cases, name); len(claims) == 0 || !strings.HasPrefix(claims[0], name) {
+			t.Errorf("without a case for %s, the check finds %q", name, claims)
+		}
+	}
+}
+
+// unearned tries the parameters that match a pattern.
+func unearned(t *testing.T, cases map[string]bool, pattern string) (claims []string) {
 	const site = usual + "mydestination = localhost\nrelay_domains = example.test\nrelayhost = [out.example.net]\nrecipient_delimiter = +\n" +
 		"mynetworks = 10.0.0.0/8\nsmtp_tls_security_level = secure\nsmtpd_tls_security_level = may\nsmtpd_milters = inet:127.0.0.1:8891\n" +
 		"smtp_sasl_auth_enable = yes\nsmtp_sasl_password_maps = static:a:b\nalias_maps =\nlocal_recipient_maps =\n"
-	cases, all := differential(t), assignments(postconf(t, folderOf(t, usual), "-d"))
+	all := assignments(postconf(t, folderOf(t, usual), "-d"))
 	convertSite := func(text string) (*source, *convert.Result, error) {
 		s, err := collectedSource(host{ConfigDirectory: "/", Defaults: all}, func(name string) ([]byte, error) {
 			if name != "/main.cf" {
@@ -99,11 +123,14 @@ func TestEveryClaimIsEarned(t *testing.T) {
 		}
 		for _, pattern := range r.names {
 			if name, _, _ := strings.Cut(pattern, "="); (r.kind == "same" || r.kind == "read") && name[0] != '@' && !cases[name] {
-				t.Errorf("%s is in a row of the kind %s, but no differential case sets it", name, r.kind)
+				claims = append(claims, fmt.Sprintf("%s is in a row of the kind %s, but no differential case sets it", name, r.kind))
 			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if tried, _ := path.Match(pattern, name); !tried {
+			continue
+		}
 		general := regexp.MustCompile(`^[\w-]+(_destination_recipient_limit)$`).ReplaceAllString(name, "default$1")
 		if cases[general] || slices.ContainsFunc(rows, func(r row) bool { return (r.kind == "tunes" || r.kind == "paces") && v.covers(r, name) }) {
 			continue
@@ -114,14 +141,15 @@ func TestEveryClaimIsEarned(t *testing.T) {
 				continue
 			}
 			if i := slices.IndexFunc(r.Findings, func(f convert.Finding) bool {
-				return f.Setting == name && !slices.Contains(reasons, f.Detail)
+				return (f.Setting == name || strings.HasPrefix(f.Setting, name+", ")) && !slices.Contains(reasons, f.Detail)
 			}); i >= 0 && !strings.EqualFold(v.get(name), value) {
-				t.Errorf("%s = %s is called %s (%s), but it has neither a differential case nor a row that gives the reason",
-					name, value, r.Findings[i].Verdict, r.Findings[i].Detail)
+				claims = append(claims, fmt.Sprintf("%s = %s is called %s (%s), but it has neither a differential case nor a row that gives the reason",
+					name, value, r.Findings[i].Verdict, r.Findings[i].Detail))
 				break
 			}
 		}
 	}
+	return claims
 }
 
 func TestNeverSilentlyDifferent(t *testing.T) {
