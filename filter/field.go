@@ -10,15 +10,18 @@ const (
 	Messages Subject = iota + 1
 	Queues
 	Recipients
+	Sessions // SMTP transactions before their content
 )
 
-// String is "messages", "queues" or "recipients".
+// String is "messages", "queues", "recipients" or "sessions".
 func (s Subject) String() string {
 	switch s {
 	case Queues:
 		return "queues"
 	case Recipients:
 		return "recipients"
+	case Sessions:
+		return "sessions"
 	}
 	return "messages"
 }
@@ -76,6 +79,9 @@ const (
 	Submitter
 	Authentication
 
+	Helo
+	ClientName
+
 	fieldCount
 )
 
@@ -102,6 +108,7 @@ type spec struct {
 	messages   bool
 	queues     bool
 	recipients bool
+	sessions   bool
 	words      []string
 }
 
@@ -126,8 +133,8 @@ var table = [fieldCount]spec{
 		words: []string{"active", "ready", "waiting", "retry", "scheduled", "remote", "frozen"}},
 	Error: {name: "error", messages: true, queues: true},
 
-	Sender:    {name: "sender", form: formAddress, messages: true},
-	Recipient: {name: "recipient", form: formAddress, messages: true},
+	Sender:    {name: "sender", form: formAddress, messages: true, sessions: true},
+	Recipient: {name: "recipient", form: formAddress, messages: true, sessions: true},
 	Size:      {name: "size", form: formSize, messages: true},
 	Age:       {name: "age", form: formAge, messages: true},
 	Priority:  {name: "priority", form: formWord, messages: true, words: []string{"high", "normal", "low"}},
@@ -160,10 +167,13 @@ var table = [fieldCount]spec{
 	Hold:           {name: "hold", form: formWord, messages: true, words: []string{"none", "hand", "rule", "quarantine"}},
 	Header:         {name: "header", messages: true},
 	VirtualServer:  {name: "virtualserver", messages: true},
-	Client:         {name: "client", form: formNetwork, messages: true},
-	Account:        {name: "account", messages: true},
-	Submitter:      {name: "submitter", form: formWord, messages: true, words: []string{"stranger", "user", "relay", "local", "scanner", "system"}},
+	Client:         {name: "client", form: formNetwork, messages: true, sessions: true},
+	Account:        {name: "account", messages: true, sessions: true},
+	Submitter:      {name: "submitter", form: formWord, messages: true, sessions: true, words: []string{"stranger", "user", "relay", "local", "scanner", "system"}},
 	Authentication: {name: "authentication", form: formResult, messages: true},
+
+	Helo:       {name: "helo", sessions: true},
+	ClientName: {name: "client-name", sessions: true},
 }
 
 func (f Field) spec() spec { return table[f] }
@@ -185,6 +195,8 @@ func (s spec) of(subject Subject) bool {
 		return s.queues
 	case Recipients:
 		return s.recipients
+	case Sessions:
+		return s.sessions
 	}
 	return s.messages
 }

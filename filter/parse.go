@@ -289,6 +289,7 @@ func (p *parser) noField(start int, name string, other bool) *SyntaxError {
 	case p.subject == Messages && likeHeader(name):
 		return p.fail(start, rule, "write header."+name)
 	case !other || p.subject == Recipients || f.spec().recipients:
+	case p.subject == Sessions || !f.spec().messages && !f.spec().queues:
 	case p.subject == Messages:
 		rule += ", only queues have"
 	default:

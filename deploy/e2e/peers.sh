@@ -23,6 +23,8 @@ installed="$installed slapd samba samba-ad-provision samba-dsdb-modules samba-vf
 installed="$installed krb5-user python3-gssapi gss-ntlmssp"
 # Filters, and who signs and verifies mail and zones.
 installed="$installed rspamd opendkim opendkim-tools clamav-milter clamav-daemon python3-dkim python3-nacl bind9 bind9-utils unbound"
+# Policy services.
+installed="$installed postgrey postfix-policyd-spf-python"
 # Backups are encrypted in its format.
 installed="$installed age"
 # Unpacked rich text is compared with its files.

@@ -54,7 +54,7 @@ var rules = []rule{
 	// the protocol, and the rules for it.
 	{pkg: "node/inbound/smtpd", imports: []string{"node/mail", "node/mail/dialog"}},
 	{pkg: "node/inbound/httpd", imports: []string{"node/inbound/smtpd", "node/mail", "node/mail/header", "proto/"}},
-	{pkg: "node/inbound/vserver", imports: []string{"filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/border/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
+	{pkg: "node/inbound/vserver", imports: []string{"filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/border/policy", "node/mail/access", "node/border/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/pickup", imports: []string{"node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
@@ -105,6 +105,7 @@ var rules = []rule{
 	{pkg: "node/border/milter", imports: []string{"node/cluster/transport", "node/mail", "node/mail/draft", "node/mail/header", "proto/", "store/directory"}},
 	{pkg: "node/border/milter/miltertest"},
 	{pkg: "node/border/mtasts", imports: []string{"node/mail", "store/safefile", "store/textfile"}},
+	{pkg: "node/border/policy", imports: []string{"node/mail/access"}},
 	{pkg: "node/border/post", imports: []string{"store/textfile"}},
 	{pkg: "node/border/vouch", imports: []string{"node/border/authenticate", "node/border/dkim", "node/mail", "node/mail/header", "node/mail/srs", "store/directory"}},
 	{pkg: "node/border/winauth"},
@@ -134,6 +135,7 @@ var rules = []rule{
 
 	// mail has the types and formats that the stages share.
 	{pkg: "node/mail"},
+	{pkg: "node/mail/access", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/codec", imports: []string{"node/mail", "proto/"}},
 	{pkg: "node/mail/dialog"},
 	{pkg: "node/mail/draft", imports: []string{"node/mail/header"}},
@@ -165,7 +167,7 @@ var rules = []rule{
 	// store keeps mail and the configuration.
 	{pkg: "store/catalog", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "store/counts", imports: []string{"store/safefile"}},
-	{pkg: "store/directory", imports: []string{"filter", "node/mail", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
+	{pkg: "store/directory", imports: []string{"filter", "node/mail", "node/mail/access", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
 	{pkg: "store/directory/document", imports: []string{"proto/", "store/directory", "store/textfile", "internal/syntax"}},
 	{pkg: "store/directory/layout", imports: []string{"node/mail", "proto/", "store/directory"}, not: []string{"os", "context", "go.uber.org/zap"}},
 	{pkg: "store/etcd", imports: []string{"proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},

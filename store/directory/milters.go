@@ -43,13 +43,7 @@ func (c *checker) milters(list []*directoryv1.Milter) {
 	names := map[string]bool{}
 	for i, m := range list {
 		at := item("milters", i)
-		if network, _, ok := MilterAddress(m.GetAddress()); !ok && network == "unix" {
-			c.failf(at+".address", "is %q, must be an absolute path of at most %d bytes; write it like unix:/run/opendkim/opendkim.sock",
-				m.GetAddress(), maxSocketPath)
-		} else if !ok {
-			c.failf(at+".address", "is %q, must be one host with a port, or a socket; write it like inet:127.0.0.1:11332 or unix:/run/opendkim/opendkim.sock",
-				shown(m.GetAddress()))
-		}
+		c.serviceAddress(at+".address", m.GetAddress(), "inet:127.0.0.1:11332", "unix:/run/opendkim/opendkim.sock")
 		if n := m.GetName(); len(n) > 64 || strings.ContainsFunc(n, func(r rune) bool { return !unicode.IsPrint(r) }) {
 			c.failf(at+".name", "is %q, must be one line of at most 64 bytes; write it like rspamd", n)
 		}
@@ -60,5 +54,14 @@ func (c *checker) milters(list []*directoryv1.Milter) {
 		c.period(at+".timeouts.connect", m.GetTimeouts().GetConnect())
 		c.period(at+".timeouts.command", m.GetTimeouts().GetCommand())
 		c.period(at+".timeouts.content", m.GetTimeouts().GetContent())
+	}
+}
+
+// serviceAddress checks the address of a milter or a policy service, and shows the examples if it is wrong.
+func (c *checker) serviceAddress(field, address, port, socket string) {
+	if network, _, ok := MilterAddress(address); !ok && network == "unix" {
+		c.failf(field, "is %q, must be an absolute path of at most %d bytes; write it like %s", address, maxSocketPath, socket)
+	} else if !ok {
+		c.failf(field, "is %q, must be one host with a port, or a socket; write it like %s or %s", shown(address), port, socket)
 	}
 }

@@ -35,6 +35,7 @@ func (c *checker) inbound(v *directoryv1.VirtualServer) {
 	c.filterUse(v)
 	c.milters(v.GetMilters())
 	c.blockLists(v.GetBlockLists())
+	c.checks(v.GetChecks())
 	c.protocolLog(v.GetProtocolLog())
 	if a := v.GetNdrCopyTo(); a != "" {
 		c.address("ndrCopyTo", a)
@@ -255,17 +256,21 @@ func (c *checker) blockLists(b *directoryv1.BlockLists) {
 		} else {
 			seen[key] = true
 		}
-		for j, code := range l.GetCodes() {
-			// RFC 5782 section 2.3.
-			if p, err := ParseNetwork(code); err != nil || !netip.MustParsePrefix("127.0.0.0/8").Contains(p.Addr()) || p.Bits() < 8 {
-				c.failf(item(at+".codes", j), "is %q, must be an address or network in 127.0.0.0/8; write it like 127.0.0.2", code)
-			}
-		}
+		c.listAnswers(at+".codes", l.GetCodes())
 		c.replyText(at+".reply", l.GetReply())
 	}
 	c.networks("blockLists.exemptNetworks", b.GetExemptNetworks())
 	c.addressesOrDomains("blockLists.exemptRecipients", b.GetExemptRecipients())
 	c.clientWait("blockLists.timeout", b.GetTimeout())
+}
+
+func (c *checker) listAnswers(field string, codes []string) {
+	for j, code := range codes {
+		// RFC 5782 section 2.3.
+		if p, err := ParseNetwork(code); err != nil || !netip.MustParsePrefix("127.0.0.0/8").Contains(p.Addr()) || p.Bits() < 8 {
+			c.failf(item(field, j), "is %q, must be an address or network in 127.0.0.0/8; write it like 127.0.0.2", code)
+		}
+	}
 }
 
 // replyText is part of a reply line (RFC 5321 sections 4.2 and 4.5.3.1.5).

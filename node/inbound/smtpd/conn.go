@@ -66,6 +66,7 @@ type Conn struct {
 	bareCommand  bool       // the last command ended with a bare LF
 	lastMessage  bool       // content had an irregular end, so no further message is taken
 	allowed      Allowances // that the connection has used
+	hasty        bool       // the client has not waited for a reply that it must wait for
 	ackDue       bool       // out holds the acknowledgement of a message
 
 	mu      sync.Mutex // guards waiting together with the read deadline
@@ -74,22 +75,29 @@ type Conn struct {
 
 // transaction is the state between MAIL and the end of the content.
 type transaction struct {
-	open     bool // MAIL was accepted
-	rcpts    int  // accepted
-	tried    int  // RCPT commands seen
-	utf8     bool
-	original string          // ORCPT of the RCPT in hand, as it came
-	binary   bool            // BODY=BINARYMIME
-	allowed  Allowances      // that the transaction has used
-	chunks   bool            // BDAT has begun
-	domains  map[string]bool // of the accepted recipients, where they are limited
-	failed   *reply          // why a BDAT of it failed; repeated until LAST
+	open      bool // MAIL was accepted
+	rcpts     int  // accepted
+	tried     int  // RCPT commands seen
+	utf8      bool
+	original  string          // ORCPT of the RCPT in hand, as it came
+	completed bool            // the RCPT in hand had no domain
+	binary    bool            // BODY=BINARYMIME
+	allowed   Allowances      // that the transaction has used
+	chunks    bool            // BDAT has begun
+	domains   map[string]bool // of the accepted recipients, where they are limited
+	failed    *reply          // why a BDAT of it failed; repeated until LAST
 }
 
 // OriginalRecipient is ORCPT of the RCPT command that the session is asked about, as
 // it came: what is relayed has to be identical, in case and encoding (RFC 3461 section
 // 5.2.1). "" if it gave none.
 func (c *Conn) OriginalRecipient() string { return c.tx.original }
+
+// Hasty says whether the client has ever sent more before it had a reply that it must wait for.
+func (c *Conn) Hasty() bool { return c.hasty }
+
+// Extended says whether the client speaks ESMTP.
+func (c *Conn) Extended() bool { return c.esmtp }
 
 // Hostname is the argument of HELO or EHLO.
 func (c *Conn) Hostname() string { return c.helo }

@@ -22,6 +22,13 @@ func (c *Conn) needRecipients() reply {
 	return outOfOrder("Send RCPT first")
 }
 
+// DataChecker is a session that can refuse the DATA command before the client sends the content.
+// BDAT and requests have no such moment, so CheckData is not called for them.
+type DataChecker interface {
+	Session
+	CheckData() error
+}
+
 // data is DATA (RFC 5321 section 4.1.1.4).
 func (c *Conn) data(arg string) reply {
 	if arg != "" {
@@ -37,6 +44,11 @@ func (c *Conn) data(arg string) reply {
 	if c.tx.binary {
 		// RFC 3030 section 3: BINARYMIME goes by BDAT only.
 		return outOfOrder("BODY=BINARYMIME needs BDAT")
+	}
+	if s, able := c.session.(DataChecker); able {
+		if err := s.CheckData(); err != nil {
+			return c.sessionReply("DATA", err, localError())
+		}
 	}
 	c.send(ok(354, none, "Start mail input; end with <CRLF>.<CRLF>"))
 	if c.ackDue {

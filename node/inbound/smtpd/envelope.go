@@ -183,7 +183,7 @@ func (c *Conn) rcpt(arg string) reply {
 		return r
 	}
 	opts := &smtp.RcptOptions{}
-	c.tx.original = ""
+	c.tx.original, c.tx.completed = "", p.allowed&NoRecipientDomain != 0
 	for _, q := range ps.all() {
 		if r := c.rcptParam(opts, q); r.code != 0 {
 			return r

@@ -6,7 +6,7 @@ import "strings"
 // allowance it returns the refusal.
 func (c *Conn) assumeEHLO(refusal reply) reply {
 	switch {
-	case c.cfg.LMTP || c.cfg.StrictHello:
+	case c.cfg.LMTP || c.cfg.StrictHello || c.cfg.Old.RequireHello && c.helo == "":
 		return refusal
 	case !c.cfg.Old.LooseCommands:
 		c.watch.lacks = NoEHLO

@@ -19,6 +19,8 @@ type OldDevices struct {
 	BareLineFeeds bool
 	// LooseCommands gives the allowances [NoEHLO] and [WrappedPath].
 	LooseCommands bool
+	// RequireHello keeps [NoEHLO] from clients that have not even sent HELO.
+	RequireHello bool
 }
 
 // Allowances is a set of the things that [OldDevices] allows.
@@ -36,6 +38,9 @@ const (
 
 // Allowances are those that the connection and its present transaction have used.
 func (c *Conn) Allowances() Allowances { return c.allowed | c.tx.allowed }
+
+// RecipientCompleted says that the RCPT command that the session is asked about had no domain.
+func (c *Conn) RecipientCompleted() bool { return c.tx.completed }
 
 func (c *Conn) takesBareLF() bool { return c.cfg.Old.BareLineFeeds && !c.acceptsPassport() }
 

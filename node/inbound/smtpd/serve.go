@@ -50,8 +50,18 @@ func (c *Conn) serve() {
 			c.send(c.readError(err))
 			continue
 		}
+		c.hasty = c.hasty || !c.in.empty() && c.mustWait(cmd.verb)
 		c.send(c.handle(cmd))
 	}
+}
+
+// mustWait says whether a client has to wait for the reply to a command (RFC 2920 section 3.1).
+func (c *Conn) mustWait(verb string) bool {
+	switch verb {
+	case "HELO", "EHLO", "LHLO", "DATA", "VRFY", "ETRN", "NOOP":
+		return true
+	}
+	return verb != "BDAT" && (!c.esmtp || !c.cfg.offers(ExtPipelining))
 }
 
 // begin is what comes before the greeting of who opened the connection.

@@ -20,8 +20,20 @@ var (
 type ListLookup func(ctx context.Context, name string) ([]netip.Addr, error)
 
 func (l *blockList) has(ctx context.Context, ask ListLookup, ip netip.Addr) (bool, error) {
-	answers, err := ask(ctx, l.question(ip))
+	return l.lists(ctx, ask, l.question(ip))
+}
+
+func (l *blockList) lists(ctx context.Context, ask ListLookup, question string) (bool, error) {
+	answers, err := ask(ctx, question)
 	return slices.ContainsFunc(answers, l.means), unlessCertain(err)
+}
+
+// discriminatesNames is discriminates for a list of names, which must not have the name "invalid".
+func (l *blockList) discriminatesNames(ctx context.Context, ask ListLookup) error {
+	if listed, err := l.lists(ctx, ask, "invalid."+l.zone); !listed {
+		return err
+	}
+	return ErrListsEverybody
 }
 
 // discriminates returns nil if the list leaves some address out. Lists that close down often begin

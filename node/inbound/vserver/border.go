@@ -66,6 +66,9 @@ func (s *session) checks(r *rules) (list []check) {
 	if s.screening != nil && s.screening.open {
 		list = append(list, s.screenContent)
 	}
+	if s.inspection.needsContent() {
+		list = append(list, s.inspection.content)
+	}
 	rewriting := s.rewriting()
 	if len(list) > 0 || rewriting != nil || s.milters != nil {
 		list = append(list, s.ownNames)

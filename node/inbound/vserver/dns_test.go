@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/miekg/dns"
 	"go.uber.org/zap"
 )
 
@@ -71,6 +72,16 @@ func (z *zone) Listed(ctx context.Context, name string) ([]netip.Addr, error) {
 
 func (z *zone) NullMX(ctx context.Context, domain string) (bool, error) {
 	return z.null[domain], z.ask(ctx, "mx "+domain)
+}
+
+func (z *zone) Records(ctx context.Context, name string, kind uint16) ([]string, bool, error) {
+	var data []string
+	if a, ok := z.a[name]; ok && kind == dns.TypeA {
+		data = []string{a}
+	} else if z.null[name] && kind == dns.TypeMX {
+		data = []string{""}
+	}
+	return data, z.a[name] != "" || z.null[name], z.ask(ctx, "records "+name)
 }
 
 func (z *zone) set(silent bool) {

@@ -1,6 +1,7 @@
 package vserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -23,6 +24,8 @@ type Resolver interface {
 	Listed(ctx context.Context, name string) ([]netip.Addr, error)
 	// NullMX says whether a domain has declared that it takes no mail (RFC 7505).
 	NullMX(ctx context.Context, domain string) (bool, error)
+	// Records gives the data of a name's records of one type. A null MX is the empty text.
+	Records(ctx context.Context, name string, kind uint16) (data []string, exists bool, err error)
 }
 
 // Bounds of the search for a client's name.
@@ -42,6 +45,8 @@ type host struct {
 	asked bool
 	found string
 	err   error
+	// reverse is the first name in the PTR records, which need not lead back to the address.
+	reverse string
 }
 
 // name is the host name that the address leads to and that leads back to the
@@ -59,6 +64,7 @@ func (h *host) name() (string, error) {
 		h.err = unlessCertain(err)
 		return "", h.err
 	}
+	h.reverse = mail.DomainKey(cmp.Or(names...))
 	for _, n := range names[:min(len(names), maxHostNames)] {
 		addrs, err := h.dns.Addrs(ctx, n)
 		if slices.Contains(addrs, h.ip) {

@@ -19,7 +19,7 @@ import (
 )
 
 // errDiscarded ends a message whose client is told that it was accepted.
-var errDiscarded = errors.New("discarded by a milter")
+var errDiscarded = errors.New("discarded by a milter or a check")
 
 // milterMail begins a transaction with the milters, if it has any. They hear of the connection
 // only now: before STARTTLS and AUTH a node looks like anybody else, and it must never wait for one.

@@ -28,7 +28,7 @@ import (
 func oldDialogue(spec *directoryv1.OldDevices) smtpd.OldDevices {
 	return smtpd.OldDevices{
 		SenderDomain: mail.DomainKey(spec.GetSenderDomain()), RecipientDomain: mail.DomainKey(spec.GetRecipientDomain()),
-		BareLineFeeds: spec.GetBareLineFeeds(), LooseCommands: spec != nil,
+		BareLineFeeds: spec.GetBareLineFeeds(), LooseCommands: spec != nil, RequireHello: spec.GetRequireHello(),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
@@ -24,7 +25,8 @@ type Rehearsal struct {
 
 // Rehearse prepares a virtual server. Of deps it needs Self, Directory and Precheck, and it asks
 // Resolver if there is one. Rate limits and the tarpit are left out, because they depend on the
-// clock. Without a resolver, so are block lists.
+// clock. Without a resolver, so are block lists and the checks that need DNS. Policy services are never
+// asked, because they remember what they are asked.
 func Rehearse(e directory.VirtualServer, deps Deps) *Rehearsal {
 	e.Spec = proto.CloneOf(e.Spec)
 	e.Spec.RateLimits = nil
@@ -34,6 +36,7 @@ func Rehearse(e directory.VirtualServer, deps Deps) *Rehearsal {
 	v := newVirtual(deps.withDefaults(), newMetrics(nil, nil), nil, e.Name)
 	r := newRules(e, deps.Directory.Config())
 	r.recipient.tarpit, r.reverse = 0, false
+	r.restrictions = rehearsable(r.restrictions, deps.Resolver != nil)
 	v.rules.Store(r)
 	engine := r.engine(e.Spec)
 	engine.Old = oldDialogue(r.old)
@@ -84,6 +87,12 @@ type Answer struct {
 func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 	local := h.bind(a.Binding)
 	known := smtpd.Forwarded{Name: a.Name, NameUnavailable: a.NameKnown}
+	if h.v.untold = h.v.untold[:0]; a.Hello == "" { // Postfix logs it only with refusals
+		h.v.untold = append(h.v.untold, filter.Helo)
+	}
+	if a.Name == "" && !a.NameKnown && h.v.deps.Resolver == nil {
+		h.v.untold = append(h.v.untold, filter.ClientName)
+	}
 	dialogue := &h.dialogue
 	refused := h.v.engine.Rehearse(ctx, dialogue, netip.AddrPortFrom(a.Client, 0), local, known, a.Hello)
 	if refused != nil {

@@ -33,6 +33,10 @@ const (
 	reasonRule             = "mail_rule"
 	reasonMilter           = "milter"
 	reasonMilterDown       = "milter_unavailable"
+	reasonCheck            = "check"
+	reasonCheckDry         = "check_dry_run" // counted and logged only
+	reasonPolicy           = "policy_service"
+	reasonPolicyDown       = "policy_service_unavailable"
 	reasonOwnDomain        = "own_domain"
 	reasonNullMX           = "null_mx"
 	reasonDMARC            = "dmarc"
@@ -62,6 +66,7 @@ type denial struct {
 	cause  error
 	hangUp bool
 	milter string // that refused; "": none
+	check  string // that refused, as "checks[2]"; "": none
 }
 
 func (d *denial) Unwrap() []error {

@@ -60,12 +60,13 @@ type rules struct {
 
 	rateLimits []rateLimit
 
-	relay     relayRules
-	filters   filters
-	sender    senderRules
-	recipient recipientRules
-	lists     blockLists
-	names     displayNames
+	relay        relayRules
+	filters      filters
+	sender       senderRules
+	recipient    recipientRules
+	lists        blockLists
+	names        displayNames
+	restrictions []restriction
 
 	server      string
 	mailRules   mailrule.Rules
@@ -109,6 +110,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		sender:           newSenderRules(v.Spec.GetSenderPolicy()),
 		recipient:        newRecipientRules(v.Spec),
 		lists:            newBlockLists(v.Spec.GetBlockLists()),
+		restrictions:     newRestrictions(v.Spec.GetChecks()),
 		server:           server.Name,
 		mailRules:        mailrule.Of(conf, server.Name),
 		fieldLimits:      sync.OnceValue(func() mailrule.FieldLimits { return mailrule.FieldLimitsOf(conf) }),

@@ -53,8 +53,9 @@ type session struct {
 	spared   bool           // the dry runs of the transaction were counted
 	metering *metering      // nil: no rate limit has met the transaction
 
-	screening *screening       // nil: no mail rule can refuse the transaction
-	allowed   smtpd.Allowances // that the header has needed
+	screening  *screening       // nil: no mail rule can refuse the transaction
+	inspection *inspection      // nil: the transaction meets no checks
+	allowed    smtpd.Allowances // that the header has needed
 
 	batch   Batch // nil until a node sends a message
 	batched bool  // the batch has the last message
@@ -125,6 +126,7 @@ func (s *session) Mail(from string, opts *smtp.MailOptions) error {
 	if r.reverse && !s.client.node {
 		s.hostName, _ = s.client.host.name()
 	}
+	s.beginInspection(r, opts.Size)
 	s.with = s.conn.Protocol(opts.UTF8)
 	if !s.trusted && !s.conn.Turned() && r.lists.concern(s.client) && s.listing == nil {
 		s.listing = r.lists.search(s.conn.Context(), s.v.deps.Resolver, s.client.ip, s.log)
@@ -226,6 +228,9 @@ func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
 	if err == nil {
 		err = s.precheckRecipient(r, expected)
 	}
+	if err == nil && a.Domain != "" { // the postmaster is there to hear of mistakes
+		err = s.inspection.run(stageRcpt, a)
+	}
 	if err == nil {
 		err = s.withinRate(r, len(s.env.Recipients)+1)
 	}
@@ -318,6 +323,9 @@ func (s *session) take(content io.Reader) error {
 	r := s.rules()
 	if err := s.withinRate(r, len(s.env.Recipients)); err != nil {
 		return s.refuseMessage(err)
+	}
+	if err := s.CheckData(); err != nil {
+		return err
 	}
 	content = s.oversize.guard(content, s.forecast)
 	sub := &mail.Submission{
@@ -498,7 +506,7 @@ func (s *session) Passport(value string) error {
 
 // Reset ends a transaction.
 func (s *session) Reset() {
-	s.batched = false
+	s.batched, s.inspection = false, nil
 	s.settleRate(false)
 	s.ended, s.oversize = s.env, oversizeGuard{recipients: s.oversize.recipients[:0]}
 	s.env, s.passport, s.client.revision, s.filter, s.spared, s.forecast = nil, nil, 0, nil, false, nil

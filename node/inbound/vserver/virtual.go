@@ -10,6 +10,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/node/border/policy"
 	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/inbound/w3clog"
@@ -22,14 +24,16 @@ import (
 // virtual is one running virtual server: its rules, the engine, and the
 // listeners that feed it. Its fields but the atomic ones belong to the Set's lock.
 type virtual struct {
-	deps    Deps
-	metrics *metrics
-	name    string
-	log     *zap.Logger
-	rules   atomic.Pointer[rules]
-	engine  *smtpd.Server
-	guard   *smtpd.AuthGuard // the node's
-	nodes   nodeAddresses
+	deps     Deps
+	metrics  *metrics
+	name     string
+	log      *zap.Logger
+	rules    atomic.Pointer[rules]
+	engine   *smtpd.Server
+	guard    *smtpd.AuthGuard // the node's
+	nodes    nodeAddresses
+	untold   []filter.Field // that a rehearsal does not know of its client
+	policies policy.Client
 	// These belong to the node too, and are nil in a rehearsal.
 	rates     *rates
 	passwords *ldap.Passwords
@@ -57,6 +61,7 @@ type virtual struct {
 func (v *virtual) close() {
 	v.shutLog(v.protocol.Swap(nil))
 	v.closeOutbound()
+	v.policies.Close()
 }
 
 // boundAddress is where a binding listens.
@@ -167,6 +172,7 @@ func (v *virtual) clientOf(c *smtpd.Conn) client {
 	// Who may forward connections has looked, and would have found the same.
 	if f := c.Forwarded(); f.Name != "" || f.NameUnavailable {
 		h.asked, h.found = true, mail.DomainKey(f.Name)
+		h.reverse = h.found
 	}
 	return client{ip: ip, host: h}
 }

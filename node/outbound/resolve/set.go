@@ -234,6 +234,15 @@ func (r *Current) NullMX(ctx context.Context, domain string) (bool, error) {
 	return lookUp(ctx, r, (*Resolver).NullMX, domain)
 }
 
+// Records gives the data of a name's records of one type.
+func (r *Current) Records(ctx context.Context, name string, kind uint16) (data []string, exists bool, err error) {
+	now, err := r.now()
+	if err != nil {
+		return nil, false, err
+	}
+	return now.Records(ctx, name, kind)
+}
+
 // TXT gives the text records of a name.
 func (r *Current) TXT(ctx context.Context, name string) (records []string, exists bool, err error) {
 	now, err := r.now()

@@ -559,6 +559,8 @@ const (
 	Defect_DEFECT_LISTED_SENDER_DOMAIN Defect = 15
 	// The recipient's domain is on the block list (554 5.7.1).
 	Defect_DEFECT_LISTED_RECIPIENT_DOMAIN Defect = 16
+	// The message has the null sender and more than one recipient (550 5.5.3).
+	Defect_DEFECT_MULTI_RECIPIENT_BOUNCE Defect = 17
 )
 
 // Enum value maps for Defect.
@@ -581,6 +583,7 @@ var (
 		14: "DEFECT_LISTED_HELO",
 		15: "DEFECT_LISTED_SENDER_DOMAIN",
 		16: "DEFECT_LISTED_RECIPIENT_DOMAIN",
+		17: "DEFECT_MULTI_RECIPIENT_BOUNCE",
 	}
 	Defect_value = map[string]int32{
 		"DEFECT_UNSPECIFIED":              0,
@@ -600,6 +603,7 @@ var (
 		"DEFECT_LISTED_HELO":              14,
 		"DEFECT_LISTED_SENDER_DOMAIN":     15,
 		"DEFECT_LISTED_RECIPIENT_DOMAIN":  16,
+		"DEFECT_MULTI_RECIPIENT_BOUNCE":   17,
 	}
 )
 
@@ -4164,8 +4168,10 @@ type OldDevices struct {
 	// clients that may relay or have signed in, it is also appended in the header fields To and Cc.
 	// Default: none; such recipients are refused, except for postmaster. Example: example.test.
 	RecipientDomain string `protobuf:"bytes,350,opt,name=recipient_domain,json=recipientDomain,proto3" json:"recipient_domain,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Still refuses clients that send neither HELO nor EHLO (503), like Postfix's smtpd_helo_required.
+	RequireHello  bool `protobuf:"varint,360,opt,name=require_hello,json=requireHello,proto3" json:"require_hello,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OldDevices) Reset() {
@@ -4224,6 +4230,13 @@ func (x *OldDevices) GetRecipientDomain() string {
 		return x.RecipientDomain
 	}
 	return ""
+}
+
+func (x *OldDevices) GetRequireHello() bool {
+	if x != nil {
+		return x.RequireHello
+	}
+	return false
 }
 
 // Limits how much mail each client or each account may send within a period. Every entry that
@@ -5015,12 +5028,12 @@ func (x *BlockList) GetDryRun() bool {
 	return false
 }
 
-// One step of a virtual server's checks, like a restriction of Postfix. Set either refuse or
-// policyService. A check can refuse mail, but never allows a client to relay.
+// One step of a virtual server's checks, like a restriction of Postfix. Set exactly one of refuse,
+// policyService and action. A check can refuse mail, but never allows a client to relay.
 type Check struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The mail that is checked, as a condition with the fields submitter, client, account, helo, sender
-	// and recipient.
+	// The mail that is checked, as a condition with the fields submitter, client, client-name, account,
+	// helo, sender and recipient.
 	// Default: all mail, also that of your own users. Example: submitter = stranger.
 	Match string `protobuf:"bytes,1,opt,name=match,proto3" json:"match,omitempty"`
 	// The defects for which mail is refused. They are tested in the order of this list.
@@ -5040,12 +5053,17 @@ type Check struct {
 	// The SMTP command at which the check is made.
 	// Default: rcpt. Example: end.
 	Stage CheckStage `protobuf:"varint,7,opt,name=stage,proto3,enum=postroad.directory.v1.CheckStage" json:"stage,omitempty"`
-	// Limits the effect of a policy service's answer OK, which skips the later checks of the same group
-	// only. A group corresponds to one restriction list of Postfix.
-	// Default: the group of all checks without this field. Example: sender.
-	Group string `protobuf:"bytes,8,opt,name=group,proto3" json:"group,omitempty"`
+	// The restriction list that the check belongs to. The action OK skips the later checks of the same
+	// list only. In the lists client, helo and sender, a refusal names that part of the dialogue.
+	// Default: the list of all checks without this field. Example: sender.
+	List string `protobuf:"bytes,8,opt,name=list,proto3" json:"list,omitempty"`
 	// Tries the check out. Its refusals are logged and counted, but the mail passes.
-	DryRun        bool `protobuf:"varint,9,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,9,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// What happens to all mail that matches, written as in an access table of Postfix: OK, REJECT,
+	// DEFER, DEFER_IF_PERMIT, DEFER_IF_REJECT, a reply code with a text, HOLD, DISCARD, PREPEND,
+	// REDIRECT, BCC or WARN.
+	// Default: none. Example: "REJECT Only staff may write to this list".
+	Action        string `protobuf:"bytes,10,opt,name=action,proto3" json:"action,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5129,9 +5147,9 @@ func (x *Check) GetStage() CheckStage {
 	return CheckStage_CHECK_STAGE_UNSPECIFIED
 }
 
-func (x *Check) GetGroup() string {
+func (x *Check) GetList() string {
 	if x != nil {
-		return x.Group
+		return x.List
 	}
 	return ""
 }
@@ -5141,6 +5159,13 @@ func (x *Check) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *Check) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
 }
 
 // A program that speaks Postfix's policy delegation protocol, such as postgrey.
@@ -12041,13 +12066,14 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"rateLimits\x127\n" +
 	"\x03api\x18\xd2\x01 \x01(\v2$.postroad.directory.v1.SubmissionAPIR\x03api\"+\n" +
 	"\rSubmissionAPI\x12\x1a\n" +
-	"\bbindings\x18\x01 \x03(\tR\bbindings\"\x97\x01\n" +
+	"\bbindings\x18\x01 \x03(\tR\bbindings\"\xbd\x01\n" +
 	"\n" +
 	"OldDevices\x12\x10\n" +
 	"\x03tls\x18\x01 \x01(\bR\x03tls\x12#\n" +
 	"\rsender_domain\x18\x02 \x01(\tR\fsenderDomain\x12&\n" +
 	"\x0fbare_line_feeds\x18\x03 \x01(\bR\rbareLineFeeds\x12*\n" +
-	"\x10recipient_domain\x18\xde\x02 \x01(\tR\x0frecipientDomain\"\xb6\x02\n" +
+	"\x10recipient_domain\x18\xde\x02 \x01(\tR\x0frecipientDomain\x12$\n" +
+	"\rrequire_hello\x18\xe8\x02 \x01(\bR\frequireHello\"\xb6\x02\n" +
 	"\tRateLimit\x125\n" +
 	"\x03per\x18\x01 \x01(\x0e2#.postroad.directory.v1.RateLimitKeyR\x03per\x12\x1a\n" +
 	"\bmessages\x18\x02 \x01(\x05R\bmessages\x12\x1e\n" +
@@ -12105,7 +12131,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x14\n" +
 	"\x05codes\x18\x02 \x03(\tR\x05codes\x12\x14\n" +
 	"\x05reply\x18\x03 \x01(\tR\x05reply\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xcb\x02\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xe1\x02\n" +
 	"\x05Check\x12\x14\n" +
 	"\x05match\x18\x01 \x01(\tR\x05match\x125\n" +
 	"\x06refuse\x18\x02 \x03(\x0e2\x1d.postroad.directory.v1.DefectR\x06refuse\x12\x12\n" +
@@ -12113,9 +12139,11 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\aanswers\x18\x04 \x03(\tR\aanswers\x12\x12\n" +
 	"\x04code\x18\x05 \x01(\x05R\x04code\x12K\n" +
 	"\x0epolicy_service\x18\x06 \x01(\v2$.postroad.directory.v1.PolicyServiceR\rpolicyService\x127\n" +
-	"\x05stage\x18\a \x01(\x0e2!.postroad.directory.v1.CheckStageR\x05stage\x12\x14\n" +
-	"\x05group\x18\b \x01(\tR\x05group\x12\x17\n" +
-	"\adry_run\x18\t \x01(\bR\x06dryRun\"\x9f\x01\n" +
+	"\x05stage\x18\a \x01(\x0e2!.postroad.directory.v1.CheckStageR\x05stage\x12\x12\n" +
+	"\x04list\x18\b \x01(\tR\x04list\x12\x17\n" +
+	"\adry_run\x18\t \x01(\bR\x06dryRun\x12\x16\n" +
+	"\x06action\x18\n" +
+	" \x01(\tR\x06action\"\x9f\x01\n" +
 	"\rPolicyService\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12%\n" +
@@ -12705,7 +12733,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x1aSENDER_FAILURE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15SENDER_FAILURE_RECORD\x10\x01\x12\x1d\n" +
 	"\x19SENDER_FAILURE_QUARANTINE\x10\x02\x12\x19\n" +
-	"\x15SENDER_FAILURE_REFUSE\x10\x03*\x83\x04\n" +
+	"\x15SENDER_FAILURE_REFUSE\x10\x03*\xa6\x04\n" +
 	"\x06Defect\x12\x16\n" +
 	"\x12DEFECT_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DEFECT_INVALID_HELO\x10\x01\x12\x18\n" +
@@ -12724,7 +12752,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x1aDEFECT_LISTED_REVERSE_NAME\x10\r\x12\x16\n" +
 	"\x12DEFECT_LISTED_HELO\x10\x0e\x12\x1f\n" +
 	"\x1bDEFECT_LISTED_SENDER_DOMAIN\x10\x0f\x12\"\n" +
-	"\x1eDEFECT_LISTED_RECIPIENT_DOMAIN\x10\x10*j\n" +
+	"\x1eDEFECT_LISTED_RECIPIENT_DOMAIN\x10\x10\x12!\n" +
+	"\x1dDEFECT_MULTI_RECIPIENT_BOUNCE\x10\x11*j\n" +
 	"\n" +
 	"CheckStage\x12\x1b\n" +
 	"\x17CHECK_STAGE_UNSPECIFIED\x10\x00\x12\x14\n" +

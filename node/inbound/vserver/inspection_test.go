@@ -1,0 +1,176 @@
+package vserver
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+)
+
+func checkedZone() *zone {
+	z := loopback()
+	z.null = map[string]bool{"null.test": true}
+	for _, name := range []string{"good.test", "spam.test.dbl.test", "mx.partner.test.dbl.test", "1.0.0.127.bl.test", "invalid.dead.test", "good.test.dead.test"} {
+		z.a[name] = "127.0.0.2"
+	}
+	return z
+}
+
+func TestChecksAtRcpt(t *testing.T) {
+	const helo, from = "good.test", "a@good.test"
+	for _, c := range []struct {
+		checks, helo, from string
+		dns                *zone
+		want               string
+	}{
+		{"{refuse: [invalid-helo]}", "my_pc", from, nil, "250"},
+		{"{refuse: [invalid-helo]}", "192.0.2.1", from, nil, "250"},
+		{"{refuse: [invalid-helo]}", "my pc", from, nil, "501 5.5.2 <my?pc>: Helo command rejected: Invalid name"},
+		{"{refuse: [invalid-helo]}", "[::1]", from, nil, "501 5.5.2 <[::1]>: Helo command rejected: invalid ip address"},
+		{"{refuse: [non-fqdn-helo]}", "192.0.2.1", from, nil, "504 5.5.2"},
+		{"{refuse: [non-fqdn-helo, unknown-helo]}", "[IPv6:::1]", from, nil, "250"},
+		{"{refuse: [unknown-helo]}", "gone.test", from, nil, "450 4.7.1 <gone.test>: Helo command rejected: Host not found"},
+		{"{refuse: [non-fqdn-sender]}", helo, "root", nil, "504 5.5.2 <root>: Sender address rejected: need fully-qualified address"},
+		{"{refuse: [non-fqdn-sender, unknown-sender-domain]}", helo, "", nil, "250"},
+		{"{refuse: [unknown-sender-domain]}", helo, "a@example.test", nil, "250"},
+		{"{refuse: [unknown-sender-domain]}", helo, "a@gone.test", nil, "450 4.1.8 <a@gone.test>: Sender address rejected: Domain not found"},
+		{"{refuse: [unknown-sender-domain], code: 554}", helo, "a@gone.test", nil, "554 5.1.8"},
+		{"{refuse: [unknown-sender-domain], code: 554}", helo, "a@null.test", nil, "550 5.7.27"},
+		{"{refuse: [unknown-sender-domain], code: 554}", helo, "a@gone.test", &zone{silent: true}, "450 4.1.8"},
+		{"{refuse: [unknown-sender-domain, non-fqdn-helo]}", "pc", from, &zone{silent: true}, "504"},
+		{"{refuse: [unknown-sender-domain], dryRun: true}", helo, "a@gone.test", nil, "250"},
+		{"{refuse: [unknown-client-name]}", helo, from, nil, "250"},
+		{"{refuse: [unknown-client-name], code: 550}", helo, from, &zone{silent: true}, "450 4.7.25"},
+		{"{refuse: [unknown-reverse-name]}", helo, from, &zone{ptr: map[string][]string{"127.0.0.1": {"liar.test"}}}, "250"},
+		{"{refuse: [unknown-reverse-name]}", helo, from, &zone{}, "450 4.7.1"},
+		{"{refuse: [listed-sender-domain], zone: dbl.test}", helo, "a@spam.test", nil, "554 5.7.1 Service unavailable; Sender address [a@spam.test] blocked using dbl.test"},
+		{"{refuse: [listed-sender-domain], zone: dbl.test, answers: [127.0.1.2]}", helo, "a@spam.test", nil, "250"},
+		{"{refuse: [listed-client-name], zone: dbl.test}", helo, from, nil, "554 5.7.1"},
+		{"{refuse: [listed-client], zone: bl.test}", helo, from, nil, "554 5.7.1"},
+		{"{refuse: [listed-helo], zone: dead.test}", helo, from, nil, "250"},
+		{"{refuse: [listed-helo], zone: dbl.test}", "spam.test", from, &zone{silent: true}, "250"},
+		{"{match: client-name ~ *.partner.test, action: OK}, {action: REJECT}", helo, from, nil, "250"},
+		{"{match: client-name ~ *.partner.test, action: OK}, {action: REJECT}", helo, from, &zone{silent: true}, "450"},
+		{"{list: helo, action: OK}, {list: sender, match: helo = good.test, action: REJECT no}", helo, from, nil, "554 5.7.1 <a@good.test>: Sender address rejected: no"},
+		{"{action: DEFER_IF_PERMIT later}, {action: OK}", helo, from, nil, "450 4.7.1 <bob@example.test>: Recipient address rejected: later"},
+		{"{action: DEFER_IF_REJECT 4.2.0 later}, {action: REJECT}", helo, from, nil, "450 4.2.0"},
+		{"{action: DEFER_IF_REJECT}", helo, from, nil, "250"},
+	} {
+		t.Run(c.checks, func(t *testing.T) {
+			if c.dns == nil {
+				c.dns = checkedZone()
+			}
+			p := newSite(t, ", oldDevices: {senderDomain: example.test}, checks: ["+c.checks+"]", "", with(c.dns)).connect()
+			p.say("EHLO "+c.helo, "250")
+			p.say("MAIL FROM:<"+c.from+">", "250")
+			p.say("RCPT TO:<bob@example.test>", c.want)
+			p.say("RCPT TO:<eve@good.test>", "550 5.7.1 Unable to relay")
+			p.say("RCPT TO:<postmaster>", "250")
+		})
+	}
+}
+
+func TestRehearsalJudgesOnlyWhatItKnows(t *testing.T) {
+	s := newSite(t, `, checks: [{policyService: {address: "127.0.0.1:1"}}, {refuse: [non-fqdn-helo, unknown-sender-domain]},
+		{match: helo = good.test, action: OK}, {action: REJECT}]`, "")
+	h := Rehearse(s.book.Config().VirtualServers()[0], Deps{Self: guid(2), Directory: s.book})
+	for hello, want := range map[string]int{"": 0, "good.test": 0, "pc": 504, "other.test": 554} {
+		got := h.Try(t.Context(), &Attempt{Client: netip.MustParseAddr("192.0.2.1"), Hello: hello, Sender: "a@gone.test", Recipients: []string{"bob@example.test"}})
+		if code := cmp.Or(got.Recipients[0], &Refusal{}).Reply.Code; code != want {
+			t.Errorf("HELO %q: %d, want %d", hello, code, want)
+		}
+	}
+}
+
+func TestHastyClientsAndMissingHello(t *testing.T) {
+	s := newSite(t, ", oldDevices: {requireHello: true}, checks: [{stage: data, refuse: [unauth-pipelining]}]", "")
+	s.connect().say("MAIL FROM:<a@good.test>", "503")
+	for hello, want := range map[string]string{"EHLO": "354", "HELO": "503 5.5.0 <DATA>: Data command rejected: Improper use"} {
+		p := s.connect()
+		p.say(hello+" good.test", "250")
+		p.say("MAIL FROM:<a@good.test>\r\nRCPT TO:<bob@example.test>\r\nDATA", "250")
+		p.expect("250")
+		p.expect(want)
+		p.conn.Close()
+	}
+}
+
+// policyServer answers with the action that the local part of the sender names, and passes on the requests.
+func policyServer(t *testing.T, actions map[string]string) (address string, requests chan map[string]string) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	requests = make(chan map[string]string, 100)
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go func() {
+				defer c.Close()
+				request := map[string]string{}
+				for lines := bufio.NewScanner(c); lines.Scan(); {
+					if name, value, more := strings.Cut(lines.Text(), "="); more {
+						request[name] = value
+						continue
+					}
+					local, _, _ := strings.Cut(request["sender"], "@")
+					requests <- request
+					if request = map[string]string{}; actions[local] != "" {
+						io.WriteString(c, "action="+actions[local]+"\n\n")
+					}
+				}
+			}()
+		}
+	}()
+	return l.Addr().String(), requests
+}
+
+func TestPolicyServiceChangesTheMessage(t *testing.T) {
+	address, requests := policyServer(t, map[string]string{
+		"prepend": "PREPEND X-Seen: yes", "hold": "HOLD odd", "discard": "DISCARD", "redirect": "REDIRECT joe@outside.test", "bcc": "BCC joe@outside.test",
+	})
+	s := newSite(t, fmt.Sprintf(", checks: [{policyService: {address: %q}}, {stage: end, policyService: {address: %[1]q}}]", address), "", with(loopback()))
+	p := s.connect()
+	p.say("EHLO good.test", "250")
+	for _, sender := range []string{"prepend", "discard", "hold", "redirect", "bcc"} {
+		p.say("MAIL FROM:<"+sender+"@good.test>", "250")
+		p.say("RCPT TO:<bob@example.test>", "250")
+		p.say("DATA", "354")
+		p.say("Subject: a\r\n\r\nb\r\n.", "250")
+	}
+	s.tray.mu.Lock()
+	defer s.tray.mu.Unlock()
+	got := s.tray.got
+	if len(got) != 4 || s.tray.text[0] != "X-Seen: yes\r\nSubject: a\r\n\r\nb\r\n" || got[0].Above != 1 {
+		t.Fatalf("%q", s.tray.text)
+	}
+	if why := got[1].Envelope.Quarantine; why != "checks[1] of virtual server default: odd" {
+		t.Errorf("held for %q", why)
+	}
+	if to, copied := got[2].Envelope.Recipients, got[3].Envelope.Recipients; len(to) != 1 || to[0].Address.Local != "joe" || len(copied) != 2 {
+		t.Errorf("redirected to %v, copied to %v", to, copied)
+	}
+	rcpt, end := <-requests, <-requests
+	if rcpt["protocol_state"] != "RCPT" || rcpt["client_name"] != "mx.partner.test" || rcpt["reverse_client_name"] != "liar.test" ||
+		end["protocol_state"] != "END-OF-MESSAGE" || end["size"] != "17" || end["recipient_count"] != "1" || end["instance"] != rcpt["instance"] {
+		t.Errorf("%v\n%v", rcpt, end)
+	}
+}
+
+func TestPolicyServiceFailsSafe(t *testing.T) {
+	address, _ := policyServer(t, map[string]string{"odd": "FILTER smtp:[192.0.2.1]"})
+	for _, c := range []struct{ settings, sender, want string }{
+		{"timeout: 10ms", "silent", "451 4.3.5"},
+		{"timeout: 10ms, defaultAction: DUNNO", "silent", "250"},
+		{"defaultAction: DUNNO", "odd", "451 4.3.5"},
+	} {
+		p := newSite(t, fmt.Sprintf(", checks: [{policyService: {address: %q, %s}}]", address, c.settings), "").connect()
+		p.say("EHLO good.test", "250")
+		p.say("MAIL FROM:<"+c.sender+"@good.test>", "250")
+		p.say("RCPT TO:<bob@example.test>", c.want)
+	}
+}

@@ -1,0 +1,68 @@
+package vserver
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/node/mail/access"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+const (
+	stageRcpt = directoryv1.CheckStage_CHECK_STAGE_RCPT
+	stageData = directoryv1.CheckStage_CHECK_STAGE_DATA
+	stageEnd  = directoryv1.CheckStage_CHECK_STAGE_END
+)
+
+// restriction is an entry of a virtual server's checks. It has defects, a service or an action.
+type restriction struct {
+	name  string // "checks[2]"
+	match *filter.Filter
+	stage directoryv1.CheckStage
+	list  string
+	dry   bool
+
+	defects []directoryv1.Defect
+	zone    blockList
+	code    int
+
+	service *policyService
+	action  access.Action
+}
+
+func newRestrictions(checks []*directoryv1.Check) (all []restriction) {
+	for i, k := range checks {
+		r := restriction{
+			name: fmt.Sprintf("checks[%d]", i), stage: cmp.Or(k.GetStage(), stageRcpt), list: k.GetList(), dry: k.GetDryRun(),
+			defects: k.GetRefuse(), zone: blockList{zone: directory.DomainKey(k.GetZone()), codes: parseNetworks(k.GetAnswers())}, code: int(k.GetCode()),
+			service: newPolicyService(k.GetPolicyService()),
+		}
+		var err error
+		if r.match, err = directory.CheckFilter(k); err == nil {
+			r.action, err = access.Parse(cmp.Or(k.GetAction(), string(access.Dunno)))
+		}
+		if err != nil { // only a newer version can have stored it, and the mail waits for that version
+			r.defects, r.service, r.action = nil, nil, misconfigured()
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// ChecksNeedDNS says whether a check of a virtual server looks for a defect in DNS.
+func ChecksNeedDNS(v *directoryv1.VirtualServer) bool {
+	return slices.ContainsFunc(v.GetChecks(), func(k *directoryv1.Check) bool { return slices.ContainsFunc(k.GetRefuse(), needsDNS) })
+}
+
+// rehearsable leaves out what a rehearsal cannot ask: policy services, and DNS unless it has a resolver.
+func rehearsable(all []restriction, withDNS bool) []restriction {
+	for i := range all {
+		r := &all[i]
+		r.service = nil
+		r.defects = slices.DeleteFunc(slices.Clone(r.defects), func(d directoryv1.Defect) bool { return !withDNS && needsDNS(d) })
+	}
+	return all
+}
