@@ -9,14 +9,20 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/admin"
+	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/console"
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/cluster/grants"
 	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/inbound/smtpd"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -68,12 +74,12 @@ type webConsole struct {
 }
 
 // openConsole returns nil if the console is off.
-func (n *Node) openConsole(p *parts, self *directoryv1.Server) *webConsole {
+func (n *Node) openConsole(p *parts, v view) *webConsole {
 	if !n.cfg.Console.Enabled {
 		return nil
 	}
 	w := &webConsole{}
-	if err := w.open(n, p, self); err != nil {
+	if err := w.open(n, p, v); err != nil {
 		w.fault = fmt.Errorf("the console of %s could not start: %w; correct `console` in its node.yaml and restart the node", n.cfg.Name, err)
 		n.log.Error("console_failed", zap.Error(w.fault))
 	}
@@ -81,17 +87,19 @@ func (n *Node) openConsole(p *parts, self *directoryv1.Server) *webConsole {
 	return w
 }
 
-func (w *webConsole) open(n *Node, p *parts, self *directoryv1.Server) error {
-	cfg, fqdn := n.cfg.Console, self.GetFqdn()
+func (w *webConsole) open(n *Node, p *parts, v view) error {
+	cfg, fqdn := n.cfg.Console, v.self.Spec.GetFqdn()
 	certificate, err := n.consoleCertificate()
 	if err != nil {
 		return err
 	}
-	address := cfg.address(self)
+	address := cfg.address(v.self.Spec)
 	host, _, _ := net.SplitHostPort(address)
 	w.console, err = console.New(console.Config{
 		Node: n.cfg.Name, Organization: n.cfg.Organization, Version: n.deps.Version, Names: append([]string{fqdn, host}, cfg.Names...),
 		Verify: n.identity.Verify, Logger: n.log.Named("console"),
+		Guard: smtpd.NewAuthGuard().Try, Sessions: &grants.Sessions{Node: n.cfg.Name, Call: v.directory.Call, Configuration: v.catalog.Config,
+			Folder: filepath.Join(n.cfg.Data, "console-sessions"), Idle: console.SessionIdle},
 		Connect: func(u console.User) (console.Conn, error) { return w.api.ConnectAs(admin.Person(u)) },
 	})
 	if err != nil {
@@ -119,6 +127,20 @@ func (w *webConsole) open(n *Node, p *parts, self *directoryv1.Server) error {
 	}
 	w.origin = scheme + net.JoinHostPort(host, fmt.Sprint(bound.Port))
 	return nil
+}
+
+// delegated reads what a person has signed for a node, or a member of etcd in a person's name.
+func (n *Node) delegated(v view) func([]byte, *x509.Certificate, time.Time) (trust.Name, string, error) {
+	check := func(signer trust.Name, _ []*x509.Certificate, node string) error {
+		return grants.Check(v.catalog.Config(), signer, node)
+	}
+	return func(written []byte, node *x509.Certificate, now time.Time) (trust.Name, string, error) {
+		p, err := n.identity.PermitOrGrant(written, node, now, check)
+		if err == nil && p.Member != "" && !slices.Contains(client.ConsoleActions(), p.Method) {
+			return trust.Name{}, "", fmt.Errorf("delegation: a member of etcd may not sign %s", p.Method)
+		}
+		return p.By, p.Method, err
+	}
 }
 
 // consoleCertificate returns a function that gives the console's current certificate.

@@ -347,11 +347,11 @@ func (n *Node) startAdmin(p *parts, v view, sources admin.Sources, keys admin.Ke
 	if err != nil {
 		return nil, err
 	}
-	web := n.openConsole(p, v.self.Spec)
+	web := n.openConsole(p, v)
 	notices := n.newNotifier(v)
 	a, err := admin.New(admin.Config{
 		Socket: n.cfg.AdminSocket, Listener: l, TLS: n.identity.ServerTLS(), Admits: n.admits(v.catalog), Verify: n.identity.Verify, FromNode: n.fromNode,
-		Delegated: n.identity.Delegated, Hashed: v.hashed, Certificate: n.identity.Certificate, Console: web.forAPI(),
+		Delegated: n.delegated(v), Hashed: v.hashed, Certificate: n.identity.Certificate, Console: web.forAPI(),
 		ClientTLS: n.identity.ClientTLS, Dial: n.hosts.Dial, Node: v, Directory: changes.Client{Directory: v.directory},
 		Catalog: catalogView{v.catalog}, Logger: n.log.Named("admin"), Top: n.topOf(v.stages.Tracking), ACME: v.stages.ACME, Restart: n.deps.Restart,
 		DeviceRecords: n.devices.Records, Configuration: v.catalog.Config,

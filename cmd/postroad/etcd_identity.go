@@ -6,7 +6,9 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/cluster/changes"
+	"github.com/postroad/postroad/node/cluster/grants"
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
@@ -27,7 +29,7 @@ func openMember(c *member.Config, f trust.Files) (*trust.Identity, error) {
 		return nil, err
 	}
 	c.Identity, c.Perimeter.Organization = id, id.Name.Organization
-	c.Changes = changeService
+	c.Changes, c.Grants = changeService, grantService
 	c.Jobs = append(c.Jobs, undoUnconfirmed)
 	return id, nil
 }
@@ -46,6 +48,13 @@ func changeService(l member.Local) changev1.ChangeServiceServer {
 	return &changes.Service{
 		Directory: localDirectory(l), Keys: protocol.KeysOf(l.Identity.Name.Organization),
 		ClusterID: l.ClusterID, MemberID: l.MemberID, Asker: l.Asker, Log: l.Log,
+	}
+}
+
+func grantService(l member.Local) changev1.GrantServiceServer {
+	return &grants.Service{
+		Directory: localDirectory(l), Identity: l.Identity, Asker: l.Asker, Permit: l.Permit,
+		Methods: client.ConsoleActions(), SessionLife: client.ConsoleSessionLife, Log: l.Log,
 	}
 }
 

@@ -21,13 +21,14 @@ import (
 
 func userCommand(c *cli) *cobra.Command {
 	cmd := group("user", "Give people and scripts access with a role, and take it away",
-		userAdd(c), userList(c), userRenew(c), userRemove(c), userWhoAmI(c))
+		userAdd(c), userPassword(c), userList(c), userRenew(c), userRemove(c), userWhoAmI(c))
 	cmd.Long = `A user is a person or a script that runs postroadctl. Each user has a certificate with one role:
 
   viewer    may look at everything except secrets and the content of mail
   operator  may also act on queues and send probes
   admin     may do everything
 
+A person who only uses the web console needs no certificate; see 'user password'.
 The people who sign in to send mail are not users in this sense; see the kind Account.`
 	return cmd
 }

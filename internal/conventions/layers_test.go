@@ -122,6 +122,7 @@ var rules = []rule{
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
 	{pkg: "node/cluster/changes", imports: []string{"node/cluster/judge", "node/cluster/trust", "node/cluster/trustsync", "proto/", "store/directory", "store/etcd/"}},
+	{pkg: "node/cluster/grants", imports: []string{"node/cluster/identity", "node/cluster/judge", "node/cluster/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
 	{pkg: "node/cluster/judge", imports: []string{"node/cluster/trust", "proto/", "store/directory"}, not: impure},
 	{pkg: "node/cluster/member", imports: []string{"node/cluster/judge", "node/cluster/recovery", "node/cluster/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "node/cluster/reach", imports: []string{"node/cluster/transport", "store/safefile"}},
@@ -148,9 +149,9 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/grants", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/cluster/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "internal/syntax"}},
-	{pkg: "node/admin/console", imports: []string{"filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
+	{pkg: "node/admin/console", imports: []string{"filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/grants", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/doctor", imports: []string{"node/admin/verify", "node/mail", "proto/", "store/directory", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/draw", imports: []string{"proto/", "internal/syntax"}, not: impure},
@@ -204,7 +205,7 @@ var rules = []rule{
 	{pkg: "cmd/buildinfo"},
 	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/cluster/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
-	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/border/post", "node/cluster/changes", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/border/post", "node/cluster/changes", "node/cluster/grants", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/postroadctl/", imports: []string{"internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests
@@ -219,7 +220,7 @@ var rules = []rule{
 // owners are the only packages that may use gRPC, etcd and Pebble. The etcd client's
 // errors are gRPC's, and so are its redial settings.
 var owners = map[string][]string{
-	"google.golang.org/grpc": {"store/etcd/", "node/cluster/changes", "node/cluster/cutoff", "node/cluster/gossip", "node/cluster/member", "node/cluster/trust/trusttest", "node/secondcopy", "node/inbound/httpd", "node/admin", "node/admin/client", "node/admin/console", "cmd/postroadctl/", "cmd/postroad/", "proto/"},
+	"google.golang.org/grpc": {"store/etcd/", "node/cluster/changes", "node/cluster/cutoff", "node/cluster/gossip", "node/cluster/grants", "node/cluster/member", "node/cluster/trust/trusttest", "node/secondcopy", "node/inbound/httpd", "node/admin", "node/admin/client", "node/admin/console", "cmd/postroadctl/", "cmd/postroad/", "proto/"},
 	"go.etcd.io/etcd":        {"store/etcd/", "node/cluster/member"},
 	"go.etcd.io/etcd/server": {"node/cluster/member"},
 	"github.com/cockroachdb": {"store/spool/", "store/catalog", "deploy/bench"},

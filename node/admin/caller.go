@@ -5,6 +5,8 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/credentials"
@@ -29,6 +31,8 @@ func onBehalf(ctx context.Context) context.Context {
 	switch u := authInfo(ctx).(type) {
 	case socketUser:
 		return metadata.AppendToOutgoingContext(ctx, callerName, u.String())
+	case keyless: // gRPC allows only ASCII in this field
+		return metadata.AppendToOutgoingContext(ctx, callerName, strings.Trim(strconv.QuoteToASCII(u.Name), `"`))
 	case credentials.TLSInfo:
 		for _, c := range u.State.PeerCertificates {
 			ctx = metadata.AppendToOutgoingContext(ctx, callerChain, string(c.Raw))
@@ -157,7 +161,7 @@ func (s *Server) who(ctx context.Context, by string) string {
 			return b.String()
 		}
 		by = cmp.Or(by, b.name) // that node has put the user of its socket beside it
-		if signer, _, err := s.signer(ctx, certificate(ctx)); err == nil && signer.Name != "" {
+		if signer, _, err := s.signer(ctx, certificate(ctx)); err == nil && signer.Name != "" && signer.Name != by {
 			return fmt.Sprintf("%s for %s", signer.Name, by)
 		}
 		return by

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/phrase"
+	"github.com/postroad/postroad/node/cluster/grants"
 	"github.com/postroad/postroad/node/cluster/trust"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 )
@@ -37,6 +38,8 @@ type Person struct {
 	Guest string
 	// Delegations are the person's signatures, by method.
 	Delegations map[string][]byte
+	// Session is set instead of all these for a person whom a member of etcd has verified.
+	Session *grants.Session
 }
 
 // maxLinkRequest bounds the signatures that a link and its session keep in memory.
@@ -100,8 +103,10 @@ func (c *consoleService) person(ctx context.Context, req *consolev1.CreateLinkRe
 // ConnectAs opens the API inside the process. Its calls pass the same checks, and write the same
 // log lines, as those that the person makes over TCP. The caller must have proof of who the person is.
 func (s *Server) ConnectAs(p Person) (*grpc.ClientConn, error) {
-	var who credentials.AuthInfo = guest(p.Guest)
-	if len(p.Chain) > 0 {
+	var who credentials.AuthInfo = keyless{Role: trust.RoleViewer, Name: p.Guest}
+	if p.Session != nil {
+		who = keyless(p.Session.Person)
+	} else if len(p.Chain) > 0 {
 		who = credentials.TLSInfo{State: tls.ConnectionState{PeerCertificates: p.Chain}}
 	}
 	return grpc.NewClient("passthrough:///console", grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -110,12 +115,20 @@ func (s *Server) ConnectAs(p Person) (*grpc.ClientConn, error) {
 }
 
 func (p Person) invoke(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	return inBrowser(next(p.sign(ctx, method), method, req, reply, cc, opts...))
+	ctx, err := p.sign(ctx, method)
+	if err != nil {
+		return err
+	}
+	return inBrowser(next(ctx, method, req, reply, cc, opts...))
 }
 
 func (p Person) stream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string,
 	next grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	s, err := next(p.sign(ctx, method), desc, cc, method, opts...)
+	ctx, err := p.sign(ctx, method)
+	if err != nil {
+		return nil, err
+	}
+	s, err := next(ctx, desc, cc, method, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -123,11 +136,19 @@ func (p Person) stream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.Clie
 }
 
 // sign adds the person's signature for the method to a call, if there is one.
-func (p Person) sign(ctx context.Context, method string) context.Context {
-	if d, ok := p.Delegations[method]; ok {
-		return metadata.AppendToOutgoingContext(ctx, trust.DelegationKey, string(d))
+func (p Person) sign(ctx context.Context, method string) (context.Context, error) {
+	d := p.Delegations[method]
+	if p.Session != nil {
+		d = p.Session.Delegation(method)
+		// Without strict, an unsigned change would pass for the node's own, and escape the limits of a session.
+		if rights, _ := trust.RightsOf(method); d == nil && rights.WritesDirectory && rights.Allows(p.Session.Person.Role) {
+			return nil, status.Error(codes.Unavailable, "No member of etcd has confirmed your session for this change. Try again in a minute.")
+		}
 	}
-	return ctx
+	if d != nil {
+		ctx = metadata.AppendToOutgoingContext(ctx, trust.DelegationKey, string(d))
+	}
+	return ctx, nil
 }
 
 type browserStream struct{ grpc.ClientStream }
@@ -143,14 +164,14 @@ func inBrowser(err error) error {
 	return err
 }
 
-// guest is the [credentials.AuthInfo] of [Person.Guest].
-type guest string
+// keyless is the [credentials.AuthInfo] of a [Person] without a certificate.
+type keyless trust.Name
 
-func (guest) AuthType() string { return "guest" }
+func (keyless) AuthType() string { return "keyless" }
 
-func (s *Server) guestMayCall(g guest, method string, rights trust.Rights, req any) error {
-	if err := s.demandOf(method, rights, req).refusal(trust.Name{Role: trust.RoleViewer, Name: string(g)}); err != nil {
-		s.cfg.Logger.Warn("admin_call_refused", zap.String("method", method), zap.String("who", string(g)), zap.Error(err))
+func (s *Server) keylessMayCall(who keyless, method string, rights trust.Rights, req any) error {
+	if err := s.demandOf(method, rights, req).refusal(trust.Name(who)); err != nil {
+		s.cfg.Logger.Warn("admin_call_refused", zap.String("method", method), zap.String("who", who.Name), zap.Error(err))
 		return status.Error(codes.PermissionDenied, err.Error())
 	}
 	return nil

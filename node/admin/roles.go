@@ -86,9 +86,12 @@ func (s *Server) redirectsToHost(req any) bool {
 	return to != "auto" && !strings.HasPrefix(to, directory.ConnectorPrefix)
 }
 
-// roleOf returns the role in the caller's certificate, which TLS has verified. It is empty for the
-// unix socket.
+// roleOf returns the role in the caller's certificate, which TLS has verified, or that of a console
+// session. It is empty for the unix socket.
 func roleOf(ctx context.Context) trust.Role {
+	if who, ok := authInfo(ctx).(keyless); ok {
+		return who.Role
+	}
 	if c := certificate(ctx); c != nil {
 		name, _ := trust.NameOf(c)
 		return name.Role

@@ -314,7 +314,7 @@ func (a admittedStream) SendMsg(m any) error {
 
 // admitted says why the holder of a certificate may ask nothing.
 func (s *Server) admitted(ctx context.Context) error {
-	if _, isGuest := authInfo(ctx).(guest); isGuest || s.cfg.Admits == nil {
+	if _, inside := authInfo(ctx).(keyless); inside || s.cfg.Admits == nil {
 		return nil
 	}
 	p, ok := peer.FromContext(ctx)
@@ -340,8 +340,8 @@ func (s *Server) mayCall(ctx context.Context, method string, req any) error {
 	if err != nil {
 		return err
 	}
-	if g, ok := authInfo(ctx).(guest); ok {
-		return s.guestMayCall(g, method, rights, req)
+	if who, ok := authInfo(ctx).(keyless); ok {
+		return s.keylessMayCall(who, method, rights, req)
 	}
 	switch role := roleOf(ctx); {
 	case role.IsPerson():
@@ -436,8 +436,11 @@ func (s *Server) log(ctx context.Context, method string, req any, err error) {
 	}
 }
 
-// caller is the name in the certificate of who asks; empty over the unix socket.
+// caller is the name in the certificate or the console session of who asks; empty over the unix socket.
 func caller(ctx context.Context) string {
+	if who, ok := authInfo(ctx).(keyless); ok {
+		return who.Name
+	}
 	if c := certificate(ctx); c != nil {
 		return c.Subject.CommonName
 	}

@@ -55,11 +55,10 @@ func (d demo) TestAllowARefusedPrinterInFourClicks(t *testing.T) {
 	refusedWith(t, "Unable to relay", func() error { return scan(relay, printer, "refused@scan", to) })
 	harness.Must(t, scan(relay, unnamed, "unnamed@scan", to))
 
-	k, clicks := desk{d.browser.Tab(t), t, new(int)}, 0
+	k, clicks := desk{d.atTheDoor(t, "admin", "printer-admin"), t, new(int)}, 0
 	click := func(label string) { k.Press(label); clicks++ }
 	k.ExpectStatus(http.StatusBadRequest)
-	k.Open(d.link(t))
-	click("Sign in as")
+	click("Sign in")
 	click("Devices")
 	k.See(printer+" calls itself “MFP3.local”", "Unable to relay")
 	k.Wait(`document.activeElement.value == "mfp3"`) // the name can be typed without a click

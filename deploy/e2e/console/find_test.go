@@ -24,10 +24,8 @@ type searcher struct {
 	clicks int
 }
 
-func (d demo) searcher(t *testing.T, u user) *searcher {
-	s := &searcher{Tab: d.browser.Tab(t), t: t}
-	s.Open(d.link(t, u.flags()...))
-	return s
+func (d demo) searcher(t *testing.T, name string) *searcher {
+	return &searcher{Tab: d.atTheDoor(t, "viewer", name), t: t}
 }
 
 func (s *searcher) click(label string) {
@@ -39,7 +37,7 @@ func (s *searcher) click(label string) {
 // finds signs in, searches for pairs of field and value, and expects the texts in the first result.
 func (s *searcher) finds(pairs []string, texts ...string) {
 	s.t.Helper()
-	s.click("Sign in as")
+	s.click("Sign in")
 	s.click("Find a message")
 	for i := 0; i < len(pairs); i += 2 {
 		s.Fill(fmt.Sprintf("main [name=%s]", pairs[i]), pairs[i+1])
@@ -111,7 +109,7 @@ func (d demo) TestFindAScanBehindNewerMail(t *testing.T) {
 	}
 	harness.Shows(t, time.Minute, d.Prints("track", "find", "hall-mfp", "--recipient", "olav@example.test"), "delivered")
 
-	s := d.searcher(t, d.user(t, "viewer", "scan-desk"))
+	s := d.searcher(t, "scan-desk")
 	s.finds([]string{"q", "hall-mfp", "recipient", "olav@example.test"}, "scan@mfp.example.net", "olav@example.test", "Delivered")
 	s.rows(1)
 
@@ -141,7 +139,7 @@ func (d demo) TestFindARefusedPrinter(t *testing.T) {
 	wrong.Say("AUTH PLAIN "+base64.StdEncoding.EncodeToString([]byte("\x00=payroll\x00last year's")), "535")
 	harness.Shows(t, time.Minute, d.Prints("track", "find", "--refused", "--account", "=payroll"), "535")
 
-	viewer := d.user(t, "viewer", "printer-desk")
+	const viewer = "printer-desk"
 	s := d.searcher(t, viewer)
 	s.finds([]string{"q", "127.0.8.0/24"}, "Refused", "127.0.8.12", "not allowed to relay", "your own administrator")
 	s.Press("May it relay now?")

@@ -25,7 +25,7 @@ type desk struct {
 }
 
 func (d demo) desk(t *testing.T) desk {
-	tab := d.admin(t)
+	tab := d.person(t, "admin", "form-admin")
 	tab.ExpectStatus(http.StatusBadRequest)
 	return desk{tab, t, new(int)}
 }
@@ -261,7 +261,7 @@ func (d demo) TestFormsForDomainsAndRoutes(t *testing.T) {
 	harness.Has(t, stored("RoutingGroupConnector", "paris-oslo"), "probeInterval: 2s", "cost: 30")
 	k.undo("undo it")
 
-	viewer := desk{d.as(t, "viewer", "form-viewer"), t, k.pictures}
+	viewer := desk{d.person(t, "viewer", "form-viewer"), t, k.pictures}
 	viewer.Press("Tasks")
 	viewer.See("needs the role admin")
 	viewer.picture()

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -35,6 +36,9 @@ var consoleActions = []string{
 	queuev1.QueueService_Retry_FullMethodName,
 	topologyv1.TopologyService_Drain_FullMethodName,
 }
+
+// ConsoleActions returns the methods that a session of the web console needs signed.
+func ConsoleActions() []string { return slices.Clone(consoleActions) }
 
 // ConsoleLink asks the node for a link to its web console. A browser cannot sign what it asks the
 // node to do, so by signs the console's actions in advance, for that node and one session. by may

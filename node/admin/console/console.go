@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/postroad/postroad/node/cluster/grants"
 	"github.com/postroad/postroad/node/cluster/trust"
 )
 
@@ -19,7 +20,10 @@ type Config struct {
 	Verify func(chain []*x509.Certificate) (trust.Name, error)
 	// Connect opens the admin API as the given person.
 	Connect func(User) (Conn, error)
-	Logger  *zap.Logger
+	// Sessions signs people in who have no certificate, and Guard limits their wrong passwords. Both may be nil.
+	Sessions *grants.Sessions
+	Guard    Guard
+	Logger   *zap.Logger
 }
 
 // Conn is one person's connection to the admin API.
@@ -36,6 +40,8 @@ type User struct {
 	Guest string
 	// Delegations are the person's signatures, by method.
 	Delegations map[string][]byte
+	// Session is set instead of all these for a person whom a member of etcd has verified.
+	Session *grants.Session
 }
 
 // Console is the HTTP handler of the console.
@@ -53,7 +59,7 @@ type Console struct {
 // New prepares the pages. Close the console when its server has stopped.
 func New(cfg Config) (*Console, error) {
 	c := &Console{cfg: cfg, shared: newShared(), answering: make(chan struct{}, maxRequests),
-		links: newPasses("unused links", linkLife, linkLife), sessions: newPasses("sessions", sessionLife, sessionIdle)}
+		links: newPasses("unused links", linkLife, linkLife), sessions: newPasses("sessions", sessionLife, SessionIdle)}
 	var err error
 	if c.assets, err = loadAssets(); err != nil {
 		return nil, err
@@ -99,5 +105,5 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.handler.ServeHTTP(w, r)
 }
 
-// Close ends all sessions.
+// Close ends all sessions that cannot be resumed.
 func (c *Console) Close() { c.sessions.close() }

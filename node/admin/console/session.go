@@ -13,7 +13,8 @@ import (
 const (
 	linkLife    = 2 * time.Minute
 	sessionLife = client.ConsoleSessionLife
-	sessionIdle = time.Hour
+	// SessionIdle is how long a session lasts without use.
+	SessionIdle = time.Hour
 	// maxPasses bounds the links, and also the sessions. One person can take only maxPassesEach of
 	// them, and so cannot lock the others out.
 	maxPasses     = 256
@@ -104,9 +105,10 @@ func (s *passes) end(secret string) *pass {
 func (s *passes) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for key := range s.all {
-		s.remove(key)
+	for _, p := range s.all {
+		p.close()
 	}
+	clear(s.all)
 }
 
 func (s *passes) expired(p *pass, now time.Time) bool {
@@ -117,6 +119,9 @@ func (s *passes) remove(key [sha256.Size]byte) {
 	if p := s.all[key]; p != nil {
 		p.close()
 		delete(s.all, key)
+		if p.user.Session != nil {
+			p.user.Session.End()
+		}
 	}
 }
 

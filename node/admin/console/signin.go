@@ -28,8 +28,11 @@ func (c *Console) Link(u User) (*consolev1.CreateLinkResponse, error) {
 		Node: c.cfg.Node, User: who.Name, Role: string(who.Role)}, nil
 }
 
-// identify returns the user's name and role, if the user may use the console now.
+// identify returns the user's name and role, if the user's certificate is valid now.
 func (c *Console) identify(u User) (trust.Name, error) {
+	if u.Session != nil {
+		return u.Session.Person, nil
+	}
 	if u.Guest != "" {
 		return trust.Name{Organization: c.cfg.Organization, Role: trust.RoleViewer, Name: u.Guest}, nil
 	}
@@ -51,6 +54,8 @@ func (c *Console) routeSessions(mux *http.ServeMux) {
 		c.door(w, http.StatusOK, door{Title: "Sign in", Who: &link.who})
 	})
 	mux.HandleFunc("POST /sign-in/{secret}", c.signIn)
+	mux.HandleFunc("GET /sign-in", func(w http.ResponseWriter, _ *http.Request) { c.door(w, http.StatusOK, door{Title: "Sign in"}) })
+	mux.HandleFunc("POST /sign-in", c.signInByPassword)
 	mux.HandleFunc("POST /sign-out", c.signOut)
 	mux.HandleFunc("GET /signed-out", func(w http.ResponseWriter, r *http.Request) {
 		d := door{Title: "You have signed out"}
@@ -71,17 +76,37 @@ func (c *Console) signIn(w http.ResponseWriter, r *http.Request) {
 		c.door(w, http.StatusForbidden, voidLink())
 		return
 	}
-	c.sessions.end(c.cookieSecret(r))
-	secret := rand.Text()
-	if c.open(w, r, byCookie+secret, link.user) != nil {
-		http.SetCookie(w, c.cookie(r, secret, int(sessionLife.Seconds())))
+	if c.admit(w, r, rand.Text(), link.user) {
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 	}
 }
 
+// admit replaces the browser's session by a new one. If it cannot, it tells the browser why.
+func (c *Console) admit(w http.ResponseWriter, r *http.Request, secret string, u User) bool {
+	c.end(c.cookieSecret(r))
+	if c.open(w, r, byCookie+secret, u) == nil {
+		c.end(byCookie + secret)
+		return false
+	}
+	http.SetCookie(w, c.cookie(r, secret, int(sessionLife.Seconds())))
+	return true
+}
+
+// end ends a session, also one that has not been resumed since a restart. It returns the person's name, or "".
+func (c *Console) end(secret string) string {
+	if s := c.sessions.end(secret); s != nil {
+		return s.who.Name
+	}
+	if u, found := c.resume(secret); found {
+		u.Session.End()
+		return u.Session.Person.Name
+	}
+	return ""
+}
+
 func (c *Console) signOut(w http.ResponseWriter, r *http.Request) {
-	if s := c.sessions.end(c.cookieSecret(r)); s != nil {
-		c.cfg.Logger.Info("console_signed_out", zap.String("who", s.who.Name))
+	if who := c.end(c.cookieSecret(r)); who != "" {
+		c.cfg.Logger.Info("console_signed_out", zap.String("who", who))
 	}
 	http.SetCookie(w, c.cookie(r, "", -1))
 	http.Redirect(w, r, "/signed-out", http.StatusSeeOther)
@@ -97,7 +122,7 @@ const (
 func (c *Console) open(w http.ResponseWriter, r *http.Request, secret string, u User) *pass {
 	who, err := c.identify(u)
 	if err != nil {
-		c.door(w, http.StatusUnauthorized, refusedCertificate(err))
+		c.refuse(w, r, secret, u, err)
 		return nil
 	}
 	s := &pass{user: u, who: who}
@@ -112,8 +137,29 @@ func (c *Console) open(w http.ResponseWriter, r *http.Request, secret string, u 
 	return s
 }
 
-func refusedCertificate(err error) door {
-	return door{Title: "Your certificate is not accepted", Text: fmt.Sprintf("The node says: %v. Ask an administrator for a new certificate.", err)}
+// refuse tells a person why a session cannot go on, and ends it unless the cause may pass.
+func (c *Console) refuse(w http.ResponseWriter, r *http.Request, secret string, u User, err error) {
+	d := door{Title: "Your certificate is not accepted", Text: fmt.Sprintf("The node says: %v. Ask an administrator for a new certificate.", err)}
+	if u.Session != nil {
+		d = door{Title: "Your session has ended", Text: fmt.Sprintf("The node says: %v.", err), Next: nextOf(r)}
+		if !isRefusal(err) {
+			d.Title = "Your role cannot be confirmed now"
+			c.door(w, http.StatusServiceUnavailable, d)
+			return
+		}
+	}
+	if who := c.end(secret); who != "" {
+		c.cfg.Logger.Warn("console_session_refused", zap.String("who", who), zap.Error(err))
+	}
+	c.door(w, http.StatusUnauthorized, d)
+}
+
+// nextOf returns the page that a person sees after signing in.
+func nextOf(r *http.Request) string {
+	if r.Method != http.MethodGet {
+		return "/"
+	}
+	return r.URL.RequestURI()
 }
 
 // cookie has a name of its own for each node, because browsers do not keep the cookies of two
@@ -143,6 +189,14 @@ func hasCertificate(r *http.Request) bool { return r.TLS != nil && len(r.TLS.Pee
 func (c *Console) session(w http.ResponseWriter, r *http.Request) *pass {
 	secret := c.cookieSecret(r)
 	s := c.sessions.find(secret)
+	if s == nil {
+		if u, found := c.resume(secret); found {
+			// The session is checked only after it is stored, so that parallel requests renew it once.
+			if s = c.open(w, r, secret, u); s == nil {
+				return nil
+			}
+		}
+	}
 	if s == nil && hasCertificate(r) {
 		secret = byCertificate + string(r.TLS.PeerCertificates[0].Raw)
 		if s = c.sessions.find(secret); s == nil {
@@ -150,19 +204,22 @@ func (c *Console) session(w http.ResponseWriter, r *http.Request) *pass {
 		}
 	}
 	if s == nil {
-		d := door{Title: "Sign in"}
+		d := door{Title: "Sign in", Next: nextOf(r)}
 		if secret != "" {
-			d = door{Title: "Your session has ended", Text: "A session ends after eight hours, after an hour without use, and when the node restarts."}
+			d.Title = "Your session has ended"
+			d.Text = "A session ends after eight hours, and after an hour without use. A session from a link also ends when the node restarts."
 		} else if r.Header.Get("Sec-Fetch-Site") == "cross-site" {
 			d.Retry = r.URL.RequestURI() // the browser withholds the cookie when another site links here
 		}
 		c.door(w, http.StatusUnauthorized, d)
 		return nil
 	}
-	if _, err := c.identify(s.user); err != nil {
-		c.sessions.end(secret)
-		c.cfg.Logger.Warn("console_session_refused", zap.String("who", s.who.Name), zap.Error(err))
-		c.door(w, http.StatusUnauthorized, refusedCertificate(err))
+	_, err := c.identify(s.user)
+	if s.user.Session != nil {
+		err = s.user.Session.Check(r.Context())
+	}
+	if err != nil {
+		c.refuse(w, r, secret, s.user, err)
 		return nil
 	}
 	return s
@@ -193,10 +250,15 @@ type door struct {
 	Node, Organization string
 	// Retry is an address for a person who may have a session after all.
 	Retry string
+	// Password and Providers are the ways to sign in. Name and Next fill the form, and Problem says why it has failed.
+	Password            bool
+	Providers           []string
+	Name, Next, Problem string
 }
 
 func (c *Console) door(w http.ResponseWriter, status int, d door) {
 	d.Node, d.Organization = c.cfg.Node, c.cfg.Organization
+	d.Password, d.Providers = c.offer()
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
 	_ = c.templates.frame.ExecuteTemplate(w, "door", d) // an error means that the browser has gone

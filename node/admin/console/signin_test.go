@@ -45,14 +45,14 @@ func TestSessionsEnd(t *testing.T) {
 		r := newRig(t, newFake())
 		r.post(trust.RoleOperator, "/sign-out", nil).is(http.StatusSeeOther)
 		r.get(trust.RoleOperator, anyPage).is(outside)
-		for range sessionLife / (sessionIdle / 2) {
+		for range sessionLife / (SessionIdle / 2) {
 			r.get(trust.RoleAdmin, anyPage).is(inside)
-			time.Sleep(sessionIdle / 2)
+			time.Sleep(SessionIdle / 2)
 		}
 		r.get(trust.RoleAdmin, anyPage).is(outside).has("Your session has ended")
 
 		r.cookies[trust.RoleViewer] = r.signIn(rigUser(trust.RoleViewer))
-		time.Sleep(sessionIdle)
+		time.Sleep(SessionIdle)
 		r.get(trust.RoleViewer, anyPage).is(outside)
 	})
 }
@@ -109,7 +109,7 @@ func TestSessionsAreBounded(t *testing.T) {
 			r.signIn(User{Guest: fmt.Sprint("uid ", i)})
 		}
 		r.post("", r.link(User{Guest: "uid 0"}), nil).is(http.StatusServiceUnavailable).has("limit of 256 sessions")
-		time.Sleep(sessionIdle)
+		time.Sleep(SessionIdle)
 		r.signIn(User{Guest: "uid 0"})
 	})
 }

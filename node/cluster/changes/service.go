@@ -102,6 +102,8 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 	author := directory.Author{Who: p.GetWho(), Reason: p.GetReason(), Command: p.GetCommand(), Apply: applyOf(asks.Request)}
 	if asks.Permit == nil && asks.Guarded != "" {
 		author.Who = asks.Node // a duty must not pass for an administrator's change
+	} else if asks.Permit != nil && asks.Permit.Member != "" {
+		author.Who = asks.Permit.By.Name
 	}
 	ctx = context.WithValue(ctx, directory.AuthorKey{}, author)
 	switch op := asks.Operation; {

@@ -99,6 +99,9 @@ func keepsProtections(c Case) error {
 		if lost := directory.LostProtections(ch.Before, ch.After); len(lost) > 0 {
 			return fmt.Errorf("a session of the web console may not take `%s` from %s; %s", lost[0], ch.Key(), cure)
 		}
+		if directory.ChangesSignIn(ch, c.Config) {
+			return fmt.Errorf("a session of the web console may not change who can sign in, as this change of %s would; %s", ch.Key(), cure)
+		}
 		if ch.After == nil {
 			delete(after, ch.Key())
 		} else if ch.Key().Kind != directory.KindRecipient {

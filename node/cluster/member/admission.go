@@ -199,8 +199,8 @@ func (a *admission) stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	if view != nil {
 		return view.refusal()
 	}
-	if info.FullMethod == changev1.ChangeService_Change_FullMethodName {
-		return a.holdingStore(srv, stream, next) // the service asks the judge
+	if info.FullMethod == changev1.ChangeService_Change_FullMethodName || info.FullMethod == changev1.GrantService_Grant_FullMethodName {
+		return a.holdingStore(srv, stream, next) // these services judge the caller themselves
 	}
 	if info.FullMethod == directoryv1.RecoveryService_NewestBackup_FullMethodName && !a.inPerimeter(c) {
 		return next(srv, stream)

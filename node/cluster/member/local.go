@@ -23,14 +23,16 @@ type Local struct {
 	Leads func() bool
 	// Asker says who has made the call of a context, and with which permit.
 	Asker func(context.Context) (judge.Case, error)
-	Log   *zap.Logger
+	// Permit verifies a permit or a grant that the caller of a context shows.
+	Permit func(ctx context.Context, written []byte) (trust.Permit, error)
+	Log    *zap.Logger
 }
 
 // local must not be called before etcd runs.
 func (a *admission) local() Local {
 	s := a.etcd.Load()
 	return Local{
-		Client: v3client.New(s), Identity: a.identity, Log: a.log, Asker: a.asker,
+		Client: v3client.New(s), Identity: a.identity, Log: a.log, Asker: a.asker, Permit: a.permit,
 		ClusterID: uint64(s.Cluster().ID()), MemberID: uint64(s.MemberID()),
 		Leads: func() bool { return s.Leader() == s.MemberID() },
 	}

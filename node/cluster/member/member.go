@@ -67,6 +67,8 @@ type Config struct {
 	Perimeter     Perimeter
 	// Changes, if not nil, returns the service that makes the changes of nodes. It needs an Identity.
 	Changes func(Local) changev1.ChangeServiceServer
+	// Grants, if not nil, returns the service that signs people in to consoles. It needs an Identity.
+	Grants func(Local) changev1.GrantServiceServer
 	// Jobs run from the moment at which the member answers until it stops. They need an Identity.
 	Jobs []func(context.Context, Local)
 	// Restart, if not nil, stops this process and starts it again. It needs an Identity, and must not wait.
@@ -180,7 +182,7 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	select {
 	case <-e.Server.ReadyNotify():
 		if started.ports != nil {
-			started.ports.serveClients(e.Server, cfg.GRPCAdditionalServerOptions, c.Changes)
+			started.ports.serveClients(e.Server, cfg.GRPCAdditionalServerOptions, c)
 		}
 		if err = cmp.Or(c.closeRequests(), c.promote(ctx, cfg, e.Server)); err != nil {
 			break

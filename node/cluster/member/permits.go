@@ -1,7 +1,9 @@
 package member
 
 import (
+	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,8 +31,11 @@ func (a *admission) asker(ctx context.Context) (judge.Case, error) {
 	restraint := a.restraint(ctx, c)
 	asks := judge.Case{Node: c.Name, Perimeter: restraint.Perimeter, Guarded: restraint.Changes, Now: time.Now()}
 	if delegations := a.delegations(ctx); len(delegations) > 0 {
-		permit, err := a.identity.Permit([]byte(delegations[0]), c.cert, asks.Now)
+		permit, err := a.permit(ctx, []byte(delegations[0]))
 		if err != nil {
+			if trust.IsGrant([]byte(delegations[0])) { // a direct write would escape the limits of a session
+				asks.Guarded = cmp.Or(asks.Guarded, "the change comes from a session of the web console")
+			}
 			return asks, protocol.Denied(err)
 		}
 		if asks.Signer, err = trust.Signer([]byte(delegations[0])); err != nil {
@@ -39,6 +44,24 @@ func (a *admission) asker(ctx context.Context) (judge.Case, error) {
 		asks.Permit, asks.Roots = &permit, a.identity.Roots()
 	}
 	return asks, nil
+}
+
+// permit verifies what the sender of a request shows. A grant counts only from a present member, and
+// only for a node that has signIn.
+func (a *admission) permit(ctx context.Context, written []byte) (trust.Permit, error) {
+	c, err := a.caller(ctx)
+	if err != nil {
+		return trust.Permit{}, err
+	}
+	return a.identity.PermitOrGrant(written, c.cert, time.Now(), func(signer trust.Name, chain []*x509.Certificate, node string) error {
+		if !directory.ServesSignIn(c.server) || a.inPerimeter(c) {
+			return fmt.Errorf("Server/%s does not let people sign in", node)
+		}
+		if by, err := a.identify(ctx, &presented{chain: chain, at: time.Now()}); err != nil || by.standing != isMember {
+			return fmt.Errorf("%s is no member of etcd, and so cannot sign for a person", signer)
+		}
+		return nil
+	})
 }
 
 // noteProposer remembers for good that a node sends its changes to ChangeService. An intruder on
@@ -74,6 +97,9 @@ func (a *admission) refuseSigned(ctx context.Context, c caller, req any) error {
 	asks, err := a.asker(ctx)
 	if err != nil {
 		return err
+	}
+	if asks.Permit.Member != "" {
+		return errRawWrite
 	}
 	if r, ok := req.(*pb.MemberRemoveRequest); ok {
 		return a.refuseRemoval(ctx, c, asks, types.ID(r.GetID()))

@@ -128,10 +128,13 @@ func asksAsRemoved(s *etcdserver.EtcdServer, r *http.Request) bool {
 
 // serveClients lets every certificate of the organisation through the handshake, so that the
 // answer to each request can say why it is refused.
-func (p *ports) serveClients(s *etcdserver.EtcdServer, options []grpc.ServerOption, changes func(Local) changev1.ChangeServiceServer) {
+func (p *ports) serveClients(s *etcdserver.EtcdServer, options []grpc.ServerOption, c Config) {
 	p.grpc = v3rpc.Server(s, nil, nil, options...)
-	if changes != nil {
-		changev1.RegisterChangeServiceServer(p.grpc, changes(p.admitted.local()))
+	if c.Changes != nil {
+		changev1.RegisterChangeServiceServer(p.grpc, c.Changes(p.admitted.local()))
+	}
+	if c.Grants != nil {
+		changev1.RegisterGrantServiceServer(p.grpc, c.Grants(p.admitted.local()))
 	}
 	directoryv1.RegisterRecoveryServiceServer(p.grpc, backupService{maker: p.admitted.backups})
 	if p.admitted.restart != nil {

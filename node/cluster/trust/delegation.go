@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/internal/phrase"
+	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 )
 
@@ -30,6 +31,8 @@ type delegation struct {
 	Certificate []byte `json:"certificate"` // the administrator's
 	Order       []byte `json:"order"`       // what is signed
 	Signature   []byte `json:"signature"`
+	// Authorities are the rest of a member's chain.
+	Authorities [][]byte `json:"authorities,omitempty"`
 }
 
 // Permit is what a person signs. Older versions read only its first three fields.
@@ -45,8 +48,13 @@ type Permit struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// Session marks a permit that was signed in advance for the web console.
 	Session bool `json:"session,omitempty"`
+	// For is the person of a grant. Grounds is what a ticket says beyond that.
+	For     *Name           `json:"for,omitempty"`
+	Grounds json.RawMessage `json:"grounds,omitempty"`
 
-	By Name `json:"-"` // the signer, once the signature is verified
+	// These are set once the signature is verified.
+	By     Name   `json:"-"` // the signer, or the person of a grant
+	Member string `json:"-"` // the signer of a grant
 }
 
 // digest keeps the signature from being one of anything else: the key is for TLS too.
@@ -69,6 +77,9 @@ func (id *Identity) Sign(p Permit, now time.Time) ([]byte, error) {
 		return nil, fmt.Errorf("%s: only an ECDSA key can sign what nodes do for you; issue the certificate with `postroad ca issue`", id.files.Key)
 	}
 	d := delegation{Certificate: own.Leaf.Raw}
+	if p.For != nil {
+		d.Authorities = own.Certificate[1:]
+	}
 	var err error
 	if d.Order, err = json.Marshal(p); err != nil {
 		return nil, err
@@ -81,9 +92,9 @@ func (id *Identity) Sign(p Permit, now time.Time) ([]byte, error) {
 
 // MayDelegate reports whether a signature by this role counts for a method. An operator's counts
 // only for the actions of operators, so it never opens etcd or the content of mail. Every person may
-// sign for a link to the console, where the signature only says who asks.
+// sign for a link to the console, and have a ticket, where the signature only says who asks.
 func (r Role) MayDelegate(method string) bool {
-	if method == consolev1.ConsoleService_CreateLink_FullMethodName {
+	if method == consolev1.ConsoleService_CreateLink_FullMethodName || method == changev1.GrantService_Grant_FullMethodName {
 		return r.IsPerson()
 	}
 	return r == RoleAdmin || r == RoleOperator && rights[method].LeastRole() == RoleOperator
@@ -98,6 +109,11 @@ func (id *Identity) Delegated(written []byte, node *x509.Certificate, now time.T
 
 // Permit is [Identity.Delegated] with all that was signed.
 func (id *Identity) Permit(written []byte, node *x509.Certificate, now time.Time) (Permit, error) {
+	return id.PermitOrGrant(written, node, now, nil)
+}
+
+// PermitOrGrant is [Identity.Permit], and also accepts a grant that passes the check.
+func (id *Identity) PermitOrGrant(written []byte, node *x509.Certificate, now time.Time, check GrantCheck) (Permit, error) {
 	var d delegation
 	var o Permit
 	if err := json.Unmarshal(written, &d); err != nil {
@@ -107,7 +123,8 @@ func (id *Identity) Permit(written []byte, node *x509.Certificate, now time.Time
 	if err != nil {
 		return Permit{}, fmt.Errorf("delegation: %w", err)
 	}
-	by, err := id.Verify([]*x509.Certificate{c})
+	chain := append([]*x509.Certificate{c}, parseAll(d.Authorities)...)
+	by, err := id.Verify(chain)
 	if err != nil {
 		return Permit{}, fmt.Errorf("delegation: %w", err)
 	}
@@ -118,9 +135,13 @@ func (id *Identity) Permit(written []byte, node *x509.Certificate, now time.Time
 		return Permit{}, fmt.Errorf("delegation: %w", err)
 	}
 	to, err := NameOf(node)
+	if err == nil && by.Role.IsHost() {
+		o.Member = by.Name
+		by, err = o.grantee(by, chain, to.Name, check)
+	}
 	switch {
 	case err != nil:
-		return Permit{}, err
+		return Permit{}, fmt.Errorf("delegation: %w", err)
 	case !by.Role.MayDelegate(o.Method):
 		return Permit{}, fmt.Errorf("delegation: %s is no administrator", by)
 	case o.Node != to.String():

@@ -2,12 +2,19 @@ package smtpd
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"net/netip"
 	"time"
 
 	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
 	"go.uber.org/zap"
+)
+
+const (
+	defaultAuthFailuresPerClient = 20
+	defaultAuthFailureWindow     = 10 * time.Minute
 )
 
 var (
@@ -117,4 +124,21 @@ func (c *Conn) pause(d time.Duration) {
 	case <-time.After(d):
 	case <-c.server.done:
 	}
+}
+
+// Try applies the default limits of SMTP to a password from another protocol. It calls check unless
+// a limit is reached, and then returns that as an error. check may find the password neither right nor wrong.
+func (g *AuthGuard) Try(ctx context.Context, client netip.Addr, account, password string, check func() (right, wrong bool)) error {
+	k := g.guessOf(client, account, password)
+	if err := g.admit(ctx, k, defaultAuthFailuresPerClient); err != nil {
+		return err
+	}
+	defer g.release(k)
+	switch right, wrong := check(); {
+	case right:
+		g.passed(k, time.Now())
+	case wrong:
+		g.wrong(k, time.Now(), defaultAuthFailureWindow)
+	}
+	return nil
 }

@@ -212,8 +212,8 @@ func (c Config) withDefaults() *Config {
 	or(&c.MaxIdleCommands, 100)
 	or(&c.MaxRefusedRecipients, 100)
 	or(&c.MaxAuthFailures, 5)
-	or(&c.MaxAuthFailuresPerClient, 20)
-	or(&c.AuthFailureWindow, 10*time.Minute)
+	or(&c.MaxAuthFailuresPerClient, defaultAuthFailuresPerClient)
+	or(&c.AuthFailureWindow, defaultAuthFailureWindow)
 	or(&c.AuthFailureDelay, time.Second)
 	t := &c.Timeouts
 	or(&t.Command, 5*time.Minute)

@@ -1,0 +1,95 @@
+package console
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"github.com/postroad/postroad/node/cluster/grants"
+)
+
+const (
+	maxSignInForm = 16 << 10
+	maxName       = 256
+)
+
+// Guard limits wrong passwords. It calls check unless the client or the name has failed too often.
+type Guard func(ctx context.Context, client netip.Addr, name, password string, check func() (right, wrong bool)) (limited error)
+
+func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxSignInForm)
+	name, password := strings.TrimSpace(r.PostFormValue("name")), r.PostFormValue("password")
+	d := door{Title: "Sign in", Name: name, Next: r.PostFormValue("next")}
+	if offered, _ := c.offer(); !offered || name == "" || password == "" || len(name) > maxName {
+		d.Problem = "Type your name and your password."
+		c.door(w, http.StatusBadRequest, d)
+		return
+	}
+	var session *grants.Session
+	var err error
+	secret := rand.Text()
+	client, _ := netip.ParseAddrPort(r.RemoteAddr)
+	limited := c.cfg.Guard(r.Context(), client.Addr().Unmap(), name, password, func() (right, wrong bool) {
+		// A client that hangs up must not keep its guess from being counted.
+		session, err = c.cfg.Sessions.ByPassword(context.WithoutCancel(r.Context()), byCookie+secret, name, password)
+		return err == nil, errors.Is(err, grants.ErrWrongPassword)
+	})
+	switch {
+	case limited != nil:
+		c.cfg.Logger.Info("console_sign_in_limited", zap.String("who", name), zap.String("remote", r.RemoteAddr))
+		d.Problem = "There were too many wrong passwords from your address or for this name. Try again in ten minutes."
+		c.door(w, http.StatusTooManyRequests, d)
+	case err != nil:
+		c.turnAway(w, r, d, err)
+	case c.admit(w, r, secret, User{Session: session}):
+		http.Redirect(w, r, ownPage(d.Next), http.StatusSeeOther)
+	}
+}
+
+// turnAway explains why a person was not signed in. The cause of a fault names hosts, so only the log has it.
+func (c *Console) turnAway(w http.ResponseWriter, r *http.Request, d door, err error) {
+	c.cfg.Logger.Warn("console_sign_in_failed", zap.String("who", d.Name), zap.String("remote", r.RemoteAddr), zap.Error(err))
+	status := http.StatusUnauthorized
+	d.Problem = fmt.Sprintf("You are not signed in, because %v.", err)
+	if !isRefusal(err) {
+		status = http.StatusServiceUnavailable
+		if !errors.Is(err, grants.ErrNotServed) {
+			d.Problem = "Your sign-in cannot be verified now. Try again later. An administrator finds the cause in the node's log, under console_sign_in_failed."
+		}
+	}
+	c.door(w, status, d)
+}
+
+func isRefusal(err error) bool {
+	_, refused := errors.AsType[grants.Refusal](err)
+	return refused
+}
+
+func (c *Console) offer() (password bool, providers []string) {
+	if c.cfg.Sessions == nil {
+		return false, nil
+	}
+	return c.cfg.Sessions.Offer()
+}
+
+// resume returns the user of a session from before the node's restart, if the secret has one.
+func (c *Console) resume(secret string) (u User, found bool) {
+	if c.cfg.Sessions != nil && secret != "" {
+		u.Session = c.cfg.Sessions.Resume(secret)
+	}
+	return u, u.Session != nil
+}
+
+// ownPage keeps a link to the sign-in page from sending a person on to another site.
+func ownPage(next string) string {
+	if !strings.HasPrefix(next, "/") || strings.HasPrefix(next, "//") || strings.ContainsFunc(next, func(r rune) bool { return r <= ' ' || r == '\\' }) {
+		return "/"
+	}
+	return next
+}

@@ -1,0 +1,159 @@
+package grants
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/postroad/postroad/node/cluster/judge"
+	"github.com/postroad/postroad/node/cluster/trust"
+	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
+	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/etcd"
+)
+
+// grantLife bounds how long a node can act for a person who has lost the role.
+const grantLife = 10 * time.Minute
+
+// Refusal says why a person may not sign in, or may not go on. Any other error means that nobody can tell now.
+type Refusal string
+
+func (r Refusal) Error() string { return string(r) }
+
+// ErrWrongPassword is also the answer to an unknown name, so that nobody can find out which names exist.
+const ErrWrongPassword Refusal = "the name or the password is wrong"
+
+// Service is GrantService in a member's process.
+type Service struct {
+	changev1.UnimplementedGrantServiceServer
+	// Directory and Identity are the member's own.
+	Directory *etcd.Directory
+	Identity  *trust.Identity
+	// Asker says who has made the call of a context, and Permit verifies what that caller shows.
+	Asker  func(context.Context) (judge.Case, error)
+	Permit func(ctx context.Context, written []byte) (trust.Permit, error)
+	// Methods are the calls of the console that need a signature.
+	Methods     []string
+	SessionLife time.Duration
+	Log         *zap.Logger
+}
+
+// admission says who has signed in, and on what grounds. A ticket carries it.
+type admission struct {
+	Person trust.Name
+	// Kind, Object and Revision name the ConsoleUser or SignIn that has admitted the person.
+	Kind, Object string
+	Revision     int64
+	// Subject is the person's fixed name at the provider or in the LDAP directory.
+	Subject string
+	Until   time.Time
+}
+
+// Grant implements the call.
+func (s *Service) Grant(req *changev1.GrantRequest, stream grpc.ServerStreamingServer[changev1.GrantResponse]) error {
+	ctx := stream.Context()
+	conf, err := s.Directory.Configuration(ctx) // a majority confirms this read, so it has every withdrawn role
+	if err != nil {
+		return status.Error(codes.Unavailable, "this member does not reach a majority")
+	}
+	asks, err := s.Asker(ctx)
+	if err != nil {
+		return err
+	}
+	if err := stream.Send(&changev1.GrantResponse{}); err != nil {
+		return err
+	}
+	answer, err := s.grant(ctx, conf, asks, req)
+	if refusal, refused := errors.AsType[Refusal](err); refused {
+		answer = &changev1.GrantResponse{Refusal: string(refusal)}
+	} else if err != nil {
+		answer = &changev1.GrantResponse{Fault: err.Error()}
+	}
+	return stream.Send(answer)
+}
+
+func (s *Service) grant(ctx context.Context, conf *directory.Configuration, asks judge.Case, req *changev1.GrantRequest) (*changev1.GrantResponse, error) {
+	if server, _ := conf.Server(asks.Node); asks.Perimeter || !directory.ServesSignIn(server.Spec) {
+		return nil, Refusal(notServing(asks.Node))
+	}
+	if err := Check(conf, s.Identity.Name, asks.Node); err != nil {
+		return nil, err
+	}
+	if len(req.GetTicket()) > 0 {
+		a, err := s.redeem(ctx, req.GetTicket())
+		if err == nil {
+			err = confirm(ctx, conf, a, req)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return s.sign(asks.Node, a)
+	}
+	a, err := admit(ctx, conf, asks.Node, req)
+	if err != nil {
+		return nil, err
+	}
+	a.Person.Organization, a.Until = s.Identity.Name.Organization, time.Now().Add(s.SessionLife)
+	s.Log.Info("console_session_granted", zap.String("who", a.Person.Name), zap.String("role", string(a.Person.Role)),
+		zap.String("server", asks.Node), zap.String("object", a.Kind+"/"+a.Object))
+	return s.sign(asks.Node, a)
+}
+
+// redeem returns what a member has written into a ticket.
+func (s *Service) redeem(ctx context.Context, ticket []byte) (a admission, err error) {
+	p, err := s.Permit(ctx, ticket)
+	if err != nil {
+		return a, Refusal("the session is no longer valid: " + err.Error())
+	}
+	if p.Member == "" || p.Method != changev1.GrantService_Grant_FullMethodName || json.Unmarshal(p.Grounds, &a) != nil {
+		return a, Refusal("no member of etcd has begun this session")
+	}
+	return a, nil
+}
+
+// sign also signs the ticket again, so that a session outlives the certificate of the member that began it.
+func (s *Service) sign(node string, a admission) (*changev1.GrantResponse, error) {
+	grounds, err := json.Marshal(a)
+	if err != nil {
+		return nil, err
+	}
+	uri := trust.Name{Organization: a.Person.Organization, Role: trust.RoleServer, Name: node}.String()
+	answer := &changev1.GrantResponse{Delegations: map[string][]byte{}}
+	ticket := trust.Permit{Node: uri, Method: changev1.GrantService_Grant_FullMethodName, Grounds: grounds}
+	if answer.Ticket, err = s.Identity.Grant(ticket, a.Person, a.Until); err != nil {
+		return nil, err
+	}
+	for _, method := range s.Methods {
+		if !a.Person.Role.MayDelegate(method) {
+			continue
+		}
+		if answer.Delegations[method], err = s.Identity.Grant(trust.Permit{Node: uri, Method: method}, a.Person, time.Now().Add(grantLife)); err != nil {
+			return nil, err
+		}
+	}
+	return answer, nil
+}
+
+// Check says why a host's grants for a node do not count. A member whose certificate was issued by
+// hand has the role server, and differs from a node only in that it has no Server.
+func Check(conf *directory.Configuration, signer trust.Name, node string) error {
+	if server, _ := conf.Server(node); !directory.ServesSignIn(server.Spec) {
+		return errors.New(notServing(node))
+	}
+	if _, isNode := conf.Server(signer.Name); isNode && signer.Role != trust.RoleMember {
+		return fmt.Errorf("the certificate of the node %s cannot sign for people; "+
+			"give the member of etcd on that host a certificate of its own, with `postroad ca issue --member %[1]s`", signer.Name)
+	}
+	return nil
+}
+
+func notServing(node string) string {
+	return fmt.Sprintf("Server/%s does not let people sign in; that needs `signIn: true` and a server outside the perimeter", node)
+}

@@ -1,0 +1,180 @@
+package grants
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/postroad/postroad/node/cluster/trust"
+	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// renewEvery is how often a member judges the role of a person who uses the console.
+const renewEvery = time.Minute
+
+// Sessions begins and resumes the sessions of one node's console.
+type Sessions struct {
+	Node string
+	// Call reaches a member of etcd, see [etcd.Directory.Call].
+	Call          func(context.Context, func(ctx context.Context, conn grpc.ClientConnInterface, answered func()) error) (served bool, err error)
+	Configuration func() *directory.Configuration
+	// Folder keeps the sessions over a restart, and Idle is how long an unused one lasts.
+	Folder string
+	Idle   time.Duration
+}
+
+// Session is the stay of one person. It is safe for many goroutines.
+type Session struct {
+	// Person stays the same, because a change of the role ends the session.
+	Person trust.Name
+
+	of          *Sessions
+	file        *sessionFile
+	delegations atomic.Pointer[map[string][]byte]
+
+	mu       sync.Mutex
+	kept     kept
+	asked    time.Time // the last request for a renewal
+	seen     int64     // the revision that the admitting object had here at that time
+	unproven error     // the answer to that request
+}
+
+// kept is what a session's file holds.
+type kept struct {
+	Admission admission
+	Ticket    []byte
+	Confirmed time.Time
+}
+
+// Offer says how people can sign in: with a password, and at which OpenID Connect providers.
+func (all *Sessions) Offer() (password bool, providers []string) {
+	conf := all.Configuration()
+	if self, _ := conf.Server(all.Node); !directory.ServesSignIn(self.Spec) {
+		return false, nil
+	}
+	return len(conf.ConsoleUsers()) > 0, nil
+}
+
+// ByPassword begins a session that belongs to the holder of secret.
+func (all *Sessions) ByPassword(ctx context.Context, secret, name, password string) (*Session, error) {
+	return all.begin(ctx, secret, kept{}, &changev1.GrantRequest{Name: name, Password: password})
+}
+
+func (all *Sessions) begin(ctx context.Context, secret string, k kept, req *changev1.GrantRequest) (*Session, error) {
+	s := &Session{of: all, file: all.fileOf(secret), kept: k, asked: time.Now()}
+	if err := s.obtain(ctx, req); err != nil {
+		return nil, err
+	}
+	s.Person, s.seen = s.kept.Admission.Person, s.kept.Admission.Revision
+	all.sweep()
+	if err := s.file.write(s.kept); err != nil {
+		return nil, fmt.Errorf("the session cannot be stored: %w", err)
+	}
+	return s, nil
+}
+
+// Resume returns the session that an earlier run of the node began for the holder of secret, or nil.
+func (all *Sessions) Resume(secret string) *Session {
+	s := &Session{of: all, file: all.fileOf(secret)}
+	if s.file.read(&s.kept, all.Idle) != nil {
+		return nil
+	}
+	s.Person = s.kept.Admission.Person
+	return s
+}
+
+// ErrNotServed is the answer where etcd is not `postroad etcd`, or is too old.
+var ErrNotServed = errors.New("no member of etcd can verify people. An administrator must upgrade `postroad etcd`. " +
+	"With any other etcd, people sign in with `postroadctl console` or a client certificate")
+
+// ask sends a request to a member of etcd.
+func (all *Sessions) ask(ctx context.Context, req *changev1.GrantRequest) (answer *changev1.GrantResponse, err error) {
+	served, err := all.Call(ctx, func(ctx context.Context, conn grpc.ClientConnInterface, answered func()) error {
+		stream, err := changev1.NewGrantServiceClient(conn).Grant(ctx, req)
+		if err == nil {
+			_, err = stream.Recv()
+		}
+		if err == nil {
+			answered()
+			answer, err = stream.Recv()
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("no member of etcd answers: %w", err)
+	case !served:
+		return nil, ErrNotServed
+	case answer.GetRefusal() != "":
+		return nil, Refusal(answer.GetRefusal())
+	case answer.GetFault() != "":
+		return nil, errors.New(answer.GetFault())
+	}
+	return answer, nil
+}
+
+// obtain asks for a ticket and grants.
+func (s *Session) obtain(ctx context.Context, req *changev1.GrantRequest) error {
+	answer, err := s.of.ask(ctx, req)
+	if err != nil {
+		return err
+	}
+	grounds, err := trust.GroundsOf(answer.GetTicket())
+	if err = cmp.Or(err, json.Unmarshal(grounds, &s.kept.Admission)); err != nil {
+		return fmt.Errorf("the ticket from the member of etcd cannot be read: %w", err)
+	}
+	s.kept.Ticket, s.kept.Confirmed = answer.GetTicket(), time.Now()
+	s.delegations.Store(new(answer.GetDelegations()))
+	return nil
+}
+
+// Check says why the person may not use the console now. After a [Refusal] the session is over.
+func (s *Session) Check(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	conf, a := s.of.Configuration(), s.kept.Admission
+	if self, _ := conf.Server(s.of.Node); !directory.ServesSignIn(self.Spec) {
+		return Refusal(notServing(s.of.Node))
+	}
+	if time.Now().After(a.Until) {
+		return Refusal("the session has reached its time limit")
+	}
+	revision := a.revisionIn(conf)
+	if revision != s.seen || time.Since(s.asked) >= renewEvery {
+		// The other requests of the session use this answer, so a browser that leaves must not cancel it.
+		s.unproven = s.renew(context.WithoutCancel(ctx))
+		s.asked, s.seen = time.Now(), revision
+		_ = s.file.write(s.kept) // the session then only fails to outlive a restart
+	}
+	if _, refused := errors.AsType[Refusal](s.unproven); refused || revision != a.Revision {
+		return s.unproven
+	}
+	// People need the console most while etcd is down, and a ConsoleUser cannot change during that time.
+	if a.Kind == directory.KindConsoleUser || time.Since(s.kept.Confirmed) < grantLife {
+		return nil
+	}
+	return s.unproven
+}
+
+func (s *Session) renew(ctx context.Context) error {
+	return s.obtain(ctx, &changev1.GrantRequest{Ticket: s.kept.Ticket})
+}
+
+// Delegation returns the member's latest grant for a method. It is nil if the role needs none or etcd is away.
+func (s *Session) Delegation(method string) []byte {
+	if granted := s.delegations.Load(); granted != nil {
+		return (*granted)[method]
+	}
+	return nil
+}
+
+// End makes sure that the session cannot be resumed.
+func (s *Session) End() { s.file.remove() }
