@@ -99,6 +99,9 @@ The command does not need the CA's key, but without the CA's folder it needs --r
 			if err != nil {
 				return err
 			}
+			if _, err := c.consoleUser(ctx, args[0], ""); err == nil {
+				c.warn([]string{fmt.Sprintf("%s keeps a password for the web console; remove that with 'postroadctl delete ConsoleUser %[1]s'", args[0])})
+			}
 			targets, err := withdrawalsOfUser(listed, args[0], only)
 			if err != nil {
 				return err

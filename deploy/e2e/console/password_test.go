@@ -5,10 +5,12 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/cmd/endpoints"
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
 
@@ -19,7 +21,7 @@ func (d demo) person(t *testing.T, role, name string) *harness.Tab {
 	t.Helper()
 	tab := d.atTheDoor(t, role, name)
 	tab.Press("Sign in")
-	tab.See(role + " on " + consoleNode)
+	tab.See(role + " on " + d.console().Name)
 	return tab
 }
 
@@ -36,13 +38,19 @@ func (d demo) atTheDoor(t *testing.T, role, name string) *harness.Tab {
 	return tab
 }
 
-func (d demo) address() string { return "http://" + d.Node(consoleNode).Console }
+// console returns the node that serves the console.
+func (d demo) console() endpoints.Node {
+	nodes := d.Endpoints().Nodes
+	return nodes[slices.IndexFunc(nodes, func(n endpoints.Node) bool { return n.Console != "" })]
+}
+
+func (d demo) address() string { return "http://" + d.console().Console }
 
 // allowSignIn gives the console's server signIn, which it keeps for the other tests.
 func (d demo) allowSignIn(t *testing.T) {
 	t.Helper()
-	if !strings.Contains(d.Ctl("get", "Server", consoleNode, "-o", "yaml").OK(t).Stdout, "signIn") {
-		d.Edit("Server/"+consoleNode, "spec:\n", "spec:\n  signIn: true\n").OK(t)
+	if server := "Server/" + d.console().Name; !strings.Contains(d.Ctl("get", server, "-o", "yaml").OK(t).Stdout, "signIn") {
+		d.Edit(server, "spec:\n", "spec:\n  signIn: true\n").OK(t)
 	}
 }
 
@@ -116,12 +124,18 @@ func (d demo) TestWrongPasswordsAreLimited(t *testing.T) {
 func (d demo) TestASessionCannotChangeWhoSignsIn(t *testing.T) {
 	tab := d.person(t, "admin", "astrid")
 	tab.ExpectStatus(http.StatusForbidden, http.StatusBadRequest, http.StatusConflict)
+	refused := func() {
+		t.Helper()
+		tab.Fill("#reason", "For a friend")
+		tab.Press("Apply")
+		tab.See("may not change who can sign in")
+	}
 	tab.Open("/configuration/edit?kind=Server&name=oslo-1")
 	retype(t, tab, "spec:\n", "spec:\n  signIn: true\n")
-	tab.See("may not change who can sign in")
+	refused()
 
 	tab.Open("/configuration/edit?kind=ConsoleUser")
 	tab.Fill("#yaml", "kind: ConsoleUser\nname: friend\nspec: {role: admin, password: "+consolePassword+"}\n")
 	tab.Press("Review")
-	tab.See("may not change who can sign in")
+	refused()
 }

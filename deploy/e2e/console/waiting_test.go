@@ -69,7 +69,7 @@ func TestWaitingMail(t *testing.T) {
 
 func (d withProvider) judgeHeldMail(t *testing.T) {
 	harness.Must(t, harness.Send(t, d.Node("edge").SMTP, "bank@example.net", phishing, "ann@example.test"))
-	tab := d.admin(t)
+	tab := d.person(t, "admin", "astrid")
 	tab.Open("/queues/messages")
 	tab.Press("Read it")
 	tab.See(`Gesperrt\u202e <b>now</b>`, "x@evil.test", "bank.example <https://evil.test/>", "invoice.zip", "the mail rule suspect")
@@ -79,7 +79,7 @@ func (d withProvider) judgeHeldMail(t *testing.T) {
 
 	var page string
 	tab.Eval("location.href", &page)
-	operator := d.as(t, "operator", "otto")
+	operator := d.person(t, "operator", "otto")
 	operator.ExpectStatus(http.StatusForbidden)
 	operator.Open(page)
 	operator.See("This needs the role admin")
@@ -97,7 +97,7 @@ func (d withProvider) sendAgain(t *testing.T) {
 	harness.Must(t, harness.SendLetter(t, d.Node("edge").SMTP, "ann@example.test", "scan@example.test", "Pages.", "pat@partner.test"))
 	harness.Shows(t, time.Minute, func() string { return d.Ctl("queue", "messages", "failed").Stdout }, "pat@partner.test")
 	d.refuses.Store(false)
-	tab := d.as(t, "operator", "olga")
+	tab := d.person(t, "operator", "olga")
 	reloadUntil(t, tab, "/find/scan@example.test", "It is kept on edge")
 	tab.Press("Send again")
 	tab.See("From ann@example.test to pat@partner.test")

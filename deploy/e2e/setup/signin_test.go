@@ -77,6 +77,6 @@ func TestAPersonWithoutAShellSignsIn(t *testing.T) {
 	h.run("postroadctl delete ConsoleUser grace").OK(t)
 	grace.sees(t, "/queues", "status 401", "Your session has ended")
 	otto.sees(t, "/queues", "status 200")
-	h.refuses("postroadctl user password newcomer --generate", "needs a role")
-	h.refuses("postroadctl user password otto", "the password is empty")
+	harness.Has(t, h.run("postroadctl user password newcomer --generate").Stderr, "needs a role")
+	harness.Has(t, h.run("postroadctl user password otto").Stderr, "the password is empty")
 }
