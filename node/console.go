@@ -21,6 +21,7 @@ import (
 	"github.com/postroad/postroad/node/admin/console"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/cluster/grants"
+	"github.com/postroad/postroad/node/cluster/identity"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
@@ -99,7 +100,7 @@ func (w *webConsole) open(n *Node, p *parts, v view) error {
 		Node: n.cfg.Name, Organization: n.cfg.Organization, Version: n.deps.Version, Names: append([]string{fqdn, host}, cfg.Names...),
 		Verify: n.identity.Verify, Logger: n.log.Named("console"),
 		Guard: smtpd.NewAuthGuard().Try, Sessions: &grants.Sessions{Node: n.cfg.Name, Call: v.directory.Call, Configuration: v.catalog.Config,
-			Folder: filepath.Join(n.cfg.Data, "console-sessions"), Idle: console.SessionIdle},
+			Folder: filepath.Join(n.cfg.Data, "console-sessions"), Idle: console.SessionIdle, Accounts: identity.NewClient()},
 		Connect: func(u console.User) (console.Conn, error) { return w.api.ConnectAs(admin.Person(u)) },
 	})
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/cluster/changes"
 	"github.com/postroad/postroad/node/cluster/grants"
+	"github.com/postroad/postroad/node/cluster/identity"
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
@@ -54,7 +55,7 @@ func changeService(l member.Local) changev1.ChangeServiceServer {
 func grantService(l member.Local) changev1.GrantServiceServer {
 	return &grants.Service{
 		Directory: localDirectory(l), Identity: l.Identity, Asker: l.Asker, Permit: l.Permit,
-		Methods: client.ConsoleActions(), SessionLife: client.ConsoleSessionLife, Log: l.Log,
+		Methods: client.ConsoleActions(), SessionLife: client.ConsoleSessionLife, Accounts: identity.NewClient(), Log: l.Log,
 	}
 }
 

@@ -3,12 +3,14 @@ package console
 import (
 	"crypto/rand"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/node/cluster/grants"
 	"github.com/postroad/postroad/node/cluster/trust"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 )
@@ -56,6 +58,10 @@ func (c *Console) routeSessions(mux *http.ServeMux) {
 	mux.HandleFunc("POST /sign-in/{secret}", c.signIn)
 	mux.HandleFunc("GET /sign-in", func(w http.ResponseWriter, _ *http.Request) { c.door(w, http.StatusOK, door{Title: "Sign in"}) })
 	mux.HandleFunc("POST /sign-in", c.signInByPassword)
+	if c.cfg.Sessions != nil {
+		mux.HandleFunc("GET /oidc/start", c.leaveForProvider)
+		mux.HandleFunc("GET "+callbackPath, c.returnFromProvider)
+	}
 	mux.HandleFunc("POST /sign-out", c.signOut)
 	mux.HandleFunc("GET /signed-out", func(w http.ResponseWriter, r *http.Request) {
 		d := door{Title: "You have signed out"}
@@ -141,12 +147,12 @@ func (c *Console) open(w http.ResponseWriter, r *http.Request, secret string, u 
 func (c *Console) refuse(w http.ResponseWriter, r *http.Request, secret string, u User, err error) {
 	d := door{Title: "Your certificate is not accepted", Text: fmt.Sprintf("The node says: %v. Ask an administrator for a new certificate.", err)}
 	if u.Session != nil {
-		d = door{Title: "Your session has ended", Text: fmt.Sprintf("The node says: %v.", err), Next: nextOf(r)}
-		if !isRefusal(err) {
-			d.Title = "Your role cannot be confirmed now"
-			c.door(w, http.StatusServiceUnavailable, d)
+		refusal, refused := errors.AsType[grants.Refusal](err)
+		if !refused {
+			c.turnAway(w, r, door{Title: "Your role cannot be confirmed now", Next: nextOf(r)}, err)
 			return
 		}
+		d = door{Title: "Your session has ended", Text: fmt.Sprintf("It has ended because %s.", refusal), Next: nextOf(r)}
 	}
 	if who := c.end(secret); who != "" {
 		c.cfg.Logger.Warn("console_session_refused", zap.String("who", who), zap.Error(err))
@@ -250,6 +256,8 @@ type door struct {
 	Node, Organization string
 	// Retry is an address for a person who may have a session after all.
 	Retry string
+	// Onward is the page that follows a sign-in at a provider.
+	Onward string
 	// Password and Providers are the ways to sign in. Name and Next fill the form, and Problem says why it has failed.
 	Password            bool
 	Providers           []string

@@ -20,7 +20,7 @@ const (
 )
 
 // Guard limits wrong passwords. It calls check unless the client or the name has failed too often.
-type Guard func(ctx context.Context, client netip.Addr, name, password string, check func() (right, wrong bool)) (limited error)
+type Guard func(ctx context.Context, client netip.Addr, name, password string, check func() (right bool)) (limited error)
 
 func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxSignInForm)
@@ -35,10 +35,9 @@ func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
 	var err error
 	secret := rand.Text()
 	client, _ := netip.ParseAddrPort(r.RemoteAddr)
-	limited := c.cfg.Guard(r.Context(), client.Addr().Unmap(), name, password, func() (right, wrong bool) {
-		// A client that hangs up must not keep its guess from being counted.
-		session, err = c.cfg.Sessions.ByPassword(context.WithoutCancel(r.Context()), byCookie+secret, name, password)
-		return err == nil, errors.Is(err, grants.ErrWrongPassword)
+	limited := c.cfg.Guard(r.Context(), client.Addr().Unmap(), name, password, func() bool {
+		session, err = c.cfg.Sessions.ByPassword(r.Context(), byCookie+secret, name, password)
+		return err == nil // a fault counts too, because the LDAP directory may fail after a wrong local password
 	})
 	switch {
 	case limited != nil:
@@ -55,21 +54,17 @@ func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
 // turnAway explains why a person was not signed in. The cause of a fault names hosts, so only the log has it.
 func (c *Console) turnAway(w http.ResponseWriter, r *http.Request, d door, err error) {
 	c.cfg.Logger.Warn("console_sign_in_failed", zap.String("who", d.Name), zap.String("remote", r.RemoteAddr), zap.Error(err))
-	status := http.StatusUnauthorized
-	d.Problem = fmt.Sprintf("You are not signed in, because %v.", err)
-	if !isRefusal(err) {
-		status = http.StatusServiceUnavailable
-		if !errors.Is(err, grants.ErrNotServed) {
-			d.Problem = "Your sign-in cannot be verified now. Try again later. An administrator finds the cause in the node's log, under console_sign_in_failed."
-		}
+	status := http.StatusServiceUnavailable
+	d.Problem = "Your sign-in cannot be verified now. " + tryLater
+	if refusal, refused := errors.AsType[grants.Refusal](err); refused {
+		status, d.Problem = http.StatusUnauthorized, fmt.Sprintf("You are not signed in, because %s.", refusal)
+	} else if errors.Is(err, grants.ErrNotServed) {
+		d.Problem = fmt.Sprintf("You are not signed in, because %v.", err)
 	}
 	c.door(w, status, d)
 }
 
-func isRefusal(err error) bool {
-	_, refused := errors.AsType[grants.Refusal](err)
-	return refused
-}
+const tryLater = "Try again later. An administrator finds the cause in the node's log, under console_sign_in_failed."
 
 func (c *Console) offer() (password bool, providers []string) {
 	if c.cfg.Sessions == nil {

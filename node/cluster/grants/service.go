@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/node/cluster/identity"
 	"github.com/postroad/postroad/node/cluster/judge"
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
@@ -22,13 +24,20 @@ import (
 // grantLife bounds how long a node can act for a person who has lost the role.
 const grantLife = 10 * time.Minute
 
-// Refusal says why a person may not sign in, or may not go on. Any other error means that nobody can tell now.
+// Refusal says why a person may not sign in, or may not go on. The person may read it, but not an error that wraps it.
+// Any other error means that nobody can tell now.
 type Refusal string
 
 func (r Refusal) Error() string { return string(r) }
 
 // ErrWrongPassword is also the answer to an unknown name, so that nobody can find out which names exist.
 const ErrWrongPassword Refusal = "the name or the password is wrong"
+
+const (
+	errStale          Refusal = "the sign-in has taken too long, or has begun in another browser"
+	errSignInGone     Refusal = "this way to sign in does not exist any more"
+	errAccountChanged Refusal = "your account or your sign-in has changed or expired"
+)
 
 // Service is GrantService in a member's process.
 type Service struct {
@@ -42,18 +51,10 @@ type Service struct {
 	// Methods are the calls of the console that need a signature.
 	Methods     []string
 	SessionLife time.Duration
+	Accounts    *identity.Client
 	Log         *zap.Logger
-}
 
-// admission says who has signed in, and on what grounds. A ticket carries it.
-type admission struct {
-	Person trust.Name
-	// Kind, Object and Revision name the ConsoleUser or SignIn that has admitted the person.
-	Kind, Object string
-	Revision     int64
-	// Subject is the person's fixed name at the provider or in the LDAP directory.
-	Subject string
-	Until   time.Time
+	tries sync.Map // a *rate.Limiter for each LDAP account that exists and was tried
 }
 
 // Grant implements the call.
@@ -86,17 +87,18 @@ func (s *Service) grant(ctx context.Context, conf *directory.Configuration, asks
 	if err := Check(conf, s.Identity.Name, asks.Node); err != nil {
 		return nil, err
 	}
-	if len(req.GetTicket()) > 0 {
-		a, err := s.redeem(ctx, req.GetTicket())
-		if err == nil {
-			err = confirm(ctx, conf, a, req)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return s.sign(asks.Node, a)
+	var a admission
+	var err error
+	switch {
+	case req.GetCheck():
+		return &changev1.GrantResponse{}, s.check(ctx, conf, req.GetSignIn())
+	case len(req.GetTicket()) > 0:
+		return s.renew(ctx, conf, asks.Node, req)
+	case req.GetIdToken() != "":
+		a, err = s.byToken(ctx, conf, asks.Node, req)
+	default:
+		a, err = s.byPassword(ctx, conf, req.GetName(), req.GetPassword())
 	}
-	a, err := admit(ctx, conf, asks.Node, req)
 	if err != nil {
 		return nil, err
 	}
@@ -106,16 +108,20 @@ func (s *Service) grant(ctx context.Context, conf *directory.Configuration, asks
 	return s.sign(asks.Node, a)
 }
 
-// redeem returns what a member has written into a ticket.
-func (s *Service) redeem(ctx context.Context, ticket []byte) (a admission, err error) {
-	p, err := s.Permit(ctx, ticket)
+// renew judges the role of a ticket's person again.
+func (s *Service) renew(ctx context.Context, conf *directory.Configuration, node string, req *changev1.GrantRequest) (*changev1.GrantResponse, error) {
+	p, err := s.Permit(ctx, req.GetTicket())
 	if err != nil {
-		return a, Refusal("the session is no longer valid: " + err.Error())
+		return nil, Refusal("the session is no longer valid (" + err.Error() + ")")
 	}
+	var a admission
 	if p.Member == "" || p.Method != changev1.GrantService_Grant_FullMethodName || json.Unmarshal(p.Grounds, &a) != nil {
-		return a, Refusal("no member of etcd has begun this session")
+		return nil, Refusal("no member of etcd has begun this session")
 	}
-	return a, nil
+	if err := s.confirm(ctx, conf, &a, req.GetIdToken()); err != nil {
+		return nil, err
+	}
+	return s.sign(node, a)
 }
 
 // sign also signs the ticket again, so that a session outlives the certificate of the member that began it.

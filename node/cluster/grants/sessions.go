@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/postroad/postroad/node/cluster/identity"
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -26,6 +27,7 @@ type Sessions struct {
 	// Call reaches a member of etcd, see [etcd.Directory.Call].
 	Call          func(context.Context, func(ctx context.Context, conn grpc.ClientConnInterface, answered func()) error) (served bool, err error)
 	Configuration func() *directory.Configuration
+	Accounts      *identity.Client
 	// Folder keeps the sessions over a restart, and Idle is how long an unused one lasts.
 	Folder string
 	Idle   time.Duration
@@ -52,15 +54,35 @@ type kept struct {
 	Admission admission
 	Ticket    []byte
 	Confirmed time.Time
+	// Tokens are those of an OpenID Connect provider, which has given them at Refreshed.
+	Tokens    identity.Tokens
+	Refreshed time.Time
 }
 
 // Offer says how people can sign in: with a password, and at which OpenID Connect providers.
 func (all *Sessions) Offer() (password bool, providers []string) {
-	conf := all.Configuration()
-	if self, _ := conf.Server(all.Node); !directory.ServesSignIn(self.Spec) {
+	if !all.serves() {
 		return false, nil
 	}
-	return len(conf.ConsoleUsers()) > 0, nil
+	conf := all.Configuration()
+	for _, signIn := range conf.SignIns() {
+		if signIn.Spec.GetOidc() != nil {
+			providers = append(providers, signIn.Name)
+		}
+	}
+	return len(conf.ConsoleUsers()) > 0 || len(providers) < len(conf.SignIns()), providers
+}
+
+func (all *Sessions) serves() bool {
+	self, _ := all.Configuration().Server(all.Node)
+	return directory.ServesSignIn(self.Spec)
+}
+
+// CheckMember says why a member of etcd could not sign people in at this node. With the name of a
+// SignIn, the member also tries to reach the provider or the LDAP directory.
+func (all *Sessions) CheckMember(ctx context.Context, signIn string) error {
+	_, err := all.ask(ctx, &changev1.GrantRequest{Check: true, SignIn: signIn})
+	return err
 }
 
 // ByPassword begins a session that belongs to the holder of secret.
@@ -140,15 +162,15 @@ func (s *Session) obtain(ctx context.Context, req *changev1.GrantRequest) error 
 func (s *Session) Check(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	conf, a := s.of.Configuration(), s.kept.Admission
-	if self, _ := conf.Server(s.of.Node); !directory.ServesSignIn(self.Spec) {
+	a := s.kept.Admission
+	if !s.of.serves() {
 		return Refusal(notServing(s.of.Node))
 	}
 	if time.Now().After(a.Until) {
 		return Refusal("the session has reached its time limit")
 	}
-	revision := a.revisionIn(conf)
-	if revision != s.seen || time.Since(s.asked) >= renewEvery {
+	revision, tokenEnds := a.revisionIn(s.of.Configuration()), s.kept.Tokens.Until
+	if revision != s.seen || s.asked.Before(tokenEnds) && time.Now().After(tokenEnds) || time.Since(s.asked) >= renewEvery {
 		// The other requests of the session use this answer, so a browser that leaves must not cancel it.
 		s.unproven = s.renew(context.WithoutCancel(ctx))
 		s.asked, s.seen = time.Now(), revision
@@ -165,7 +187,10 @@ func (s *Session) Check(ctx context.Context) error {
 }
 
 func (s *Session) renew(ctx context.Context) error {
-	return s.obtain(ctx, &changev1.GrantRequest{Ticket: s.kept.Ticket})
+	if err := s.refresh(ctx); err != nil {
+		return err
+	}
+	return s.obtain(ctx, &changev1.GrantRequest{Ticket: s.kept.Ticket, IdToken: s.kept.Tokens.ID})
 }
 
 // Delegation returns the member's latest grant for a method. It is nil if the role needs none or etcd is away.

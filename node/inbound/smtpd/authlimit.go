@@ -127,17 +127,16 @@ func (c *Conn) pause(d time.Duration) {
 }
 
 // Try applies the default limits of SMTP to a password from another protocol. It calls check unless
-// a limit is reached, and then returns that as an error. check may find the password neither right nor wrong.
-func (g *AuthGuard) Try(ctx context.Context, client netip.Addr, account, password string, check func() (right, wrong bool)) error {
+// a limit is reached, and then returns that as an error.
+func (g *AuthGuard) Try(ctx context.Context, client netip.Addr, account, password string, check func() (right bool)) error {
 	k := g.guessOf(client, account, password)
 	if err := g.admit(ctx, k, defaultAuthFailuresPerClient); err != nil {
 		return err
 	}
 	defer g.release(k)
-	switch right, wrong := check(); {
-	case right:
+	if check() {
 		g.passed(k, time.Now())
-	case wrong:
+	} else {
 		g.wrong(k, time.Now(), defaultAuthFailureWindow)
 	}
 	return nil
