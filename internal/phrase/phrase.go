@@ -42,6 +42,8 @@ const (
 	LocalUser       Phrase = "uid "                         // begins the peer of a tracking event for mail from a local program
 	RefusedByRule   Phrase = "Refused by rule "             // precedes the rule's name in the SMTP reply
 	UnableToRelay   Phrase = "Unable to relay for "         // precedes the recipient in the SMTP reply to a client that may not relay
+	// SessionMayNot begins a member's refusal of a change that only postroadctl may make.
+	SessionMayNot Phrase = "a session of the web console may not"
 	// Reset ends the warning that apply puts fields back to their defaults.
 	Reset Phrase = "because apply replaces the whole object; to keep a setting, write it in the file"
 )

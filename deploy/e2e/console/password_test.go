@@ -123,7 +123,7 @@ func (d demo) TestWrongPasswordsAreLimited(t *testing.T) {
 
 func (d demo) TestASessionCannotChangeWhoSignsIn(t *testing.T) {
 	tab := d.person(t, "admin", "astrid")
-	tab.ExpectStatus(http.StatusForbidden, http.StatusBadRequest, http.StatusConflict)
+	tab.ExpectStatus(http.StatusForbidden)
 	refused := func() {
 		t.Helper()
 		tab.Fill("#reason", "For a friend")

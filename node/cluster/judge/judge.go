@@ -97,10 +97,10 @@ func keepsProtections(c Case) error {
 	after := maps.Clone(c.Config)
 	for _, ch := range c.Changes {
 		if lost := directory.LostProtections(ch.Before, ch.After); len(lost) > 0 {
-			return fmt.Errorf("a session of the web console may not take `%s` from %s; %s", lost[0], ch.Key(), cure)
+			return fmt.Errorf("%s take `%s` from %s; %s", phrase.SessionMayNot, lost[0], ch.Key(), cure)
 		}
 		if directory.ChangesSignIn(ch, c.Config) {
-			return fmt.Errorf("a session of the web console may not change who can sign in, as this change of %s would; %s", ch.Key(), cure)
+			return fmt.Errorf("%s change who can sign in, as this change of %s would; %s", phrase.SessionMayNot, ch.Key(), cure)
 		}
 		if ch.After == nil {
 			delete(after, ch.Key())
@@ -109,7 +109,7 @@ func keepsProtections(c Case) error {
 		}
 	}
 	if !getsDKIMKeys(c.Config, c.Node) && getsDKIMKeys(after, c.Node) {
-		return fmt.Errorf("a session of the web console may not give its own node, %s, the private DKIM keys; %s", c.Node, cure)
+		return fmt.Errorf("%s give its own node, %s, the private DKIM keys; %s", phrase.SessionMayNot, c.Node, cure)
 	}
 	return nil
 }
