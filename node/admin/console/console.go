@@ -20,7 +20,7 @@ type Config struct {
 	Verify func(chain []*x509.Certificate) (trust.Name, error)
 	// Connect opens the admin API as the given person.
 	Connect func(User) (Conn, error)
-	// Sessions signs people in who have no certificate, and Guard limits their wrong passwords. Both may be nil.
+	// Sessions signs people in who have no certificate, and Guard limits their wrong passwords. Both are nil, or neither.
 	Sessions *grants.Sessions
 	Guard    Guard
 	Logger   *zap.Logger

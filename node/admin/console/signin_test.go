@@ -135,3 +135,13 @@ func TestAPanicInASharedAnswerIsAnError(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestSigningInLeadsOnlyToTheConsolesOwnPages(t *testing.T) {
+	for next, want := range map[string]string{
+		"/find?q=a%20b": "/find?q=a%20b", "": "/", "https://other.test/": "/", "//other.test": "/", `/\other.test`: "/", "/\t/other.test": "/",
+	} {
+		if got := ownPage(next); got != want {
+			t.Errorf("%q leads to %q, want %q", next, got, want)
+		}
+	}
+}

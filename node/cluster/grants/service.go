@@ -71,13 +71,16 @@ func (s *Service) Grant(req *changev1.GrantRequest, stream grpc.ServerStreamingS
 	if err := stream.Send(&changev1.GrantResponse{}); err != nil {
 		return err
 	}
-	answer, err := s.grant(ctx, conf, asks, req)
+	return stream.Send(answerOf(s.grant(ctx, conf, asks, req)))
+}
+
+func answerOf(granted *changev1.GrantResponse, err error) *changev1.GrantResponse {
 	if refusal, refused := errors.AsType[Refusal](err); refused {
-		answer = &changev1.GrantResponse{Refusal: string(refusal)}
+		return &changev1.GrantResponse{Refusal: string(refusal)}
 	} else if err != nil {
-		answer = &changev1.GrantResponse{Fault: err.Error()}
+		return &changev1.GrantResponse{Fault: err.Error()}
 	}
-	return stream.Send(answer)
+	return granted
 }
 
 func (s *Service) grant(ctx context.Context, conf *directory.Configuration, asks judge.Case, req *changev1.GrantRequest) (*changev1.GrantResponse, error) {
