@@ -186,7 +186,7 @@ var rules = []rule{
 	// movein reads what other mail servers leave behind. Only postroadctl imports it.
 	{pkg: "movein/maillog", imports: []string{"proto/", "store/textfile"}},
 	{pkg: "movein/replay", imports: []string{"filter", "movein/maillog", "node/admin/view", "node/border/mailrule", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "movein/convert/", imports: []string{"filter", "movein/convert", "node/mail", "proto/", "store/directory", "store/directory/document", "store/textfile", "internal/syntax"}},
+	{pkg: "movein/convert/", imports: []string{"filter", "movein/convert", "node/mail", "node/mail/access", "proto/", "store/directory", "store/directory/document", "store/textfile", "internal/syntax"}},
 
 	// These packages know nothing of a node. Other programs may import linkstate, routing and filter.
 	{pkg: "linkstate", not: impure},

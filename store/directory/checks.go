@@ -10,8 +10,8 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-// maxPolicyTimeout is how long a client waits for the reply to RCPT (RFC 5321 section 4.5.3.2.3).
-const maxPolicyTimeout = 5 * time.Minute
+// MaxPolicyTimeout is how long a client waits for the reply to RCPT (RFC 5321 section 4.5.3.2.3).
+const MaxPolicyTimeout = 5 * time.Minute
 
 // CheckFilter returns the condition of a check, which is nil if the check applies to all mail.
 func CheckFilter(k *directoryv1.Check) (*filter.Filter, error) {
@@ -26,7 +26,8 @@ func NeedsZone(d directoryv1.Defect) bool {
 	return d >= directoryv1.Defect_DEFECT_LISTED_CLIENT && d <= directoryv1.Defect_DEFECT_LISTED_RECIPIENT_DOMAIN
 }
 
-func ofRecipient(d directoryv1.Defect) bool {
+// OfRecipient says whether a defect is one of a recipient, and so can be found only at RCPT.
+func OfRecipient(d directoryv1.Defect) bool {
 	return d == directoryv1.Defect_DEFECT_NON_FQDN_RECIPIENT || d == directoryv1.Defect_DEFECT_UNKNOWN_RECIPIENT_DOMAIN ||
 		d == directoryv1.Defect_DEFECT_LISTED_RECIPIENT_DOMAIN
 }
@@ -53,7 +54,7 @@ func (c *checker) defects(at string, k *directoryv1.Check) {
 	if slices.Contains(k.GetRefuse(), directoryv1.Defect_DEFECT_UNSPECIFIED) {
 		c.failf(at+".refuse", "has an empty entry; remove it")
 	}
-	if k.GetStage() > directoryv1.CheckStage_CHECK_STAGE_RCPT && slices.ContainsFunc(k.GetRefuse(), ofRecipient) {
+	if k.GetStage() > directoryv1.CheckStage_CHECK_STAGE_RCPT && slices.ContainsFunc(k.GetRefuse(), OfRecipient) {
 		c.failf(at+".stage", "must be rcpt for a defect of a recipient; remove stage")
 	}
 	switch listed := slices.ContainsFunc(k.GetRefuse(), NeedsZone); {
@@ -81,8 +82,8 @@ func (c *checker) action(field, text string) {
 func (c *checker) policyService(at string, p *directoryv1.PolicyService) {
 	c.serviceAddress(at+".address", p.GetAddress(), "inet:127.0.0.1:10023", "unix:/run/policyd-spf.sock")
 	c.period(at+".timeout", p.GetTimeout())
-	if d := p.GetTimeout().AsDuration(); d > maxPolicyTimeout {
-		c.failf(at+".timeout", "is %s, must be at most %s: clients give up; shorten it", syntax.FormatTime(d), syntax.FormatTime(maxPolicyTimeout))
+	if d := p.GetTimeout().AsDuration(); d > MaxPolicyTimeout {
+		c.failf(at+".timeout", "is %s, must be at most %s: clients give up; shorten it", syntax.FormatTime(d), syntax.FormatTime(MaxPolicyTimeout))
 	}
 	c.action(at+".defaultAction", p.GetDefaultAction())
 	c.replyText(at+".context", p.GetContext())

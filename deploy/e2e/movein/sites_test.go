@@ -15,7 +15,9 @@ import (
 )
 
 // peers start the programs that a site needs besides Postfix, after its files are in place.
-var peers = map[string]func(t *testing.T){}
+var peers = map[string]func(t *testing.T){
+	"checks": startPolicyServices,
+}
 
 // TestSites runs each folder of testdata as one site. testdata/README.md describes the files.
 func TestSites(t *testing.T) {

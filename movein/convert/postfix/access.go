@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/node/mail/access"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -52,6 +53,15 @@ func (v verdict) spec() *directoryv1.MailRule {
 	return &directoryv1.MailRule{Action: v.action, Temporary: v.temporary, Reason: v.reason, To: v.to}
 }
 
+// written is the verdict as the action of a check.
+func (v verdict) written() string {
+	word := map[directoryv1.MailRuleAction]string{actionRefuse: "REJECT", actionDiscard: "DISCARD", actionHold: "HOLD", actionRedirect: "REDIRECT"}[v.action]
+	if v.temporary {
+		word = "DEFER"
+	}
+	return strings.TrimSpace(word + " " + v.reason + v.to)
+}
+
 // accessKey is the addresses that a key of an indexed table stands for. An empty part stands for all.
 type accessKey struct {
 	field            filter.Field
@@ -83,6 +93,9 @@ func (c *converter) keyCondition(k accessKey) condition {
 	if k.local == "<>" {
 		return is(k.field, "")
 	}
+	if k.field == filter.Helo || k.field == filter.ClientName {
+		return k.nameCondition()
+	}
 	var parts []condition
 	literal := strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`).Replace(k.local)
 	switch {
@@ -104,12 +117,33 @@ func (c *converter) keyCondition(k accessKey) condition {
 	return or(parts...)
 }
 
-// access adds the steps for check_client_access, check_sender_access or check_recipient_access.
+func (k accessKey) nameCondition() condition {
+	itself, children := never, never
+	if k.field == filter.ClientName && k.domain == "unknown" {
+		return is(k.field, "")
+	}
+	if k.itself {
+		itself = is(k.field, k.domain)
+	}
+	if k.children {
+		children = compare(k.field, filter.Like, "*."+k.domain)
+	}
+	return or(itself, children)
+}
+
+// access adds the steps for an access table of clients, HELO names, senders or recipients.
 func (r *restrictionReader) access(check string, t *table, base step) {
 	base.setting = r.label(r.name) + ", " + t.name
 	switch check {
 	case "check_client_access":
+		if t.form == indexed { // a name in the table hides the entry for the client's address
+			for _, p := range r.addressAccess(filter.ClientName, t, base) {
+				base.unless = and(base.unless, not(p.when))
+			}
+		}
 		r.clientAccess(t, base)
+	case "check_helo_access":
+		r.addressAccess(filter.Helo, t, base)
 	case "check_sender_access":
 		r.addressAccess(filter.Sender, t, base)
 	default:
@@ -142,6 +176,10 @@ func (r *restrictionReader) result(e *entry, s step) bool {
 				"Write the new address into match of the rule.")
 		}
 		return v.action == actionRefuse || v.action == actionDiscard
+	case slices.Contains([]string{"PREPEND", "BCC", "DEFER_IF_REJECT"}, word) && isAction(e.value):
+		s.check = &directoryv1.Check{Action: e.value}
+		r.add(s, inspect)
+		return false
 	case slices.Contains([]string{"FILTER", "PREPEND", "BCC", "REDIRECT", "DEFER_IF_REJECT"}, word):
 		r.skip(e, "The converter does not carry over the action "+word+" here, so matching mail passes unchanged.",
 			"Write a MailRule with the action redirect, rewrite or journal.")
@@ -153,8 +191,17 @@ func (r *restrictionReader) result(e *entry, s step) bool {
 	return true
 }
 
+// isAction says whether a check can take the right side of an entry as it is.
+func isAction(value string) bool {
+	_, err := access.Parse(value)
+	return err == nil && !group.MatchString(value)
+}
+
 // changesOnArrival says whether a table may replace the addresses of a key.
 func (c *converter) changesOnArrival(k accessKey) bool {
+	if k.field == filter.Helo || k.field == filter.ClientName {
+		return false
+	}
 	ts := c.recipientMaps()
 	if k.field != filter.Recipient {
 		ts = slices.Concat(c.main.lookupTables("sender_canonical_maps"), c.main.lookupTables("canonical_maps"))
@@ -166,8 +213,8 @@ func (c *converter) changesOnArrival(k accessKey) bool {
 	return e != nil
 }
 
-func (r *restrictionReader) addressAccess(field filter.Field, t *table, base step) {
-	var passed []step // more specific entries, after which Postfix leaves the table
+// addressAccess returns the entries after which Postfix leaves the table and goes on with the list.
+func (r *restrictionReader) addressAccess(field filter.Field, t *table, base step) (passed []step) {
 	for _, k := range r.keys(field, t) {
 		s := base
 		if s.when = and(base.when, k.when); base.when == always {
@@ -184,6 +231,7 @@ func (r *restrictionReader) addressAccess(field filter.Field, t *table, base ste
 			passed = append(passed, step{key: k.key, when: k.when})
 		}
 	}
+	return passed
 }
 
 type keyedEntry struct {
@@ -202,6 +250,10 @@ func (r *restrictionReader) keys(field filter.Field, t *table) (found []keyedEnt
 		case t.form == patterns:
 			found = append(found, keyedEntry{entry: e, when: matching(field, e)})
 			continue
+		case field == filter.ClientName && !isClientName(e.key):
+			continue
+		case field == filter.Helo && !isClientName(e.key): // such as an IP address
+			k.domain, k.itself = e.key, true
 		case e.key == "<>":
 			k.local, k.domain = e.key, e.key
 		case at > 0:
@@ -218,6 +270,11 @@ func (r *restrictionReader) keys(field filter.Field, t *table) (found []keyedEnt
 	}
 	slices.SortStableFunc(found, func(a, b keyedEntry) int { return a.key.rank() - b.key.rank() })
 	return found
+}
+
+// isClientName tells the host names in a table of clients from addresses and their first octets.
+func isClientName(key string) bool {
+	return isDomain(strings.TrimPrefix(key, ".")) && strings.Trim(key, "0123456789.") != "" && key[0] != '['
 }
 
 type networkEntry struct {
@@ -260,10 +317,11 @@ func (r *restrictionReader) networkEntries(t *table) (entries []networkEntry, do
 		switch {
 		case t.form == patterns && e.pattern.matchesAll() && len(e.within) == 0:
 			entries = append(entries, networkEntry{e, netip.MustParsePrefix("0.0.0.0/0"), false}, networkEntry{e, netip.MustParsePrefix("::/0"), false})
+		case !ok && t.form == indexed && isClientName(e.key):
 		case !ok:
 			doubtful = doubtful || !isOK(e.value)
-			r.skip(e, "Rules cannot select clients by host name or by a pattern, so the entry has no effect.",
-				"Write IP addresses in your copy of the table and convert again, or use relay.domains or connectionControl.domains.")
+			r.skip(e, "The converter cannot select clients by a pattern, so the entry has no effect.",
+				"Write addresses or host names in a texthash table and convert again, or add a check whose match has client-name =~ PATTERN.")
 		case network != network.Masked() || t.form == indexed && (negated || strings.ContainsAny(key, "/[")):
 			r.NotNeeded(e.where, "Postfix never matched this key. Only a cidr table can hold networks, and they must not have host bits.")
 		default:

@@ -24,6 +24,9 @@ type listener struct {
 	spec   *directoryv1.VirtualServer
 	all    clients // can connect
 	signIn bool    // clients can authenticate
+
+	checks  []checkDraft
+	checked audience // may have been refused by one of those checks
 }
 
 func (c *converter) convertListeners() {

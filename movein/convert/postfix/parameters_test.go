@@ -178,8 +178,7 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 }
 
 func TestLongConditionsAreFolded(t *testing.T) {
-	r := converted(t, folderOf(t, usual+"smtpd_restriction_classes = inside\nsmtpd_sender_restrictions = check_sender_access inline:{a.test=inside}\n"+
-		"inside = check_recipient_access inline:{b.test=OK,c.test=OK,d.test=OK,e.test=OK}, reject\n"))
+	r := converted(t, folderOf(t, usual+"smtpd_sender_restrictions = check_sender_access inline:{b.test=REJECT,c.test=REJECT,d.test=REJECT,e.test=REJECT,f.test=REJECT}\n"))
 	objects, err := document.DecodeYAML(strings.NewReader(r.File()), "file")
 	must(t, err)
 	match := func(objects []*directory.Object) string {

@@ -33,6 +33,11 @@ func (l *listener) convertRestrictions(d *drafts) {
 			l.converted(list.name, "relay; other clients that try to relay are refused for good")
 		}
 	}
+	l.finishChecks()
+	if l.spec.OldDevices != nil && l.yes("smtpd_helo_required") {
+		l.spec.OldDevices.RequireHello = true
+		l.converted("smtpd_helo_required", "oldDevices.requireHello")
+	}
 }
 
 // relaySetting names the likely cause of an open relay.
@@ -134,8 +139,11 @@ func (l *listener) reportExceptions(exceptions []step, lost clients) {
 	for _, e := range exceptions {
 		switch met := e.clients.within(lost); {
 		case met.empty(), e.key.field == filter.Recipient && e.key.domain != "" && l.classes.of(e.key.domain) != foreign:
+		case e.key.field == filter.ClientName:
+			l.NotPossible(e.setting, "Its OK entries let clients relay by their host names. Those clients may not relay now.",
+				"List the names in relay.domains of the virtual server.")
 		case isOpen(met) && !strings.Contains(e.when.text, "recipient "):
-			l.fail(&convert.OpenRelayError{Setting: e.setting, Reason: "lets any client relay that claims one of its sender addresses"})
+			l.fail(&convert.OpenRelayError{Setting: e.setting, Reason: "lets any client relay that claims one of its sender addresses or HELO names"})
 		default:
 			l.NotPossible(e.setting, "Its OK entries let clients relay for some senders or recipients only. Those clients may not relay now.",
 				"Add the clients to relay.networks and limit them with a MailRule, or set allowRelay on a connector for the recipients' domain.")

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/postroad/postroad/filter"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -18,10 +17,9 @@ const (
 	permitSignedIn                   // the same, for clients that have authenticated
 	permitOwn                        // the same, for recipients that need no relaying
 	rejectForeign                    // refuses to relay
-	act                              // becomes a rule
-	blockList
-	strictHello
-	mayReject // refuses clients for reasons that the files do not tell
+	act                              // becomes a rule, or a check where a rule would not do
+	inspect                          // becomes a check
+	mayReject                        // refuses clients for reasons that the files do not tell
 )
 
 // step is a restriction, or an entry of an access table.
@@ -33,7 +31,8 @@ type step struct {
 	key     accessKey // set if when comes from a key of an indexed table
 	unless  condition // entries of the same table that say DUNNO
 	verdict verdict
-	list    *directoryv1.BlockList
+	check   *directoryv1.Check
+	trial   bool // after warn_if_reject
 }
 
 func (s step) conditional() bool { return s.when != always || s.unless != always }
@@ -55,6 +54,9 @@ func (l *listener) restrictionLists() (lists []restrictionList) {
 		r := restrictionReader{listener: l, name: name, stage: stage}
 		r.read(words, step{setting: l.label(name)})
 		lists = append(lists, restrictionList{name, r.steps})
+	}
+	if !l.yes("smtpd_relay_before_recipient_restrictions") {
+		lists[3], lists[4] = lists[4], lists[3]
 	}
 	return lists
 }
@@ -86,14 +88,9 @@ func (r *restrictionReader) read(words []string, base step) {
 		} else if takesArgument(word) && len(words) > 0 {
 			argument, words = words[0], words[1:]
 		}
-		switch {
-		case word == "reject_rbl_client":
-			r.addBlockList(argument, trial, base)
-		case trial:
-			r.NotNeeded(base.setting+", warn_if_reject "+word, "The restriction only wrote warnings into the log.")
-		default:
-			r.restriction(strings.ToLower(word), word, argument, base)
-		}
+		s := base
+		s.trial = s.trial || trial
+		r.restriction(strings.ToLower(word), word, argument, s)
 	}
 }
 
@@ -103,7 +100,12 @@ func takesArgument(word string) bool {
 }
 
 func (r *restrictionReader) add(s step, e effect) {
-	s.effect = e
+	switch s.effect = e; {
+	case s.trial && e == act && s.verdict.action == actionRefuse:
+		s.effect, s.check = inspect, &directoryv1.Check{Action: s.verdict.written()}
+	case s.trial && (e == rejectForeign || e == mayReject):
+		return
+	}
 	r.steps = append(r.steps, s)
 }
 
@@ -132,35 +134,24 @@ func (r *restrictionReader) restriction(word, written, argument string, s step) 
 		r.add(s, rejectForeign)
 	case "reject", "defer":
 		r.refuse(s, always, verdict{action: actionRefuse, temporary: word == "defer"})
-	case "reject_non_fqdn_sender":
-		r.rejectNonFQDNSender(s)
-	case "reject_non_fqdn_recipient":
-		r.refuse(s, not(inDomain(filter.Recipient, "*.*")), verdict{action: actionRefuse, reason: "need fully-qualified address"})
-	case "reject_invalid_helo_hostname", "reject_invalid_hostname":
-		s.setting += ", " + word
-		r.add(s, strictHello)
-	case "check_client_access", "check_sender_access", "check_recipient_access":
+	case "check_policy_service":
+		r.addPolicyService(argument, s)
+	case "check_client_access", "check_helo_access", "check_sender_access", "check_recipient_access":
 		r.nested(argument, s, func() { r.access(word, r.table(r.name, argument), s) })
 	case "reject_unlisted_recipient":
 		r.NotNeeded(s.setting+", "+word, "Postroad refuses unknown recipients by default.")
-	case "reject_unauth_pipelining", "sleep":
-		r.NotNeeded(s.setting+", "+word, "The restriction only trips up hasty spam programs. Postroad stops SMTP smuggling without it.")
+	case "sleep":
+		r.NotNeeded(s.setting+", "+word, "The restriction only delays the reply.")
 	default:
-		if slices.Contains(r.list("smtpd_restriction_classes"), written) {
+		if defect, _ := defectOf(word); defect != 0 {
+			r.addDefect(word, argument, s)
+		} else if slices.Contains(r.list("smtpd_restriction_classes"), written) {
 			r.convertedIfSet("the restrictions that name the class", "smtpd_restriction_classes", written)
 			r.nested(written, s, func() { r.read(r.list(written), s) })
 		} else {
 			r.unknown(word, argument, s)
 		}
 	}
-}
-
-// rejectNonFQDNSender also takes back oldDevices.senderDomain, which would complete an address before a rule sees it.
-func (r *restrictionReader) rejectNonFQDNSender(s step) {
-	if len(r.steps) == 0 && s.clients == nil && !s.conditional() {
-		r.spec.OldDevices = nil
-	}
-	r.refuse(s, not(or(is(filter.Sender, ""), inDomain(filter.Sender, "*.*"))), verdict{action: actionRefuse, reason: "need fully-qualified address"})
 }
 
 // nested reads a class or a table, unless it leads back to itself.
@@ -194,30 +185,19 @@ func (r *restrictionReader) unknown(word, argument string, s step) {
 	s.setting += ", " + word + argument
 	const milter = "If you need the check, let a milter such as rspamd make it."
 	switch {
+	case s.trial && strings.HasPrefix(word, "reject_"):
+		r.NotNeeded(s.setting, "After warn_if_reject, the restriction only wrote warnings into the log.")
 	case strings.HasPrefix(word, "permit_"):
 		r.NotPossible(s.setting, "Postroad has no such exception, so the restrictions after it apply to these clients too.",
 			"Add the addresses of such clients to relay.networks, or give them accounts.")
 	case strings.HasSuffix(word, "login_mismatch"):
 		r.NotPossible(s.setting, "The owners of sender addresses are not carried over.", "Set sendAs in each Account, and senderPolicy.refuseOwnDomains.")
-	case strings.Contains(word, "sender"), strings.Contains(word, "recipient"), strings.Contains(word, "helo"),
-		word == "reject_non_fqdn_hostname", word == "reject_unknown_hostname":
+	case strings.Contains(word, "sender"), strings.Contains(word, "recipient"), strings.Contains(word, "helo"):
 		r.NotPossible(s.setting, "Postroad does not make this check, so it accepts the mail that the check refused.", milter)
 	default:
 		r.NotPossible(s.setting, "Postroad does not make this check, so it accepts the mail for your domains that the check refused.", milter)
 		r.add(s, mayReject)
 	}
-}
-
-func (r *restrictionReader) addBlockList(argument string, trial bool, s step) {
-	zone, codes, _ := strings.Cut(argument, "=")
-	s.setting += ", reject_rbl_client"
-	s.list = &directoryv1.BlockList{Zone: zone, DryRun: trial, Codes: answerCodes(codes)}
-	if !isDomain(zone) || codes != "" && s.list.Codes == nil {
-		r.NotPossible(s.setting, "The converter cannot read the list's zone or its answers, so the list is not asked.",
-			"Add it to blockLists of the virtual server.")
-		return
-	}
-	r.add(s, blockList)
 }
 
 // answerCodes reads "127.0.0.2" or "127.0.0.[2..4;10]". It is nil for anything else.

@@ -24,6 +24,7 @@ func (s *setting) String() string {
 // service is a line of master.cf.
 type service struct {
 	name, kind, command string
+	arguments           []string // of the command
 	options             map[string]*setting
 	used                bool // mail passes through it
 }
@@ -77,7 +78,7 @@ func (s *source) parseService(words []string) bool {
 	if len(words) < 8 || !slices.Contains([]string{"inet", "unix", "unix-dgram", "fifo", "pass"}, words[1]) {
 		return false
 	}
-	added := &service{name: words[0], kind: words[1], command: words[7], options: map[string]*setting{}}
+	added := &service{name: words[0], kind: words[1], command: words[7], arguments: words[8:], options: map[string]*setting{}}
 	if old := s.service(added.name, added.kind); old != nil { // the last line counts
 		s.services = slices.DeleteFunc(s.services, func(x *service) bool { return x == old })
 	}

@@ -1,11 +1,15 @@
 package postfix
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/postroad/postroad/filter"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // audience is the clients that reach a step of a restriction list, without and with authentication.
@@ -22,6 +26,10 @@ func (a audience) minus(o audience) audience {
 	return audience{a.anonymous.minus(o.anonymous), a.signedIn.minus(o.signedIn)}
 }
 
+func (a audience) equal(o audience) bool {
+	return a.anonymous.equal(o.anonymous) && a.signedIn.equal(o.signedIn)
+}
+
 func (a audience) empty() bool { return a.anonymous.empty() && a.signedIn.empty() }
 
 // meeting is the part of the audience that a step applies to.
@@ -35,7 +43,10 @@ func (a audience) meeting(s step) audience {
 	return a
 }
 
-// walk follows one restriction list, and drafts a rule for each step that stops mail.
+// readableLength is the length up to which a condition is easy to read.
+const readableLength = 120
+
+// walk follows one restriction list, and drafts a rule or a check for each step that stops mail.
 type walk struct {
 	*listener
 	name     string
@@ -45,12 +56,11 @@ type walk struct {
 	scope    condition // tells left from all other clients
 	scoped   bool
 	earlier  []step // conditional permissions, with their clients in the condition
+	// skippable says that a check of this list may say OK, which no rule would hear of.
+	skippable bool
 }
 
 func (w *walk) take(s step) {
-	if s.effect == act && w.left.empty() {
-		return
-	}
 	switch s.effect {
 	case permitOwn:
 		s.when, s.key = and(s.when, w.classes.condition()), accessKey{}
@@ -58,27 +68,22 @@ func (w *walk) take(s step) {
 	case permit, permitSignedIn:
 		w.permit(s)
 	case act:
-		if w.draft(s); s.verdict.action == actionDiscard {
+		if !w.left.empty() && (w.needsCheck(s) || !w.draft(s)) {
+			w.check(s, &directoryv1.Check{Action: s.verdict.written()})
+		} else if s.verdict.action == actionDiscard {
 			w.permit(s)
 		}
-	case blockList:
-		w.blockList(s)
-	case strictHello:
-		if met := w.left.meeting(s); w.everybody().minus(met).empty() && !s.conditional() && len(w.earlier) == 0 {
-			w.protocol().StrictHello = true
-			w.Converted(s.setting, "protocol.strictHello")
-		} else if !met.empty() {
-			w.NotPossible(s.setting, "Postroad checks the name in HELO for all clients or for none, so it checks none.",
-				"Set protocol.strictHello if your own devices send valid names.")
+	case inspect:
+		if !w.blockList(s) {
+			w.check(s, s.check)
 		}
 	}
 }
 
-func (l *listener) protocol() *directoryv1.ProtocolPolicy {
-	if l.spec.Protocol == nil {
-		l.spec.Protocol = &directoryv1.ProtocolPolicy{}
-	}
-	return l.spec.Protocol
+// needsCheck says whether a rule would be out of order. Rules are asked before all checks.
+func (w *walk) needsCheck(s step) bool {
+	met := w.left.meeting(s)
+	return w.skippable || s.verdict.action == actionRefuse && !met.minus(w.checked).equal(met)
 }
 
 func (w *walk) permit(s step) {
@@ -107,11 +112,12 @@ func (w *walk) describe(a audience) condition {
 	return or(and(not(user), anonymous), and(user, signedIn))
 }
 
-func (w *walk) draft(s step) {
+// selection is the mail that a step applies to, without regard to earlier conditional permissions.
+func (w *walk) selection(s step) (guard condition, alternatives []condition) {
 	if !w.scoped {
 		w.scope, w.scoped = w.describe(w.left), true
 	}
-	guard, alternatives := w.scope, []condition{s.when}
+	guard, alternatives = w.scope, []condition{s.when}
 	if s.clients != nil {
 		met := w.left.meeting(s)
 		if guard = w.describe(met); s.when == always && (!w.signIn || met.anonymous.equal(met.signedIn)) &&
@@ -119,7 +125,13 @@ func (w *walk) draft(s step) {
 			guard, alternatives = always, met.anonymous.alternatives() // a long list can be spread over several rules
 		}
 	}
-	guard = and(guard, s.unless)
+	return and(guard, s.unless), alternatives
+}
+
+// draft makes a step a rule, which repeats the earlier permissions as exceptions. It returns false if
+// those make the rule hard to read, or if rules lack a field of the condition.
+func (w *walk) draft(s step) bool {
+	guard, alternatives := w.selection(s)
 	var exceptions []condition
 	for _, e := range w.earlier {
 		if e.key.overlaps(s.key) {
@@ -127,39 +139,81 @@ func (w *walk) draft(s step) {
 		}
 	}
 	if guard = and(guard, not(or(exceptions...))); guard == never {
-		return
+		return true
+	}
+	whole := and(guard, s.when).text
+	if _, err := filter.Parse(filter.Messages, whole); err != nil && whole != "" || len(exceptions) > 0 && len(whole) > readableLength {
+		return false
 	}
 	for _, when := range alternatives {
 		w.drafts.add(draft{name: strings.TrimPrefix(w.name, "smtpd_"), setting: s.setting, verdict: s.verdict, guard: guard}, when, w.listener)
 	}
+	return true
 }
 
-func (w *walk) blockList(s step) {
-	asked := w.left.meeting(s).anonymous.minus(w.relaying)
-	if asked.empty() {
-		w.NotNeeded(s.setting, "No untrusted client reaches the restriction.")
+// check makes a step a check. The earlier permissions that concern it become checks with the action OK.
+func (w *walk) check(s step, spec *directoryv1.Check) {
+	met := w.left.meeting(s)
+	if met.empty() {
+		w.NotNeeded(s.setting, "No client reaches the restriction.")
 		return
 	}
+	w.earlier = slices.DeleteFunc(w.earlier, func(e step) bool {
+		if !e.key.overlaps(s.key) {
+			return false
+		}
+		w.addCheck(e.setting, &directoryv1.Check{Action: "OK"}, always, e.when)
+		w.skippable = true
+		return true
+	})
+	spec.DryRun = s.trial
+	guard, alternatives := w.selection(s)
+	for _, when := range alternatives {
+		w.addCheck(s.setting, proto.CloneOf(spec), guard, when)
+	}
+	w.skippable = w.skippable || spec.PolicyService != nil || s.verdict.action == actionDiscard
+	if !s.trial {
+		w.checked = audience{w.checked.anonymous.plus(met.anonymous), w.checked.signedIn.plus(met.signedIn)}
+	}
+}
+
+func (w *walk) addCheck(setting string, spec *directoryv1.Check, guard, when condition) {
+	spec.List = strings.TrimSuffix(strings.TrimPrefix(w.name, "smtpd_"), "_restrictions")
+	if !slices.ContainsFunc(spec.Refuse, directory.OfRecipient) {
+		spec.Stage = map[string]directoryv1.CheckStage{
+			"data": directoryv1.CheckStage_CHECK_STAGE_DATA, "end_of_data": directoryv1.CheckStage_CHECK_STAGE_END}[spec.List]
+	}
+	match := and(guard, when)
+	if _, err := filter.Parse(filter.Sessions, match.text); err != nil && match.text != "" {
+		w.NotPossible(setting, "A check was left out, because its condition is too long. Without it, "+w.listener.name+" lets no network relay.",
+			"Shorten the tables, or let a policy service make this decision.")
+		if w.spec.Relay != nil {
+			w.spec.Relay.Networks = nil
+		}
+	} else if match != never {
+		w.checks = append(w.checks, checkDraft{spec, guard, when})
+		into := "checks"
+		if spec.PolicyService != nil {
+			into += "; the service's answer OK lets no client relay, and its answer FILTER defers the mail"
+		}
+		w.Converted(setting, into)
+	}
+}
+
+// blockList moves a list of addresses into blockLists, which asks all its lists at once and before the
+// checks. It returns false if the list needs a check's order, code or exceptions.
+func (w *walk) blockList(s step) bool {
+	met := w.left.meeting(s)
+	asked := met.anonymous.minus(w.relaying)
 	exempt := w.all.minus(w.relaying).minus(asked).networks()
-	if w.spec.BlockLists == nil {
-		w.spec.BlockLists = &directoryv1.BlockLists{ExemptNetworks: exempt}
+	lists := cmp.Or(w.spec.BlockLists, &directoryv1.BlockLists{ExemptNetworks: exempt})
+	if !slices.Equal(s.check.Refuse, []directoryv1.Defect{directoryv1.Defect_DEFECT_LISTED_CLIENT}) || s.check.Code != 0 || asked.empty() ||
+		s.conditional() || len(w.earlier) > 0 || w.skippable || !met.minus(w.checked).equal(met) || !slices.Equal(exempt, lists.ExemptNetworks) ||
+		slices.ContainsFunc(lists.Lists, func(b *directoryv1.BlockList) bool { return strings.EqualFold(b.Zone, s.check.Zone) }) {
+		return false
 	}
-	lists := w.spec.BlockLists
-	if s.conditional() || len(w.earlier) > 0 || !slices.Equal(exempt, lists.ExemptNetworks) {
-		s.list.DryRun = true
-		w.NotPossible(s.setting, "The list had exceptions that a block list cannot have, so it is only a dry run and refuses no client.",
-			"Write the exceptions as exemptNetworks or exemptRecipients, and remove dryRun.")
-	} else {
-		w.Converted(s.setting, "blockLists, which do not apply to clients that may relay")
-	}
-	i := slices.IndexFunc(lists.Lists, func(b *directoryv1.BlockList) bool { return strings.EqualFold(b.Zone, s.list.Zone) })
-	switch {
-	case i < 0:
-		lists.Lists = append(lists.Lists, s.list)
-	case s.list.DryRun:
-	case lists.Lists[i].DryRun || s.list.Codes == nil:
-		lists.Lists[i] = s.list
-	case lists.Lists[i].Codes != nil:
-		lists.Lists[i].Codes = append(lists.Lists[i].Codes, s.list.Codes...)
-	}
+	lists.Lists = append(lists.Lists, &directoryv1.BlockList{Zone: s.check.Zone, Codes: s.check.Answers, DryRun: s.trial})
+	w.spec.BlockLists = lists
+	w.Converted(s.setting, "blockLists, which do not apply to clients that may relay")
+	return true
 }

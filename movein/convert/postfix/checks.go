@@ -1,0 +1,201 @@
+package postfix
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// defectOf returns the defect that a restriction refuses, or zero, and the parameter that has its reply code.
+func defectOf(word string) (_ directoryv1.Defect, code string) {
+	const address, client, list = "unknown_address_reject_code", "unknown_client_reject_code", "maps_rbl_reject_code"
+	switch word {
+	case "reject_invalid_helo_hostname", "reject_invalid_hostname":
+		return directoryv1.Defect_DEFECT_INVALID_HELO, "invalid_hostname_reject_code"
+	case "reject_non_fqdn_helo_hostname", "reject_non_fqdn_hostname":
+		return directoryv1.Defect_DEFECT_NON_FQDN_HELO, "non_fqdn_reject_code"
+	case "reject_unknown_helo_hostname", "reject_unknown_hostname":
+		return directoryv1.Defect_DEFECT_UNKNOWN_HELO, "unknown_hostname_reject_code"
+	case "reject_non_fqdn_sender":
+		return directoryv1.Defect_DEFECT_NON_FQDN_SENDER, "non_fqdn_reject_code"
+	case "reject_non_fqdn_recipient":
+		return directoryv1.Defect_DEFECT_NON_FQDN_RECIPIENT, "non_fqdn_reject_code"
+	case "reject_unknown_sender_domain", "reject_unknown_address":
+		return directoryv1.Defect_DEFECT_UNKNOWN_SENDER_DOMAIN, address
+	case "reject_unknown_recipient_domain":
+		return directoryv1.Defect_DEFECT_UNKNOWN_RECIPIENT_DOMAIN, address
+	case "reject_unknown_client_hostname", "reject_unknown_client":
+		return directoryv1.Defect_DEFECT_UNKNOWN_CLIENT_NAME, client
+	case "reject_unknown_reverse_client_hostname":
+		return directoryv1.Defect_DEFECT_UNKNOWN_REVERSE_NAME, client
+	case "reject_unauth_pipelining":
+		return directoryv1.Defect_DEFECT_UNAUTH_PIPELINING, ""
+	case "reject_multi_recipient_bounce":
+		return directoryv1.Defect_DEFECT_MULTI_RECIPIENT_BOUNCE, "multi_recipient_bounce_reject_code"
+	case "reject_rbl_client", "reject_rbl":
+		return directoryv1.Defect_DEFECT_LISTED_CLIENT, list
+	case "reject_rhsbl_client":
+		return directoryv1.Defect_DEFECT_LISTED_CLIENT_NAME, list
+	case "reject_rhsbl_reverse_client":
+		return directoryv1.Defect_DEFECT_LISTED_REVERSE_NAME, list
+	case "reject_rhsbl_helo":
+		return directoryv1.Defect_DEFECT_LISTED_HELO, list
+	case "reject_rhsbl_sender":
+		return directoryv1.Defect_DEFECT_LISTED_SENDER_DOMAIN, list
+	case "reject_rhsbl_recipient":
+		return directoryv1.Defect_DEFECT_LISTED_RECIPIENT_DOMAIN, list
+	}
+	return 0, ""
+}
+
+// addDefect adds the step for a restriction that [defectOf] knows. Its argument is a block list.
+func (r *restrictionReader) addDefect(word, argument string, s step) {
+	defect, code := defectOf(word)
+	s.setting += ", " + word
+	s.check = &directoryv1.Check{Refuse: []directoryv1.Defect{defect}}
+	if code != "" {
+		s.check.Code = r.count(code, "code of the checks")
+	}
+	if directory.NeedsZone(defect) {
+		zone, answers, _ := strings.Cut(argument, "=")
+		s.check.Zone, s.check.Answers = strings.TrimSuffix(zone, "."), answerCodes(answers)
+		if !isDomain(s.check.Zone) || answers != "" && s.check.Answers == nil {
+			r.NotPossible(s.setting, "The converter cannot read the list's zone or its answers, so the list is not asked.",
+				"Add it to checks of the virtual server.")
+			return
+		}
+	}
+	r.add(s, inspect)
+}
+
+// addPolicyService reads "inet:HOST:PORT" or "unix:PATH", which may stand in braces with options.
+func (r *restrictionReader) addPolicyService(argument string, s step) {
+	const into = "policyService of the checks"
+	words := list(unbrace(argument))
+	if len(words) == 0 {
+		r.unknown("check_policy_service", "", s)
+		return
+	}
+	s.setting += ", check_policy_service " + words[0]
+	p := &directoryv1.PolicyService{Address: words[0], Timeout: r.period("smtpd_policy_service_timeout", into), Context: r.get("smtpd_policy_service_policy_context")}
+	if r.changed("smtpd_policy_service_default_action") {
+		p.DefaultAction = r.get("smtpd_policy_service_default_action")
+	}
+	r.convertedIfSet(into, "smtpd_policy_service_default_action", "smtpd_policy_service_policy_context")
+	for _, option := range words[1:] {
+		name, value, _ := cutAssignment(unbrace(option))
+		switch d, isTime := parseTime(value, time.Second); {
+		case name == "timeout" && isTime:
+			p.Timeout = durationpb.New(d)
+		case name == "default_action":
+			p.DefaultAction = value
+		case name == "policy_context":
+			p.Context = value
+		case !slices.Contains([]string{"max_idle", "max_ttl", "request_limit", "try_limit", "retry_delay"}, name):
+			r.NotPossible(s.setting+", "+option, "The converter cannot read this option.", "Set the field like it in "+into+".")
+		}
+	}
+	if p.GetTimeout().AsDuration() > directory.MaxPolicyTimeout { // the client would not have waited longer
+		p.Timeout = durationpb.New(directory.MaxPolicyTimeout)
+	}
+	r.locatePolicyService(p, s.setting)
+	if _, _, ok := directory.MilterAddress(p.Address); !ok {
+		r.NotPossible(s.setting, "The converter cannot read the address, so the service is not asked.", "Add a policyService to checks of the virtual server.")
+		return
+	}
+	s.check = &directoryv1.Check{PolicyService: p}
+	r.add(s, inspect)
+}
+
+var notInUnitName = regexp.MustCompile(`[^A-Za-z0-9_]+`)
+
+// locatePolicyService says what the administrator has to do for a service that needs Postfix.
+func (r *restrictionReader) locatePolicyService(p *directoryv1.PolicyService, setting string) {
+	kind, where, _ := strings.Cut(p.Address, ":")
+	name := strings.TrimPrefix(where, "private/")
+	switch spawned := r.source.service(name, kind); {
+	case spawned != nil && spawned.command == "spawn":
+		spawned.used = true
+		unit, listen := "policy-"+strings.Trim(notInUnitName.ReplaceAllString(name, "-"), "-"), where
+		if kind == "unix" {
+			listen = "/run/" + unit + ".sock"
+			p.Address = "unix:" + listen
+		}
+		user, program := spawned.spawns()
+		r.NotPossible(setting, "Postfix's master started this program. Until systemd does, the mail that it checks gets the service's defaultAction.",
+			"Write the units "+unit+".socket with ListenStream="+listen+", and "+unit+"@.service with User="+user+" and ExecStart="+program+
+				", as docs/checks.md shows. Then run `systemctl enable --now "+unit+".socket`.")
+	case kind == "unix" && !strings.HasPrefix(where, "/"):
+		p.Address = "unix:" + r.get("queue_directory") + "/" + where
+		if name != where {
+			r.NotPossible(setting, "Only Postfix can enter the folder of this socket, so the mail that the service checks gets its defaultAction.",
+				"Let the service listen on a port of 127.0.0.1, and write that into address of the policyService.")
+			return
+		}
+		fallthrough
+	case kind == "unix":
+		r.Converted(setting, "checks; the user postroad must be able to reach "+p.Address+", which is not looked for in a chroot")
+	}
+}
+
+// spawns returns the attributes of a spawn service.
+func (s *service) spawns() (user, program string) {
+	for i, word := range s.arguments {
+		if name, ok := strings.CutPrefix(word, "user="); ok {
+			user, _, _ = strings.Cut(name, ":")
+		} else if first, ok := strings.CutPrefix(word, "argv="); ok {
+			return user, strings.Join(append([]string{first}, s.arguments[i+1:]...), " ")
+		}
+	}
+	return user, ""
+}
+
+// checkDraft is a check whose match is not yet written.
+type checkDraft struct {
+	spec        *directoryv1.Check
+	guard, when condition
+}
+
+// finishChecks joins the neighbours that can be one check, and sets the checks of the virtual server.
+func (l *listener) finishChecks() {
+	needsLists := slices.ContainsFunc(l.checks, func(d checkDraft) bool { return len(d.spec.Refuse) == 0 })
+	var joined []checkDraft
+	for _, d := range l.checks {
+		if !needsLists {
+			d.spec.List = ""
+		}
+		if n := len(joined); n == 0 || !joined[n-1].absorb(d) {
+			joined = append(joined, d)
+		}
+	}
+	for _, d := range joined {
+		d.spec.Match = and(d.guard, d.when).text
+		l.spec.Checks = append(l.spec.Checks, d.spec)
+	}
+}
+
+// absorb takes over the next check if the two differ only in their defects, or only in their alternatives.
+func (d *checkDraft) absorb(next checkDraft) bool {
+	if d.guard != next.guard {
+		return false
+	}
+	if when := or(d.when, next.when); d.spec.Action != "" && proto.Equal(d.spec, next.spec) && len(and(d.guard, when).text) <= readableLength {
+		d.when = when
+		return true
+	}
+	same := proto.CloneOf(next.spec)
+	if same.Refuse = d.spec.Refuse; d.when != next.when || len(d.spec.Refuse) == 0 || len(next.spec.Refuse) == 0 || !proto.Equal(d.spec, same) {
+		return false
+	}
+	if !slices.Contains(d.spec.Refuse, next.spec.Refuse[0]) {
+		d.spec.Refuse = append(d.spec.Refuse, next.spec.Refuse[0])
+	}
+	return true
+}
