@@ -114,6 +114,8 @@ func (f *finding) whyStopped() (because, cure string) {
 		return "an untrusted client uses a sender in your own domain", "Add the clients to senderPolicy.ownDomainsFrom of {vs}."
 	case "message_filter":
 		return "a MessageFilter lists the sender", "Take the senders out of the MessageFilter."
+	case "check":
+		return "a check of the virtual server refuses it", "Correct the client, or narrow the field match in checks of {vs}. The example has the reply."
 	case "null_mx":
 		return "the sender's domain has a null MX record", "Give the clients another sender address, or remove senderPolicy.refuseNullMx from {vs}."
 	case "recipient_filter":
@@ -156,7 +158,7 @@ func (f *finding) whyLetThrough() (why, cure string) {
 		return "by a milter or because of its content", "Add the milter to milters of {vs}, or write a MailRule that tests the header field."
 	case codeNames:
 		return "because of a check of host names or addresses",
-			"Postroad has no such check. Add a milter that makes it to milters of {vs}, or accept this mail."
+			"Add the defect to checks of {vs}, as docs/checks.md shows, or accept this mail."
 	case reasonSize:
 		return "because of its size", "Lower limits.maxMessageSize of {vs}."
 	case "send_as":
@@ -227,6 +229,12 @@ func (f *finding) whyOpen() (text, cure string) {
 	case codeEarly:
 		return "The client was refused before it named a recipient. Postroad would let it get that far.",
 			"If the client must stay out, add it to connectionControl of {vs}, or write a MailRule with action: refuse."
+	case codeNames:
+		return "A name was not in DNS at that time. Postroad makes the same check, but DNS may have changed or was not asked.",
+			"Nothing is needed if checks of {vs} apply to these clients."
+	case codePolicy:
+		return "A policy service or an access table refused the mail, and a replay asks no policy service.",
+			"Compare the example's reply with the rules of your policy services."
 	case codePort:
 		return "The log does not say to which port or address the client connected, and the virtual servers answer differently.",
 			"Name the port with --port. In Postfix, give each service a syslog_name such as postfix/2525."

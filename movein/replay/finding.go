@@ -22,6 +22,7 @@ const (
 	codeBlockList = "block_list"
 	codeContent   = "content"
 	codeNames     = "name_check"
+	codePolicy    = "policy_service"
 	codeQueue     = "not_delivered"
 	codeTemporary = "temporary"
 

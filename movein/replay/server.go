@@ -18,6 +18,7 @@ import (
 	"github.com/postroad/postroad/node/outbound/resolve"
 	"github.com/postroad/postroad/node/pipeline/precheck"
 	"github.com/postroad/postroad/node/route"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -134,6 +135,11 @@ func (s *server) readsContent(e *entrance) bool {
 	return e != nil && (len(e.Spec.GetMilters()) > 0 || e.Spec.GetSenderAuthentication() != nil) || slices.ContainsFunc(s.rules, needsContent)
 }
 
+// hasCheck says whether the virtual server has a check of some kind that can refuse mail.
+func (e *entrance) hasCheck(kind func(*directoryv1.Check) bool) bool {
+	return e != nil && slices.ContainsFunc(e.Spec.GetChecks(), func(k *directoryv1.Check) bool { return !k.GetDryRun() && kind(k) })
+}
+
 // unchecked lists the checks of a virtual server that a replay cannot make.
 func (e *entrance) unchecked(dns bool) (list []string) {
 	add := func(has bool, what, why string) {
@@ -144,6 +150,8 @@ func (e *entrance) unchecked(dns bool) (list []string) {
 	const needsDNS, needsContent = "add --dns", "a log has no content"
 	add(!dns && len(e.Spec.GetBlockLists().GetLists()) > 0, "block lists", needsDNS)
 	add(!dns && e.Spec.GetSenderPolicy().GetRefuseNullMx(), "check for a null MX", needsDNS)
+	add(!dns && vserver.ChecksNeedDNS(e.Spec), "checks of names in DNS", needsDNS)
+	add(e.hasCheck(func(k *directoryv1.Check) bool { return k.GetPolicyService() != nil }), "policy services", "they would remember the questions")
 	add(len(e.Spec.GetMilters()) > 0, "milters", needsContent)
 	add(e.Spec.GetSenderAuthentication() != nil, "checks of SPF, DKIM and DMARC", needsContent)
 	add(len(e.Spec.GetRateLimits()) > 0, "rate limits", "try them out with dryRun")

@@ -35,12 +35,13 @@ const (
 
 // Codes of the area FiltersAndStores.
 const (
-	Milter      = "milter"
-	LMTP        = "lmtp"
-	LMTPUser    = "lmtp-user"
-	MailFolder  = "mail-folder"
-	DovecotAuth = "dovecot-auth"
-	LDAP        = "ldap"
+	Milter        = "milter"
+	LMTP          = "lmtp"
+	LMTPUser      = "lmtp-user"
+	MailFolder    = "mail-folder"
+	DovecotAuth   = "dovecot-auth"
+	PolicyService = "policy-service"
+	LDAP          = "ldap"
 )
 
 // answerLimit is how long another program may take to answer.
@@ -170,6 +171,9 @@ var storeChecks = []Check{
 	{Code: Milter, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{Milter}, Passed: "The milters answer.",
 		Explanation: "The node connects to each milter of its virtual servers and connectors, and negotiates the protocol. The milter sees no message. " +
 			"A milter that does not answer is a failure, or a warning with `onFailure: accept`."},
+	{Code: PolicyService, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PolicyService}, Passed: "The policy services answer.",
+		Explanation: "The node sends each policy service of its virtual servers one request without a sender or a recipient. " +
+			"A service that does not answer is a failure, or a warning if mail passes without it."},
 	{Code: LMTP, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{LMTP}, Passed: "The LMTP servers answer.",
 		Explanation: "The node connects to its mailbox store, such as Dovecot, and to each LMTP gateway, and leaves after `LHLO`."},
 	{Code: LMTPUser, Area: FiltersAndStores, Limit: LongestLimit, Causes: []string{LMTP}, Passed: "The mailbox store knows the users.",

@@ -67,6 +67,32 @@ func (f Finding) forEach(objects []string) (found []Finding) {
 	return found
 }
 
+// PolicyAnswer is how a policy service of a virtual server has answered.
+type PolicyAnswer struct {
+	Object, Address, Fault string
+	// Optional says that mail passes while the service fails.
+	Optional bool
+}
+
+// JudgePolicyServices judges the check PolicyService.
+func JudgePolicyServices(all []PolicyAnswer) (found []Finding) {
+	if len(all) == 0 {
+		return []Finding{Skipped(PolicyService, "The node asks no policy service.")}
+	}
+	for _, s := range all {
+		result, effect := Fail, "Mail is refused"
+		if s.Optional {
+			result, effect = Warn, "Mail passes unchecked"
+		}
+		if s.Fault != "" {
+			found = append(found, Finding{Code: PolicyService, Result: result, Object: s.Object,
+				Text: fmt.Sprintf("%s, because the policy service %s does not work (%s).", effect, s.Address, s.Fault),
+				Cure: "Start the service. If it runs, check policyService.address, and that the node's user may open the socket."})
+		}
+	}
+	return found
+}
+
 // AuthSocket is how one of Dovecot's authentication sockets has answered.
 type AuthSocket struct {
 	Objects     []string

@@ -16,7 +16,7 @@ func JudgeBlockLists(all []BlockListAnswer) (found []Finding) {
 		case l.Everybody:
 			found = append(found, Finding{Code: BlockList, Result: Fail, Object: l.Object,
 				Text: fmt.Sprintf("The block list %s lists every address. The node ignores it, so it stops no spam.", l.Zone),
-				Cure: "Remove the list from blockLists.lists if it has closed down. Otherwise check its zone, " +
+				Cure: "Remove the list from blockLists.lists or checks if it has closed down. Otherwise check its zone, " +
 					"and that its codes leave out the answers for errors."})
 		case l.Fault != "":
 			found = append(found, Finding{Code: BlockList, Result: Warn, Object: l.Object,

@@ -70,6 +70,7 @@ func (w *world) exams() []Exam {
 		{[]string{doctor.LMTP}, w.lmtpServers},
 		{[]string{doctor.LMTPUser}, w.storeUsers},
 		{[]string{doctor.MailFolder}, w.mailFolders},
+		{[]string{doctor.PolicyService}, w.policyServices},
 		{[]string{doctor.DovecotAuth}, w.authSockets},
 		{[]string{doctor.LDAP}, w.sources},
 		{[]string{doctor.LDAPAuth}, w.ldapSignIns},

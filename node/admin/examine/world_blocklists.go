@@ -3,6 +3,7 @@ package examine
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/inbound/vserver"
@@ -15,7 +16,13 @@ func (w *world) blockLists(ctx context.Context) []doctor.Finding {
 	var all []doctor.BlockListAnswer
 	var specs []*directoryv1.BlockList
 	for _, v := range w.running() {
-		for _, l := range v.Spec.GetBlockLists().GetLists() {
+		lists := slices.Clone(v.Spec.GetBlockLists().GetLists())
+		for _, k := range v.Spec.GetChecks() {
+			if slices.Contains(k.GetRefuse(), directoryv1.Defect_DEFECT_LISTED_CLIENT) {
+				lists = append(lists, &directoryv1.BlockList{Zone: k.GetZone(), Codes: k.GetAnswers()})
+			}
+		}
+		for _, l := range lists {
 			all, specs = append(all, doctor.BlockListAnswer{Object: directory.KindVirtualServer + "/" + v.Name, Zone: l.GetZone()}), append(specs, l)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/resolve"
 	"github.com/postroad/postroad/node/route"
@@ -93,7 +94,7 @@ func (w *world) dnsUses() (uses []dnsUse) {
 		s := v.Spec
 		if s.GetSenderAuthentication() != nil && len(s.GetOutbound().GetDnsServers()) > 0 {
 			uses = append(uses, dnsUse{v.GUID, true, ""})
-		} else if s.GetSenderAuthentication() != nil ||
+		} else if s.GetSenderAuthentication() != nil || vserver.ChecksNeedDNS(s) ||
 			len(s.GetBlockLists().GetLists())+len(s.GetRelay().GetDomains())+len(s.GetConnectionControl().GetDomains()) > 0 {
 			uses = append(uses, dnsUse{vital: true})
 		}

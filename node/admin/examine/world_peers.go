@@ -17,7 +17,9 @@ import (
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/access"
 	"github.com/postroad/postroad/node/outbound/deliver"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -145,6 +147,29 @@ func (w *world) milters(ctx context.Context) []doctor.Finding {
 		}
 	})
 	return doctor.JudgeMilters(all)
+}
+
+func (w *world) policyServices(ctx context.Context) []doctor.Finding {
+	var all []doctor.PolicyAnswer
+	var specs []*directoryv1.PolicyService
+	for _, v := range w.running() {
+		for _, k := range v.Spec.GetChecks() {
+			p := k.GetPolicyService()
+			otherwise, err := access.Parse(p.GetDefaultAction())
+			s := doctor.PolicyAnswer{Object: directory.KindVirtualServer + "/" + v.Name, Address: p.GetAddress(), Optional: k.GetDryRun() || err == nil && otherwise.Code == 0}
+			if p != nil && !slices.Contains(all, s) {
+				all, specs = append(all, s), append(specs, p)
+			}
+		}
+	}
+	each(specs, func(i int, p *directoryv1.PolicyService) {
+		if err := vserver.CheckPolicyService(ctx, p); err != nil && ctx.Err() != nil {
+			all[i].Fault = "no answer in time"
+		} else {
+			all[i].Fault = withoutLocalPort(errorText(err))
+		}
+	})
+	return doctor.JudgePolicyServices(all)
 }
 
 func (w *world) authSockets(ctx context.Context) []doctor.Finding {

@@ -78,7 +78,11 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	if x.past || out.GetRelayDenied() || len(category.Messages[0].Targets) == 0 {
 		return out, nil
 	}
-	return out, entrance.senderRouting(tp.catalog, &q.Envelope, out)
+	if err := entrance.senderRouting(tp.catalog, &q.Envelope, out); err != nil || out.GetRefusal() != "" {
+		return out, err
+	}
+	entrance.checks(&q.Envelope, out)
+	return out, nil
 }
 
 func question(req *topologyv1.ExplainRequest) (q categorize.Question, err error) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/syntax"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
@@ -36,6 +37,9 @@ func ObjectSummary(o *directoryv1.Object) string {
 		}
 		if api := v.GetApi().GetBindings(); len(api) > 0 {
 			text = strings.TrimSuffix(text, ", ") + ", API on " + strings.Join(api, " ")
+		}
+		if n := len(v.GetChecks()); n > 0 {
+			text = strings.TrimSuffix(text, ", ") + ", " + syntax.Count(n, "check")
 		}
 		return text
 	case *directoryv1.Object_RoutingGroupConnector:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail/access"
@@ -55,6 +56,18 @@ func newRestrictions(checks []*directoryv1.Check) (all []restriction) {
 // ChecksNeedDNS says whether a check of a virtual server looks for a defect in DNS.
 func ChecksNeedDNS(v *directoryv1.VirtualServer) bool {
 	return slices.ContainsFunc(v.GetChecks(), func(k *directoryv1.Check) bool { return slices.ContainsFunc(k.GetRefuse(), needsDNS) })
+}
+
+// RefusesWith says whether a reply of Postfix is that of a defect which a check looks up in DNS.
+func RefusesWith(k *directoryv1.Check, reply string) bool {
+	words := map[directoryv1.Defect]string{
+		directoryv1.Defect_DEFECT_UNKNOWN_HELO:             "Helo command rejected: Host not found",
+		directoryv1.Defect_DEFECT_UNKNOWN_SENDER_DOMAIN:    "Sender address rejected: Domain ",
+		directoryv1.Defect_DEFECT_UNKNOWN_RECIPIENT_DOMAIN: "Recipient address rejected: Domain ",
+		directoryv1.Defect_DEFECT_UNKNOWN_CLIENT_NAME:      "cannot find your hostname",
+		directoryv1.Defect_DEFECT_UNKNOWN_REVERSE_NAME:     "cannot find your reverse hostname",
+	}
+	return slices.ContainsFunc(k.GetRefuse(), func(d directoryv1.Defect) bool { return words[d] != "" && strings.Contains(reply, words[d]) })
 }
 
 // rehearsable leaves out what a rehearsal cannot ask: policy services, and DNS unless it has a resolver.

@@ -1,0 +1,31 @@
+package operator
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/postroad/postroad/node/admin/view"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+func TestExplainChecks(t *testing.T) {
+	op := withObjects(t, `
+{kind: SMTPConnector, name: inside, spec: {routingGroup: paris, addressSpaces: [firm.test], smartHosts: [inside.test], allowRelay: true}}
+{kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], relay: {networks: [10.0.0.0/8]}, checks: [`+
+		`{list: names, match: submitter = stranger, refuse: [unknown-sender-domain]}, {match: submitter = relay, action: OK}, `+
+		`{match: recipient = all@firm.test, action: REJECT staff only}]}}`)
+	for _, c := range []struct{ client, to, refusal, has, lacks string }{
+		{"192.0.2.1", "ada@firm.test", "", "checks[0] of virtual server gate refuses mail for unknown-sender-domain", "checks[2]"},
+		{"192.0.2.1", "all@firm.test", "5.7.1", "staff only", "checks[1]"},
+		{"10.0.0.1", "all@firm.test", "", "checks[1] of virtual server gate has the action OK", "checks[2]"},
+		{"", "all@firm.test", "", "has the action OK, if submitter = relay", "failed"},
+	} {
+		m, err := op.Explain(&topologyv1.ExplainRequest{Address: c.to, Client: c.client, VirtualServer: "gate"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text := strings.Join(strings.Fields(view.Route(m)), " "); m.GetRefusal() != c.refusal || !strings.Contains(text, c.has) || strings.Contains(text, c.lacks) {
+			t.Errorf("%+v: refusal %q:\n%s", c, m.GetRefusal(), text)
+		}
+	}
+}
