@@ -64,6 +64,9 @@ func (c *cli) converting(cmd *cobra.Command, read converter) *cobra.Command {
 		if err == nil {
 			err = writePasswords(passwords, r.Passwords)
 		}
+		if err == nil {
+			err = writeFiles(filepath.Dir(filepath.Clean(passwords)), r.Files)
+		}
 		if err != nil {
 			return err
 		}
@@ -100,7 +103,7 @@ func (p *printer) printConversion(r *convert.Result, folder string) error {
 		for _, password := range r.Passwords {
 			files = append(files, password.Path)
 		}
-		doc, err := json.Marshal(map[string]any{"file": r.File(), "findings": r.Findings, "password_files": files})
+		doc, err := json.Marshal(map[string]any{"file": r.File(), "findings": r.Findings, "password_files": files, "steps": append([]string{}, r.Steps...)})
 		if err != nil {
 			return err
 		}
@@ -146,6 +149,23 @@ func writePasswords(folder string, passwords []convert.Password) error {
 			}
 		case err == nil && !bytes.Equal(old, text):
 			err = fmt.Errorf("%s exists and has another password; remove it, or name another folder with --passwords", path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeFiles never replaces a file, because the administrator may have changed it.
+func writeFiles(folder string, files map[string]string) error {
+	for name, text := range files {
+		path := filepath.Join(folder, name)
+		old, err := os.ReadFile(path)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = errors.Join(os.MkdirAll(folder, 0o755), safefile.Write(path, []byte(text), 0o600))
+		} else if err == nil && string(old) != text {
+			err = fmt.Errorf("%s exists and has other settings; move it away, and convert again", path)
 		}
 		if err != nil {
 			return err

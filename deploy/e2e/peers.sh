@@ -25,6 +25,8 @@ installed="$installed krb5-user python3-gssapi gss-ntlmssp"
 installed="$installed rspamd opendkim opendkim-tools clamav-milter clamav-daemon python3-dkim python3-nacl bind9 bind9-utils unbound"
 # Policy services.
 installed="$installed postgrey postfix-policyd-spf-python"
+# The comparison with Postfix needs its users' delivery program, its passwords and its tables.
+installed="$installed procmail sasl2-bin postfix-ldap postfix-sqlite"
 # Backups are encrypted in its format.
 installed="$installed age"
 # Unpacked rich text is compared with its files.

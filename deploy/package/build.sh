@@ -55,7 +55,7 @@ for format; do
 		name=postroad_${VERSION}_linux_$ARCH
 		install -m 644 -t . "$root/LICENSE" deploy/systemd/*.service deploy/debian/node.yaml
 		tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --transform "flags=r;s,^,$name/," \
-			-cf - postroad postroadctl LICENSE postroad.service postroad-etcd.service node.yaml doc | gzip -9n >"$out/$name.tar.gz"
+			-cf - postroad postroadctl LICENSE postroad.service postroad-etcd.service postroad-local.service node.yaml doc | gzip -9n >"$out/$name.tar.gz"
 		;;
 	*) echo "build.sh: the format $format is none of deb, rpm and tar" >&2 && exit 2 ;;
 	esac

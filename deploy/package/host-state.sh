@@ -5,7 +5,7 @@
 #   postroad-host-state restore   after each installation
 set -eu
 etc=/etc/postroad
-units="postroad-etcd.service postroad.service"
+units="postroad-etcd.service postroad.service postroad-local.service"
 # Each line of this file is a verb of systemctl and a unit. A purge deletes the file.
 states=$etc/services.saved
 
@@ -55,7 +55,8 @@ advise() {
 		[ -e $etc/node.crt ] || echo "To set this host up, run 'postroad init', or 'postroad join TOKEN' for an existing organisation."
 	elif [ -e $etc/node.yaml ] && has_systemd &&
 		! systemctl is-enabled --quiet postroad.service && ! systemctl is-active --quiet postroad.service; then
-		[ -e $etc/etcd.env ] || units=postroad.service
+		units=postroad.service
+		[ ! -e $etc/etcd.env ] || units="postroad-etcd.service $units"
 		echo "This host is set up, but its services are off. To start them, run 'systemctl enable --now $units'."
 	fi
 }

@@ -77,6 +77,7 @@ var rules = []rule{
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
 	{pkg: "node/outbound/sizes", imports: []string{"node/mail", "node/outbound/dsn/codes", "store/counts"}},
 	{pkg: "node/outbound/local", imports: []string{"node/mail", "proto/", "store/directory", "store/maildir"}},
+	{pkg: "node/outbound/hostusers", imports: []string{"node/mail"}},
 	{pkg: "node/outbound/report", imports: []string{"node/border/authenticate", "node/mail", "node/mail/codec", "node/mail/header", "node/outbound/badmail", "node/outbound/dsn", "store/counts", "store/directory", "store/spool"}},
 	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/outbound/dsn/codes"}, not: impure},
 	{pkg: "node/outbound/dsn/codes", imports: []string{"node/mail"}, not: impure},
@@ -186,7 +187,7 @@ var rules = []rule{
 	// movein reads what other mail servers leave behind. Only postroadctl imports it.
 	{pkg: "movein/maillog", imports: []string{"proto/", "store/textfile"}},
 	{pkg: "movein/replay", imports: []string{"filter", "movein/maillog", "node/admin/view", "node/border/mailrule", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory", "internal/syntax"}},
-	{pkg: "movein/convert/", imports: []string{"filter", "movein/convert", "node/mail", "node/mail/access", "proto/", "store/directory", "store/directory/document", "store/textfile", "internal/syntax"}},
+	{pkg: "movein/convert/", imports: []string{"filter", "movein/convert", "node/mail", "node/mail/access", "node/outbound/hostusers", "proto/", "store/directory", "store/directory/document", "store/textfile", "internal/syntax"}},
 
 	// These packages know nothing of a node. Other programs may import linkstate, routing and filter.
 	{pkg: "linkstate", not: impure},
@@ -205,7 +206,7 @@ var rules = []rule{
 	{pkg: "cmd/buildinfo"},
 	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/cluster/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
-	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/border/post", "node/cluster/changes", "node/cluster/grants", "node/cluster/identity", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/border/post", "node/cluster/changes", "node/cluster/grants", "node/cluster/identity", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/postroadctl/", imports: []string{"internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests

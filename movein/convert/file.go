@@ -80,6 +80,9 @@ func (r *Result) preface() string {
 		text += fmt.Sprintf("The objects are for the server %s. `postroadctl diff -f FILE` shows what they change.", r.place.server)
 	}
 	preface := comment(text)
+	if len(r.Steps) > 0 {
+		preface += "#\n# Before the switch:\n" + r.steps("#   ")
+	}
 	if r.Count(NotPossible) > 0 {
 		preface += "#\n# These settings could not be converted:\n" + r.listing(NotPossible, "#   ")
 	}

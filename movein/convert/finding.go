@@ -63,7 +63,17 @@ func (r *Result) Report() string {
 			fmt.Fprintf(&b, "%s%s (%d)\n%s\n", strings.ToUpper(string(v[:1])), v[1:], n, r.listing(v, "  "))
 		}
 	}
+	if len(r.Steps) > 0 {
+		fmt.Fprintf(&b, "Before the switch\n%s\n", r.steps("  "))
+	}
 	return b.String()
+}
+
+func (r *Result) steps(indent string) (text string) {
+	for _, step := range r.Steps {
+		text += wrap(step, indent+"- ", indent+"  ")
+	}
+	return text
 }
 
 // listing has the findings of one verdict. Settings that met the same fate share an entry.

@@ -19,6 +19,10 @@ type Result struct {
 	Items     []Item
 	Findings  []Finding
 	Passwords []Password
+	// Files has the texts of further files for /etc/postroad, by their names.
+	Files map[string]string
+	// Steps are what the administrator has to do on the host before the objects work.
+	Steps []string
 
 	product string // "Postfix" or "Exchange"
 	host    string
@@ -42,7 +46,8 @@ type Password struct {
 
 // New begins the conversion of the server of a product that has the given host name.
 func New(product, host string, target Target) (*Result, error) {
-	r := &Result{product: product, host: host, names: map[directory.Key]bool{}, found: map[Finding]bool{}, written: map[string]string{}}
+	r := &Result{product: product, host: host, names: map[directory.Key]bool{}, found: map[Finding]bool{}, written: map[string]string{},
+		Files: map[string]string{}}
 	var err error
 	if r.place, err = newPlace(target, host, r.Label()); err != nil {
 		return nil, err
@@ -51,7 +56,29 @@ func New(product, host string, target Target) (*Result, error) {
 		r.add(r.place.group, "The site of the server.", &directoryv1.RoutingGroup{})
 		r.add(r.place.server, "The server that replaces "+host+".", &directoryv1.Server{RoutingGroup: r.place.group, Fqdn: host})
 	}
+	for _, o := range r.place.existing {
+		if o.GetServer() != nil && o.GetMetadata().GetName() == r.Server() && o.GetMetadata().GetLabel() == r.Label() { // or --prune would delete it
+			r.ServerSpec()
+		}
+	}
 	return r, nil
+}
+
+// ServerSpec is the server's spec, for changes. An existing server becomes part of the file, with the settings that it has.
+func (r *Result) ServerSpec() *directoryv1.Server {
+	isServer := func(o *directory.Object) bool { return o.GetServer() != nil && o.GetMetadata().GetName() == r.Server() }
+	if !r.taken(directory.KindServer, r.Server()) {
+		old := r.place.existing[slices.IndexFunc(r.place.existing, isServer)]
+		r.add(r.Server(), "The existing server, with the settings for the users of its host.", proto.Clone(old.GetServer()))
+	}
+	return r.Items[slices.IndexFunc(r.Items, func(i Item) bool { return isServer(i.Object) })].Object.GetServer()
+}
+
+// Step records something that the administrator has to do, as whole sentences.
+func (r *Result) Step(text string) {
+	if !slices.Contains(r.Steps, text) {
+		r.Steps = append(r.Steps, text)
+	}
 }
 
 // Label marks the converted objects, so that a later conversion replaces them and nothing else.

@@ -189,7 +189,7 @@ func (s *server) fareLocal(t *trial, m *maillog.Message, to []string) {
 			t.outcomes[i] = []outcome{stopped(maillog.Refused, reasonSyntax, err.Error())}
 			continue
 		}
-		accepted, env.Recipients = append(accepted, i), append(env.Recipients, mail.Recipient{Address: categorize.HostRecipient(org, fqdn, a)})
+		accepted, env.Recipients = append(accepted, i), append(env.Recipients, mail.Recipient{Address: categorize.HostRecipient(org, s.Name, a)})
 	}
 	s.accept(t, env, accepted)
 }

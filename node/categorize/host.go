@@ -29,11 +29,19 @@ func HostDomain(conf *directory.Configuration, fqdn, domain string) string {
 	return cmp.Or(conf.FirstDomain(), conf.Domains()[0])
 }
 
-// HostRecipient returns the address that gets the mail which a program on the host fqdn sends to a.
-// Mail for the host's root goes to the postmaster, unless a recipient has root's address.
-func HostRecipient(dir Directory, fqdn string, a mail.Address) mail.Address {
+// HostRecipient returns the address that gets the mail which a program on a server sends to a. Without
+// sendmailDomain, mail for the host's root goes to the postmaster, unless a recipient has root's address.
+func HostRecipient(dir Directory, server string, a mail.Address) mail.Address {
 	conf := dir.Config()
+	self, _ := conf.Server(server)
+	fqdn := self.Spec.GetFqdn()
 	if !isHostName(conf, fqdn, a.Domain) {
+		return a
+	}
+	if origin := self.Spec.GetSendmailDomain(); origin != "" {
+		if _, found, err := dir.Lookup(a.Key()); !found && err == nil || a.Domain == "localhost" { // sendmail writes that for a bare name
+			a.Domain = origin
+		}
 		return a
 	}
 	if a.Domain = HostDomain(conf, fqdn, a.Domain); a.Local != "root" {

@@ -45,7 +45,7 @@ func (p *Pipeline) hostDomain(domain string) string {
 }
 
 func (p *Pipeline) hostRecipient(a mail.Address) mail.Address {
-	return categorize.HostRecipient(p.Catalog, p.Self.Spec.GetFqdn(), a)
+	return categorize.HostRecipient(p.Catalog, p.Self.Name, a)
 }
 
 // Folders says what lies in the pickup and replay folders, by their names.

@@ -107,6 +107,9 @@ func (c *checker) server(s *directoryv1.Server) {
 	}
 	c.hashedServer(s)
 	c.localSenders(s.GetLocalSenders())
+	if d := s.GetSendmailDomain(); d != "" {
+		c.domainName("sendmailDomain", d)
+	}
 	c.backPressure(s.GetBackPressure())
 	c.notNegative("outbound.maxConnections", int64(s.GetOutbound().GetMaxConnections()))
 	if l := s.GetLocalDelivery().GetLmtp(); l != nil {

@@ -33,7 +33,6 @@ func StartPostfixFrom(t testing.TB, folder string) (p *Postfix, moved map[int]st
 	}
 	p.file("main.cf", main+fmt.Sprintf(`queue_directory = %[1]s/queue
 data_directory = %[1]s/data
-mail_spool_directory = %[1]s/mail
 maillog_file = %[1]s/log
 maillog_file_prefixes = %[1]s
 in_flow_delay = 0
@@ -82,10 +81,13 @@ func (p *Postfix) moveServices() map[int]string {
 	return moved
 }
 
+// Sendmail is the command line with which a program hands mail to this Postfix.
+func (p *Postfix) Sendmail() []string { return []string{"/usr/sbin/sendmail", "-C", p.path("etc")} }
+
 // Queued counts the messages that Postfix has not finished with.
 func (p *Postfix) Queued() (n int) {
 	// The order follows a message, so that one that moves on meanwhile is not missed.
-	for _, queue := range []string{"incoming", "active", "deferred", "hold"} {
+	for _, queue := range []string{"maildrop", "incoming", "active", "deferred", "hold"} {
 		_ = filepath.WalkDir(p.path("queue", queue), func(_ string, d fs.DirEntry, err error) error { // files come and go
 			if err == nil && !d.IsDir() {
 				n++

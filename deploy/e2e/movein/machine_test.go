@@ -30,7 +30,7 @@ func onOwnMachine(t *testing.T, name string, run func(t *testing.T)) {
 	t.Run(name, func(t *testing.T) {
 		if os.Getenv(inside) != "" {
 			harness.Command(t, "", "sh", "-ec", "ip link set lo up; ip address add 10.0.0.1/8 dev lo; ip address add 203.0.113.1/24 dev lo").OK(t)
-			overlay(t, "/etc", "/var/lib", "/run", "/usr/local/bin", "/home")
+			overlay(t, "/etc", "/var/lib", "/run", "/usr/local/bin", "/home", "/var/mail")
 			run(t)
 			return
 		}

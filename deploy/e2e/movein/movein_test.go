@@ -116,6 +116,9 @@ func start(t *testing.T, files map[string]string, exitCode int, startPeers func(
 	if p.file = converted.Stdout; converted.Code != exitCode {
 		t.Fatalf("convert ended with %d, not %d:\n%s", converted.Code, exitCode, converted.Stderr)
 	}
+	if strings.Contains(p.file, "systemctl enable --now postroad-local") {
+		serve(t, "/run/postroad-local/lmtp", "/usr/local/bin/postroad", "local-delivery")
+	}
 	// The node learns of a change a moment later. A further rule shows when it has.
 	harness.Ctl(t, p.file+"---\n{kind: MailRule, name: ready, spec: {action: refuse, match: sender = ready@example.test}}\n", "apply", "-f", "-").OK(t)
 	harness.Eventually(t, time.Minute, func() error {
@@ -164,6 +167,7 @@ func install(t *testing.T, files map[string]string) (folder string) {
 		}
 	}
 	harness.Must(t, os.RemoveAll("/etc/aliases.db"))
+	makeHomes(t, files["/etc/passwd"])
 	return folder
 }
 
@@ -178,6 +182,11 @@ func (p *pair) id(server string, i int) string { return fmt.Sprint(p.Name(), "/"
 
 func (p *pair) send(m probe) *outcome {
 	i := len(p.sent)
+	if m.client == "sendmail" {
+		p.sent = append(p.sent, outcome{probe: m, old: m.sendmail(p.T, p.id("old", i), p.postfix.Sendmail()...),
+			new: m.sendmail(p.T, p.id("new", i), "/usr/local/bin/postroad", "sendmail")})
+		return &p.sent[i]
+	}
 	p.sent = append(p.sent, outcome{probe: m, old: m.send(p.T, p.old[m.port], p.id("old", i)), new: m.send(p.T, p.new[m.port], p.id("new", i))})
 	return &p.sent[i]
 }
@@ -209,6 +218,9 @@ func (p *pair) settled() error {
 	if n := p.postfix.Queued(); n != len(reasons) || strings.Count(p.postfix.Log(), "status=deferred") < n {
 		return fmt.Errorf("%d messages are in Postfix's queue, not %d", n, len(reasons))
 	}
+	if files, _ := filepath.Glob("/var/lib/postroad/pickup/*.eml"); len(files) > 0 {
+		return fmt.Errorf("Postroad has not collected %q", files)
+	}
 	var queued struct{ Messages []json.RawMessage }
 	if p.decode(harness.Ctl(p, "", "queue", "messages", "-o", "json"), &queued); len(queued.Messages) != len(reasons) {
 		return fmt.Errorf("these messages are in Postroad's queue: %s", queued.Messages)
@@ -216,10 +228,12 @@ func (p *pair) settled() error {
 	return harness.Contains(harness.Ctl(p, "", "queue", "list", "-o", "json").Stdout, reasons...)
 }
 
+func (p *pair) got(id string) []delivery { return append(p.in.got(id), stored(p.T, id)...) }
+
 func (p *pair) compareSent() (delivered int) {
 	harness.Eventually(p, time.Minute, p.settled)
 	for i, o := range p.sent {
-		old, new := p.in.got(p.id("old", i)), p.in.got(p.id("new", i))
+		old, new := p.got(p.id("old", i)), p.got(p.id("new", i))
 		delivered += len(old)
 		if o.contains != nil {
 			was, is := describe(o.probe, o.old, old), describe(o.probe, o.new, new)

@@ -16,7 +16,8 @@ import (
 
 // peers start the programs that a site needs besides Postfix, after its files are in place.
 var peers = map[string]func(t *testing.T){
-	"checks": startPolicyServices,
+	"checks":  startPolicyServices,
+	"dovecot": startDovecot,
 }
 
 // TestSites runs each folder of testdata as one site. testdata/README.md describes the files.

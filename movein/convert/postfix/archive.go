@@ -43,6 +43,8 @@ type user struct {
 	UID   int    `json:"uid"`
 	Home  string `json:"home"`
 	Shell string `json:"shell"`
+	// Forwards are the names of the .forward files in the home folder, also of those that could not be read.
+	Forwards []string `json:"forwards,omitempty"`
 }
 
 // Archive is the configuration of a Postfix host. It contains passwords.

@@ -146,9 +146,9 @@ func (c *collector) users() error {
 			continue
 		}
 		uid, _ := strconv.Atoi(f[2])
-		u := user{f[0], uid, f[5], f[6]}
+		u := user{Name: f[0], UID: uid, Home: f[5], Shell: f[6]}
+		c.forwards(&u)
 		c.host.Users = append(c.host.Users, u)
-		c.forwards(u)
 	}
 	return nil
 }
@@ -159,15 +159,18 @@ const maxForwards = 1 << 20
 func isForward(name string) bool { return strings.HasPrefix(path.Base(name), ".forward") }
 
 // forwards keeps the .forward files of a user.
-func (c *collector) forwards(u user) {
+func (c *collector) forwards(u *user) {
 	entries, err := os.ReadDir(u.Home) // many users have no home
 	if errors.Is(err, fs.ErrPermission) {
-		c.ClosedHomes = append(c.ClosedHomes, u.Home)
+		c.ClosedHomes, u.Forwards = append(c.ClosedHomes, u.Home), []string{".forward"}
 	}
 	room := maxForwards
 	for _, e := range entries {
 		if name := path.Join(u.Home, e.Name()); isForward(name) && e.Type().IsRegular() {
 			file, err := readForward(name, u.UID, room)
+			if err != nil || file != nil {
+				u.Forwards = append(u.Forwards, e.Name())
+			}
 			if err != nil {
 				c.Warnings = append(c.Warnings, err.Error())
 			} else if file != nil {

@@ -79,7 +79,7 @@ func TestOnlyForwardsThatPostfixObeysAreCollected(t *testing.T) {
 	must(t, os.Truncate(home+"/.forward+huge", maxForwards))
 	must(t, os.Symlink("secret", home+"/.forward+link"))
 	c := &collector{Archive: &Archive{files: map[string][]byte{}}}
-	c.forwards(user{UID: os.Getuid(), Home: home})
+	c.forwards(&user{UID: os.Getuid(), Home: home})
 	_, _ = c.keep(home + "/.forward+link") // as a conversion would
 	if !slices.Equal(c.Paths(), []string{home + "/.forward"}) || len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], "huge is too large") {
 		t.Errorf("collected %q with the warnings %q", c.Paths(), c.Warnings)
@@ -98,4 +98,31 @@ func FuzzArchive(f *testing.F) {
 			t.Errorf("the paths are %q", a.Paths())
 		}
 	})
+}
+
+// Debian's package writes these lines below main.cf.debian, for an "Internet Site" and for a "Satellite system".
+func TestDebiansDefaults(t *testing.T) {
+	text := ""
+	for _, part := range []string{"debian", "tls"} {
+		file, err := os.ReadFile("/usr/share/postfix/main.cf." + part)
+		must(t, err)
+		text += string(file)
+	}
+	master, err := os.ReadFile("/usr/share/postfix/master.cf.dist")
+	must(t, err)
+	text += "\nsmtpd_relay_restrictions = permit_mynetworks permit_sasl_authenticated defer_unauth_destination\nmyhostname = host.example.test\n" +
+		"alias_maps = hash:/etc/aliases\nalias_database = hash:/etc/aliases\nmynetworks = 127.0.0.0/8 [::ffff:127.0.0.0]/104 [::1]/128\n" +
+		"mydestination = $myhostname, host.example.test, localhost.example.test, , localhost\nmailbox_size_limit = 0\nrecipient_delimiter = +\ninet_protocols = all\n"
+	for _, kind := range []string{"relayhost =\ninet_interfaces = all\n", "relayhost = smtp.example.test\ninet_interfaces = loopback-only\n"} {
+		etc := folderOf(t, text+kind+"-- master.cf --\n"+string(master))
+		must(t, os.Chtimes(filepath.Join(etc, "main.cf"), time.Time{}, time.Now().Add(-time.Hour)))
+		a, err := Collect(t.Context(), etc)
+		must(t, err)
+		file, err := a.Bytes()
+		must(t, err)
+		must(t, os.WriteFile(etc+"/old.tar.gz", file, 0o600))
+		if r := converted(t, etc+"/old.tar.gz"); missing(r) != nil || !strings.Contains(r.File(), "[root@host.example.test, ") || len(r.Steps) != 1 {
+			t.Errorf("%q is missing in:\n%s", missing(r), r.File())
+		}
+	}
 }

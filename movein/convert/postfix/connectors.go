@@ -36,6 +36,10 @@ func (r *routes) mxPort() string {
 func (r *routes) addConnector(route *route, mxPort string) {
 	slices.Sort(route.by)
 	route.by = slices.Compact(route.by)
+	if route.lmtp != "" {
+		r.addGateway(route)
+		return
+	}
 	name, origin := "internet", "From "+strings.Join(route.by, " and ")+"."
 	spec := &directoryv1.SMTPConnector{AllowRelay: route.open, Tls: route.tls}
 	for i, host := range strings.Fields(route.hosts) {
@@ -95,7 +99,12 @@ func (r *routes) addConnector(route *route, mxPort string) {
 func (r *routes) convertDepartures() {
 	var order []*service
 	connectors := map[*service][]condition{}
+	byLMTP := false
 	for _, route := range r.list {
+		if route.lmtp != "" {
+			byLMTP = true
+			continue
+		}
 		if connectors[route.changes] == nil {
 			order = append(order, route.changes)
 		}
@@ -103,7 +112,7 @@ func (r *routes) convertDepartures() {
 	}
 	for _, s := range order {
 		match := always
-		if len(order) > 1 {
+		if len(order) > 1 || byLMTP {
 			match = or(connectors[s]...)
 		}
 		view{r.converter, s}.convertDeparture(match)

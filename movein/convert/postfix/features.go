@@ -35,6 +35,7 @@ func (c *converter) features() map[string]bool {
 		"lmtp":                runs("lmtp", true) || named("lmtp:"),
 		"pipe":                runs("pipe", true),
 		"local":               runs("local", true),
+		"own-mailboxes":       c.fillsMailboxes,
 		"virtual":             runs("virtual", true),
 		"verification":        named("reject_unverified_"),
 		"policy":              named("check_policy_service"),

@@ -26,7 +26,8 @@ const (
 type way struct {
 	fate      fate
 	verdict   verdict // of a way that is stopped
-	transport string  // of a way that is unknown
+	transport string  // of a way that is unknown; the program of one that is delivered
+	lmtp      string  // the address of a way that is sent by LMTP
 
 	hosts                 string // in Postfix's syntax, separated by blanks; empty for the recipient's MX
 	tls                   directoryv1.TLSPolicy
@@ -134,6 +135,11 @@ func (c *converter) wayFor(d destination, sender string) (w way, by string) {
 	if s != nil {
 		command, s.used = s.command, true
 	}
+	if d.class != relayed && h.by != "sender_dependent_default_transport_maps" { // only an SMTPConnector has allowRelay and senders
+		if address := c.storeAddress(s, h.next); address != "" {
+			return way{lmtp: address}, h.by
+		}
+	}
 	switch {
 	case command == "smtp":
 		return c.smtpWay(c.smtpClient(s), h, d, sender), h.by
@@ -148,7 +154,7 @@ func (c *converter) wayFor(d destination, sender string) (w way, by string) {
 			c.NotPossible(c.main.label(h.by)+", transport "+h.transport, "The mail goes into Postroad's own maildirs instead.",
 				"Set localDelivery of the Server to the LMTP address of your mail store.")
 		}
-		return way{fate: delivered}, h.by
+		return way{fate: delivered, transport: command}, h.by
 	}
 	return way{fate: unknown, transport: h.transport}, h.by
 }

@@ -2,7 +2,6 @@ package postfix
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -79,14 +78,9 @@ func (r *recipients) refuseUnknown() {
 			match = append(match, and(inDomain(filter.Recipient, p), not(or(others...))))
 		}
 	}
-	names := []string{"postmaster"}
-	for address := range r.byAddress {
-		if r.isHostName(domainOf(address)) {
-			names = append(names, regexp.QuoteMeta(strings.TrimSuffix(address, "@"+domainOf(address))))
-		}
+	if r.unknownTo == "" {
+		match = append(match, and(or(hostNames...), not(compare(filter.Recipient, filter.Regexp, r.atHostNames()))))
 	}
-	slices.Sort(names)
-	match = append(match, and(or(hostNames...), not(compare(filter.Recipient, filter.Regexp, "^("+strings.Join(slices.Compact(names), "|")+")@"))))
 	replaced := r.replacedRecipients(func(key string) bool {
 		_, listed := r.classes.class[domainOf(key)]
 		return r.byAddress[key] == nil && (r.isHostName(domainOf(key)) || !listed && r.classes.of(domainOf(key)) != foreign)

@@ -27,6 +27,8 @@ type converter struct {
 	listeners   []*listener
 	router      router
 	rules       []rule
+
+	fillsMailboxes bool // Postfix's local program stores some mail itself
 }
 
 // Convert reads an archive of [Collect], Postfix's configuration folder, or a file with the output of postconf. It returns

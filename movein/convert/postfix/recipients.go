@@ -29,13 +29,17 @@ type recipients struct {
 	broken          map[string]bool   // addresses whose entry is left out
 	shared          map[string]bool   // domains of ours in which every address is accepted
 	refusals        drafts            // of addresses that Postroad would accept only because they have become recipients
+	unknownTo       string            // luser_relay
+	stores          map[string]bool   // the programs of Postfix that filled the mailboxes
+	hostNames
 }
 
 func (c *converter) convertRecipients() {
-	r := &recipients{converter: c, byAddress: map[string]*alias{}, broken: map[string]bool{}, shared: map[string]bool{}}
+	r := &recipients{converter: c, byAddress: map[string]*alias{}, broken: map[string]bool{}, shared: map[string]bool{}, stores: map[string]bool{}}
 	r.keepExisting()
 	r.readVirtual()
 	r.readAliases()
+	r.readUsers()
 	r.readKnown("relay_recipient_maps", relayed)
 	r.readKnown("virtual_mailbox_maps", virtualMailbox)
 	r.readKnown("local_recipient_maps", local)
@@ -44,9 +48,12 @@ func (c *converter) convertRecipients() {
 			r.add("transport_maps", []string{address}, []string{address})
 		}
 	}
+	r.readUnknownUsers()
 	for i := 0; i < len(r.order); i++ { // building adds the targets
 		r.build(r.order[i])
 	}
+	r.convertMailboxes()
+	r.rewriteHostNames()
 	r.addPolicy()
 	r.compareDomains()
 	r.refuseUnknown()
@@ -89,9 +96,8 @@ func (r *recipients) targets(e *entry, addresses []string) (targets []string) {
 	for _, written := range splitTargets(e.value) {
 		to := r.qualified(strings.TrimPrefix(written, `\`))
 		if !isAddress(to) || strings.ContainsAny(strings.TrimLeft(written, `"`)[:1]+" ", "|/:") {
-			r.skip(e, "The alias leads to a command, a file or an :include: list, which Postroad does not deliver to. The whole alias is left out.",
-				"List the addresses in your copy of the table. A MailRule with the action discard replaces /dev/null, "+
-					"and a ForeignConnector replaces a command.")
+			r.skip(e, "One target is a file, a list or a command that the converter cannot carry over, so all targets are left out.",
+				"List the addresses in your copy of the file. docs/host-users.md shows how a name gets a command.")
 			for _, address := range addresses {
 				r.broken[address] = true
 			}
@@ -197,38 +203,6 @@ func (r *recipients) isDelivered(key string) bool {
 	return w.fate == delivered
 }
 
-// localDomains are the domains whose mail Postfix's local program gets.
-func (r *recipients) localDomains() []string {
-	return slices.DeleteFunc(slices.Clone(r.classes.patterns), func(d string) bool { return r.classes.class[d] != local || !r.isDelivered(d) })
-}
-
-func (r *recipients) readAliases() {
-	domains := r.localDomains()
-	if len(domains) == 0 {
-		if r.main.changed("alias_maps") {
-			r.NotNeeded(r.main.label("alias_maps"), "Postfix delivers no domain locally, so it never looks at the aliases.")
-		}
-		return
-	}
-	for _, t := range r.main.lookupTables("alias_maps") {
-		for _, e := range t.entries {
-			addresses := inDomains(e.key, domains)
-			if t.form != indexed || !isAddress(addresses[0]) {
-				r.skip(e, "The alias is a pattern or no valid name, and is left out.", "Add a Recipient, or a rewrite rule for the field recipient.")
-			} else if targets := r.targets(e, addresses); targets != nil {
-				r.add("alias_maps", addresses, targets)
-			}
-		}
-	}
-	if i := slices.IndexFunc(domains, r.canHavePolicy); i >= 0 && strings.Contains(r.main.get("local_recipient_maps"), "passwd") {
-		r.main.notPossible("mydestination", "The users of the host had mailboxes in "+domains[i]+
-			". They are not in Postfix's files, so their mail is refused unless an alias names them.",
-			"Add a Recipient for each user, or use `postroadctl import-recipients`.")
-	} else {
-		r.main.converted("mydestination", "the addresses of recipients; a user of the host gets mail only if an alias names the user")
-	}
-}
-
 // readKnown reads a table whose keys are the valid recipients of an address class.
 func (r *recipients) readKnown(name string, of class) {
 	domains := slices.DeleteFunc(slices.Clone(r.classes.patterns), func(p string) bool { return r.classes.class[p] != of })
@@ -307,18 +281,19 @@ func (r *recipients) build(a *alias) {
 	defer func() { a.building = false }()
 	var self string
 	var others []string
-	for _, to := range a.targets {
+	for _, to := range r.throughLocal(a) {
 		if r.find(to) == a {
 			self = to
 		} else if !slices.Contains(others, to) {
 			others = append(others, to)
 		}
 	}
-	spec.KeepTag = len(others) > 0 && r.propagates(map[string]string{"virtual_alias_maps": "virtual", "alias_maps": "alias"}[a.origin])
+	spec.KeepTag = len(others) > 0 && r.propagates(map[string]string{"virtual_alias_maps": "virtual", "alias_maps": "alias", "mydestination": "forward"}[a.origin])
 	owner := r.ownerOf(a)
 	// Postroad takes mail from untrusted clients for a group in any domain, but for a contact only in its own.
-	domain := domainOf(a.addresses[0])
-	reachable := r.isHostName(domain) && r.classes.of(domain) != foreign && slices.ContainsFunc(r.listeners, func(l *listener) bool {
+	reachable := slices.ContainsFunc(a.addresses, func(address string) bool {
+		return r.isHostName(domainOf(address)) && r.classes.of(domainOf(address)) != foreign
+	}) && slices.ContainsFunc(r.listeners, func(l *listener) bool {
 		return !l.all.minus(loopback()).empty()
 	})
 	if self == "" && (len(others) > 1 || reachable || owner != nil) {
@@ -345,7 +320,10 @@ func (r *recipients) build(a *alias) {
 	default:
 		box := &directoryv1.Mailbox{HomeServer: r.Server()}
 		spec.Type = &directoryv1.Recipient_Mailbox{Mailbox: box}
-		r.Converted(a.origin+", "+self, "a mailbox, whose new mail goes into a maildir in the node's data folder")
+		w, _ := r.wayFor(r.destinationOf(strings.ToLower(self)), "*")
+		if r.stores[w.transport] = true; w.transport != "local" {
+			r.Converted(a.origin+", "+self, "a mailbox, whose new mail goes into a maildir in the node's data folder")
+		}
 		if len(others) == 1 {
 			box.ForwardTo, box.DeliverAndForward = others[0], true
 		} else if len(others) > 1 {

@@ -183,7 +183,7 @@ func (r *routes) fillColumns() {
 		col := known[d]
 		col.open = col.open && r.isOpenDomain(pattern)
 		// A recipient policy wants a connector that names its domain, and so does mail for a server's own name.
-		ownName := pattern == r.host && col.ways["*"].hosts != ""
+		ownName := pattern == r.host && col.ways["*"].hosts+col.ways["*"].lmtp != ""
 		if _, parent := r.inherited(pattern); parent.open == col.open && maps.Equal(parent.ways, col.ways) &&
 			(d.class == foreign && !ownName || strings.HasPrefix(pattern, "*")) {
 			return true
@@ -360,7 +360,7 @@ func (r *routes) singleAddresses() {
 		w := col.ways["*"]
 		switch {
 		case maps.Equal(col.ways, usual.ways) && w.fate != stopped, w.fate == delivered:
-		case len(col.ways) > 1 || w.fate == unknown || w.fate == sent && w.hosts == "":
+		case len(col.ways) > 1 || w.fate == unknown || w.fate == sent && w.hosts+w.lmtp == "":
 			r.NotPossible(r.main.label("transport_maps")+", "+address,
 				"The converter cannot build this way for a single recipient, so the mail takes the way of its domain.",
 				"Write a MailRule with the action redirect.")

@@ -24,9 +24,9 @@ func (s *setting) String() string {
 // service is a line of master.cf.
 type service struct {
 	name, kind, command string
-	arguments           []string // of the command
 	options             map[string]*setting
-	used                bool // mail passes through it
+	arguments           []string // of the command
+	used                bool     // mail passes through it
 }
 
 func (s *service) String() string { return "service " + s.name + " in master.cf" }

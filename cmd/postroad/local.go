@@ -1,0 +1,80 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/postroad/postroad/node/outbound/hostusers"
+)
+
+func localDeliveryCommand() *cobra.Command {
+	var config, socket, store string
+	cmd := &cobra.Command{
+		Use:   "local-delivery",
+		Short: "Deliver mail to the users of this host",
+		Long: `Deliver mail to the users of this host: into /var/mail, into their home folders, or to a command
+such as procmail. The service postroad-local runs this command as root.
+
+The command takes mail by LMTP on a socket that only root and the group postroad can use. Name that
+socket in localDelivery of the Server. Without a configuration file, mail goes to /var/mail/USER.`,
+		Example: "  postroad local-delivery --config /etc/postroad/local.yaml",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if store != "" {
+				return hostusers.Store(store, cmd.InOrStdin())
+			}
+			if os.Geteuid() != 0 {
+				return errors.New("only root can deliver to other users; run `systemctl enable --now postroad-local`")
+			}
+			c, err := hostusers.ReadConfig(config)
+			if err != nil {
+				return configError{err}
+			}
+			self, err := os.Executable()
+			if err != nil {
+				return err
+			}
+			l, err := listenForNode(socket)
+			if err != nil {
+				return err
+			}
+			return (&hostusers.Agent{Config: c, Store: []string{self, cmd.Name(), "--store"}}).Serve(cmd.Context(), l)
+		},
+	}
+	cmd.Flags().StringVar(&config, "config", hostusers.ConfigFile, "the file that says where the mail goes; it need not exist")
+	cmd.Flags().StringVar(&socket, "socket", hostusers.Socket, "the path of the LMTP socket")
+	cmd.Flags().StringVar(&store, "store", "", "add standard input to this mailbox; the command runs itself this way for each delivery")
+	_ = cmd.Flags().MarkHidden("store")
+	return cmd
+}
+
+// listenForNode opens a socket that no other user can reach at any moment.
+func listenForNode(socket string) (net.Listener, error) {
+	group, err := user.LookupGroup("postroad")
+	if err != nil {
+		return nil, fmt.Errorf("%w; install the package postroad, or add the group", err)
+	}
+	gid, _ := strconv.Atoi(group.Gid) // it is a number on Unix
+	if err := os.MkdirAll(filepath.Dir(socket), 0o755); err != nil {
+		return nil, err
+	}
+	if conn, err := net.Dial("unix", socket); err == nil {
+		return nil, errors.Join(fmt.Errorf("another process listens on %s; stop it first", socket), conn.Close())
+	} else if info, err := os.Lstat(socket); err == nil && info.Mode().Type() == os.ModeSocket {
+		_ = os.Remove(socket) // Listen reports a socket that stays
+	}
+	syscall.Umask(0o077) // the commands inherit it, as they do from Postfix
+	l, err := net.Listen("unix", socket)
+	if err != nil {
+		return nil, err
+	}
+	return l, errors.Join(os.Chown(socket, 0, gid), os.Chmod(socket, 0o660))
+}

@@ -1,0 +1,80 @@
+package movein
+
+import (
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/deploy/e2e/harness"
+)
+
+// makeHomes gives the users of a site their home folders. All users may write into /home/shared.
+func makeHomes(t *testing.T, passwd string) {
+	harness.Command(t, "", "sh", "-ec", "rm -rf /var/mail/*; chgrp mail /var/mail; chmod 2775 /var/mail; mkdir -p -m 1777 /home/shared").OK(t)
+	for line := range strings.Lines(passwd) {
+		f := strings.Split(line, ":")
+		uid, err := strconv.Atoi(f[2])
+		harness.Must(t, err)
+		harness.Must(t, os.MkdirAll(f[5], 0o755))
+		harness.Must(t, os.Chown(f[5], uid, uid))
+	}
+}
+
+// serve runs a program until the test ends, and waits for its socket.
+func serve(t *testing.T, socket, program string, args ...string) {
+	cmd := exec.Command(program, args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
+	p := harness.Start(t, cmd)
+	t.Cleanup(func() { p.Stop() })
+	p.Await(time.Minute, func() error {
+		conn, err := net.Dial("unix", socket)
+		if err == nil {
+			conn.Close()
+		}
+		return err
+	})
+}
+
+func startDovecot(t *testing.T) { serve(t, "/run/dovecot/lmtp", "/usr/sbin/dovecot", "-F") }
+
+// sendmail hands a probe to a program that behaves like sendmail.
+func (p probe) sendmail(t *testing.T, id string, command ...string) reply {
+	harness.Command(t, p.message(id), command[0], append(command[1:], "-f", p.sender, p.recipient)...).OK(t)
+	return reply{code: 250}
+}
+
+// stored finds the copies of a probe in the mailboxes of the machine. Both servers deliver into the same ones.
+func stored(t *testing.T, id string) (found []delivery) {
+	returnPath := regexp.MustCompile(`(?m)^Return-Path: <(.*)>`)
+	for _, root := range []string{"/var/mail", "/home"} {
+		harness.Must(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+			if err != nil || !d.Type().IsRegular() {
+				return err
+			}
+			info, err := d.Info()
+			if err != nil {
+				return nil // a lock file has gone
+			}
+			text, _ := os.ReadFile(path)
+			if filepath.Base(filepath.Dir(path)) == "new" {
+				path = filepath.Dir(path)
+			}
+			for message := range strings.SplitSeq(string(text), "\nFrom ") {
+				if sender := returnPath.FindStringSubmatch(message); sender != nil && strings.Contains(message, "\nX-Probe: "+id+"\n") {
+					found = append(found, delivery{Host: fmt.Sprint(path, " uid=", info.Sys().(*syscall.Stat_t).Uid, " ", info.Mode()), Sender: sender[1]})
+				}
+			}
+			return nil
+		}))
+	}
+	return found
+}

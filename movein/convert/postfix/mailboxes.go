@@ -1,0 +1,139 @@
+package postfix
+
+import (
+	"cmp"
+	"maps"
+	"net"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/postroad/postroad/node/outbound/hostusers"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// convertMailboxes chooses the server's store for the mailboxes that Postfix's local program filled.
+func (r *recipients) convertMailboxes() {
+	if len(r.localDomains()) == 0 {
+		return
+	}
+	server := r.ServerSpec()
+	server.SendmailDomain = r.origin
+	transport, next, _ := strings.Cut(r.main.get("mailbox_transport"), ":")
+	address := "unix:" + hostusers.Socket
+	switch r.fillsMailboxes = r.stores["local"] && transport == ""; {
+	case !r.stores["local"]:
+		return
+	case len(r.stores) > 1:
+		r.main.notPossible("mydestination", "A server has one store, so the mail of the host's users goes where that of the virtual mailboxes goes.",
+			"Let Dovecot serve both kinds of users, and set localDelivery of the Server to its LMTP socket.")
+		return
+	case transport == "":
+		r.configureAgent()
+	default:
+		if address = r.storeAddress(r.source.service(transport, "unix"), next); address == "" {
+			return // parameters.txt reports it
+		}
+		r.main.converted("mailbox_transport", "localDelivery of the Server, which names each user by the first address of the Recipient")
+		if r.main.get("local_recipient_maps") == "" {
+			r.main.notPossible("local_recipient_maps", "Only the mail store knows its users, so mail is refused for those who are no users of the host.",
+				"Add them with `postroadctl import-recipients`.")
+		}
+		for _, name := range slices.Sorted(maps.Keys(r.commands)) {
+			r.NotPossible("the command for "+name, "The mail goes to the LMTP server instead.", "Let a Sieve script run the command.")
+		}
+	}
+	server.LocalDelivery = &directoryv1.LocalDelivery{Store: &directoryv1.LocalDelivery_Lmtp{Lmtp: &directoryv1.LMTP{Address: address}}}
+}
+
+// configureAgent writes the file of `postroad local-delivery`.
+func (r *recipients) configureAgent() {
+	config := hostusers.Config{Command: r.main.get("mailbox_command"), Commands: r.commands}
+	if home, spool := r.main.get("home_mailbox"), r.main.get("mail_spool_directory"); home != "" {
+		config.Mailbox = "~/" + home
+	} else if strings.HasSuffix(spool, "/") {
+		config.Mailbox = spool + "%u/"
+	} else if spool != "/var/mail" {
+		config.Mailbox = spool + "/%u"
+	}
+	for _, t := range r.main.lookupTables("mailbox_command_maps") {
+		for _, u := range r.source.host.Users {
+			if e, command := t.get(u.Name, true); e != nil {
+				r.commands[u.Name] = cmp.Or(r.commands[u.Name], command)
+			}
+		}
+	}
+	if delimiter := r.main.get("recipient_delimiter"); len(delimiter) == 1 && delimiter != "+" {
+		config.TagSeparator = delimiter
+	}
+	r.main.convertedIfSet(hostusers.ConfigFile, "home_mailbox", "mail_spool_directory", "mailbox_command")
+	if r.source.collected {
+		r.main.convertedIfSet(hostusers.ConfigFile, "mailbox_command_maps")
+	} else if r.main.changed("mailbox_command_maps") {
+		r.main.notPossible("mailbox_command_maps", "The users of the host are not in Postfix's files.", r.source.missingFile())
+	}
+	step := "Run `systemctl enable --now postroad-local` on " + r.Server() + ", which delivers to the users of that host. " +
+		"Mail waits until the service runs and the user exists there."
+	if text, _ := yaml.Marshal(config); string(text) != "{}\n" { // strings cannot fail
+		r.Files[path.Base(hostusers.ConfigFile)] = string(text)
+		step += " The service needs the file " + hostusers.ConfigFile + ", which the converter has written next to the folder of --passwords."
+	}
+	r.Step(step)
+}
+
+// dovecotLDA matches the arguments of a pipe that delivers to the recipient's own mailbox in Dovecot.
+var dovecotLDA = regexp.MustCompile(`argv=\S*dovecot/(deliver|dovecot-lda) .*-d \$\{?(recipient|user\}@\$\{(domain|nexthop))`)
+
+// storeAddress is the LMTP address that takes the place of a transport, or empty.
+func (c *converter) storeAddress(s *service, next string) string {
+	switch {
+	case s == nil:
+	case s.command == "lmtp":
+		s.used = true
+		return view{c, s}.lmtpAddress(next)
+	case s.command == "pipe" && dovecotLDA.MatchString(strings.Join(s.arguments, " ")):
+		c.Step("Postroad reaches Dovecot by LMTP, and not by dovecot-lda. Install dovecot-lmtpd, and give protocol lmtp the plugins of protocol lda.")
+		return c.main.lmtpAddress("unix:private/dovecot")
+	}
+	return ""
+}
+
+// lmtpAddress converts the next hop of an LMTP transport. It is empty if Postroad cannot reach that.
+func (v view) lmtpAddress(next string) string {
+	socket, isSocket := strings.CutPrefix(next, "unix:")
+	switch {
+	case !isSocket:
+		host, port, err := net.SplitHostPort(strings.TrimPrefix(next, "inet:"))
+		if err != nil {
+			host, port = strings.Trim(strings.TrimPrefix(next, "inet:"), "[]"), v.get("lmtp_tcp_port")
+		}
+		if port = cmp.Or(portNumber(port), map[string]string{"lmtp": "24"}[port]); port == "" || smartHost(host) == "" {
+			return ""
+		}
+		return net.JoinHostPort(host, port)
+	case strings.Contains(socket, "private/dovecot"): // only Postfix may enter that folder, but Dovecot has a socket for all
+		socket = "/run/dovecot/lmtp"
+	case strings.HasPrefix(strings.TrimPrefix(socket, "/"), "private/") || strings.Contains(socket, "postfix/private/"):
+		v.Step("Only Postfix can reach the LMTP socket " + socket + ". Let its server also listen on /run/postroad-" + path.Base(socket) + ".")
+		socket = "/run/postroad-" + path.Base(socket)
+	case !path.IsAbs(socket):
+		socket = path.Join(v.get("queue_directory"), socket)
+	}
+	v.Step("The user postroad on " + v.Server() + " must be able to use the LMTP socket " + socket + ". `postroadctl doctor` checks that.")
+	return "unix:" + socket
+}
+
+// addGateway makes a connector of a route that leads to an LMTP server.
+func (r *routes) addGateway(route *route) {
+	spec := &directoryv1.ForeignConnector{Gateway: &directoryv1.ForeignConnector_Lmtp{Lmtp: &directoryv1.LMTP{Address: route.lmtp}}}
+	for _, p := range route.patterns {
+		spec.AddressSpaces = append(spec.AddressSpaces, &directoryv1.AddressSpace{Pattern: p})
+	}
+	route.name = r.Add("lmtp", "From "+strings.Join(route.by, " and ")+".", spec)
+	for _, by := range route.by {
+		r.main.converted(by, "connectors")
+	}
+}

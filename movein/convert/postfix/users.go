@@ -1,0 +1,257 @@
+package postfix
+
+import (
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// hostNames is what Postfix's local program knows about the names that it gets mail for.
+type hostNames struct {
+	aliases, forwards map[string][]string // the targets of a name
+	commands          map[string]string
+}
+
+// isLocal says whether Postfix's local program gets the mail for an address or a domain.
+func (r *recipients) isLocal(key string) bool {
+	w, _ := r.wayFor(r.destinationOf(strings.ToLower(key)), "*")
+	return w.fate == delivered && w.transport == "local"
+}
+
+// localDomains are the domains whose mail Postfix's local program gets. myorigin comes first.
+func (r *recipients) localDomains() []string {
+	return slices.DeleteFunc(slices.Clone(r.classes.ownNames()), func(d string) bool { return r.classes.class[d] != local || !r.isLocal(d) })
+}
+
+func localPart(address string) string {
+	return strings.ToLower(strings.TrimSuffix(address, "@"+domainOf(address)))
+}
+
+func (r *recipients) readAliases() {
+	r.hostNames = hostNames{map[string][]string{}, map[string][]string{}, map[string]string{}}
+	domains := r.localDomains()
+	if len(domains) == 0 {
+		if r.main.changed("alias_maps") {
+			r.NotNeeded(r.main.label("alias_maps"), "Postfix delivers no domain locally, so it never looks at the aliases.")
+		}
+		return
+	}
+	for _, t := range r.main.lookupTables("alias_maps") {
+		for _, e := range t.entries {
+			addresses := inDomains(e.key, domains)
+			if t.form != indexed || !isAddress(addresses[0]) {
+				r.skip(e, "The alias is a pattern or no valid name, and is left out.", "Add a Recipient, or a rewrite rule for the field recipient.")
+			} else if r.aliases[e.key] == nil {
+				// Postfix runs the commands of another table as the owner of that table.
+				ofRoot := path.Base(t.name) == "aliases" && strings.Contains(t.name, ":/etc/") && !r.main.changed("default_privs")
+				if r.aliases[e.key] = r.localTargets(r.included(e), addresses, ofRoot && (e.key == "root" || !r.isUser(e.key))); r.aliases[e.key] != nil {
+					r.add("alias_maps", addresses, r.aliases[e.key])
+				}
+			}
+		}
+	}
+}
+
+func (c *converter) isUser(name string) bool {
+	return slices.ContainsFunc(c.source.host.Users, func(u user) bool { return u.Name == name })
+}
+
+// fileTargets joins the lines of a .forward file or an :include: list.
+func fileTargets(file []byte) string {
+	return strings.Join(slices.DeleteFunc(physicalLines(file), func(line string) bool {
+		return strings.HasPrefix(line, "#") || strings.Trim(line, blanks) == ""
+	}), ", ")
+}
+
+var (
+	includeTarget = regexp.MustCompile(`"?:include:\s*(/[^\s,"]+)"?`)
+	commandTarget = regexp.MustCompile(`(?:^|[\s,])(?:"\|([^"\\]*)"|\|"([^"\\]*)"|\|([^\s,"]+))\s*(?:,|$)`)
+	nullTarget    = regexp.MustCompile(`(?:^|[\s,])"?/dev/null"?\s*(?:,|$)`)
+)
+
+// included gives an alias with the addresses of its :include: lists in their place. A list with commands stays unread.
+func (r *recipients) included(e *entry) *entry {
+	expanded := *e
+	expanded.value = includeTarget.ReplaceAllStringFunc(e.value, func(target string) string {
+		name := includeTarget.FindStringSubmatch(target)[1]
+		file, err := r.open(name)
+		if err != nil || strings.Contains(string(file), "|") {
+			return target
+		}
+		r.Converted(name, "the members of an alias; later changes of the file have no effect")
+		return fileTargets(file)
+	})
+	return &expanded
+}
+
+// localTargets reads an alias or a .forward file. A command takes the place of the name's own mailbox.
+func (r *recipients) localTargets(e *entry, addresses []string, mayRun bool) (targets []string) {
+	rest, command := *e, ""
+	if rest.value = nullTarget.ReplaceAllString(e.value, ","); len(list(rest.value)) == 0 && rest.value != e.value {
+		command = "cat >/dev/null"
+	} else if m := commandTarget.FindStringSubmatch(rest.value); m != nil && mayRun {
+		command, rest.value = m[1]+m[2]+m[3], strings.Replace(rest.value, m[0], ",", 1)
+	}
+	name := localPart(addresses[0])
+	if targets = r.targets(&rest, addresses); r.unconverted[&rest] {
+		return nil
+	}
+	if command != "" {
+		if slices.ContainsFunc(targets, func(to string) bool { return localPart(to) == name && r.isLocal(to) }) {
+			r.skip(e, "A name has a mailbox or a command, not both, so the command is left out.", "Let the command store the mail too.")
+		} else {
+			r.commands[name], targets = command, append(targets, addresses[0])
+		}
+	}
+	for i, to := range targets {
+		if r.isLocal(to) {
+			targets[i] = r.pastVirtual(to)
+		}
+	}
+	return targets
+}
+
+// pastVirtual is an address of the same local name that no virtual alias takes. The local program
+// delivers to a local target itself, so virtual aliases do not apply to it.
+func (r *recipients) pastVirtual(address string) string {
+	for _, other := range append([]string{address}, inDomains(localPart(address), r.localDomains())...) {
+		if a := r.find(other); a == nil || a.origin != "virtual_alias_maps" {
+			return other
+		}
+	}
+	return address
+}
+
+// readUsers makes recipients of the host's users, and reads their .forward files.
+func (r *recipients) readUsers() {
+	known, users := r.main.get("local_recipient_maps"), r.source.host.Users
+	domains := slices.DeleteFunc(slices.Clone(r.classes.ownNames()), func(d string) bool {
+		w, _ := r.wayFor(r.destinationOf(d), "*")
+		return r.classes.class[d] != local || w.fate != delivered && (w.fate != sent || known == "")
+	})
+	if len(domains) == 0 {
+		return
+	}
+	listed := known == "" || strings.Contains(known, "passwd.byname")
+	switch i := slices.IndexFunc(domains, r.canHavePolicy); {
+	case r.source.collected || !listed:
+		r.main.converted("mydestination", "the addresses of recipients; add a Recipient for each later user or alias")
+	case i >= 0:
+		r.main.notPossible("mydestination", "The users of the host had mailboxes in "+domains[i]+
+			". They are not in Postfix's files, so their mail is refused unless an alias names them.", r.source.missingFile())
+	default:
+		r.main.converted("mydestination", "the addresses of root and of the aliases; only an archive of collect-postfix has the other users")
+	}
+	if !r.source.collected {
+		users = []user{{Name: "root"}}
+	}
+	for _, u := range users {
+		addresses := inDomains(u.Name, domains)
+		if u.Name != strings.ToLower(u.Name) || !isAddress(addresses[0]) { // Postfix does not find such a user either
+			continue
+		}
+		if r.readForward(u); listed && r.aliases[u.Name] == nil && !r.broken[addresses[0]] {
+			r.add("mydestination", addresses, []string{r.pastVirtual(addresses[0])})
+		}
+	}
+}
+
+func (r *recipients) readForward(u user) {
+	domains, file := r.localDomains(), path.Join(u.Home, ".forward")
+	if len(domains) == 0 || !r.source.collected || r.main.peek("forward_path") != r.main.usual("forward_path") {
+		return
+	}
+	for _, name := range u.Forwards {
+		text, err := r.open(path.Join(u.Home, name))
+		e := &entry{where: path.Join(u.Home, name), value: fileTargets(text)}
+		switch delimiters := r.main.get("recipient_delimiter"); {
+		case e.where != file:
+			if strings.ContainsAny(name[len(".forward"):][:1], delimiters) {
+				r.skip(e, "Mail with this tag goes where the user's other mail goes.", "Add a Recipient for the address with the tag.")
+			}
+		case err != nil:
+			r.skip(e, "The file could not be read, so the mail stays in the mailbox.", r.source.missingFile())
+		case e.value != "":
+			if r.forwards[u.Name] = r.localTargets(e, inDomains(u.Name, domains), true); r.forwards[u.Name] != nil {
+				r.Converted(file, "the user's Recipient; later changes of the file have no effect")
+			}
+		}
+	}
+}
+
+// throughLocal replaces the target at which an alias ends by what the local program makes of it: first its alias, then its .forward.
+func (r *recipients) throughLocal(a *alias) (targets []string) {
+	for _, to := range a.targets {
+		name, next := localPart(to), []string{to}
+		if r.find(to) != a || r.aliases[name] == nil && r.forwards[name] == nil || !r.isLocal(to) {
+			targets = append(targets, to)
+			continue
+		}
+		if a.origin != "alias_maps" && r.aliases[name] != nil {
+			next = r.aliases[name]
+		}
+		for _, to := range next {
+			if localPart(to) == name && r.forwards[name] != nil && r.isLocal(to) {
+				targets = append(targets, r.forwards[name]...)
+			} else {
+				targets = append(targets, to)
+			}
+		}
+	}
+	return targets
+}
+
+// readUnknownUsers converts luser_relay into a catch-all address. Mail reaches it only if smtpd accepts every name.
+func (r *recipients) readUnknownUsers() {
+	domains := r.localDomains()
+	if len(domains) == 0 || r.main.get("local_recipient_maps") != "" || r.main.get("mailbox_transport") != "" {
+		return
+	}
+	written := r.main.get("luser_relay")
+	if to := r.qualified(written); written != "" && !strings.Contains(written, "$") && isAddress(to) {
+		r.unknownTo = r.pastVirtual(to)
+		r.add("luser_relay", inDomains("*", slices.DeleteFunc(domains, r.isHostName)), []string{r.unknownTo})
+		r.member(&alias{origin: "luser_relay"}, r.unknownTo)
+		r.main.converted("luser_relay", "recipients")
+	}
+}
+
+// atHostNames matches the local parts that are known at the host's own names, with or without a tag. Its first group is the name.
+func (r *recipients) atHostNames() string {
+	names := map[string]bool{"postmaster": true}
+	for address := range r.byAddress {
+		if r.isHostName(domainOf(address)) {
+			names[regexp.QuoteMeta(localPart(address))] = true
+		}
+	}
+	sorted, tag := slices.Sorted(maps.Keys(names)), ""
+	if delimiters := r.main.get("recipient_delimiter"); delimiters != "" {
+		slices.Reverse(sorted) // www-data must match before www with the tag data
+		tag = "(?:[" + strings.ReplaceAll(regexp.QuoteMeta(delimiters), "-", `\-`) + "][^@]*)?"
+	}
+	return "^(" + strings.Join(sorted, "|") + ")" + tag + "@"
+}
+
+// rewriteHostNames does for the host's own names what a recipient policy does for a domain: tags, and the catch-all address.
+func (r *recipients) rewriteHostNames() {
+	var hosts []string
+	for _, domain := range r.localDomains() {
+		if r.isHostName(domain) {
+			hosts = append(hosts, regexp.QuoteMeta(domain))
+		}
+	}
+	if len(hosts) == 0 || r.unknownTo == "" && r.main.get("recipient_delimiter") == "" {
+		return
+	}
+	at := "(" + strings.Join(hosts, "|") + ")$"
+	entries := []*directoryv1.AddressRewrite{{Pattern: r.atHostNames() + at, To: "${1}@${2}"}}
+	if r.unknownTo != "" {
+		entries = append(entries, &directoryv1.AddressRewrite{Pattern: "^.*@" + at, To: r.unknownTo})
+	}
+	r.rule("host-names", "mydestination. The host's own names are in no recipient policy, so this rule does for them what tags and a catch-all do in a domain",
+		always, &directoryv1.MailRule{Action: actionRewrite, Fields: []string{"recipient"}, Addresses: entries})
+}
