@@ -26,7 +26,7 @@ installed="$installed rspamd opendkim opendkim-tools clamav-milter clamav-daemon
 # Policy services.
 installed="$installed postgrey postfix-policyd-spf-python"
 # The comparison with Postfix needs its users' delivery program, its passwords and its tables.
-installed="$installed procmail sasl2-bin postfix-ldap postfix-sqlite"
+installed="$installed procmail sasl2-bin postfix-ldap postfix-sqlite sqlite3"
 # Backups are encrypted in its format.
 installed="$installed age"
 # Unpacked rich text is compared with its files.

@@ -70,8 +70,11 @@ func usableKeys(k *directoryv1.ScramKeys) bool {
 func fixedSalt() []byte { return make([]byte, saltSize) }
 
 func (c *checker) account(a *directoryv1.Account) {
-	if a.GetPassword() == "" && a.GetKeys() == nil && len(a.GetPrincipals()) == 0 && !c.offline {
+	if a.GetPassword() == "" && a.GetKeys() == nil && len(a.GetPrincipals()) == 0 && !a.GetDovecot() && !c.offline {
 		c.failf("password", "is missing; write one, it is stored as SCRAM keys only")
+	}
+	if a.GetDovecot() && (a.GetPassword() != "" || a.GetKeys() != nil) {
+		c.failf("dovecot", "is set, but the account has a password of its own; delete the account, and add it again without one")
 	}
 	if a.GetPassword() != "" {
 		if _, err := newKeys(a.GetPassword(), fixedSalt()); err != nil {

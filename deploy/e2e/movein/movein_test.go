@@ -124,6 +124,12 @@ func start(t *testing.T, files map[string]string, exitCode int, startPeers func(
 	harness.Eventually(t, time.Minute, func() error {
 		return harness.Contains(harness.Ctl(t, "", "route", "explain", "a@example.test", "--sender", "ready@example.test").Stdout, "rule ready")
 	})
+	if source := regexp.MustCompile(`(?m)^kind: DirectorySource\nname: (.*)`).FindStringSubmatch(p.file); source != nil {
+		harness.Eventually(t, time.Minute, func() error { return harness.Ctl(t, "", "source", "sync", source[1]).Err() })
+		harness.Eventually(t, time.Minute, func() error {
+			return harness.Contains(harness.Ctl(t, "", "route", "explain", "ada@corp.example.test").Stdout, "contact")
+		})
+	}
 	var servers []struct {
 		Spec struct {
 			Bindings []string

@@ -16,8 +16,11 @@ import (
 
 // peers start the programs that a site needs besides Postfix, after its files are in place.
 var peers = map[string]func(t *testing.T){
-	"checks":  startPolicyServices,
-	"dovecot": startDovecot,
+	"checks":    startPolicyServices,
+	"dovecot":   startDovecot,
+	"maildir":   makeSasldb,
+	"procmail":  makeSasldb,
+	"databases": startDatabases,
 }
 
 // TestSites runs each folder of testdata as one site. testdata/README.md describes the files.

@@ -34,8 +34,10 @@ type host struct {
 	Addresses map[string][]netip.Addr `json:"addresses"`
 	Users     []user                  `json:"users"`
 	// Tables has the entries of tables, by "type:name", as the text of a hash table. They replace the table's file.
-	Tables   map[string]string `json:"tables,omitempty"`
-	Defaults map[string]string `json:"defaults"`
+	Tables map[string]string `json:"tables,omitempty"`
+	// Logins has the passwords of a sasldb by USER@REALM, for each value of smtpd_sasl_path.
+	Logins   map[string]map[string]string `json:"logins,omitempty"`
+	Defaults map[string]string            `json:"defaults"`
 }
 
 type user struct {

@@ -33,7 +33,7 @@ type collector struct {
 // Collect gathers the configuration of the Postfix on this host. The folder is that of main.cf, or empty for the default instance.
 func Collect(ctx context.Context, folder string) (*Archive, error) {
 	c := &collector{Archive: &Archive{files: map[string][]byte{}}, ctx: ctx, folder: folder}
-	for _, step := range []func() error{c.parameters, c.addresses, c.users, c.tables, c.opened} {
+	for _, step := range []func() error{c.parameters, c.addresses, c.users, c.logins, c.tables, c.opened} {
 		if err := step(); err != nil {
 			return nil, err
 		}

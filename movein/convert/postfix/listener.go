@@ -215,15 +215,7 @@ func (l *listener) convertAuthentication() {
 		auth.BasicInClear = true
 		l.converted("smtpd_tls_auth_only", "authentication.basicInClear, because Postfix took passwords without TLS")
 	}
-	if socket := strings.TrimPrefix(l.get("smtpd_sasl_path"), "unix:"); l.get("smtpd_sasl_type") == "dovecot" && !strings.HasPrefix(socket, "inet:") {
-		auth.DovecotSocket = "/run/dovecot/auth-postroad"
-		l.convertedIfSet("authentication.dovecotSocket", "smtpd_sasl_auth_enable", "smtpd_sasl_type")
-		l.notPossible("smtpd_sasl_path", "Postroad cannot use Postfix's socket, so no user can sign in yet.",
-			"Add a unix_listener auth-postroad for the user postroad to Dovecot's service auth.")
-	} else {
-		l.notPossible("smtpd_sasl_auth_enable", "The passwords are not in Postfix's files, so no user can sign in yet.",
-			"Add an Account for each user, or set authentication.ldap or authentication.dovecotSocket.")
-	}
+	l.convertPasswords(auth)
 	l.spec.Authentication = orNil(auth)
 }
 

@@ -27,6 +27,7 @@ type converter struct {
 	listeners   []*listener
 	router      router
 	rules       []rule
+	logins      logins
 
 	fillsMailboxes bool // Postfix's local program stores some mail itself
 }
@@ -43,7 +44,7 @@ func Convert(path string, target convert.Target) (*convert.Result, error) {
 
 func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c := &converter{source: s, tables: map[string]*table{}, unconverted: map[*entry]bool{}}
-	c.main = view{converter: c}
+	c.main, c.logins = view{converter: c}, logins{accounts: map[string]*account{}, senders: map[string][]string{}}
 	c.host = strings.ToLower(c.main.get("myhostname"))
 	if c.err == nil && !isDomain(c.host) {
 		return nil, fmt.Errorf("myhostname is %q, which is no host name; write the full name of the Postfix host", c.host)
@@ -63,6 +64,7 @@ func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c.convertCopies()
 	c.convertRoutes()
 	c.convertRecipients()
+	c.convertAccounts()
 	c.addRules()
 	c.accountForRest()
 	if c.err != nil {

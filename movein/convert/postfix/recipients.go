@@ -55,6 +55,7 @@ func (c *converter) convertRecipients() {
 	r.convertMailboxes()
 	r.rewriteHostNames()
 	r.addPolicy()
+	r.convertSRS()
 	r.compareDomains()
 	r.refuseUnknown()
 	r.refusals.finish(c)
@@ -215,6 +216,9 @@ func (r *recipients) readKnown(name string, of class) {
 	}
 	for _, spec := range specs {
 		if slices.Contains(r.main.list("alias_maps"), spec) && len(r.localDomains()) > 0 {
+			continue
+		}
+		if !slices.ContainsFunc(domains, r.isDelivered) && r.addDirectorySource(name, spec) {
 			continue
 		}
 		t := r.main.table(name, spec)

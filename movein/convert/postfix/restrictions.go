@@ -19,6 +19,7 @@ const (
 	rejectForeign                    // refuses to relay
 	act                              // becomes a rule, or a check where a rule would not do
 	inspect                          // becomes a check
+	ownSenders                       // keeps clients that have authenticated to their own senders
 	mayReject                        // refuses clients for reasons that the files do not tell
 )
 
@@ -138,6 +139,9 @@ func (r *restrictionReader) restriction(word, written, argument string, s step) 
 		r.addPolicyService(argument, s)
 	case "check_client_access", "check_helo_access", "check_sender_access", "check_recipient_access":
 		r.nested(argument, s, func() { r.access(word, r.table(r.name, argument), s) })
+	case "reject_sender_login_mismatch", "reject_authenticated_sender_login_mismatch", "reject_unauthenticated_sender_login_mismatch",
+		"reject_known_sender_login_mismatch":
+		r.loginMismatch(word, s)
 	case "reject_unlisted_recipient":
 		r.NotNeeded(s.setting+", "+word, "Postroad refuses unknown recipients by default.")
 	case "sleep":
@@ -190,8 +194,6 @@ func (r *restrictionReader) unknown(word, argument string, s step) {
 	case strings.HasPrefix(word, "permit_"):
 		r.NotPossible(s.setting, "Postroad has no such exception, so the restrictions after it apply to these clients too.",
 			"Add the addresses of such clients to relay.networks, or give them accounts.")
-	case strings.HasSuffix(word, "login_mismatch"):
-		r.NotPossible(s.setting, "The owners of sender addresses are not carried over.", "Set sendAs in each Account, and senderPolicy.refuseOwnDomains.")
 	case strings.Contains(word, "sender"), strings.Contains(word, "recipient"), strings.Contains(word, "helo"):
 		r.NotPossible(s.setting, "Postroad does not make this check, so it accepts the mail that the check refused.", milter)
 	default:

@@ -73,6 +73,8 @@ func (w *walk) take(s step) {
 		} else if s.verdict.action == actionDiscard {
 			w.permit(s)
 		}
+	case ownSenders:
+		w.keepToOwnSenders(s)
 	case inspect:
 		if !w.blockList(s) {
 			w.check(s, s.check)

@@ -167,6 +167,9 @@ func (v view) lookupTables(name string) (ts tables) {
 
 // table reads one table of a parameter, and reports the parts that it cannot read.
 func (v view) table(name, spec string) *table {
+	if isPostsrsd(name, spec) {
+		return &table{name: spec} // convertSRS accounts for it
+	}
 	aliases := name == "alias_maps"
 	key := fmt.Sprint(aliases, spec)
 	if t := v.tables[key]; t != nil {
@@ -176,11 +179,11 @@ func (v view) table(name, spec string) *table {
 	v.tables[key] = t
 	switch {
 	case err == nil:
-	case aliases && !v.changed(name): // the default names NIS, and a file that a relay need not have
+	case aliases && (!v.changed(name) || spec == "nis:mail.aliases"): // the default names NIS, and a file that a relay need not have
 	case errors.Is(err, errTableType):
 		t.incomplete = true
 		v.NotPossible(v.label(name)+", "+t.name, "Only Postfix can ask a table of this type, so its entries are missing.",
-			"Export the entries into a text file, name it as texthash:FILE in your copy of main.cf, and convert again.")
+			v.exportCure(spec))
 	default:
 		t.incomplete = true
 		v.NotPossible(v.label(name)+", "+t.name, fmt.Sprintf("The table's entries are missing, because %v.", err),
@@ -202,6 +205,9 @@ func (v view) table(name, spec string) *table {
 // readTable prefers the entries that the archive has for a table to the table's file.
 func (v view) readTable(spec string, aliases bool) (*table, error) {
 	spec = strings.TrimPrefix(spec, "proxy:")
+	if t, ok := v.readExport(spec); ok {
+		return t, nil
+	}
 	text, exported := v.source.host.Tables[spec]
 	if !exported {
 		return parseTable(spec, aliases, v.open)

@@ -77,7 +77,7 @@ func (s *session) authUser(name, password string) error {
 		return err
 	}
 	account, known = s.v.deps.Directory.Config().Account(name) // the guess may have waited
-	if socket := s.rules().dovecot; !known && socket != "" {
+	if socket := s.rules().dovecot; (!known || account.Spec.GetDovecot()) && socket != "" {
 		return s.authDovecot(socket, name, password)
 	}
 	if !directory.VerifyPassword(account.Spec.GetKeys(), password) || account.Spec.GetDisabled() {
@@ -136,7 +136,14 @@ func (s *session) authDovecot(socket, name, password string) error {
 	case err != nil:
 		return s.v.refuse(s.log, "smtp_auth_failed", cannotAuthenticate(err), zap.String("account", name), zap.String("source", "dovecot"))
 	}
-	s.login(user{name: found}, credential{dovecot: &request, checked: time.Now()})
+	u, by := user{name: found}, credential{dovecot: &request, checked: time.Now()}
+	// Dovecot may know a user by several names, so the Account is that of the name in its answer.
+	if a, ok := s.v.deps.Directory.Config().Account(found); ok && a.Spec.GetDovecot() {
+		if u, by.account = userOf(a), &a; a.Spec.GetDisabled() {
+			return s.v.refuse(s.log, "smtp_auth_failed", badCredentials(), zap.String("account", name), zap.Bool("disabled", true))
+		}
+	}
+	s.login(u, by)
 	return nil
 }
 

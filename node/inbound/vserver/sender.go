@@ -145,6 +145,7 @@ type senderRules struct {
 	refuseOwn bool // strangers with own domains
 	ownFrom   clientList
 	ownOnly   bool // accounts with the addresses of others
+	anyone    bool // accounts without sendAs have every address
 	nullMX    bool // strangers from domains that take no mail
 	primary   bool // other addresses of a mailbox become its primary one
 }
@@ -154,6 +155,7 @@ func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
 		refuseOwn: p.GetRefuseOwnDomains(),
 		ownFrom:   newClientList(p.GetOwnDomainsFrom(), nil),
 		ownOnly:   p.GetOwnAddressesOnly(),
+		anyone:    p.GetAnyAddress(),
 		nullMX:    p.GetRefuseNullMx(),
 		primary:   p.GetUsePrimaryAddress(),
 	}
@@ -198,7 +200,7 @@ func (r *rules) maySendAs(dir Directory, u user, a mail.Address) (bool, error) {
 	if len(u.sendAs) > 0 {
 		return SendAsCovers(dir, u.sendAs, a)
 	}
-	if !r.sender.ownOnly && !r.strict {
+	if !r.sender.ownOnly && (!r.strict || r.sender.anyone) {
 		return true, nil
 	}
 	o, _, err := owner(dir, a)

@@ -1,0 +1,39 @@
+package postfix
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestUsersLoginsAndDatabases(t *testing.T) {
+	const local, sasl = "mydestination = localhost\nmyorigin = localhost\n", "smtpd_sasl_auth_enable = yes\n"
+	const relay = "relay_domains = example.test\nrelay_recipient_maps = ldap:/etc/postfix/l.cf\n"
+	for _, c := range []struct{ name, source, has, missing string }{
+		{"stock names", local, "addresses: [root@localhost]", ""},
+		{"users that no folder has", "mydestination = example.test", "", "mydestination"},
+		{"an alias for a file", local + "alias_maps = hash:/etc/aliases\n-- aliases --\nlog: /var/log/mail.txt", "", "hash:/etc/aliases, line 1"},
+		{"two commands", local + "alias_maps = hash:/etc/aliases\n-- aliases --\nlog: |a, |b", "", "hash:/etc/aliases, line 1"},
+		{"a command of another owner", local + "alias_maps = hash:/etc/postfix/lists\n-- lists --\nlog: |a", "", "hash:/etc/postfix/lists, line 1"},
+		{"Dovecot's private socket", local + "mailbox_transport = lmtp:unix:private/dovecot-lmtp", "unix:/run/dovecot/lmtp", ""},
+		{"a pipe for the users", local + "mailbox_transport = cyrus", "", "mailbox_transport"},
+		{"unknown users by name", local + "local_recipient_maps =\nluser_relay = $user@example.net", "", "luser_relay"},
+		{"passwords elsewhere", sasl, "", "smtpd_sasl_auth_enable"},
+		{"a password file", sasl + "-- logins.export --\nada invented", "anyAddress: true", ""},
+		{"a check that no user reaches", sasl + "smtpd_sasl_type = dovecot\nsmtpd_sender_login_maps = inline:{a@example.test=a}\n" +
+			"smtpd_sender_restrictions = permit_sasl_authenticated reject_sender_login_mismatch", "anyAddress: true", ""},
+		{"an export", "virtual_alias_maps = tcp:localhost:2000\n-- tcp-localhost-2000.export --\na@example.test\tb@example.net", "b@example.net", ""},
+		{"a query that cannot be turned round", "virtual_alias_maps = mysql:/etc/postfix/q.cf\n-- q.cf --\nquery = SELECT a FROM t WHERE b='%s' AND c=1 OR d=1",
+			"postmap -q -", "virtual_alias_maps, mysql:/etc/postfix/q.cf"},
+		{"LDAP", relay + "-- l.cf --\nserver_host = ldaps://dc.example.test\nsearch_base = dc=a\nquery_filter = (|(mail=%s)(proxyAddresses=smtp:%s))\n" +
+			"bind_dn = a\nbind_pw = invented", "(|(mail=*)(proxyAddresses=*))", ""},
+		{"LDAP by user name", relay + "-- l.cf --\nsearch_base = dc=a\nquery_filter = (uid=%u)", "", "relay_recipient_maps, ldap:/etc/postfix/l.cf"},
+		{"postsrsd", "virtual_alias_domains = example.test\nsender_canonical_maps = tcp:localhost:10001\nsender_canonical_classes = envelope_sender\n" +
+			"recipient_canonical_maps = tcp:localhost:10002\nrecipient_canonical_classes = envelope_recipient,header_recipient", "kind: SRS", ""},
+	} {
+		r := converted(t, folderOf(t, usual+c.source+"\n"))
+		text := strings.Join(strings.Fields(r.File()+r.Report()), " ")
+		if got := strings.Join(missing(r), "; "); got != c.missing || !strings.Contains(text, c.has) || strings.Contains(text, "invented") {
+			t.Errorf("%s: %q is missing in:\n%s", c.name, got, r.File())
+		}
+	}
+}
