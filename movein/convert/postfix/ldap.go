@@ -18,13 +18,13 @@ var addressTest = regexp.MustCompile(`(?i)\(([\w-]+)=(smtp:)?%s\)`)
 const unreadFields = "type alias login homeServer forwardTo targetAddress members query moderated authenticatedSendersOnly acceptFrom rejectFrom " +
 	"maxReceiveSize maxSendSize maxRecipients"
 
-// addDirectorySource converts an LDAP table of the valid recipients whose mail goes to another host. It is false if
+// directorySource is the source for an LDAP table of valid recipients, without credentials. It is nil if
 // the table has an export, or does more than look for addresses.
-func (r *recipients) addDirectorySource(name, spec string) bool {
-	if _, exported := r.main.readExport(spec); exported || !strings.HasPrefix(strings.TrimPrefix(spec, "proxy:"), "ldap:/") {
-		return false
+func (v view) directorySource(spec string) *directoryv1.DirectorySource {
+	if _, exported := v.readExport(spec); exported || !strings.HasPrefix(strings.TrimPrefix(spec, "proxy:"), "ldap:/") {
+		return nil
 	}
-	o := r.main.options(spec)
+	o := v.options(spec)
 	query := o["query_filter"]
 	if !strings.HasPrefix(query, "(") {
 		query = "(" + query + ")"
@@ -34,12 +34,12 @@ func (r *recipients) addDirectorySource(name, spec string) bool {
 		attributes = append(attributes, m[1])
 	}
 	source := &directoryv1.DirectorySource{Bases: []string{o["search_base"]}, Filter: addressTest.ReplaceAllString(query, "($1=*)"),
-		CaFile: o["tls_ca_cert_file"], Servers: []string{r.Server()}}
+		CaFile: o["tls_ca_cert_file"], Servers: []string{v.Server()}}
 	// One attribute must hold the plain address to which the entry's mail is sent.
-	i := slices.IndexFunc(attributes, func(a string) bool { return strings.EqualFold(a, "mail") })
-	if i < 0 || o["search_base"] == "" || strings.Contains(source.Filter+o["search_base"], "%") || cmp.Or(o["scope"], "sub") != "sub" ||
+	hasMail := slices.ContainsFunc(attributes, func(a string) bool { return strings.EqualFold(a, "mail") })
+	if !hasMail || o["search_base"] == "" || strings.Contains(source.Filter+o["search_base"], "%") || cmp.Or(o["scope"], "sub") != "sub" ||
 		o["bind"] == "sasl" || o["tls_cert"]+o["domain"]+o["special_result_attribute"] != "" || strings.Contains(o["server_host"], "ldapi:") {
-		return false
+		return nil
 	}
 	source.Attributes = []string{"addresses=" + strings.Join(attributes, ","), "routingAddress=mail"}
 	for field := range strings.FieldsSeq(unreadFields) {
@@ -55,7 +55,16 @@ func (r *recipients) addDirectorySource(name, spec string) bool {
 		source.Urls = append(source.Urls, strings.TrimSuffix(host, "/"))
 		source.Plaintext = source.Plaintext || strings.HasPrefix(host, "ldap://") && o["start_tls"] != "yes"
 	}
-	label := strings.TrimSuffix(path.Base(spec), ".cf")
+	return source
+}
+
+// addDirectorySource converts a table of the recipients whose mail goes to another host. It is false if the table is none for a source.
+func (r *recipients) addDirectorySource(name, spec string) bool {
+	source := r.main.directorySource(spec)
+	if source == nil {
+		return false
+	}
+	o, label := r.main.options(spec), strings.TrimSuffix(path.Base(spec), ".cf")
 	if o["bind"] != "no" && o["bind_dn"] != "" {
 		source.Credentials = &directoryv1.OutboundCredentials{User: o["bind_dn"], PasswordFile: r.Password(label, o["bind_pw"])}
 	}

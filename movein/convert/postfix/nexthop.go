@@ -154,7 +154,7 @@ func (c *converter) wayFor(d destination, sender string) (w way, by string) {
 			c.NotPossible(c.main.label(h.by)+", transport "+h.transport, "The mail goes into Postroad's own maildirs instead.",
 				"Set localDelivery of the Server to the LMTP address of your mail store.")
 		}
-		return way{fate: delivered, transport: command}, h.by
+		return way{fate: delivered, transport: cmp.Or(command, h.transport)}, h.by
 	}
 	return way{fate: unknown, transport: h.transport}, h.by
 }
