@@ -65,7 +65,7 @@ func (c *cli) converting(cmd *cobra.Command, read converter) *cobra.Command {
 			err = writePasswords(passwords, r.Passwords)
 		}
 		if err == nil {
-			err = writeFiles(filepath.Dir(filepath.Clean(passwords)), r.Files)
+			err = writeFiles(filepath.Dir(filepath.Clean(passwords)), r)
 		}
 		if err != nil {
 			return err
@@ -157,17 +157,15 @@ func writePasswords(folder string, passwords []convert.Password) error {
 	return nil
 }
 
-// writeFiles never replaces a file, because the administrator may have changed it.
-func writeFiles(folder string, files map[string]string) error {
-	for name, text := range files {
+// writeFiles leaves a file that has other settings in force, because the administrator may have changed it.
+func writeFiles(folder string, r *convert.Result) error {
+	for name, text := range r.Files {
 		path := filepath.Join(folder, name)
-		old, err := os.ReadFile(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			err = errors.Join(os.MkdirAll(folder, 0o755), safefile.Write(path, []byte(text), 0o600))
-		} else if err == nil && string(old) != text {
-			err = fmt.Errorf("%s exists and has other settings; move it away, and convert again", path)
+		if old, err := os.ReadFile(path); err == nil && string(old) != text {
+			r.Step(path + " exists and has other settings, so the converted ones are in " + path + ".new. Replace the file with that one.")
+			path += ".new"
 		}
-		if err != nil {
+		if err := errors.Join(os.MkdirAll(folder, 0o755), safefile.Write(path, []byte(text), 0o600)); err != nil {
 			return err
 		}
 	}

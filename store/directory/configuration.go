@@ -524,7 +524,7 @@ func (c *Configuration) Find(a mail.Address, lookup func(key string) (*Object, b
 	if found || err != nil {
 		return o, found, err
 	}
-	if ours, _ := c.Domain(a.Domain); !ours {
+	if ours, _ := c.Domain(a.Domain); !ours && !c.namesHost(a.Domain) {
 		return nil, false, nil
 	}
 	if i := c.tagAt(a); i > 0 {
@@ -536,6 +536,14 @@ func (c *Configuration) Find(a mail.Address, lookup func(key string) (*Object, b
 		return nil, false, nil
 	}
 	return lookup(CatchAll(a.Domain))
+}
+
+// namesHost says whether a domain is a server's name or a form of localhost. No recipient policy lists such a
+// domain, but the users of a host have addresses there.
+func (c *Configuration) namesHost(domain string) bool {
+	_, isServer := c.ServerByDomain(domain)
+	first, _, _ := strings.Cut(domain, ".")
+	return isServer || strings.EqualFold(first, "localhost")
 }
 
 // CatchAll is the key of the address that gets what nobody else in a domain does.

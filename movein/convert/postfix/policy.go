@@ -57,12 +57,13 @@ func (r *recipients) acceptsAll(domain string) bool {
 // refuseUnknown covers the domains that no policy can list: the host's own names, and all subdomains.
 // Without the rule, mail for their unknown addresses would leave like mail for the Internet.
 func (r *recipients) refuseUnknown() {
-	var hostNames, match []condition
+	var hostNames []string
+	var match []condition
 	for _, p := range r.classes.patterns {
 		switch {
 		case r.classes.class[p] == foreign || r.acceptsAll(p):
 		case r.isHostName(p):
-			hostNames = append(hostNames, inDomain(filter.Recipient, p))
+			hostNames = append(hostNames, p)
 		case p[0] == '*':
 			known := map[string]condition{}
 			for _, domain := range slices.Concat(r.classes.patterns, slices.Collect(maps.Keys(r.shared)), slices.Collect(maps.Keys(r.byAddress))) {
@@ -78,9 +79,7 @@ func (r *recipients) refuseUnknown() {
 			match = append(match, and(inDomain(filter.Recipient, p), not(or(others...))))
 		}
 	}
-	if r.unknownTo == "" {
-		match = append(match, and(or(hostNames...), not(compare(filter.Recipient, filter.Regexp, r.atHostNames()))))
-	}
+	match = append(match, r.unknownAt(hostNames))
 	replaced := r.replacedRecipients(func(key string) bool {
 		_, listed := r.classes.class[domainOf(key)]
 		return r.byAddress[key] == nil && (r.isHostName(domainOf(key)) || !listed && r.classes.of(domainOf(key)) != foreign)

@@ -183,7 +183,7 @@ func TestSettings(t *testing.T) {
 		{"simple patterns", "transport_maps = pcre:{ {/@example\\.org$$/ :[a.example]} {/^x.*y/ :[b.example]} {/./ :[c.example]} }", "addressSpaces: [example.org]", "pcre table, line 2; pcre table, line 3 and all later lines"},
 		{"a pipe", "transport_maps = inline:{fax.example=fax:}\n-- master.cf --\nsmtp unix - - n - - smtp\nfax unix - n n - - pipe argv=/bin/fax -o x", "state: stopped", "transport_maps, fax.example"},
 		{"look-ahead", "sender_canonical_maps = pcre:/etc/postfix/c\n-- c --\n/^a@/ b@example.net\n/^(?!c)/ d@example.net\n/./ e@example.net", "[{pattern: ^a@, to: b@example.net}]", "pcre:/etc/postfix/c, line 2; pcre:/etc/postfix/c, line 3 and all later lines"},
-		{"a command among the targets", "mydestination = localhost\n-- aliases --\nticket: a@example.net, \"|/bin/rt x\"\nroot: Ada <a@example.net>", "root@localhost", "hash:/etc/aliases, line 1"},
+		{"a file among the targets", "mydestination = localhost\n-- aliases --\nticket: a@example.net, \"|/bin/rt x\", /var/log/x\nroot: Ada <a@example.net>", "root@localhost", "hash:/etc/aliases, line 1"},
 		{"a user's mailbox", "mydestination = $myhostname\n-- aliases --\nroot: ada", "mailbox: {homeServer: relay}", ""},
 		{"a loop of aliases", "virtual_alias_maps = inline:{ {a@x.example=b@x.example c@x.example} {b@x.example=a@x.example d@x.example} }", "submitter = stranger and (recipient = ", "virtual_alias_maps, b@x.example"},
 		{"attachments", "header_checks = regexp:{ {/^Content-Type:.*exe/ REJECT} {/viagra/ REJECT} {/^Subject:.*x/ HOLD} }", "action: hold", "regexp table, line 1; regexp table, line 2"},

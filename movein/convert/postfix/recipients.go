@@ -29,7 +29,6 @@ type recipients struct {
 	broken          map[string]bool   // addresses whose entry is left out
 	shared          map[string]bool   // domains of ours in which every address is accepted
 	refusals        drafts            // of addresses that Postroad would accept only because they have become recipients
-	unknownTo       string            // luser_relay
 	stores          map[string]bool   // the programs of Postfix that filled the mailboxes
 	hostNames
 }
@@ -53,7 +52,6 @@ func (c *converter) convertRecipients() {
 		r.build(r.order[i])
 	}
 	r.convertMailboxes()
-	r.rewriteHostNames()
 	r.addPolicy()
 	r.convertSRS()
 	r.compareDomains()

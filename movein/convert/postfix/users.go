@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/filter"
 )
 
 // hostNames is what Postfix's local program knows about the names that it gets mail for.
@@ -212,46 +212,38 @@ func (r *recipients) readUnknownUsers() {
 		return
 	}
 	written := r.main.get("luser_relay")
-	if to := r.qualified(written); written != "" && !strings.Contains(written, "$") && isAddress(to) {
-		r.unknownTo = r.pastVirtual(to)
-		r.add("luser_relay", inDomains("*", slices.DeleteFunc(domains, r.isHostName)), []string{r.unknownTo})
-		r.member(&alias{origin: "luser_relay"}, r.unknownTo)
-		r.main.converted("luser_relay", "recipients")
+	if to := r.qualified(written); written != "" && !strings.Contains(written, "$") && isAddress(to) && !slices.ContainsFunc(domains, r.isFormerName) {
+		r.add("luser_relay", inDomains("*", domains), []string{r.pastVirtual(to)})
 	}
 }
 
-// atHostNames matches the local parts that are known at the host's own names, with or without a tag. Its first group is the name.
-func (r *recipients) atHostNames() string {
+// isFormerName says whether a domain is the name of the Postfix host, but not that of the server. It then has neither tags nor a catch-all.
+func (r *recipients) isFormerName(domain string) bool {
+	return domain == r.host && !strings.EqualFold(r.ServerSpec().GetFqdn(), domain)
+}
+
+// unknownAt holds for the recipients at one of the host's own names whom no alias takes.
+func (r *recipients) unknownAt(hostNames []string) condition {
 	names := map[string]bool{"postmaster": true}
 	for address := range r.byAddress {
 		if r.isHostName(domainOf(address)) {
 			names[regexp.QuoteMeta(localPart(address))] = true
 		}
 	}
-	sorted, tag := slices.Sorted(maps.Keys(names)), ""
-	if delimiters := r.main.get("recipient_delimiter"); delimiters != "" {
-		slices.Reverse(sorted) // www-data must match before www with the tag data
-		tag = "(?:[" + strings.ReplaceAll(regexp.QuoteMeta(delimiters), "-", `\-`) + "][^@]*)?"
-	}
-	return "^(" + strings.Join(sorted, "|") + ")" + tag + "@"
-}
-
-// rewriteHostNames does for the host's own names what a recipient policy does for a domain: tags, and the catch-all address.
-func (r *recipients) rewriteHostNames() {
-	var hosts []string
-	for _, domain := range r.localDomains() {
-		if r.isHostName(domain) {
-			hosts = append(hosts, regexp.QuoteMeta(domain))
+	var domains, former []condition
+	end, tags := "@", len(r.localDomains()) > 0 && r.main.get("recipient_delimiter") == "+" // the separator of a domain without a policy
+	for _, name := range hostNames {
+		if r.byAddress["*@"+name] == nil {
+			domains = append(domains, inDomain(filter.Recipient, name))
+		}
+		if tags && r.isFormerName(name) {
+			former = append(former, compare(filter.Recipient, filter.Like, "*+*@"+name))
+			r.main.converted("myhostname", "addresses without tags at "+name+", because the server has another name")
 		}
 	}
-	if len(hosts) == 0 || r.unknownTo == "" && r.main.get("recipient_delimiter") == "" {
-		return
+	if tags {
+		end = "[+@]"
 	}
-	at := "(" + strings.Join(hosts, "|") + ")$"
-	entries := []*directoryv1.AddressRewrite{{Pattern: r.atHostNames() + at, To: "${1}@${2}"}}
-	if r.unknownTo != "" {
-		entries = append(entries, &directoryv1.AddressRewrite{Pattern: "^.*@" + at, To: r.unknownTo})
-	}
-	r.rule("host-names", "mydestination. The host's own names are in no recipient policy, so this rule does for them what tags and a catch-all do in a domain",
-		always, &directoryv1.MailRule{Action: actionRewrite, Fields: []string{"recipient"}, Addresses: entries})
+	known := compare(filter.Recipient, filter.Regexp, "^("+strings.Join(slices.Sorted(maps.Keys(names)), "|")+")"+end)
+	return or(append(former, and(or(domains...), not(known)))...)
 }
