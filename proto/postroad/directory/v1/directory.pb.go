@@ -3210,9 +3210,14 @@ type Server struct {
 	// Lets people sign in to this server's web console as a SignIn or a ConsoleUser allows. The server
 	// sees their passwords and acts in their names, so it must not be in the perimeter. From the
 	// node's next start, a console without an address in node.yaml listens on the network.
-	SignIn        bool `protobuf:"varint,300,opt,name=sign_in,json=signIn,proto3" json:"sign_in,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SignIn bool `protobuf:"varint,300,opt,name=sign_in,json=signIn,proto3" json:"sign_in,omitempty"`
+	// The domain of a recipient that a program on the host writes without a domain or with
+	// "localhost", like Postfix's myorigin. With this setting, mail from sendmail also reaches a
+	// Recipient that has an address at the host's own name.
+	// Default: your first mail domain, and mail for root goes to the postmaster. Example: example.test.
+	SendmailDomain string `protobuf:"bytes,380,opt,name=sendmail_domain,json=sendmailDomain,proto3" json:"sendmail_domain,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Server) Reset() {
@@ -3355,6 +3360,13 @@ func (x *Server) GetSignIn() bool {
 		return x.SignIn
 	}
 	return false
+}
+
+func (x *Server) GetSendmailDomain() string {
+	if x != nil {
+		return x.SendmailDomain
+	}
+	return ""
 }
 
 // The sender addresses that a user of the host may use in addition to the user's own.
@@ -4595,8 +4607,12 @@ type SenderPolicy struct {
 	// From header field. This applies only to clients that have authenticated or are allowed to
 	// relay.
 	UsePrimaryAddress bool `protobuf:"varint,5,opt,name=use_primary_address,json=usePrimaryAddress,proto3" json:"use_primary_address,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Lets a user without sendAs use any sender address, also in a strict organisation. Postfix does
+	// that unless it has smtpd_sender_login_maps. A stolen password can then forge any colleague's mail.
+	// ownAddressesOnly, which the submission presets set, wins over this setting.
+	AnyAddress    bool `protobuf:"varint,380,opt,name=any_address,json=anyAddress,proto3" json:"any_address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SenderPolicy) Reset() {
@@ -4660,6 +4676,13 @@ func (x *SenderPolicy) GetRefuseNullMx() bool {
 func (x *SenderPolicy) GetUsePrimaryAddress() bool {
 	if x != nil {
 		return x.UsePrimaryAddress
+	}
+	return false
+}
+
+func (x *SenderPolicy) GetAnyAddress() bool {
+	if x != nil {
+		return x.AnyAddress
 	}
 	return false
 }
@@ -10290,7 +10313,7 @@ type Account struct {
 	// nor the hash. If you apply an existing account without this field, its password stays the same.
 	// Changing the password closes the connections that signed in with the old one. Use a random
 	// password of at least 12 characters, such as the output of `openssl rand -base64 15`.
-	// Default: none, which only an account with principals can have. Example: YOUR-RANDOM-PASSWORD.
+	// Default: none, which only an account with principals or dovecot can have. Example: YOUR-RANDOM-PASSWORD.
 	Password string     `protobuf:"bytes,1,opt,name=password,proto3" json:"password,omitempty"`
 	Keys     *ScramKeys `protobuf:"bytes,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	// The sender addresses that the account may use, or whole domains written as "@domain". The single
@@ -10309,7 +10332,10 @@ type Account struct {
 	// with authentication.windows. Write NAME@REALM for Kerberos and DOMAIN\NAME for NTLM. The name of
 	// a computer ends with $. Case does not matter. An account with principals needs no password.
 	// Default: none. Example: [APP01$@CORP.EXAMPLE].
-	Principals    []string `protobuf:"bytes,370,rep,name=principals,proto3" json:"principals,omitempty"`
+	Principals []string `protobuf:"bytes,370,rep,name=principals,proto3" json:"principals,omitempty"`
+	// Dovecot checks this user's password, on virtual servers with authentication.dovecotSocket. The
+	// account then has no password, and only gives the user sendAs, recipient and disabled.
+	Dovecot       bool `protobuf:"varint,380,opt,name=dovecot,proto3" json:"dovecot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10384,6 +10410,13 @@ func (x *Account) GetPrincipals() []string {
 		return x.Principals
 	}
 	return nil
+}
+
+func (x *Account) GetDovecot() bool {
+	if x != nil {
+		return x.Dovecot
+	}
+	return false
 }
 
 // The password hash that is stored instead of the password (SCRAM-SHA-256, RFC 5803). It appears
@@ -11985,7 +12018,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vmemory_high\x18\x06 \x01(\x05R\n" +
 	"memoryHigh\x12'\n" +
 	"\x0fmessages_medium\x18\a \x01(\x03R\x0emessagesMedium\x12#\n" +
-	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\x81\x06\n" +
+	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\xab\x06\n" +
 	"\x06Server\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12\x12\n" +
 	"\x04fqdn\x18\x02 \x01(\tR\x04fqdn\x12!\n" +
@@ -12003,7 +12036,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"drain_note\x18< \x01(\v2 .postroad.directory.v1.DrainNoteR\tdrainNote\x12H\n" +
 	"\rlocal_senders\x18\xaa\x01 \x03(\v2\".postroad.directory.v1.LocalSenderR\flocalSenders\x12%\n" +
 	"\x0ekeep_dkim_keys\x18\xab\x01 \x01(\bR\fkeepDkimKeys\x12\x18\n" +
-	"\asign_in\x18\xac\x02 \x01(\bR\x06signIn\":\n" +
+	"\asign_in\x18\xac\x02 \x01(\bR\x06signIn\x12(\n" +
+	"\x0fsendmail_domain\x18\xfc\x02 \x01(\tR\x0esendmailDomain\":\n" +
 	"\vLocalSender\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x17\n" +
 	"\asend_as\x18\x02 \x03(\tR\x06sendAs\"9\n" +
@@ -12101,13 +12135,15 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x0fhold_for_anyone\x18\t \x01(\bR\rholdForAnyone\x12?\n" +
 	"\x0emin_deliver_by\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\fminDeliverBy\x12!\n" +
-	"\fstrict_hello\x18\v \x01(\bR\vstrictHello\"\xea\x01\n" +
+	"\fstrict_hello\x18\v \x01(\bR\vstrictHello\"\x8c\x02\n" +
 	"\fSenderPolicy\x12,\n" +
 	"\x12refuse_own_domains\x18\x01 \x01(\bR\x10refuseOwnDomains\x12(\n" +
 	"\x10own_domains_from\x18\x02 \x03(\tR\x0eownDomainsFrom\x12,\n" +
 	"\x12own_addresses_only\x18\x03 \x01(\bR\x10ownAddressesOnly\x12$\n" +
 	"\x0erefuse_null_mx\x18\x04 \x01(\bR\frefuseNullMx\x12.\n" +
-	"\x13use_primary_address\x18\x05 \x01(\bR\x11usePrimaryAddress\"\xb9\x01\n" +
+	"\x13use_primary_address\x18\x05 \x01(\bR\x11usePrimaryAddress\x12 \n" +
+	"\vany_address\x18\xfc\x02 \x01(\bR\n" +
+	"anyAddress\"\xb9\x01\n" +
 	"\x14SenderAuthentication\x12C\n" +
 	"\n" +
 	"on_failure\x18\x01 \x01(\x0e2$.postroad.directory.v1.SenderFailureR\tonFailure\x12'\n" +
@@ -12566,7 +12602,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12.\n" +
 	"\x13no_delivery_reports\x18\x02 \x01(\bR\x11noDeliveryReports\x12 \n" +
 	"\vunpack_tnef\x18\xf2\x02 \x01(\bR\n" +
-	"unpackTnef\"\xcf\x01\n" +
+	"unpackTnef\"\xea\x01\n" +
 	"\aAccount\x12\x1a\n" +
 	"\bpassword\x18\x01 \x01(\tR\bpassword\x124\n" +
 	"\x04keys\x18\x02 \x01(\v2 .postroad.directory.v1.ScramKeysR\x04keys\x12\x17\n" +
@@ -12576,7 +12612,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\bdisabled\x18\v \x01(\bR\bdisabled\x12\x1f\n" +
 	"\n" +
 	"principals\x18\xf2\x02 \x03(\tR\n" +
-	"principals\"}\n" +
+	"principals\x12\x19\n" +
+	"\adovecot\x18\xfc\x02 \x01(\bR\adovecot\"}\n" +
 	"\tScramKeys\x12\x12\n" +
 	"\x04salt\x18\x01 \x01(\fR\x04salt\x12\x1e\n" +
 	"\n" +
