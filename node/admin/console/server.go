@@ -31,7 +31,7 @@ func (c *Console) Serve(ctx context.Context, l net.Listener) error {
 	}
 	s := &http.Server{
 		Handler: c, ErrorLog: errorLog, BaseContext: func(net.Listener) context.Context { return ctx }, MaxHeaderBytes: 64 << 10,
-		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: 15 * time.Minute, IdleTimeout: 30 * time.Second,
+		ConnState: new(crowd).changed, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: 15 * time.Minute, IdleTimeout: 30 * time.Second,
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	if err := s.Serve(l); ctx.Err() == nil {

@@ -16,7 +16,7 @@ const (
 	// SessionIdle is how long a session lasts without use.
 	SessionIdle = time.Hour
 	// maxPasses bounds the links, and also the sessions. One person can take only maxPassesEach of
-	// them, and so cannot lock the others out.
+	// them, and so cannot lock the others out. An administrator gets one even beyond maxPasses.
 	maxPasses     = 256
 	maxPassesEach = 32
 )
@@ -66,7 +66,7 @@ func (s *passes) add(secret string, p *pass) (*pass, error) {
 	if len(own) >= maxPassesEach {
 		s.remove(own[0])
 	}
-	if len(s.all) >= maxPasses {
+	if len(s.all) >= maxPasses && p.who.Role != trust.RoleAdmin {
 		p.close()
 		return nil, fmt.Errorf("this console has its limit of %d %s; try again later, or use the console of another node", maxPasses, s.kind)
 	}

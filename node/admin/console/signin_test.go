@@ -109,6 +109,7 @@ func TestSessionsAreBounded(t *testing.T) {
 			r.signIn(User{Guest: fmt.Sprint("uid ", i)})
 		}
 		r.post("", r.link(User{Guest: "uid 0"}), nil).is(http.StatusServiceUnavailable).has("limit of 256 sessions")
+		r.signIn(rigUser(trust.RoleAdmin))
 		time.Sleep(SessionIdle)
 		r.signIn(User{Guest: "uid 0"})
 	})
