@@ -12,13 +12,30 @@ import (
 
 // Configuration reads everything but recipients as it is now; a catalog may lag.
 func (d *Directory) Configuration(ctx context.Context) (*directory.Configuration, error) {
+	return d.configurationBelow(ctx, d.keys.Config())
+}
+
+// ConfigurationOf is [Directory.Configuration] with only the objects of some kinds.
+func (d *Directory) ConfigurationOf(ctx context.Context, kinds ...string) (*directory.Configuration, error) {
+	var prefixes []string
+	for _, kind := range kinds {
+		prefixes = append(prefixes, d.keys.Kind(kind))
+	}
+	return d.configurationBelow(ctx, prefixes...)
+}
+
+// configurationBelow reads all prefixes at the revision of the first read.
+func (d *Directory) configurationBelow(ctx context.Context, prefixes ...string) (_ *directory.Configuration, err error) {
 	var objs []*directory.Object
-	revision, err := d.objectPages(ctx, d.keys.Config(), 0, func(page []*directory.Object, _ int64) error {
-		objs = append(objs, page...)
-		return nil
-	})
-	if err != nil {
-		return nil, err
+	var revision int64
+	for _, prefix := range prefixes {
+		revision, err = d.objectPages(ctx, prefix, revision, func(page []*directory.Object, _ int64) error {
+			objs = append(objs, page...)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
 	return directory.NewConfiguration(revision, objs)
 }

@@ -66,3 +66,15 @@ func TestAnUpgradedFollowerReadsAllAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigurationOfSomeKinds(t *testing.T) {
+	d := newDirectory(t)
+	apply(t, d, loadThreeSites(t)...)
+	whole, err := d.Configuration(t.Context())
+	requireIs(t, err, nil)
+	part, err := d.ConfigurationOf(t.Context(), directory.KindSignIn, directory.KindServer)
+	requireIs(t, err, nil)
+	if len(part.Servers()) != len(whole.Servers()) || len(part.Groups()) > 0 || part.Revision() != whole.Revision() {
+		t.Errorf("got %d servers and %d routing groups at revision %d", len(part.Servers()), len(part.Groups()), part.Revision())
+	}
+}

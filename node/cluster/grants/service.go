@@ -60,7 +60,8 @@ type Service struct {
 // Grant implements the call.
 func (s *Service) Grant(req *changev1.GrantRequest, stream grpc.ServerStreamingServer[changev1.GrantResponse]) error {
 	ctx := stream.Context()
-	conf, err := s.Directory.Configuration(ctx) // a majority confirms this read, so it has every withdrawn role
+	// A majority confirms this read, so it has every withdrawn role. Strangers can cause it, so it leaves out the other kinds.
+	conf, err := s.Directory.ConfigurationOf(ctx, directory.KindServer, directory.KindConsoleUser, directory.KindSignIn, directory.KindDirectorySource)
 	if err != nil {
 		return status.Error(codes.Unavailable, "this member does not reach a majority")
 	}
