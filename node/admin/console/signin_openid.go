@@ -70,7 +70,7 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 		c.turnAway(w, r, d, fmt.Errorf("%w: %.100s: %.300s", grants.Refusal("the provider has refused the sign-in"), code, r.FormValue("error_description")))
 		return
 	}
-	session, err := c.cfg.Sessions.ByCode(r.Context(), byCookie+secret, v.Visit, callback(r), r.FormValue("state"), r.FormValue("code"))
+	session, err := c.cfg.Sessions.ByCode(r.Context(), byCookie+secret, v.Visit, callback(r), r.URL.Query())
 	if err != nil {
 		c.turnAway(w, r, d, err)
 	} else if c.admit(w, r, secret, User{Session: session}) {

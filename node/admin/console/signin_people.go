@@ -20,7 +20,7 @@ const (
 )
 
 // Guard limits wrong passwords. It calls check unless the client or the name has failed too often.
-type Guard func(ctx context.Context, client netip.Addr, name, password string, check func() (right bool)) (limited error)
+type Guard func(ctx context.Context, client netip.Addr, name, password string, check func() (tried, right bool)) (limited error)
 
 func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxSignInForm)
@@ -35,9 +35,10 @@ func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
 	var err error
 	secret := rand.Text()
 	client, _ := netip.ParseAddrPort(r.RemoteAddr)
-	limited := c.cfg.Guard(r.Context(), client.Addr().Unmap(), name, password, func() bool {
-		session, err = c.cfg.Sessions.ByPassword(r.Context(), byCookie+secret, name, password)
-		return err == nil // a fault counts too, because the LDAP directory may fail after a wrong local password
+	limited := c.cfg.Guard(r.Context(), client.Addr().Unmap(), name, password, func() (tried, right bool) {
+		// A client that hangs up must not make a try look as if no member had got it.
+		session, err = c.cfg.Sessions.ByPassword(context.WithoutCancel(r.Context()), byCookie+secret, name, password)
+		return grants.ReachedMember(err), err == nil
 	})
 	switch {
 	case limited != nil:

@@ -142,10 +142,12 @@ func (s *Service) check(ctx context.Context, conf *directory.Configuration, name
 	return nil
 }
 
-// consoleUser returns a zero entry for an unknown name.
+// consoleUser returns a zero entry for an unknown name. It ignores letter case exactly as the limit
+// on wrong passwords does, so that no other spelling brings more tries.
 func consoleUser(conf *directory.Configuration, name string) directory.ConsoleUser {
+	name = strings.ToLower(name)
 	for _, user := range conf.ConsoleUsers() {
-		if strings.EqualFold(user.Name, name) {
+		if lower := strings.ToLower(user.Name); lower == name {
 			return user
 		}
 	}

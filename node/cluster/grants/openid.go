@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"net/url"
 	"time"
 
 	"github.com/postroad/postroad/node/cluster/identity"
@@ -65,17 +66,21 @@ func (all *Sessions) ProviderURL(ctx context.Context, v Visit, callback string) 
 	return all.Accounts.AuthURL(ctx, provider, all.attempt(v, callback))
 }
 
-// ByCode begins a session for the holder of secret, whose browser has returned with a state and a code.
-func (all *Sessions) ByCode(ctx context.Context, secret string, v Visit, callback, state, code string) (*Session, error) {
+// ByCode begins a session for the holder of secret, whose browser has returned with a provider's answer.
+func (all *Sessions) ByCode(ctx context.Context, secret string, v Visit, callback string, answer url.Values) (*Session, error) {
 	attempt := all.attempt(v, callback)
-	if v.isStale() || state != attempt.State {
+	if v.isStale() || answer.Get("state") != attempt.State {
 		return nil, errStale
 	}
 	provider, err := all.provider(v.SignIn)
 	if err != nil {
 		return nil, err
 	}
-	tokens, err := all.Accounts.Exchange(ctx, provider, attempt, code)
+	// One provider could send the browser on to another, and would then be handed that one's code (RFC 9207).
+	if issuer := answer.Get("iss"); issuer != "" && issuer != provider.GetIssuer() {
+		return nil, fmt.Errorf("%w: %.200q", Refusal("the answer comes from another provider"), issuer)
+	}
+	tokens, err := all.Accounts.Exchange(ctx, provider, attempt, answer.Get("code"))
 	if identity.IsRefusal(err) {
 		return nil, fmt.Errorf("%w: %v", Refusal("the provider has refused the sign-in"), err)
 	} else if err != nil {

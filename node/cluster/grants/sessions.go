@@ -38,15 +38,21 @@ type Session struct {
 	// Person stays the same, because a change of the role ends the session.
 	Person trust.Name
 
-	of          *Sessions
-	file        *sessionFile
-	delegations atomic.Pointer[map[string][]byte]
+	of     *Sessions
+	file   *sessionFile
+	latest atomic.Pointer[granted]
 
 	mu       sync.Mutex
 	kept     kept
 	asked    time.Time // the last request for a renewal
 	seen     int64     // the revision that the admitting object had here at that time
 	unproven error     // the answer to that request
+}
+
+// granted has a member's grants by method, which end at until.
+type granted struct {
+	byMethod map[string][]byte
+	until    time.Time
 }
 
 // kept is what a session's file holds.
@@ -117,6 +123,14 @@ func (all *Sessions) Resume(secret string) *Session {
 var ErrNotServed = errors.New("no member of etcd can verify people. An administrator must upgrade `postroad etcd`. " +
 	"With any other etcd, people sign in with `postroadctl console` or a client certificate")
 
+var errNoMember = errors.New("no member of etcd answers")
+
+// ReachedMember reports whether a member has taken up the request that ended with err. Even a fault
+// can then tell something of a password, because an LDAP directory may fail after a wrong local one.
+func ReachedMember(err error) bool {
+	return !errors.Is(err, errNoMember) && !errors.Is(err, ErrNotServed)
+}
+
 // ask sends a request to a member of etcd.
 func (all *Sessions) ask(ctx context.Context, req *changev1.GrantRequest) (answer *changev1.GrantResponse, err error) {
 	served, err := all.Call(ctx, func(ctx context.Context, conn grpc.ClientConnInterface, answered func()) error {
@@ -131,8 +145,10 @@ func (all *Sessions) ask(ctx context.Context, req *changev1.GrantRequest) (answe
 		return err
 	})
 	switch {
+	case err != nil && served:
+		return nil, fmt.Errorf("the member of etcd has not finished its answer: %w", err)
 	case err != nil:
-		return nil, fmt.Errorf("no member of etcd answers: %w", err)
+		return nil, fmt.Errorf("%w: %w", errNoMember, err)
 	case !served:
 		return nil, ErrNotServed
 	case answer.GetRefusal() != "":
@@ -154,7 +170,7 @@ func (s *Session) obtain(ctx context.Context, req *changev1.GrantRequest) error 
 		return fmt.Errorf("the ticket from the member of etcd cannot be read: %w", err)
 	}
 	s.kept.Ticket, s.kept.Confirmed = answer.GetTicket(), time.Now()
-	s.delegations.Store(new(answer.GetDelegations()))
+	s.latest.Store(&granted{answer.GetDelegations(), time.Now().Add(grantLife)})
 	return nil
 }
 
@@ -194,9 +210,10 @@ func (s *Session) renew(ctx context.Context) error {
 }
 
 // Delegation returns the member's latest grant for a method. It is nil if the role needs none or etcd is away.
+// An expired grant is withheld, because another node would then refuse even an action that needs none.
 func (s *Session) Delegation(method string) []byte {
-	if granted := s.delegations.Load(); granted != nil {
-		return (*granted)[method]
+	if g := s.latest.Load(); g != nil && time.Now().Before(g.until) {
+		return g.byMethod[method]
 	}
 	return nil
 }

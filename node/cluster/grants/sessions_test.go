@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"maps"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -166,8 +167,8 @@ func TestHowLongASessionLasts(t *testing.T) {
 		"while etcd is down, unless the user has changed": func(t *testing.T, w *world, s *Session) {
 			w.down = errors.New("down")
 			time.Sleep(2 * grantLife)
-			if err := s.Check(t.Context()); err != nil {
-				t.Error(err)
+			if err := s.Check(t.Context()); err != nil || s.Delegation(act) != nil {
+				t.Errorf("the session must go on without its expired grants: %v", err)
 			}
 			w.objects["otto"].Metadata.Revision++
 			wantError(t, s.Check(t.Context()), false, "no member of etcd answers")
@@ -210,9 +211,33 @@ func TestAVisitIsBoundToItsBrowserNodeAndTime(t *testing.T) {
 		visit Visit
 		state string
 	}{{v, NewVisit("corp").derive("state", "paris")}, {v, v.derive("state", "oslo")}, {old, old.derive("state", "paris")}, {}} {
-		_, err := paris.ByCode(t.Context(), "secret", c.visit, "", c.state, "code")
+		_, err := paris.ByCode(t.Context(), "secret", c.visit, "", url.Values{"state": {c.state}})
 		wantError(t, err, true, string(errStale))
 	}
 	_, err := paris.ask(t.Context(), &changev1.GrantRequest{SignIn: "corp", IdToken: "token", Seed: old.Seed, BeganUnix: old.Began})
 	wantError(t, err, true, string(errStale))
+}
+
+func TestACodeGoesOnlyToTheProviderThatHasIssuedIt(t *testing.T) {
+	w, v := newWorld(t), NewVisit("partner")
+	w.objects["partner"] = &directory.Object{Metadata: &directoryv1.Metadata{Name: "partner", Guid: uuid.NewString()},
+		Spec: &directoryv1.Object_SignIn{SignIn: &directoryv1.SignIn{Oidc: &directoryv1.OpenIDProvider{Issuer: "https://partner.test"}}}}
+	_, err := w.node("paris").ByCode(t.Context(), "secret", v, "", url.Values{"state": {v.derive("state", "paris")}, "iss": {"https://corp.test"}})
+	wantError(t, err, true, "another provider")
+}
+
+func TestWhichTriesCanCountAsWrongPasswords(t *testing.T) {
+	w := newWorld(t)
+	w.objects["otto"].Metadata.Name = "Desk"
+	if _, err := w.node("paris").ByPassword(t.Context(), "secret", "DESK", password); err != nil {
+		t.Error(err)
+	}
+	// Unicode folds the long s to an s, but the limit would count this spelling as another name.
+	if _, err := w.node("paris").ByPassword(t.Context(), "secret", "de\u017fk", password); !errors.Is(err, ErrWrongPassword) || !ReachedMember(err) {
+		t.Errorf("another name got %v", err)
+	}
+	w.down = errors.New("down")
+	if _, err := w.node("paris").ByPassword(t.Context(), "secret", "desk", password); ReachedMember(err) {
+		t.Errorf("%v counts as a try", err)
+	}
 }

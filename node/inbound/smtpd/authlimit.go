@@ -127,17 +127,23 @@ func (c *Conn) pause(d time.Duration) {
 }
 
 // Try applies the default limits of SMTP to a password from another protocol. It calls check unless
-// a limit is reached, and then returns that as an error.
-func (g *AuthGuard) Try(ctx context.Context, client netip.Addr, account, password string, check func() (right bool)) error {
+// a limit is reached, and then returns that as an error. People type these passwords, so a repeated
+// one counts each time. A password that check could not try does not count.
+func (g *AuthGuard) Try(ctx context.Context, client netip.Addr, account, password string, check func() (tried, right bool)) error {
 	k := g.guessOf(client, account, password)
 	if err := g.admit(ctx, k, defaultAuthFailuresPerClient); err != nil {
 		return err
 	}
 	defer g.release(k)
-	if check() {
+	switch tried, right := check(); {
+	case right:
 		g.passed(k, time.Now())
-	} else {
-		g.wrong(k, time.Now(), defaultAuthFailureWindow)
+	case tried:
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		for _, key := range k.keys() {
+			g.failures.add(key, time.Now(), defaultAuthFailureWindow)
+		}
 	}
 	return nil
 }
