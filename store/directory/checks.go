@@ -67,7 +67,7 @@ func (c *checker) defects(at string, k *directoryv1.Check) {
 		c.failf(at+".refuse", "has no defect that uses zone and answers; add one such as listed-sender-domain, or remove them")
 	}
 	if code := k.GetCode(); code != 0 && len(k.GetRefuse()) == 0 {
-		c.failf(at+".code", "applies only to the defects in refuse; remove it")
+		c.failf(at+".refuse", "is missing, and code applies only to its defects; remove code")
 	} else if code != 0 && (code < 400 || code > 599) {
 		c.failf(at+".code", "is %d, must be 400 to 599; write 550 to refuse for good", code)
 	}

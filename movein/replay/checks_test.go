@@ -1,0 +1,33 @@
+package replay
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/postroad/postroad/movein/maillog"
+)
+
+func TestChecks(t *testing.T) {
+	const client, from, to = "10.1.0.1", "a@example.test", "x@example.com"
+	org := organization(t, `{kind: VirtualServer, name: smtp, spec: {server: relay, defaultSender: true, relay: {networks: [10.1.0.0/16]},
+  checks: [{refuse: [non-fqdn-helo, non-fqdn-sender, unknown-sender-domain]}, {policyService: {address: "127.0.0.1:10023"}}]}}`)
+	provider := sent("smtp.provider.example", 587)
+	for _, c := range []struct {
+		m    *maillog.Message
+		want string
+	}{
+		{logOf(client, from, to, provider), "same"},
+		{logOf(client, "root@db1", to, provider), " check"},
+		{logOf(client, "root@db1", to, refused("504 5.5.2 Sender address rejected: need fully-qualified address")), "same"},
+		{logOf(client, "a@gone.example", to, refused("450 4.1.8 Sender address rejected: Domain not found")), "not_judged name_check"},
+		{logOf(client, from, to, refused("450 4.1.2 Recipient address rejected: Domain not found")), "let_through name_check"},
+		{logOf(client, from, to, refused("550 5.7.23 Recipient address rejected: SPF fail")), "not_judged policy_service"},
+	} {
+		r := start(t, org, Options{})
+		r.Add(t.Context(), c.m)
+		report := r.Report(maillog.Summary{})
+		if got, _ := verdictOf(report); !strings.HasSuffix(got, c.want) || !strings.Contains(strings.Join(report.Unchecked, " "), "policy services") {
+			t.Errorf("%s, want %s:\n%s", got, c.want, report.Text(true))
+		}
+	}
+}
