@@ -70,6 +70,7 @@ type cost struct {
 	object *directoryv1.Object
 	// space is the index of the address space, in a connector to the outside.
 	space int
+	now   int32
 }
 
 func addressSpaces(o *directoryv1.Object) []*directoryv1.AddressSpace {
@@ -85,12 +86,12 @@ func costs(r *request) (all []cost, err error) {
 		for _, o := range objs {
 			key := directory.KeyOf(o)
 			if c := o.GetRoutingGroupConnector(); c != nil {
-				label := fmt.Sprintf("%s: %s → %s, cost %d", key.Name, c.GetSourceGroup(), c.GetTargetGroup(), cmp.Or(c.GetCost(), 1))
-				all = append(all, cost{choice: choice{Value: key.String(), Label: label}, object: o})
+				label := fmt.Sprintf("%s (%s → %s)", key.Name, c.GetSourceGroup(), c.GetTargetGroup())
+				all = append(all, cost{choice: choice{Value: key.String(), Label: label}, object: o, now: cmp.Or(c.GetCost(), 1)})
 			}
 			for i, s := range addressSpaces(o) {
-				label := fmt.Sprintf("%s: to %s, cost %d", key.Name, s.GetPattern(), cmp.Or(s.GetCost(), 1))
-				all = append(all, cost{choice{Value: costValue(key, s), Label: label}, o, i})
+				label := fmt.Sprintf("%s (to %s)", key.Name, s.GetPattern())
+				all = append(all, cost{choice{Value: costValue(key, s), Label: label}, o, i, cmp.Or(s.GetCost(), 1)})
 			}
 		}
 	}
@@ -109,7 +110,7 @@ func changeCost(f *form) error {
 	}
 	var choices []choice
 	for _, c := range all {
-		choices = append(choices, c.choice)
+		choices = append(choices, choice{Value: c.Value, Label: fmt.Sprintf("%s, cost %d", c.Label, c.now)})
 	}
 	chosen := f.ask(field{Name: "connector", Label: "Connector", Choices: choices})
 	typed := f.ask(field{Name: "cost", Label: "New cost", Path: "cost", Required: true, Help: "From 1 to 100. Mail takes the route with the lowest total cost."})
@@ -138,7 +139,7 @@ func changeCost(f *form) error {
 			addressSpaces(c.object)[c.space].Cost = int32(n)
 		}
 		f.change(c.object)
-		f.say("%s, gets the cost %d.", c.Label, n)
+		f.say("The cost of %s changes from %d to %d.", c.Label, c.now, n)
 	}
 	f.reason = fmt.Sprintf("Set the cost of %s to %d", first.object.GetMetadata().GetName(), n)
 	return nil
