@@ -18,7 +18,7 @@ func stopSender(f *form) error {
 		Help: "An address, or a domain for all its addresses. It is compared with the envelope sender, which “Find a message” shows."})
 	verb := f.ask(field{Name: "action", Label: "What to do", Value: "hold", Choices: []choice{
 		{"hold", "Hold", "The mail is accepted and waits until you release or delete it. This includes mail that is waiting now."},
-		{"block", "Block", "New mail is refused, and the sender is told. Mail that is waiting now is still delivered."}}})
+		{"block", "Block", "New mail is refused, and the sender is told. Mail that still waits on the node that accepted it bounces."}}})
 	period, _ := time.ParseDuration(f.ask(field{Name: "period", Label: "For how long", Choices: []choice{
 		{Label: "Until I end it"}, {Value: "1h", Label: "One hour"}, {Value: "24h", Label: "One day"}, {Value: "168h", Label: "One week"}}}))
 	note := f.ask(field{Name: "note", Label: "Note", Path: "reason", Example: "case 4711", Help: "Lists and logs show the note. A blocked sender sees it too."})
