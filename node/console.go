@@ -62,6 +62,7 @@ func (c ConsoleConfig) check() error {
 type webConsole struct {
 	api      *admin.Server // set before either serves
 	console  *console.Console
+	sessions *grants.Sessions
 	listener net.Listener
 	origin   string // the scheme, host and port of links
 	loopback bool
@@ -79,7 +80,8 @@ func (n *Node) openConsole(p *parts, v view) *webConsole {
 	if !n.cfg.Console.Enabled {
 		return nil
 	}
-	w := &webConsole{}
+	w := &webConsole{sessions: &grants.Sessions{Node: n.cfg.Name, Call: v.directory.Call, Configuration: v.catalog.Config,
+		Folder: filepath.Join(n.cfg.Data, "console-sessions"), Idle: console.SessionIdle, Accounts: identity.NewClient()}}
 	if err := w.open(n, p, v); err != nil {
 		w.fault = fmt.Errorf("the console of %s could not start: %w; correct `console` in its node.yaml and restart the node", n.cfg.Name, err)
 		n.log.Error("console_failed", zap.Error(w.fault))
@@ -99,8 +101,7 @@ func (w *webConsole) open(n *Node, p *parts, v view) error {
 	w.console, err = console.New(console.Config{
 		Node: n.cfg.Name, Organization: n.cfg.Organization, Version: n.deps.Version, Names: append([]string{fqdn, host}, cfg.Names...),
 		Verify: n.identity.Verify, Logger: n.log.Named("console"),
-		Guard: smtpd.NewAuthGuard().Try, Sessions: &grants.Sessions{Node: n.cfg.Name, Call: v.directory.Call, Configuration: v.catalog.Config,
-			Folder: filepath.Join(n.cfg.Data, "console-sessions"), Idle: console.SessionIdle, Accounts: identity.NewClient()},
+		Guard: smtpd.NewAuthGuard().Try, Sessions: w.sessions,
 		Connect: func(u console.User) (console.Conn, error) { return w.api.ConnectAs(admin.Person(u)) },
 	})
 	if err != nil {

@@ -33,7 +33,7 @@ func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prom
 	e := &examine.Node{Host: n.cfg.host(), Stages: v.stages, Operator: v.Operator, Status: v.Status, Imports: sources.Status}
 	e.Host.Record = n.record
 	if w := n.web.Load(); w != nil {
-		e.ConsolePort = w.unbound
+		e.ConsolePort, e.CheckSignIn = w.unbound, w.sessions.CheckMember
 	}
 	w := examine.NewWatcher(n.cfg.Name, e.Exams, metrics, n.log.Named("doctor"))
 	w.Found = func(found []*doctorv1.Finding) { n.deps.Manager.Failure(doctor.FirstFailure(found)) }

@@ -161,6 +161,7 @@ func TestActiveDirectory(t *testing.T) {
 		o.set(c.dn, c.attribute, c.after)
 		expect(t, kim(), "kim operator")
 	}
-	o.set(dn("kim"), "unicodePwd", unicodePwd(right+"2"))
+	o.set(dn("kim"), "unicodePwd", unicodePwd(right))
 	expect(t, kim(), "refusal: the password has changed")
+	o.letsBrowsersIn()
 }

@@ -75,10 +75,10 @@ var hostChecks = []Check{
 			"The check warns of a file with several lines, or with spaces or invisible characters around the password. " +
 			"It also reads the secrets and keys for OAuth."},
 	{Code: SecretExpired, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong}, Passed: "No secret is past its noted end.",
-		Explanation: "The day in `credentials.expires` is over, so the smart host or the LDAP directory probably refuses the password or the " +
-			"OAuth secret. If you have already replaced the secret, [note its new end](../providers.md#how-am-i-reminded-before-a-secret-expires)."},
+		Explanation: "The day in `credentials.expires` or `oidc.expires` is over, so the smart host, the LDAP directory or the OpenID Connect provider " +
+			"probably refuses the secret. If you have already replaced the secret, [note its new end](../providers.md#how-am-i-reminded-before-a-secret-expires)."},
 	{Code: SecretExpiring, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong}, Passed: "No secret expires within 30 days.",
-		Explanation: "The day in `credentials.expires` is at most 30 days away. Postroad cannot ask a provider when a secret ends, so it " +
+		Explanation: "The day in `credentials.expires` or `oidc.expires` is at most 30 days away. Postroad cannot ask a provider when a secret ends, so it " +
 			"knows only the dates that you have noted."},
 	{Code: EtcdKeyShared, Area: Host, Limit: localLimit, Passed: "The node cannot read the key of a member of etcd.",
 		Explanation: "The node's user can read `etcd.key`, so a compromised node could act as the member of etcd on its host. The member " +

@@ -201,4 +201,10 @@ var storeChecks = []Check{
 		Explanation: "Each node with `authentication.windows` reads its keytab, and looks for AES keys and the service name SMTPSVC. " +
 			"It cannot tell whether the domain still has the same keys. With `ntlm`, it lets `ntlm_auth` ask the domain about the user " +
 			"`postroad-doctor`, who should not exist, so the domain controller logs a failed sign-in."},
+	{Code: ConsoleSignIn, Area: FiltersAndStores, Limit: LongestLimit, Causes: []string{SecretExpired, Resolver, EtcdDown, EtcdUnreachable},
+		Passed: "People can sign in to the web console.",
+		Explanation: "A server with `signIn` needs a console that is switched on, and a ConsoleUser or a SignIn. For OpenID Connect, the node reads " +
+			"the client secret's file, and both the node and one member of etcd fetch the provider's signing keys. For LDAP, that member signs in " +
+			"with the source's credentials and looks for the groups. No person's password is tried, and only a sign-in shows whether the client secret " +
+			"is right. See [signing in](../sign-in.md#why-can-somebody-not-sign-in)."},
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 )
@@ -8,7 +9,9 @@ import (
 // Secret is a password or an OAuth secret whose end an administrator has noted.
 type Secret struct {
 	Object, User string
-	// LastDay is the start, in UTC, of the day that credentials.expires names.
+	// Field has the date. It is credentials.expires if it is empty.
+	Field string
+	// LastDay is the start, in UTC, of the day that the field names.
 	LastDay time.Time
 }
 
@@ -19,8 +22,9 @@ func Secrets(secrets []Secret, now time.Time) (found []Finding) {
 		return []Finding{Skipped(SecretExpired, "No credentials have the field expires."), Skipped(SecretExpiring, "No credentials have the field expires.")}
 	}
 	for _, s := range secrets {
+		field := cmp.Or(s.Field, "credentials.expires")
 		f := Finding{Code: SecretExpiring, Result: Warn, Object: s.Object, Ends: s.LastDay,
-			Cure: "Get a new secret, write it into the same file on each server that signs in, and set credentials.expires to its end. No restart is needed."}
+			Cure: "Get a new secret, write it into the same file on each server that signs in, and set " + field + " to its end. No restart is needed."}
 		verb := "expires"
 		switch {
 		case !now.Before(s.LastDay.Add(day)):
@@ -28,7 +32,7 @@ func Secrets(secrets []Secret, now time.Time) (found []Finding) {
 		case s.LastDay.Sub(now) > warnOfApplication:
 			continue
 		}
-		f.Text = fmt.Sprintf("The secret with which %s signs in %s on %s, as credentials.expires says.", s.User, verb, s.LastDay.Format(time.DateOnly))
+		f.Text = fmt.Sprintf("The secret with which %s signs in %s on %s, as %s says.", s.User, verb, s.LastDay.Format(time.DateOnly), field)
 		found = append(found, f)
 	}
 	return found

@@ -23,6 +23,11 @@ func (h Host) secrets(conf *directory.Configuration) (all []doctor.Secret) {
 			all = append(all, doctor.Secret{Object: object, User: c.GetUser(), LastDay: day})
 		}
 	})
+	for _, s := range h.signInSecrets(conf) {
+		if !slices.Contains(all, s) {
+			all = append(all, s)
+		}
+	}
 	return all
 }
 

@@ -23,6 +23,8 @@ type Node struct {
 	Imports func(ctx context.Context, source string) ([]*directoryv1.SourceStatus, error)
 	// ConsolePort has a finding if the web console could not get its port.
 	ConsolePort []doctor.Finding
+	// CheckSignIn is [grants.Sessions.CheckMember], or nil if the web console is off.
+	CheckSignIn func(ctx context.Context, name string) error
 
 	smartHostLogins logins[[]doctor.HostAnswer]
 	sourceLogins    logins[doctor.SourceAnswer]

@@ -75,6 +75,7 @@ func (w *world) exams() []Exam {
 		{[]string{doctor.LDAP}, w.sources},
 		{[]string{doctor.LDAPAuth}, w.ldapSignIns},
 		{[]string{doctor.WindowsAuth}, w.windowsSignIns},
+		{[]string{doctor.ConsoleSignIn}, w.consoleSignIns},
 	}
 }
 

@@ -136,10 +136,15 @@ func (s *Service) confirm(ctx context.Context, conf *directory.Configuration, a 
 
 // check says why this member could not verify the people of a SignIn. Without a name it checks nothing more.
 func (s *Service) check(ctx context.Context, conf *directory.Configuration, name string) error {
-	if signIn, exists := conf.SignIn(name); exists {
-		return s.Accounts.Check(ctx, signIn.Spec, conf.SignInSource(signIn.Spec).Spec)
+	signIn, exists := conf.SignIn(name)
+	if !exists {
+		return nil
 	}
-	return nil
+	err := s.Accounts.Check(ctx, signIn.Spec, conf.SignInSource(signIn.Spec).Spec)
+	if identity.IsRefusal(err) {
+		return Refusal(err.Error())
+	}
+	return err
 }
 
 // consoleUser returns a zero entry for an unknown name. It ignores letter case exactly as the limit

@@ -3,13 +3,19 @@ package identity
 import (
 	"context"
 	"fmt"
+	"time"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
+// checkWithin lets doctor hear of a silent server before doctor's own limit ends the check.
+const checkWithin = 7 * time.Second
+
 // Check returns nil if this host reaches the provider or the LDAP directory of a SignIn now. It returns
 // a refusal if the LDAP directory lacks a group that has a role. source is nil for OpenID Connect.
 func (c *Client) Check(ctx context.Context, s *directoryv1.SignIn, source *directoryv1.DirectorySource) error {
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
 	if s.GetOidc() != nil {
 		p, err := discover(ctx, s.GetOidc())
 		if err != nil {
