@@ -204,7 +204,7 @@ func (d demo) TestFormsForPeople(t *testing.T) {
 	k.undo("Undo")
 	refusedWith(t, "535", func() error { return signIn("nora", second) })
 
-	written := d.Output() + d.Ctl("history", "-o", "json").Stdout
+	written := d.Output() + d.Ctl("directory", "log", "-o", "json").OK(t).Stdout
 	for _, n := range d.Endpoints().Nodes {
 		written += harness.ReadFile(t, n.Log)
 	}

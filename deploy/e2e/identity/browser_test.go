@@ -75,7 +75,7 @@ func (s site) changesAs(person string) {
 	s.tab.Press("Review the change")
 	s.tab.Press("Apply")
 	s.tab.See("The change is applied")
-	harness.Must(s.t, harness.Matches(s.Ctl("history").OK(s.t).Stdout, person+".*Add the domain second.example"))
+	harness.Must(s.t, harness.Matches(s.Ctl("directory", "log").OK(s.t).Stdout, person+".*Add the domain second.example"))
 }
 
 // renewSessions changes a SignIn, upon which the node has its sessions judged at once and not within a minute.
