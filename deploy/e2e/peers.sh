@@ -22,7 +22,7 @@ installed="$installed slapd samba samba-ad-provision samba-dsdb-modules samba-vf
 # Clients that sign in to a Windows domain.
 installed="$installed krb5-user python3-gssapi gss-ntlmssp"
 # Filters, and who signs and verifies mail and zones.
-installed="$installed rspamd opendkim opendkim-tools clamav-milter clamav-daemon python3-dkim python3-nacl bind9 bind9-utils unbound"
+installed="$installed amavisd-new rspamd opendkim opendkim-tools clamav-milter clamav-daemon python3-dkim python3-nacl bind9 bind9-utils unbound"
 # Policy services.
 installed="$installed postgrey postfix-policyd-spf-python"
 # The comparison with Postfix needs its users' delivery program, its passwords and its tables.

@@ -41,7 +41,7 @@ func (p *Pipeline) ProbeDown(selected func(connector string) bool, dryRun bool) 
 	return names
 }
 
-// Milters gives the filters of a virtual server or connector, in the order of its list.
+// Milters gives the filters of this server, a virtual server or a connector, in the order of its list.
 func (p *Pipeline) Milters(owner mail.GUID) []*milter.Filter { return p.milters.Set.Of(owner) }
 
 // MaildirRoot is the folder in which this node keeps its maildirs.

@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"context"
+	"errors"
 	"io"
 	"path/filepath"
 
@@ -54,9 +56,10 @@ func (p *Pipeline) Folders() map[string]pickup.Waiting {
 }
 
 // submitNew is Submit for a file with a message that is new to the organisation.
-func (p *Pipeline) submitNew(s *mail.Submission, content io.Reader) error {
+func (p *Pipeline) submitNew(ctx context.Context, s *mail.Submission, content io.Reader) error {
 	conf := p.Catalog.Config()
-	if !conf.Rewrites().Has(rewrite.Arrival) {
+	filtered := s.Envelope.Local && len(p.Milters(p.Self.GUID)) > 0
+	if !filtered && !conf.Rewrites().Has(rewrite.Arrival) {
 		return p.submit.Submit(s, content)
 	}
 	d, err := draft.Read(content, p.Data)
@@ -65,5 +68,12 @@ func (p *Pipeline) submitNew(s *mail.Submission, content io.Reader) error {
 	}
 	defer d.Close()
 	vserver.RewriteNew(conf, p.Self.Name, s.Envelope, d)
-	return p.submit.Submit(s, d.Reader())
+	if !filtered {
+		return p.submit.Submit(s, d.Reader())
+	}
+	err = p.Servers.SubmitLocal(ctx, s, d)
+	if r, ok := errors.AsType[*vserver.LocalRefusal](err); ok && r.Temporary {
+		return pickup.Postponed{Cause: r}
+	}
+	return err
 }

@@ -74,7 +74,7 @@ func (c *checker) smtpConnector(s *directoryv1.SMTPConnector) {
 			c.failf("implicitTls", "cannot be used with connectedGroups, since nodes recognise each other by STARTTLS; leave it out")
 		}
 	}
-	c.milters(s.GetMilters())
+	c.milters("milters", s.GetMilters())
 	c.addressSpaces(s.GetAddressSpaces())
 	c.connectedGroups(s)
 	c.reservations(s)
@@ -121,7 +121,7 @@ func (c *checker) foreignConnector(f *directoryv1.ForeignConnector) {
 	c.bridgeheads("localBridgeheads", f.GetLocalBridgeheads(), f.GetRoutingGroup())
 	senders := c.sendersOf(f.GetLocalBridgeheads(), f.GetRoutingGroup())
 	c.needsDetails("localBridgeheads", "know the addresses that contacts have in other systems", senders...)
-	c.milters(f.GetMilters())
+	c.milters("milters", f.GetMilters())
 	if len(f.GetAddressSpaces()) == 0 {
 		c.failf("addressSpaces", `are missing, so that the connector serves nothing; write one, such as "X400:c=us;a=example;1"`)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // orderedLists are the lists in which the order has a meaning. All others are sets.
-var orderedLists = []string{"keptIn", "smartHosts", "urls", "milters", "checks", "refuse", "headers", "homeServers", "certificates"}
+var orderedLists = []string{"keptIn", "smartHosts", "urls", "milters", "localMilters", "checks", "refuse", "headers", "homeServers", "certificates"}
 
 // difference is a field, or an entry of a list, that a change touches.
 type difference struct {

@@ -39,14 +39,12 @@ func MilterAddress(text string) (network, address string, ok bool) {
 // MilterName is what a milter is called.
 func MilterName(m *directoryv1.Milter) string { return cmp.Or(m.GetName(), m.GetAddress()) }
 
-func (c *checker) milters(list []*directoryv1.Milter) {
+func (c *checker) milters(field string, list []*directoryv1.Milter) {
 	names := map[string]bool{}
 	for i, m := range list {
-		at := item("milters", i)
+		at := item(field, i)
 		c.serviceAddress(at+".address", m.GetAddress(), "inet:127.0.0.1:11332", "unix:/run/opendkim/opendkim.sock")
-		if n := m.GetName(); len(n) > 64 || strings.ContainsFunc(n, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			c.failf(at+".name", "is %q, must be one line of at most 64 bytes; write it like rspamd", n)
-		}
+		c.milterName(at+".name", m.GetName(), "rspamd")
 		if names[MilterName(m)] {
 			c.failf(at, "is the second one called %q; remove it, or give it a name of its own", cmp.Or(m.GetName(), shown(m.GetAddress())))
 		}
@@ -63,5 +61,11 @@ func (c *checker) serviceAddress(field, address, port, socket string) {
 		c.failf(field, "is %q, must be an absolute path of at most %d bytes; write it like %s", address, maxSocketPath, socket)
 	} else if !ok {
 		c.failf(field, "is %q, must be one host with a port, or a socket; write it like %s or %s", shown(address), port, socket)
+	}
+}
+
+func (c *checker) milterName(field, name, example string) {
+	if len(name) > 64 || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		c.failf(field, "is %q, must be one line of at most 64 bytes; write it like %s", name, example)
 	}
 }

@@ -90,6 +90,7 @@ func (c *checker) postmaster(a string, exists bool) {
 func (c *checker) server(s *directoryv1.Server) {
 	c.group("routingGroup", s.GetRoutingGroup())
 	c.serverSignIn(s)
+	c.milters("localMilters", s.GetLocalMilters())
 	if s.GetFqdn() == "" {
 		c.failf("fqdn", "is missing; write the fully qualified domain name of the host")
 	} else {

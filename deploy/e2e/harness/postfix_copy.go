@@ -65,7 +65,7 @@ func (p *Postfix) moveServices() map[int]string {
 			continue
 		}
 		if f[4] = "n"; f[1] == "inet" {
-			port := must(strconv.Atoi(strings.Replace(f[0], "smtp", "25", 1)))
+			port := must(strconv.Atoi(strings.Replace(strings.TrimPrefix(f[0], "127.0.0.1:"), "smtp", "25", 1)))
 			p.Port = Ports(p.t, 1)
 			f[0], moved[port] = p.Address(), p.Address()
 			f = append(f, "-o", fmt.Sprintf("syslog_name=postfix/%d", port))

@@ -168,6 +168,8 @@ func (s *session) Data(r io.Reader) error {
 	d.Shown = map[string]string{
 		"helo": s.conn.Hostname(), "source": source, "batch": fmt.Sprint(len(s.recipients)),
 		"trace": fmt.Sprint(regexp.MustCompile(`\[[\d.]+\]`).FindAllString(trace, -1)), "cipher": fmt.Sprint(strings.Contains(trace, "TLS_")),
+		"scans": fmt.Sprint(strings.Count(trace, "(amavis")), "signatures": fmt.Sprint(signatures(text)),
+		"folded":   fmt.Sprint(len(strings.Fields(m.Header.Get("X-Folded")))),
 		"complete": fmt.Sprint(m.Header.Get("Date") != "" && m.Header.Get("Message-Id") != ""),
 	}
 	if state, _ := s.conn.TLSConnectionState(); len(state.PeerCertificates) > 0 {

@@ -42,7 +42,7 @@ func TestSameMailGoesTheSameWay(t *testing.T) {
 		p.plant(strings.Replace(p.file, "10.20.8.0/24, ", "", 1), "stopped", "10.20.8.5")
 	})
 	onOwnMachine(t, "by-sender", func(t *testing.T) {
-		p := start(t, readFolder(t, filepath.Join(samples, "by-sender")), 6, nil) // non_smtpd_milters is missing
+		p := start(t, readFolder(t, filepath.Join(samples, "by-sender")), 0, nil)
 		from := func(sender, recipient string) probe { return probe{25, "10.20.4.11", sender, recipient, "Scan", nil} }
 		p.expect(from("billing@corp.example.test", joe), "smtp.cloud:587 billing@corp.example.test invented-1 "+joe)
 		p.expect(from("news@shop.example.test", joe), "bulk:587 shop invented-2 "+joe)
@@ -167,7 +167,7 @@ func install(t *testing.T, files map[string]string) (folder string) {
 			continue
 		}
 		put(t, filepath.Join("/etc/postfix", name), text)
-		put(t, filepath.Join(folder, name), text)
+		put(t, filepath.Join(folder, name), strings.ReplaceAll(text, amavisPort, amavisPortOfPostfix))
 		if name == "aliases" || name == "mailname" {
 			put(t, "/etc/"+name, text)
 		}

@@ -156,6 +156,9 @@ func (p probe) message(id string) string {
 	if replaced != "" {
 		fields = append(fields, p.options["header"])
 	}
+	if lines, _ := strconv.Atoi(p.options["fold"]); lines > 0 {
+		fields = append(fields, "X-Folded:"+strings.TrimPrefix(strings.Repeat("\r\n "+strings.Repeat("x", 900), lines), "\r\n"))
+	}
 	hops, _ := strconv.Atoi(p.options["hops"])
 	size, _ := strconv.Atoi(p.options["size"])
 	return strings.Repeat("Received: from pc ([10.9.9.9]) by inside.example.test; Mon, 2 Jun 2025 09:10:00 +0000\r\n", hops) +

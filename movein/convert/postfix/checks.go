@@ -141,7 +141,8 @@ func (r *restrictionReader) locatePolicyService(p *directoryv1.PolicyService, se
 		}
 		fallthrough
 	case kind == "unix":
-		r.Converted(setting, "checks; the user postroad must be able to reach "+p.Address+", which is not looked for in a chroot")
+		p.Address = "unix:" + r.socketPath(where)
+		r.Converted(setting, "checks; the user postroad must be able to reach "+p.Address)
 	}
 }
 

@@ -149,9 +149,10 @@ func (c *converter) convertCleanups() {
 			l.converted("cleanup_service_name", "match of the rules for its header checks")
 		}
 	}
-	view{c, usual}.convertHeaderChecks("header_checks", arrival, not(others))
+	unchecked := c.entering(entrance.unchecked)
+	view{c, usual}.convertHeaderChecks("header_checks", arrival, not(or(others, unchecked)))
 	for _, s := range order {
-		view{c, s}.convertHeaderChecks("header_checks", arrival, served[s])
+		view{c, s}.convertHeaderChecks("header_checks", arrival, and(served[s], not(unchecked)))
 	}
 }
 
@@ -181,9 +182,17 @@ func (v view) convertFields(name string, stage directoryv1.RewriteStage, match c
 	for _, guard := range c.guards {
 		c.rewrite(stage, guard, c.edits[guard]...)
 	}
-	if c.traces != nil {
-		c.rewrite(departure, always, c.traces...)
+	if c.traces == nil {
+		return
 	}
+	// Behind a content filter, a rule at departure no longer knows by which service the mail has entered.
+	if match == not(c.returning()) {
+		c.match = always
+	} else if c.returning() != never && match != always {
+		c.NotPossible(c.label(name)+", Received", "Received fields of mail that passes the content filter are not changed.",
+			"Remove the virtual server from match of the rule, and let its pattern select the fields.")
+	}
+	c.rewrite(departure, always, c.traces...)
 }
 
 func (c *headerChecks) rewrite(stage directoryv1.RewriteStage, guard condition, edits ...*directoryv1.HeaderEdit) {
@@ -193,6 +202,9 @@ func (c *headerChecks) rewrite(stage directoryv1.RewriteStage, guard condition, 
 	}
 	if c.rule(c.name, c.label(c.name), and(c.match, guard), spec) {
 		c.converted(c.name, "rewrite rules for the fields of the message's own header")
+	}
+	if stage == arrival && c.rechecked() != never { // rules at arrival leave returned mail alone
+		c.rewrite(departure, and(c.rechecked(), guard), edits...)
 	}
 }
 
@@ -243,6 +255,10 @@ func (c *headerChecks) convert(e *entry) {
 		c.skip(e, "Rules do not see the header fields of attachments, so the entry is left out.", "Let a milter such as rspamd check attachments.")
 	case isVerdict && c.stage == arrival:
 		c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: and(c.match, c.unshadowed(h, action))}, h.condition(), nil)
+		if v.action == actionRefuse { // returned mail is never refused
+			v.action, v.temporary = map[bool]directoryv1.MailRuleAction{true: actionHold, false: actionBounce}[v.temporary], false
+			c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: and(c.rechecked(), c.match, c.unshadowed(h, action))}, h.condition(), nil)
+		}
 	case !c.edit(h, action, text):
 		c.skip(e, "The entry is left out, because no rule takes this action in the same way.",
 			"Write a MailRule. It can add a header field, replace the value of one, or remove one.")

@@ -248,6 +248,7 @@ func (l *listener) convertLimits() {
 		HandshakeTimeout: l.period("smtpd_starttls_timeout", "limits.handshakeTimeout"),
 	})
 	l.converted("message_size_limit", "limits.maxMessageSize")
+	l.convertHeaderSize()
 	if hops := l.count("hopcount_limit", "hopCount"); hops > 0 {
 		l.spec.HopCount = min(max(hops, 10), directory.MaxHopCount)
 	}
@@ -265,6 +266,14 @@ func (l *listener) convertLimits() {
 		rate.Except = l.myNetworks().within(l.all).networks()
 	}
 	l.spec.RateLimits = []*directoryv1.RateLimit{rate}
+}
+
+// convertHeaderSize accounts for a limit that was raised so that Postfix cuts no long header field short.
+func (l *listener) convertHeaderSize() {
+	const name, usual = "header_size_limit", 100 << 10
+	if size, _ := strconv.Atoi(l.main.peek(name)); size > usual { // any other value is reported as not converted
+		l.NotNeeded(l.main.label(name), "Postroad cuts no header field short. It refuses a message whose whole header is larger than 1 MiB.")
+	}
 }
 
 func (l *listener) convertProtocol() {
@@ -299,46 +308,4 @@ func (l *listener) convertProtocol() {
 	l.spec.OldDevices = &directoryv1.OldDevices{SenderDomain: l.origin, RecipientDomain: l.origin}
 	l.converted("myorigin",
 		"oldDevices.senderDomain and recipientDomain, and the domain of names without one in the tables; sendmail uses your first mail domain instead")
-}
-
-func (l *listener) convertMilters() {
-	if slices.Contains(l.list("receive_override_options"), "no_milters") {
-		return
-	}
-	for _, written := range l.list("smtpd_milters") {
-		words := list(unbrace(written))
-		if len(words) == 0 {
-			continue
-		}
-		action := l.get("milter_default_action")
-		m := &directoryv1.Milter{Address: words[0], Timeouts: orNil(&directoryv1.MilterTimeouts{
-			Connect: l.period("milter_connect_timeout", "milters"),
-			Command: l.period("milter_command_timeout", "milters"),
-			Content: l.period("milter_content_timeout", "milters"),
-		})}
-		for _, option := range words[1:] {
-			name, value, _ := cutAssignment(unbrace(option))
-			if name == "default_action" {
-				action = value
-			} else {
-				l.NotPossible(l.label("smtpd_milters")+", "+option, "The converter reads only default_action among the options of one milter.",
-					"Set timeouts of that milter in the converted file.")
-			}
-		}
-		m.OnFailure = map[string]directoryv1.MilterFailure{
-			"accept":     directoryv1.MilterFailure_MILTER_FAILURE_ACCEPT,
-			"reject":     directoryv1.MilterFailure_MILTER_FAILURE_REFUSE,
-			"quarantine": directoryv1.MilterFailure_MILTER_FAILURE_QUARANTINE,
-		}[action]
-		if kind, socket, _ := strings.Cut(m.Address, ":"); kind == "unix" || kind == "local" {
-			if !strings.HasPrefix(socket, "/") {
-				m.Address = "unix:" + l.get("queue_directory") + "/" + socket
-			}
-			l.converted("smtpd_milters", "milters; the user postroad must be able to reach "+m.Address+", which is not looked for in a chroot")
-		} else {
-			l.converted("smtpd_milters", "milters")
-		}
-		l.convertedIfSet("milters", "milter_default_action")
-		l.spec.Milters = append(l.spec.Milters, m)
-	}
 }

@@ -25,6 +25,7 @@ type converter struct {
 	origin      string                // myorigin
 	classes     classes
 	listeners   []*listener
+	filters     []*contentFilter
 	router      router
 	rules       []rule
 	logins      logins
@@ -56,6 +57,8 @@ func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c.readNames()
 	c.readClasses()
 	c.convertListeners()
+	c.findFilters()
+	c.convertLocalMilters()
 	c.convertSending()
 	c.convertCompletion()
 	c.convertCanonical()
@@ -65,6 +68,7 @@ func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c.convertRoutes()
 	c.convertRecipients()
 	c.convertAccounts()
+	c.convertFilters()
 	c.addRules()
 	c.accountForRest()
 	if c.err != nil {

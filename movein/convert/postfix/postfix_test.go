@@ -198,7 +198,7 @@ func TestSettings(t *testing.T) {
 		{"answers of a block list", "smtpd_client_restrictions = reject_rbl_client bl.example=127.0.0.[2..3;9]", "codes: [127.0.0.2/31, 127.0.0.9]", ""},
 		{"submission", "smtpd_tls_cert_file = /etc/c.pem\n-- master.cf --\nsmtp unix - - n - - smtp\nsubmission inet n - n - - smtpd\n -o smtpd_tls_security_level=encrypt -o smtpd_sasl_auth_enable=yes\n -o { smtpd_client_restrictions = permit_sasl_authenticated, reject }",
 			"and submitter = stranger", "smtpd_sasl_auth_enable of service submission in master.cf"},
-		{"unknown names", "hosts = [example.net]\nrelayhost = $hosts\nrelay_host = x\ncontent_filter = scan:[127.0.0.1]:10024", "'[example.net]'", "relay_host; content_filter"},
+		{"unknown names", "hosts = [example.net]\nrelayhost = $hosts\nrelay_host = x\ncontent_filter = scan:[127.0.0.1]:10024", "'[example.net]'", "content_filter; relay_host"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := converted(t, folderOf(t, usual+c.source+"\n"))

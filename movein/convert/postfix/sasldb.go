@@ -20,7 +20,7 @@ func (c *collector) logins() error {
 		if file := c.sasldbOf(v, name); file != "" && c.host.Logins[name] == nil {
 			// Debian's smtpd runs in a chroot, where it finds its own copy.
 			dump, err := c.dump(path.Join(v.get("queue_directory"), file))
-			if err != nil || !s.chroot {
+			if err != nil || !v.chrooted() {
 				dump, err = c.dump(file)
 			}
 			if err != nil {

@@ -26,8 +26,8 @@ type service struct {
 	name, kind, command string
 	options             map[string]*setting
 	arguments           []string // of the command
-	chroot              bool
-	used                bool // mail passes through it
+	chroot              string   // y, n or -
+	used                bool     // mail passes through it
 }
 
 func (s *service) String() string { return "service " + s.name + " in master.cf" }
@@ -79,7 +79,7 @@ func (s *source) parseService(words []string) bool {
 	if len(words) < 8 || !slices.Contains([]string{"inet", "unix", "unix-dgram", "fifo", "pass"}, words[1]) {
 		return false
 	}
-	added := &service{name: words[0], kind: words[1], command: words[7], options: map[string]*setting{}, arguments: words[8:], chroot: words[4] != "n"}
+	added := &service{name: words[0], kind: words[1], chroot: words[4], command: words[7], arguments: words[8:], options: map[string]*setting{}}
 	if old := s.service(added.name, added.kind); old != nil { // the last line counts
 		s.services = slices.DeleteFunc(s.services, func(x *service) bool { return x == old })
 	}

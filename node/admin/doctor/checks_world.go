@@ -169,7 +169,7 @@ var worldChecks = []Check{
 // storeChecks are the rows of the area FiltersAndStores.
 var storeChecks = []Check{
 	{Code: Milter, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{Milter}, Passed: "The milters answer.",
-		Explanation: "The node connects to each milter of its virtual servers and connectors, and negotiates the protocol. The milter sees no message. " +
+		Explanation: "The node connects to each milter of its server, virtual servers and connectors, and negotiates the protocol. The milter sees no message. " +
 			"A milter that does not answer is a failure, or a warning with `onFailure: accept`."},
 	{Code: PolicyService, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PolicyService}, Passed: "The policy services answer.",
 		Explanation: "The node sends each policy service of its virtual servers one request without a sender or a recipient. " +

@@ -95,6 +95,7 @@ func (w *world) newSurvey(ctx context.Context) *survey {
 	for _, server := range w.conf.Servers() {
 		s.names[directory.DomainKey(server.Spec.GetFqdn())] = true
 		note(directory.SMTPAddress(server.Spec))
+		s.milterMaySign = s.milterMaySign || len(server.Spec.GetLocalMilters()) > 0
 	}
 	for _, v := range w.conf.VirtualServers() {
 		if name := v.Spec.GetFqdn(); name != "" {

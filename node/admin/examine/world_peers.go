@@ -134,6 +134,9 @@ func (w *world) milters(ctx context.Context) []doctor.Finding {
 	for _, v := range w.running() {
 		add(v.GUID, directory.KindVirtualServer+"/"+v.Name)
 	}
+	if sender, ok := w.conf.SendsAs(w.self.Name); ok {
+		add(w.self.GUID, directory.KindServer+"/"+w.self.Name, directory.KindVirtualServer+"/"+sender.Name)
+	}
 	for _, e := range w.exits() {
 		// A failing milter of a connector also degrades the virtual server that sends for it.
 		add(e.Hop.Connector, e.Object.String(), directory.KindVirtualServer+"/"+e.Hop.VirtualServerName)

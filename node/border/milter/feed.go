@@ -171,11 +171,12 @@ func hangsOnMail(f *Filter) bool {
 // client is localhost for our own mail. A stranger's keeps its client: filters sign and trust what
 // comes from localhost.
 func (f *Feed) client(e *mail.Envelope) Client {
+	if e.Ours() {
+		return Localhost(f.o.Host)
+	}
 	c := Client{Host: f.o.Host}
 	ip, _ := netip.ParseAddr(e.Source().Client) // zero if it is not known
-	if e.Ours() {
-		ip, c.Name, c.Helo = netip.AddrFrom4([4]byte{127, 0, 0, 1}), "localhost", f.o.Host
-	} else if e.FromNode.IsZero() {
+	if e.FromNode.IsZero() {
 		c.Helo = e.ClientName
 	}
 	c.Address, c.Helo = netip.AddrPortFrom(ip, 0), cmp.Or(c.Helo, "unknown")

@@ -22,7 +22,13 @@ type Client struct {
 	// Subject and Issuer are the common names in its certificate, if that was verified.
 	Subject, Issuer string
 
-	Host string // our host name
+	Host   string // our host name
+	Daemon string // the name of our service; "": Host
+}
+
+// Localhost is the client of mail that this host has made or answers for.
+func Localhost(host string) Client {
+	return Client{Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), 0), Name: "localhost", Helo: host, Host: host}
 }
 
 // ip is never left out: filters take a client without an address for a local one, and trust it.
@@ -47,7 +53,7 @@ func (m macros) GetEx(name string) (string, bool) {
 func macrosOf(c Client, version string) macros {
 	name, ip := cmp.Or(c.Name, "unknown"), c.ip().String()
 	m := macros{
-		"j": c.Host, "v": strings.TrimSpace("Postroad " + version), "daemon_name": c.Host, "_": name + " [" + ip + "]",
+		"j": c.Host, "v": strings.TrimSpace("Postroad " + version), "daemon_name": cmp.Or(c.Daemon, c.Host), "_": name + " [" + ip + "]",
 		"client_name": name, "client_ptr": name, "client_addr": ip, "client_port": strconv.Itoa(int(c.Address.Port())),
 		"client_resolve": "OK", "auth_type": c.Mechanism, "cert_subject": c.Subject, "cert_issuer": c.Issuer,
 	}

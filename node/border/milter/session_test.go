@@ -26,7 +26,7 @@ func TestDialogue(t *testing.T) {
 DCj|mx.test|{daemon_name}|mx.test|v|Postroad 1|_|unknown [192.0.2.1]|
 C[192.0.2.1]|4AB192.0.2.1|
 Hc.test|
-DMi|ID|{mail_addr}|s@x.test|{mail_host}|x.test|{mail_mailer}|smtp|
+DMi|ID|{mail_addr}|s@x.test|{mail_host}|x.test|{mail_mailer}|smtp|{client_addr}|192.0.2.1|{client_name}|unknown|
 M<s@x.test>|SIZE=9|SMTPUTF8|
 DRi|ID|{rcpt_addr}|p@x.test|{rcpt_host}|x.test|{rcpt_mailer}|smtp|
 R<p@x.test>|

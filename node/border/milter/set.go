@@ -49,7 +49,7 @@ type Set struct {
 	view atomic.Pointer[view]
 }
 
-// view is the filters of one configuration, by the virtual server or connector that names them.
+// view is the filters of one configuration, by the server, virtual server or connector that names them.
 type view struct {
 	conf    *directory.Configuration
 	filters map[directory.GUID][]*Filter
@@ -70,7 +70,7 @@ func NewSet(c Config) *Set {
 	return s
 }
 
-// Of gives the filters that a virtual server or connector has now.
+// Of gives the filters that this server, a virtual server or a connector has now.
 func (s *Set) Of(owner mail.GUID) []*Filter {
 	if s == nil {
 		return nil
@@ -101,6 +101,9 @@ func (s *Set) current() *view {
 	for _, e := range v.conf.VirtualServersOf(s.c.Server) {
 		add(e.GUID, directory.KindVirtualServer+"/"+e.Name, e.Spec.GetMilters())
 	}
+	if e, ok := v.conf.Server(s.c.Server); ok {
+		add(e.GUID, directory.KindServer+"/"+e.Name, e.Spec.GetLocalMilters())
+	}
 	for _, e := range v.conf.SMTPConnectors() {
 		add(e.GUID, directory.KindSMTPConnector+"/"+e.Name, e.Spec.GetMilters())
 	}
@@ -112,7 +115,7 @@ func (s *Set) current() *view {
 }
 
 // Faults says which filters fail, of a virtual server and of the connectors that it sends for, and
-// when the last of them began to.
+// when the last of them began to. The filters for local mail count for the server's default sender.
 func (s *Set) Faults(virtualServer string) (reasons []string, since time.Time) {
 	if s == nil {
 		return nil, since

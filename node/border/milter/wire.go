@@ -130,7 +130,8 @@ func packet(code byte, data []byte) []byte {
 }
 
 // withDefaultMacros completes a filter's side of the negotiation with Postfix's macros for each
-// stage of which it says nothing. The client would send none for them.
+// stage of which it says nothing. The client would send none for them. The two macros about the client
+// are those that rspamd's guide adds to milter_mail_macros.
 func withDefaultMacros(options []byte) []byte {
 	const fixed = 12 // version, actions, steps
 	if len(options) < fixed {
@@ -139,7 +140,7 @@ func withDefaultMacros(options []byte) []byte {
 	stages := [...]string{
 		"j {daemon_name} {daemon_addr} v _",
 		"{tls_version} {cipher} {cipher_bits} {cert_subject} {cert_issuer}",
-		"i {auth_type} {auth_authen} {auth_author} {mail_addr} {mail_host} {mail_mailer}",
+		"i {auth_type} {auth_authen} {auth_author} {mail_addr} {mail_host} {mail_mailer} {client_addr} {client_name}",
 		"i {rcpt_addr} {rcpt_host} {rcpt_mailer}",
 		"i", "i", "i", // data, end of message, end of header
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -42,7 +43,7 @@ type Config struct {
 	// Submit accepts a message, durably; *submit.Submitter has it.
 	Submit func(*mail.Submission, io.Reader) error
 	// SubmitNew is Submit for a message that has not been in the organisation before; nil: Submit.
-	SubmitNew func(*mail.Submission, io.Reader) error
+	SubmitNew func(context.Context, *mail.Submission, io.Reader) error
 	// Temporary says whether what Submit returned may be over later.
 	Temporary func(error) bool
 	// Closed says why nothing is taken now; "" means go on.
@@ -66,6 +67,14 @@ type Config struct {
 	Logger   *zap.Logger
 }
 
+// Postponed is an error of SubmitNew after which a file rests for a while, so that a milter is not asked every second.
+type Postponed struct{ Cause error }
+
+func (p Postponed) Error() string { return p.Cause.Error() }
+
+// postponedLooks is for how many looks at the folder a postponed file rests.
+const postponedLooks = 30
+
 // Pickup empties one folder.
 type Pickup struct {
 	c      Config
@@ -73,6 +82,7 @@ type Pickup struct {
 	toldMu sync.Mutex             // Waiting reads told
 	told   map[string]string      // files that wait, and what was logged of them
 	taken  map[string]fs.FileInfo // accepted, and not deleted yet
+	rests  map[string]time.Time   // postponed files, and until when
 }
 
 // New makes the folder. Errors are those of the file system.
@@ -85,7 +95,7 @@ func New(c Config) (*Pickup, error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("pickup folder: %w", err)
 	}
-	return &Pickup{c: c, told: map[string]string{}, taken: map[string]fs.FileInfo{}}, nil
+	return &Pickup{c: c, told: map[string]string{}, taken: map[string]fs.FileInfo{}, rests: map[string]time.Time{}}, nil
 }
 
 // Run takes files until ctx ends. A folder that cannot be read is logged and
@@ -103,11 +113,15 @@ func (p *Pickup) look(ctx context.Context) {
 		return
 	}
 	p.forget(p.c.Dir)
+	maps.DeleteFunc(p.rests, func(_ string, until time.Time) bool { return time.Now().After(until) })
 	for _, name := range names {
 		if ctx.Err() != nil || p.shut() {
 			return
 		}
-		if err := p.take(name); err != nil {
+		if _, rests := p.rests[name]; rests {
+			continue
+		}
+		if err := p.take(ctx, name); err != nil {
 			p.logOnce(name, err)
 		} else {
 			p.forget(name)
@@ -166,7 +180,7 @@ func (p *Pickup) forget(name string) {
 }
 
 // take handles one file; an error leaves it where it is.
-func (p *Pickup) take(name string) error {
+func (p *Pickup) take(ctx context.Context, name string) error {
 	about, err := os.Lstat(filepath.Join(p.c.Dir, name))
 	var f *os.File
 	var l *Letter
@@ -188,7 +202,7 @@ func (p *Pickup) take(name string) error {
 		names = append(names, filepath.Base(f.Name()))
 	}
 	if !same(p.taken[name], about) {
-		switch refused, err := p.submit(name, f, l); {
+		switch refused, err := p.submit(ctx, name, f, l); {
 		case err != nil:
 			return err
 		case refused != nil:
@@ -246,7 +260,7 @@ func noFile(path string) error {
 }
 
 // submit gives why the file can never be taken, or why not now.
-func (p *Pickup) submit(name string, f *os.File, l *Letter) (refused, err error) {
+func (p *Pickup) submit(ctx context.Context, name string, f *os.File, l *Letter) (refused, err error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -291,7 +305,7 @@ func (p *Pickup) submit(name string, f *os.File, l *Letter) (refused, err error)
 	if e.Origin.IsZero() {
 		e.Origin = originOf(name, info)
 		if p.c.SubmitNew != nil {
-			submit = p.c.SubmitNew
+			submit = func(s *mail.Submission, content io.Reader) error { return p.c.SubmitNew(ctx, s, content) }
 		}
 	} else if !e.Local {
 		// Exported mail has passed the refuse rules of its first node in the SMTP dialogue. The mail
@@ -306,6 +320,9 @@ func (p *Pickup) submit(name string, f *os.File, l *Letter) (refused, err error)
 		p.c.Logger.Info("pickup_accepted", zap.String("file", name), zap.Stringer("id", e.ID),
 			zap.Stringer("sender", e.From), zap.Int("recipients", len(e.Recipients)), zap.String("uid", e.UserID))
 		return nil, nil
+	case errors.As(err, new(Postponed)):
+		p.rests[name] = time.Now().Add(postponedLooks * p.c.Interval)
+		return nil, err
 	case p.c.Temporary(err):
 		return nil, err
 	}

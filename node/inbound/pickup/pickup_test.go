@@ -336,3 +336,21 @@ func TestImportedSMTPMailIsNotRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestPostponedFileRests(t *testing.T) {
+	p := &post{err: Postponed{errors.New("milter m: 451 later")}}
+	k := started(t, p)
+	synctest.Test(t, func(t *testing.T) {
+		leave(t, k, "From: a@x.test\nTo: b@x.test\n\n\n")
+		k.look(t.Context())
+		p.err = nil
+		leave(t, k, "From: a@x.test\nTo: c@x.test\n\n\n")
+		if k.look(t.Context()); len(p.got) != 1 || !strings.HasSuffix(k.Waiting().Reason, "milter m: 451 later") {
+			t.Errorf("accepted %q, and %+v waits", p.got, k.Waiting())
+		}
+		time.Sleep(31 * time.Second)
+		if k.look(t.Context()); len(p.got) != 2 {
+			t.Errorf("accepted %q", p.got)
+		}
+	})
+}

@@ -53,7 +53,7 @@ func (s *session) milterClient(r *rules) milter.Client {
 	state, _ := s.conn.TLSConnectionState()
 	c := milter.Client{
 		Name: name, NameUnsure: err != nil, Helo: s.conn.Hostname(),
-		TLSVersion: state.Version, Cipher: state.CipherSuite, Host: r.fqdn,
+		TLSVersion: state.Version, Cipher: state.CipherSuite, Host: r.fqdn, Daemon: r.daemon,
 	}
 	if s.certified == nil {
 		s.certified = commonNames(state.PeerCertificates, s.v.deps.ClientRoots)
@@ -103,47 +103,57 @@ func (s *session) milterRcpt(rcpt mail.Recipient, refused error) error {
 }
 
 // milterContent is the last check. Milters may sign, so all our changes come before them.
-func (s *session) milterContent(sub *mail.Submission, d *draft.Draft) error {
-	e, r := s.env, s.rules()
+func (s *session) milterContent(sub *mail.Submission, d *draft.Draft) (err error) {
+	r := s.rules()
+	s.removed, err = s.v.deps.filterContent(s.milters, sub, d, func(a mail.Address) error { return s.mayAdd(r, a) })
+	return err
+}
+
+// filterContent shows the milters a message, makes their changes, and returns the recipients that they have removed.
+func (deps *Deps) filterContent(milters *milter.Session, sub *mail.Submission, d *draft.Draft, mayAdd func(mail.Address) error) ([]mail.Recipient, error) {
+	e := sub.Envelope
 	sub.ID = e.ID
 	complete(sub, d)
 	m := &milter.Message{
-		From: e.From, Recipients: e.Recipients, Draft: d, Above: sub.Above, Binary: e.Body == mail.BodyBinaryMIME,
-		Folder: s.v.deps.Data, Check: func(a mail.Address) error { return s.mayAdd(r, a) },
+		From: e.From, Recipients: e.Recipients, Draft: d, Above: sub.Above, Binary: e.Body == mail.BodyBinaryMIME, Folder: deps.Data, Check: mayAdd,
 	}
-	v := s.milters.Content(m)
+	v := milters.Content(m)
 	if v.Refusal != nil {
-		return milterDenial(v.Refusal)
+		return nil, milterDenial(v.Refusal)
 	}
-	e.Origin, e.Size, e.MessageID = e.ID, d.Size(), messageIDOf(d.Header)
+	e.Origin, e.Size, e.MessageID = cmp.Or(e.Origin, e.ID), d.Size(), messageIDOf(d.Header)
 	if v.Discard != "" {
-		if err := s.v.deps.NoteDiscarded(e, e.Recipients, v.Discard, nil); err != nil {
-			return notNoted(err)
+		if err := deps.NoteDiscarded(e, e.Recipients, v.Discard, nil); err != nil {
+			return nil, notNoted(err)
 		}
-		s.v.deps.Discarded(e, e.Recipients, v.Discard)
-		return errDiscarded
+		deps.Discarded(e, e.Recipients, v.Discard)
+		return nil, errDiscarded
 	}
-	s.removed = missing(e.Recipients, m.Recipients)
+	removed := missing(e.Recipients, m.Recipients)
 	e.From, e.Recipients, sub.Above = m.From, m.Recipients, m.Above
 	if e.Quarantine != "" && v.Quarantine != "" {
 		e.Quarantine += "; " // who thaws it has to know of both
 	}
 	e.Quarantine += v.Quarantine
-	return nil
+	return removed, nil
 }
 
-// submitRest submits a message, with the events about recipients that milters have removed in the same batch.
 func (s *session) submitRest(sub *mail.Submission, content io.Reader) error {
 	if len(s.removed) == 0 {
 		return s.submit(sub, content)
 	}
+	return s.v.deps.submitWithout(s.removed, sub, func() error { return s.submit(sub, content) })
+}
+
+// submitWithout submits a message, with the events about recipients that milters have removed in the same batch.
+func (deps *Deps) submitWithout(removed []mail.Recipient, sub *mail.Submission, submit func() error) error {
 	const why = "removed by a milter"
-	err := s.v.deps.NoteDiscarded(s.env, s.removed, why, func(notes []mail.SpoolNote) error {
+	err := deps.NoteDiscarded(sub.Envelope, removed, why, func(notes []mail.SpoolNote) error {
 		sub.Notes = notes
-		return s.submit(sub, content)
+		return submit()
 	})
 	if err == nil {
-		s.v.deps.Discarded(s.env, s.removed, why)
+		deps.Discarded(sub.Envelope, removed, why)
 	}
 	return err
 }

@@ -28,6 +28,7 @@ const (
 type rules struct {
 	guid     mail.GUID
 	fqdn     string
+	daemon   string // its name for milters
 	hopCount int
 	verify   bool // VRFY answers
 	paused   bool
@@ -78,6 +79,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 	auth := v.Spec.GetAuthentication()
 	return &rules{
 		guid:           v.GUID,
+		daemon:         v.Spec.GetMilterDaemonName(),
 		fqdn:           cmp.Or(v.Spec.GetFqdn(), server.Spec.GetFqdn(), server.Name),
 		hopCount:       cmp.Or(int(v.Spec.GetHopCount()), directory.DefaultHopCount),
 		verify:         v.Spec.GetVerifyRecipients(),

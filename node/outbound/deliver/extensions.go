@@ -18,6 +18,8 @@ type extensions struct {
 	probes    bool // XPOSTROAD PROBE: it also accepts probes, the messages that test a route
 	linkState bool // X-LINK2STATE: it exchanges link state over SMTP
 
+	forward []string // XFORWARD: the facts about the original client that the peer takes
+
 	minBy int64 // least by-time in seconds (RFC 2852 section 3); 0: not declared
 
 	size    bool  // SIZE was offered
@@ -74,6 +76,8 @@ func (e *extensions) add(keyword string, params []string) {
 		e.passport, e.probes = true, slices.Contains(params, "PROBE")
 	case "X-LINK2STATE":
 		e.linkState = true
+	case "XFORWARD":
+		e.forward = params
 	case "ETRN":
 		e.etrn = true
 	case "TURN":

@@ -60,6 +60,7 @@ type step uint8
 
 const (
 	stepReset step = iota
+	stepForward
 	stepMail
 	stepRcpt
 	stepData
@@ -68,7 +69,7 @@ const (
 )
 
 func (s step) String() string {
-	return [...]string{"RSET", "MAIL", "RCPT", "DATA", "the end of the message", "QUIT"}[s]
+	return [...]string{"RSET", "XFORWARD", "MAIL", "RCPT", "DATA", "the end of the message", "QUIT"}[s]
 }
 
 // expectation is an entry of the FIFO: a command whose reply has not come yet.

@@ -94,6 +94,7 @@ func (s *session) take(r *reply) *mail.Outcome {
 		if r.class() != 2 {
 			return breach("RSET refused: " + r.keep().String())
 		}
+	case stepForward: // A scanner that does not believe us still takes the message.
 	case stepMail:
 		if bad := s.takeMail(e.f, r); bad != nil {
 			return bad

@@ -388,12 +388,14 @@ func (s *session) position() int64 {
 func (s *session) begin(f *flight) []byte {
 	b := s.scratch[:0]
 	s.steps = s.steps[:0]
-	if !s.mustRset {
-		return b
+	if s.mustRset {
+		s.mustRset = false
+		b = append(b, "RSET\r\n"...)
+		s.step(f, stepReset, 0, int64(len(b)))
 	}
-	s.mustRset = false
-	b = append(b, "RSET\r\n"...)
-	s.step(f, stepReset, 0, int64(len(b)))
+	if s.peer.ext.forward != nil {
+		b = s.appendForward(b, f)
+	}
 	return b
 }
 

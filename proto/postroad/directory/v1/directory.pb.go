@@ -3203,6 +3203,9 @@ type Server struct {
 	// In a strict organisation, a user of the host who calls sendmail may use only the user's own
 	// address in your domains. Each entry allows a user more sender addresses.
 	LocalSenders []*LocalSender `protobuf:"bytes,170,rep,name=local_senders,json=localSenders,proto3" json:"local_senders,omitempty"`
+	// The mail filters that check mail from `postroad sendmail` and the pickup folder, in the order of
+	// this list. They correspond to Postfix's non_smtpd_milters.
+	LocalMilters []*Milter `protobuf:"bytes,355,rep,name=local_milters,json=localMilters,proto3" json:"local_milters,omitempty"`
 	// In a strict organisation, only servers that send mail to outside hosts get the private DKIM
 	// keys. This setting gives them to the server in any case, for example so that it can sign mail
 	// that you redirect to a host.
@@ -3344,6 +3347,13 @@ func (x *Server) GetDrainNote() *DrainNote {
 func (x *Server) GetLocalSenders() []*LocalSender {
 	if x != nil {
 		return x.LocalSenders
+	}
+	return nil
+}
+
+func (x *Server) GetLocalMilters() []*Milter {
+	if x != nil {
+		return x.LocalMilters
 	}
 	return nil
 }
@@ -3803,6 +3813,9 @@ type VirtualServer struct {
 	// The mail filters that check incoming mail, in the order of this list. Mail from other nodes,
 	// the pickup folder or `postroad sendmail` is not checked.
 	Milters []*Milter `protobuf:"bytes,70,rep,name=milters,proto3" json:"milters,omitempty"`
+	// The value of the macro {daemon_name}, by which a milter can tell virtual servers apart.
+	// Default: the fqdn. Example: ORIGINATING.
+	MilterDaemonName string `protobuf:"bytes,356,opt,name=milter_daemon_name,json=milterDaemonName,proto3" json:"milter_daemon_name,omitempty"`
 	// Makes the server send mail with the outbound, retry and smartHost settings of this virtual
 	// server, unless a connector names another one. Only one virtual server of a server can have this
 	// setting. If none has it, the oldest virtual server without connectorsOnly is used.
@@ -4067,6 +4080,13 @@ func (x *VirtualServer) GetMilters() []*Milter {
 		return x.Milters
 	}
 	return nil
+}
+
+func (x *VirtualServer) GetMilterDaemonName() string {
+	if x != nil {
+		return x.MilterDaemonName
+	}
+	return ""
 }
 
 func (x *VirtualServer) GetDefaultSender() bool {
@@ -12018,7 +12038,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vmemory_high\x18\x06 \x01(\x05R\n" +
 	"memoryHigh\x12'\n" +
 	"\x0fmessages_medium\x18\a \x01(\x03R\x0emessagesMedium\x12#\n" +
-	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\xab\x06\n" +
+	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\xf0\x06\n" +
 	"\x06Server\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12\x12\n" +
 	"\x04fqdn\x18\x02 \x01(\tR\x04fqdn\x12!\n" +
@@ -12034,7 +12054,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\rback_pressure\x18( \x01(\v2#.postroad.directory.v1.BackPressureR\fbackPressure\x12?\n" +
 	"\n" +
 	"drain_note\x18< \x01(\v2 .postroad.directory.v1.DrainNoteR\tdrainNote\x12H\n" +
-	"\rlocal_senders\x18\xaa\x01 \x03(\v2\".postroad.directory.v1.LocalSenderR\flocalSenders\x12%\n" +
+	"\rlocal_senders\x18\xaa\x01 \x03(\v2\".postroad.directory.v1.LocalSenderR\flocalSenders\x12C\n" +
+	"\rlocal_milters\x18\xe3\x02 \x03(\v2\x1d.postroad.directory.v1.MilterR\flocalMilters\x12%\n" +
 	"\x0ekeep_dkim_keys\x18\xab\x01 \x01(\bR\fkeepDkimKeys\x12\x18\n" +
 	"\asign_in\x18\xac\x02 \x01(\bR\x06signIn\x12(\n" +
 	"\x0fsendmail_domain\x18\xfc\x02 \x01(\tR\x0esendmailDomain\":\n" +
@@ -12054,7 +12075,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\aMaildir\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\" \n" +
 	"\x04LMTP\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\"\xef\x0f\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\"\x9e\x10\n" +
 	"\rVirtualServer\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x1a\n" +
 	"\bbindings\x18\x02 \x03(\tR\bbindings\x12\x12\n" +
@@ -12089,7 +12110,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x11badmail_directory\x18\x1f \x01(\tR\x10badmailDirectory\x12'\n" +
 	"\x0funresolved_host\x18  \x01(\tR\x0eunresolvedHost\x12H\n" +
 	"\rdisplay_names\x18! \x01(\v2#.postroad.directory.v1.DisplayNamesR\fdisplayNames\x127\n" +
-	"\amilters\x18F \x03(\v2\x1d.postroad.directory.v1.MilterR\amilters\x12%\n" +
+	"\amilters\x18F \x03(\v2\x1d.postroad.directory.v1.MilterR\amilters\x12-\n" +
+	"\x12milter_daemon_name\x18\xe4\x02 \x01(\tR\x10milterDaemonName\x12%\n" +
 	"\x0edefault_sender\x18\" \x01(\bR\rdefaultSender\x12B\n" +
 	"\vsecond_copy\x18d \x01(\v2!.postroad.directory.v1.SecondCopyR\n" +
 	"secondCopy\x12\x19\n" +
@@ -13091,175 +13113,176 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	40,  // 45: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
 	44,  // 46: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
 	42,  // 47: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
-	46,  // 48: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
-	47,  // 49: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	66,  // 50: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	70,  // 51: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	73,  // 52: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	75,  // 53: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	76,  // 54: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	78,  // 55: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
-	5,   // 56: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
-	6,   // 57: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	52,  // 58: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	53,  // 59: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	54,  // 60: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	55,  // 61: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
-	56,  // 62: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	57,  // 63: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	58,  // 64: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	60,  // 65: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
-	64,  // 66: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	65,  // 67: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	62,  // 68: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
-	36,  // 69: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	50,  // 70: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
-	51,  // 71: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
-	49,  // 72: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
-	3,   // 73: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	124, // 74: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	4,   // 75: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
-	7,   // 76: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	7,   // 77: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	124, // 78: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	124, // 79: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	8,   // 80: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	124, // 81: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	124, // 82: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	59,  // 83: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	124, // 84: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	9,   // 85: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
-	61,  // 86: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
-	10,  // 87: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
-	124, // 88: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
-	63,  // 89: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	11,  // 90: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	124, // 91: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	124, // 92: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	124, // 93: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	12,  // 94: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	69,  // 95: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	67,  // 96: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	68,  // 97: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	72,  // 98: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	71,  // 99: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
-	13,  // 100: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	124, // 101: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	124, // 102: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	124, // 103: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	124, // 104: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	124, // 105: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	124, // 106: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	124, // 107: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	124, // 108: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	124, // 109: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	124, // 110: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	124, // 111: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	124, // 112: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	124, // 113: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	124, // 114: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	77,  // 115: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	77,  // 116: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	124, // 117: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	124, // 118: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	124, // 119: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	14,  // 120: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	79,  // 121: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	80,  // 122: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	94,  // 123: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	124, // 124: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	124, // 125: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	124, // 126: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	124, // 127: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	124, // 128: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	124, // 129: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	124, // 130: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	124, // 131: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	124, // 132: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	82,  // 133: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	124, // 134: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	124, // 135: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	124, // 136: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	83,  // 137: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	81,  // 138: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 139: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 140: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 141: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 142: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	84,  // 143: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	85,  // 144: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	17,  // 145: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	87,  // 146: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 147: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	93,  // 148: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	83,  // 149: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	81,  // 150: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 151: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 152: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	14,  // 153: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	94,  // 154: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 155: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 156: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 157: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	84,  // 158: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	85,  // 159: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	92,  // 160: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	62,  // 161: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	21,  // 162: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	91,  // 163: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	20,  // 164: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	89,  // 165: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	90,  // 166: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	22,  // 167: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	94,  // 168: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	124, // 169: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	95,  // 170: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	87,  // 171: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 172: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	47,  // 173: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	83,  // 174: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	81,  // 175: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 176: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 177: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 178: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	84,  // 179: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	85,  // 180: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	62,  // 181: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	16,  // 182: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 183: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	98,  // 184: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	102, // 185: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	104, // 186: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	105, // 187: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	100, // 188: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	101, // 189: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	103, // 190: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	23,  // 191: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	109, // 192: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	24,  // 193: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	25,  // 194: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	27,  // 195: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	26,  // 196: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	115, // 197: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	116, // 198: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	28,  // 199: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	94,  // 200: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	119, // 201: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	124, // 202: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	124, // 203: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	124, // 204: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	121, // 205: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
-	72,  // 206: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	122, // 207: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
-	122, // 208: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
-	122, // 209: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
-	29,  // 210: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
-	109, // 211: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
-	212, // [212:212] is the sub-list for method output_type
-	212, // [212:212] is the sub-list for method input_type
-	212, // [212:212] is the sub-list for extension type_name
-	212, // [212:212] is the sub-list for extension extendee
-	0,   // [0:212] is the sub-list for field type_name
+	62,  // 48: postroad.directory.v1.Server.local_milters:type_name -> postroad.directory.v1.Milter
+	46,  // 49: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
+	47,  // 50: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
+	66,  // 51: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	70,  // 52: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	73,  // 53: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	75,  // 54: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	76,  // 55: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	78,  // 56: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	5,   // 57: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
+	6,   // 58: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
+	52,  // 59: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	53,  // 60: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	54,  // 61: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	55,  // 62: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
+	56,  // 63: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	57,  // 64: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	58,  // 65: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	60,  // 66: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
+	64,  // 67: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	65,  // 68: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	62,  // 69: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	36,  // 70: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	50,  // 71: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
+	51,  // 72: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
+	49,  // 73: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
+	3,   // 74: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
+	124, // 75: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	4,   // 76: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
+	7,   // 77: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	7,   // 78: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	124, // 79: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	124, // 80: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	8,   // 81: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
+	124, // 82: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	124, // 83: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	59,  // 84: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	124, // 85: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	9,   // 86: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
+	61,  // 87: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
+	10,  // 88: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
+	124, // 89: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
+	63,  // 90: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	11,  // 91: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	124, // 92: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	124, // 93: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	124, // 94: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	12,  // 95: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	69,  // 96: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	67,  // 97: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	68,  // 98: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	72,  // 99: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	71,  // 100: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
+	13,  // 101: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	124, // 102: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	124, // 103: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	124, // 104: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	124, // 105: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	124, // 106: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	124, // 107: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	124, // 108: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	124, // 109: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	124, // 110: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	124, // 111: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	124, // 112: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	124, // 113: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	124, // 114: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	124, // 115: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	77,  // 116: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	77,  // 117: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	124, // 118: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	124, // 119: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	124, // 120: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	14,  // 121: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	79,  // 122: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	80,  // 123: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	94,  // 124: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	124, // 125: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	124, // 126: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	124, // 127: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	124, // 128: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	124, // 129: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	124, // 130: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	124, // 131: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	124, // 132: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	124, // 133: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	82,  // 134: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	124, // 135: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	124, // 136: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	124, // 137: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	83,  // 138: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	81,  // 139: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 140: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 141: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 142: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 143: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	84,  // 144: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	85,  // 145: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	17,  // 146: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	87,  // 147: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 148: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	93,  // 149: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	83,  // 150: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	81,  // 151: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 152: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 153: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	14,  // 154: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	94,  // 155: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 156: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 157: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 158: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	84,  // 159: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	85,  // 160: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	92,  // 161: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	62,  // 162: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	21,  // 163: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	91,  // 164: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	20,  // 165: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	89,  // 166: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	90,  // 167: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	22,  // 168: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	94,  // 169: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	124, // 170: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	95,  // 171: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	87,  // 172: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 173: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	47,  // 174: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	83,  // 175: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	81,  // 176: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 177: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 178: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 179: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	84,  // 180: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	85,  // 181: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	62,  // 182: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	16,  // 183: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 184: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	98,  // 185: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	102, // 186: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	104, // 187: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	105, // 188: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	100, // 189: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	101, // 190: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	103, // 191: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	23,  // 192: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	109, // 193: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	24,  // 194: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	25,  // 195: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	27,  // 196: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	26,  // 197: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	115, // 198: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	116, // 199: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	28,  // 200: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	94,  // 201: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	119, // 202: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	124, // 203: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	124, // 204: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	124, // 205: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	121, // 206: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
+	72,  // 207: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	122, // 208: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
+	122, // 209: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
+	122, // 210: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
+	29,  // 211: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
+	109, // 212: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
+	213, // [213:213] is the sub-list for method output_type
+	213, // [213:213] is the sub-list for method input_type
+	213, // [213:213] is the sub-list for extension type_name
+	213, // [213:213] is the sub-list for extension extendee
+	0,   // [0:213] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }

@@ -1,0 +1,74 @@
+package movein
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"fmt"
+	"net"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"github.com/emersion/go-msgauth/dkim"
+
+	"github.com/postroad/postroad/deploy/e2e/harness"
+)
+
+// The cases name amavis on one port. Postfix's copy of them names another, so that amavis knows where to return the mail.
+const amavisPort, amavisPortOfPostfix = "]:10024", "]:10026"
+
+const amavisSettings = `$inet_socket_port = [10024, 10026];
+$inet_socket_bind = '127.0.0.1';
+$max_servers = 6;
+$virus_admin = undef;
+$interface_policy{'10026'} = 'POSTFIX';
+$policy_bank{'POSTFIX'} = {forward_method => 'smtp:%[1]s', notify_method => 'smtp:%[1]s'};
+@mynetworks = ('10.0.0.0/8');
+$policy_bank{'MYNETS'} = {originating => 1, bypass_banned_checks_maps => [1]};
+1;
+`
+
+// startFilters runs amavis with Debian's settings, and an OpenDKIM that signs for corp.example.test.
+func (p *pair) startFilters() {
+	put(p.T, "/etc/mailname", "corp.example.test\n")
+	put(p.T, "/etc/amavis/conf.d/05-node_id", "$myhostname = '"+hostName+"';\n")
+	put(p.T, "/etc/amavis/conf.d/50-user", fmt.Sprintf(amavisSettings, p.old[10025]))
+	harness.Command(p, "", "install", "-d", "-o", "amavis", "/run/amavis").OK(p)
+	key, err := x509.MarshalPKCS8PrivateKey(signingKey())
+	harness.Must(p, err)
+	put(p.T, "/etc/dkim.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})))
+	put(p.T, "/etc/opendkim.conf", "Mode s\nSocket inet:8891@127.0.0.1\nDomain corp.example.test\nSelector s\nKeyFile /etc/dkim.pem\nRequireSafeKeys no\n"+
+		"SignatureAlgorithm ed25519-sha256\nCanonicalization relaxed/relaxed\nMTA ORIGINATING\n")
+	for port, command := range map[string][]string{"10026": {"/usr/sbin/amavisd", "foreground"}, "8891": {"/usr/sbin/opendkim", "-f"}} {
+		cmd := exec.Command(harness.Program(p, command[0]), command[1:]...)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID} // all processes end with the first
+		harness.Start(p, cmd).Await(time.Minute, func() error {
+			conn, err := net.Dial("tcp", "127.0.0.1:"+port)
+			if err == nil {
+				conn.Close()
+			}
+			return err
+		})
+	}
+}
+
+func signingKey() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)) }
+
+// signatures gives the verdict on each DKIM signature of a message.
+func signatures(message []byte) (verdicts []string) {
+	all, err := dkim.VerifyWithOptions(bytes.NewReader(message), &dkim.VerifyOptions{LookupTXT: func(string) ([]string, error) {
+		return []string{"v=DKIM1; k=ed25519; p=" + base64.StdEncoding.EncodeToString(signingKey().Public().(ed25519.PublicKey))}, nil
+	}})
+	if err != nil {
+		return []string{err.Error()}
+	}
+	for _, v := range all {
+		if verdicts = append(verdicts, "valid"); v.Err != nil {
+			verdicts[len(verdicts)-1] = v.Err.Error()
+		}
+	}
+	return verdicts
+}

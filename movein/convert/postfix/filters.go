@@ -1,0 +1,186 @@
+package postfix
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/postroad/postroad/movein/convert"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// contentFilter is a scanner that Postfix sends queued mail to, with the mail that goes there.
+type contentFilter struct {
+	host, port string
+	settings   []string
+	mail       condition
+}
+
+func (l *listener) returns() bool {
+	return l.spec.GetRelay().GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED
+}
+
+// findFilters reads content_filter of each service, and marks the virtual servers to which the filters return mail.
+func (c *converter) findFilters() {
+	for _, e := range c.entrances() {
+		host, port := e.filterAddress()
+		if host == "" {
+			continue
+		}
+		i := slices.IndexFunc(c.filters, func(f *contentFilter) bool { return f.host == host && f.port == port })
+		if i < 0 {
+			i, c.filters = len(c.filters), append(c.filters, &contentFilter{host: host, port: port, mail: never})
+		}
+		f := c.filters[i]
+		if f.mail = or(f.mail, e.mail); !slices.Contains(f.settings, e.label("content_filter")) {
+			f.settings = append(f.settings, e.label("content_filter"))
+		}
+	}
+	kind, into := directoryv1.Scanner_SCANNER_OUTBOUND, "relay.scanner, because a content filter returns mail there"
+	if slices.ContainsFunc(c.listeners, func(l *listener) bool { return l.get("content_filter") != "" && !l.all.minus(l.trusted()).empty() }) {
+		kind, into = directoryv1.Scanner_SCANNER_INBOUND, into+"; that mail may be a stranger's, so Postroad's own DKIM keys do not sign it"
+	}
+	for _, f := range c.filters {
+		for _, l := range f.returnsTo(c.listeners) {
+			l.spec.Relay.Scanner = kind
+			l.Converted(l.service.String(), into)
+			l.convertedIfSet("the restrictions of the service", "smtpd_restriction_classes")
+			if name := "smtpd_authorized_xforward_hosts"; l.changed(name) {
+				l.NotNeeded(l.label(name), "It let the filter name the first client for Postfix's log. Message tracking has that client from the first passage.")
+			}
+		}
+	}
+	for _, l := range c.listeners {
+		if l.service != nil {
+			l.convertUnlisted()
+		}
+	}
+}
+
+// trusted is the clients that may relay without signing in.
+func (l *listener) trusted() (all clients) {
+	for _, text := range l.spec.GetRelay().GetNetworks() {
+		if network, ok := parseNetwork(text); ok {
+			all = all.plus(clientsOf(network))
+		}
+	}
+	return all
+}
+
+// returnsTo finds the services that take mail back from the filter. Only the filter's own configuration
+// names them. A service that is missed here treats the returned mail as new, just as Postfix did.
+func (f *contentFilter) returnsTo(listeners []*listener) []*listener {
+	var address clients
+	if network, ok := parseNetwork(f.host); ok {
+		address = clientsOf(network)
+	}
+	port, _ := strconv.Atoi(f.port) // portNumber has made it
+	var possible, likely []*listener
+	for _, l := range listeners {
+		trusted := l.trusted()
+		if trusted.empty() || !address.minus(trusted).empty() || l.get("content_filter") != "" || l.get("smtpd_proxy_filter") != "" {
+			continue
+		}
+		switch _, own, _ := net.SplitHostPort(l.spec.Bindings[0]); {
+		case own == "25" || own == "465" || own == "587":
+		case own == "10025" || own == strconv.Itoa(port+1):
+			likely = append(likely, l)
+		case !address.empty() && trusted.minus(address).minus(loopback()).empty():
+			possible = append(possible, l)
+		}
+	}
+	if likely == nil && len(possible) == 1 {
+		return possible
+	}
+	return likely
+}
+
+// filterAddress is where the content filter of a service listens. It is empty if there is none that a rule can reach.
+func (e entrance) filterAddress() (host, port string) {
+	const name = "content_filter"
+	transport, next, _ := strings.Cut(e.get(name), ":")
+	if transport == "" {
+		return "", ""
+	}
+	s := e.source.service(transport, "unix")
+	if s != nil {
+		s.used = true
+	}
+	// Amavis takes SMTP on the port on which it takes LMTP.
+	if s == nil || s.command != "smtp" && (s.command != "lmtp" || !strings.Contains(transport, "amavis")) {
+		e.notPossible(name, "Postroad hands mail to a filter only by SMTP, so this filter sees no mail.",
+			"Use the filter's milter, such as spamass-milter for SpamAssassin. docs/scanners.md shows how.")
+		return "", ""
+	}
+	client := view{e.converter, s}
+	hosts := []string{smartHost(strings.Replace(strings.TrimPrefix(cmp.Or(next, e.main.get("default_filter_nexthop")), "inet:"), "localhost", "127.0.0.1", 1))}
+	if hosts[0] != "" {
+		client.findHosts(hosts)
+	}
+	host, port, bracketed := strings.Cut(strings.TrimPrefix(hosts[0], "["), "]")
+	if !bracketed {
+		e.notPossible(name, "A rule redirects mail to one host, and this setting names none in brackets. The mail takes the usual way.",
+			"Write it like smtp:[HOST]:PORT in your copy, and convert again.")
+		return "", ""
+	}
+	client.convertFilterTransport(host)
+	return host, cmp.Or(strings.TrimPrefix(port, ":"), "25")
+}
+
+// convertFilterTransport accounts for the options of the SMTP client that feeds a filter.
+func (v view) convertFilterTransport(host string) {
+	side := v.service.command
+	if network, ok := parseNetwork(host); (!ok || !network.Addr().IsLoopback()) && side == "smtp" &&
+		!slices.Contains([]string{"", "none", "may"}, v.level("smtp_tls_security_level")) {
+		v.NotPossible(v.label("smtp_tls_security_level")+", for the content filter", "The filter gets mail over TLS only if it offers that.",
+			"Add a connector with smartHosts and tls for the filter, and redirect the mail to that connector.")
+	}
+	if slices.Contains([]string{"smtp", "relay", "lmtp"}, v.service.name) {
+		return // other mail takes these too
+	}
+	for _, s := range v.source.settings {
+		if s.service != v.service {
+			continue
+		}
+		switch option := strings.TrimPrefix(s.name, side+"_"); {
+		case option == "send_xforward_command" && v.yes(s.name):
+			v.converted(s.name, "XFORWARD, by which Postroad tells a scanner the client's address and HELO name")
+		case option == "data_done_timeout":
+			v.NotNeeded(s.String(), "Postroad waits for a filter as long as for other hosts. outbound.timeouts.end sets that time.")
+		case slices.Contains(list("tls_security_level use_tls enforce_tls tls_wrappermode sasl_auth_enable generic_maps header_checks "+
+			"bind_address fallback_relay tls_note_starttls_offer"), option) && slices.Contains([]string{"", "no", "none", "may"}, v.get(s.name)):
+			v.NotNeeded(s.String(), "Mail for a filter takes no connector, so it gets no login and no rewriting. It uses TLS if the filter offers that.")
+		}
+	}
+}
+
+// convertFilters writes the rules that lead to the filters. They come last, because REDIRECT prevails in Postfix.
+func (c *converter) convertFilters() {
+	for _, f := range c.filters {
+		c.rule("content-filter", strings.Join(f.settings, " and "), f.mail, &directoryv1.MailRule{Action: actionRedirect, To: net.JoinHostPort(f.host, f.port)})
+		for _, setting := range f.settings {
+			c.Converted(setting, "a rule that redirects mail to the filter, which must be running on "+net.JoinHostPort(f.host, f.port))
+		}
+	}
+	c.convertOverrides()
+	untrusted := slices.ContainsFunc(c.listeners, func(l *listener) bool { return l.spec.GetRelay().GetScanner() == directoryv1.Scanner_SCANNER_INBOUND })
+	bySender := slices.ContainsFunc(c.Items, func(i convert.Item) bool { return len(i.Object.GetSmtpConnector().GetSenders()) > 0 }) ||
+		slices.ContainsFunc(c.rules, func(r rule) bool { return r.spec.Stage == departure && r.spec.Addresses != nil })
+	if untrusted && bySender {
+		c.NotPossible(c.filters[0].settings[0]+", with routes by sender or generic maps",
+			"The filter returns your own mail together with that of strangers, so neither its route nor its sender is changed for that mail.",
+			"Let the filter return your own mail to a second virtual server with relay.scanner: outbound, as docs/scanners.md shows.")
+	}
+}
+
+// returning holds for the mail that content filters hand back.
+func (c *converter) returning() condition {
+	return c.entering(func(e entrance) bool { return e.returns })
+}
+
+// rechecked holds for the returned mail that Postfix shows to header_checks, now with the fields that the filter has added.
+func (c *converter) rechecked() condition {
+	return c.entering(func(e entrance) bool { return e.returns && !e.unchecked() })
+}
