@@ -28,6 +28,10 @@ const loginsFile = "logins.export"
 
 // convertPasswords chooses where a listener's passwords are checked.
 func (l *listener) convertPasswords(auth *directoryv1.ServerAuthentication) {
+	if options := strings.Join(l.list("smtpd_sasl_security_options"), " "); (options == "noanonymous noplaintext" || options == "noplaintext noanonymous") &&
+		l.get("smtpd_sasl_tls_security_options") == "noanonymous" {
+		l.convertedIfSet("passwords only over TLS", "smtpd_sasl_security_options", "smtpd_sasl_tls_security_options")
+	}
 	file := l.main.get("config_directory") + "/" + loginsFile
 	switch _, err := l.open(file); {
 	case err == nil:
@@ -37,6 +41,9 @@ func (l *listener) convertPasswords(auth *directoryv1.ServerAuthentication) {
 	case l.get("smtpd_sasl_type") == "dovecot":
 		auth.DovecotSocket = "/run/dovecot/auth-postroad"
 		l.convertedIfSet("authentication.dovecotSocket", "smtpd_sasl_auth_enable", "smtpd_sasl_type", "smtpd_sasl_path")
+		if l.changed("smtpd_sasl_local_domain") {
+			l.NotNeeded(l.label("smtpd_sasl_local_domain"), "Postfix passes no realm to Dovecot.")
+		}
 		if strings.HasPrefix(l.get("smtpd_sasl_path"), "inet:") {
 			l.notPossible("smtpd_sasl_path", "Postroad asks only a Dovecot on its own host, so no user can sign in yet.",
 				"Run Dovecot on the new host with the same password database.")

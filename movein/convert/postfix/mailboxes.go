@@ -46,6 +46,12 @@ func (r *recipients) convertMailboxes() {
 			r.NotPossible("the command for "+name, "The mail goes to the LMTP server instead.", "Let a Sieve script run the command.")
 		}
 	}
+	for _, o := range r.existing {
+		if o.GetRecipient().GetMailbox().GetHomeServer() == r.Server() && server.GetLocalDelivery().GetLmtp().GetAddress() != address {
+			r.NotPossible("The existing mailbox "+o.GetMetadata().GetName(), "A server has one store, so its new mail goes to "+address+" too.",
+				"Make sure that its first address names a user there, or give it another home server.")
+		}
+	}
 	server.LocalDelivery = &directoryv1.LocalDelivery{Store: &directoryv1.LocalDelivery_Lmtp{Lmtp: &directoryv1.LMTP{Address: address}}}
 }
 

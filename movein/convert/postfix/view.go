@@ -179,7 +179,10 @@ func (v view) table(name, spec string) *table {
 	v.tables[key] = t
 	switch {
 	case err == nil:
-	case aliases && (!v.changed(name) || spec == "nis:mail.aliases"): // the default names NIS, and a file that a relay need not have
+	case aliases && !v.changed(name): // the default names NIS, and a file that a relay need not have
+	case aliases && spec == "nis:mail.aliases":
+		v.NotNeeded(v.label(name)+", "+spec, "The name comes from Postfix's default. If the host does use NIS, run `ypcat -k mail.aliases > "+
+			v.exportOf(spec)+"` and collect again.")
 	case errors.Is(err, errTableType):
 		t.incomplete = true
 		v.NotPossible(v.label(name)+", "+t.name, "Only Postfix can ask a table of this type, so its entries are missing.",

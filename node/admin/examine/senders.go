@@ -27,6 +27,9 @@ func (w *world) accountSenders(context.Context) []doctor.Finding {
 		return []doctor.Finding{doctor.Skipped(doctor.AccountSenders, "A server with hashedRecipients has no accounts.")}
 	}
 	var without []string
+	if slices.ContainsFunc(w.conf.VirtualServers(), func(v directory.VirtualServer) bool { return v.Spec.GetSenderPolicy().GetAnyAddress() }) {
+		return []doctor.Finding{doctor.Skipped(doctor.AccountSenders, "With senderPolicy.anyAddress, an account needs no address of its own.")}
+	}
 	for _, a := range w.conf.Accounts() {
 		byAddress := a.Spec.GetRecipient() == "" && strings.Contains(a.Name, "@")
 		fetches := slices.ContainsFunc(w.conf.SMTPConnectors(), func(c directory.SMTPConnector) bool {
