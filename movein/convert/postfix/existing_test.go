@@ -35,7 +35,7 @@ func TestIntoAnOrganization(t *testing.T) {
 	}{
 		{"provider", true, "match: submitter = stranger and recipient ~ *@corp.example.test", ""},
 		{"provider", false, "kind: SMTPConnector\nname: internet\n", domain},
-		{"by-sender", true, "kind: RecipientPolicy\nname: default\nlabel: from-postfix\nspec:\n  domains: [{domain: corp.example.test}, ", "virtual_alias_maps, info@corp.example.test"},
+		{"by-sender", true, "kind: RecipientPolicy\nname: default\nlabel: from-postfix\nspec:\n  domains: [{domain: corp.example.test}, ", "virtual_alias_maps, info@corp.example.test; The store for the host's users"},
 	} {
 		existing, err := document.DecodeYAML(strings.NewReader(fmt.Sprintf(organization, c.shared)), "organization")
 		if err != nil {

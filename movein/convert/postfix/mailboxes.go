@@ -48,8 +48,9 @@ func (r *recipients) convertMailboxes() {
 	}
 	for _, o := range r.existing {
 		if o.GetRecipient().GetMailbox().GetHomeServer() == r.Server() && server.GetLocalDelivery().GetLmtp().GetAddress() != address {
-			r.NotPossible("The existing mailbox "+o.GetMetadata().GetName(), "A server has one store, so its new mail goes to "+address+" too.",
-				"Make sure that its first address names a user there, or give it another home server.")
+			r.NotPossible("The store for the host's users", "The server has other mailboxes and only one store, so the users' mail goes into that store.",
+				"If all its mailboxes are users of the host, set localDelivery.lmtp.address of the Server to "+address+".")
+			return
 		}
 	}
 	server.LocalDelivery = &directoryv1.LocalDelivery{Store: &directoryv1.LocalDelivery_Lmtp{Lmtp: &directoryv1.LMTP{Address: address}}}
