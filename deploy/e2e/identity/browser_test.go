@@ -108,6 +108,7 @@ func TestBrowserSignsInAtAProvider(t *testing.T) {
 	s.tab.See("kim@example.test (Staff)", "operator on relay")
 	s.tab.Wait(`location.pathname == "/queues"`)
 	s.open("/tasks", "needs the role admin")
+	s.tab.Wait(`(side => side.scrollWidth <= side.clientWidth)(document.querySelector(".side"))`) // the long name fits
 	s.picture("inside")
 	s.tab.Press("Sign out")
 
