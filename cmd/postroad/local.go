@@ -23,7 +23,7 @@ func localDeliveryCommand() *cobra.Command {
 		Long: `Deliver mail to the users of this host: into /var/mail, into their home folders, or to a command
 such as procmail. The service postroad-local runs this command as root.
 
-The command takes mail by LMTP on a socket that only root and the group postroad can use. Name that
+The command takes mail by LMTP on a socket that only root and the user postroad can use. Name that
 socket in localDelivery of the Server. Without a configuration file, mail goes to /var/mail/USER.`,
 		Example: "  postroad local-delivery --config /etc/postroad/local.yaml",
 		Args:    cobra.NoArgs,
@@ -58,11 +58,11 @@ socket in localDelivery of the Server. Without a configuration file, mail goes t
 
 // listenForNode opens a socket that no other user can reach at any moment.
 func listenForNode(socket string) (net.Listener, error) {
-	group, err := user.LookupGroup("postroad")
+	node, err := user.Lookup("postroad") // not the group, which also has the member of etcd
 	if err != nil {
-		return nil, fmt.Errorf("%w; install the package postroad, or add the group", err)
+		return nil, fmt.Errorf("%w; install the package postroad, or add the user", err)
 	}
-	gid, _ := strconv.Atoi(group.Gid) // it is a number on Unix
+	uid, _ := strconv.Atoi(node.Uid) // it is a number on Unix
 	if err := os.MkdirAll(filepath.Dir(socket), 0o755); err != nil {
 		return nil, err
 	}
@@ -76,5 +76,5 @@ func listenForNode(socket string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l, errors.Join(os.Chown(socket, 0, gid), os.Chmod(socket, 0o660))
+	return l, os.Chown(socket, uid, 0)
 }

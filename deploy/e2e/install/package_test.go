@@ -76,7 +76,7 @@ dpkg -i /packages/postroad_1.0.0_*.deb >/dev/null
 say user "$(id -un postroad) $(getent passwd postroad | cut -d: -f6,7)"
 say folders "$(stat -c '%n %U:%G %a' /etc/postroad /etc/postroad/node.yaml /var/lib/postroad | tr '\n' ' ')"
 say monitoring "$(cd /usr/share/postroad && echo */*)"
-say services "$(systemd-analyze verify /usr/lib/systemd/system/postroad.service /usr/lib/systemd/system/postroad-etcd.service 2>&1)"
+say services "$(systemd-analyze verify /usr/lib/systemd/system/postroad.service /usr/lib/systemd/system/postroad-etcd.service /usr/lib/systemd/system/postroad-local.service 2>&1)"
 for unit in postroad postroad-etcd; do
 	systemd-analyze security --offline=true --threshold=20 /usr/lib/systemd/system/$unit.service >/dev/null || say exposed $unit
 done

@@ -44,6 +44,17 @@ func serve(t *testing.T, socket, program string, args ...string) {
 	})
 }
 
+// startLocalDelivery starts the service after doctor has missed it.
+func startLocalDelivery(t *testing.T) {
+	const socket = "/run/postroad-local/lmtp"
+	harness.Has(t, strings.Join(strings.Fields(harness.Ctl(t, "", "doctor", "--check", "lmtp").Stdout), " "), "systemctl enable --now postroad-local")
+	serve(t, socket, "/usr/local/bin/postroad", "local-delivery")
+	harness.Eventually(t, time.Minute, func() error {
+		return harness.Contains(harness.Command(t, "", "stat", "-c", "%U %a", socket).Stdout, "postroad 700")
+	})
+	harness.Ctl(t, "", "doctor", "--check", "lmtp").OK(t)
+}
+
 func startDovecot(t *testing.T) { serve(t, "/run/dovecot/lmtp", "/usr/sbin/dovecot", "-F") }
 
 // sendmail hands a probe to a program that behaves like sendmail.

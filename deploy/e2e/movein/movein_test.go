@@ -116,14 +116,14 @@ func start(t *testing.T, files map[string]string, exitCode int, startPeers func(
 	if p.file = converted.Stdout; converted.Code != exitCode {
 		t.Fatalf("convert ended with %d, not %d:\n%s", converted.Code, exitCode, converted.Stderr)
 	}
-	if strings.Contains(p.file, "systemctl enable --now postroad-local") {
-		serve(t, "/run/postroad-local/lmtp", "/usr/local/bin/postroad", "local-delivery")
-	}
 	// The node learns of a change a moment later. A further rule shows when it has.
 	harness.Ctl(t, p.file+"---\n{kind: MailRule, name: ready, spec: {action: refuse, match: sender = ready@example.test}}\n", "apply", "-f", "-").OK(t)
 	harness.Eventually(t, time.Minute, func() error {
 		return harness.Contains(harness.Ctl(t, "", "route", "explain", "a@example.test", "--sender", "ready@example.test").Stdout, "rule ready")
 	})
+	if strings.Contains(p.file, "systemctl enable --now postroad-local") {
+		startLocalDelivery(t)
+	}
 	if source := regexp.MustCompile(`(?m)^kind: DirectorySource\nname: (.*)`).FindStringSubmatch(p.file); source != nil {
 		harness.Eventually(t, time.Minute, func() error { return harness.Ctl(t, "", "source", "sync", source[1]).Err() })
 		harness.Eventually(t, time.Minute, func() error {

@@ -306,6 +306,6 @@ func (l *listener) convertProtocol() {
 	}
 	l.spec.Protocol = orNil(p)
 	l.spec.OldDevices = &directoryv1.OldDevices{SenderDomain: l.origin, RecipientDomain: l.origin}
-	l.converted("myorigin",
-		"oldDevices.senderDomain and recipientDomain, and the domain of names without one in the tables; sendmail uses your first mail domain instead")
+	l.converted("myorigin", "oldDevices.senderDomain and recipientDomain, and the domain of names without one in the tables; "+
+		"sendmail uses your first mail domain instead, unless the Server has sendmailDomain")
 }

@@ -90,6 +90,10 @@ func (r *restrictionReader) loginMismatch(word string, s step) {
 		r.NotNeeded(s.setting, "Postfix ignores the restriction on a service without SASL.")
 		return
 	}
+	if s.trial {
+		r.NotNeeded(s.setting, "After warn_if_reject, the restriction only wrote to Postfix's log.")
+		return
+	}
 	owners, signedIn := r.senderOwners(), is(filter.Submitter, "user")
 	v := verdict{action: actionRefuse, reason: "the sender address belongs to another login"}
 	known, users := word == "reject_known_sender_login_mismatch", word != "reject_unauthenticated_sender_login_mismatch"
@@ -184,8 +188,14 @@ func (c *converter) convertAccounts() {
 		if l.signIn {
 			l.spec.SenderPolicy = cmp.Or(l.spec.SenderPolicy, &directoryv1.SenderPolicy{})
 			l.spec.SenderPolicy.AnyAddress, l.spec.SenderPolicy.OwnAddressesOnly = !c.logins.checked, c.logins.checked
+			if !c.logins.checked {
+				c.Converted("the senders of users who sign in", "senderPolicy.anyAddress, because Postfix did not keep users to their own senders; "+
+					"it also frees the organisation's other Accounts that have no sendAs")
+			}
 		}
 		if l.spec.GetAuthentication().GetDovecotSocket() != "" && c.logins.checked {
+			c.Step("A Dovecot user who is not in smtpd_sender_login_maps could send no mail, and can now use the addresses of the login name. " +
+				"To stop such a user, add an Account with `dovecot: true` and `disabled: true`.")
 			for name := range c.logins.senders {
 				c.logins.accounts[name] = cmp.Or(c.logins.accounts[name], &account{saslName: name, origin: "smtpd_sender_login_maps"})
 			}

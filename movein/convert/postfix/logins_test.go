@@ -10,6 +10,13 @@ func TestUsersLoginsAndDatabases(t *testing.T) {
 	const relay = "relay_domains = example.test\nrelay_recipient_maps = ldap:/etc/postfix/l.cf\n"
 	for _, c := range []struct{ name, source, has, missing string }{
 		{"stock names", local, "addresses: [root@localhost]", ""},
+		{"the users that a folder lacks", local, "Before the switch: # - A folder has neither the users", ""},
+		{"commands that Postfix forbade", local + "allow_mail_to_commands = forward\nalias_maps = hash:/etc/aliases\n-- aliases --\nlog: |a",
+			"", "hash:/etc/aliases, line 1; allow_mail_to_commands"},
+		{"a check that only warns", sasl + "smtpd_sasl_type = dovecot\nsmtpd_sender_restrictions = warn_if_reject reject_sender_login_mismatch",
+			"because Postfix did not keep users to their own senders", ""},
+		{"Dovecot users without senders", sasl + "smtpd_sasl_type = dovecot\nsmtpd_sender_restrictions = reject_sender_login_mismatch",
+			"can now use the addresses of the login name", ""},
 		{"users that no folder has", "mydestination = example.test", "", "mydestination"},
 		{"an alias for a file", local + "alias_maps = hash:/etc/aliases\n-- aliases --\nlog: /var/log/mail.txt", "", "hash:/etc/aliases, line 1"},
 		{"two commands", local + "alias_maps = hash:/etc/aliases\n-- aliases --\nlog: |a, |b", "", "hash:/etc/aliases, line 1"},
@@ -35,5 +42,12 @@ func TestUsersLoginsAndDatabases(t *testing.T) {
 		if got := strings.Join(missing(r), "; "); got != c.missing || !strings.Contains(text, c.has) || strings.Contains(text, "invented") {
 			t.Errorf("%s: %q is missing in:\n%s", c.name, got, r.File())
 		}
+	}
+}
+
+func TestFileOfTheLocalService(t *testing.T) {
+	r := converted(t, folderOf(t, usual+"mydestination = localhost\nmyorigin = localhost\nrecipient_delimiter = +-\nalias_maps = hash:/etc/aliases\n-- aliases --\nlog: |a\n"))
+	if got := r.Files["local.yaml"]; got != "aliases:\n  log: a\ntagSeparators: '-'\n" {
+		t.Errorf("local.yaml has %q", got)
 	}
 }

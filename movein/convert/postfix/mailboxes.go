@@ -42,7 +42,7 @@ func (r *recipients) convertMailboxes() {
 			r.main.notPossible("local_recipient_maps", "Only the mail store knows its users, so mail is refused for those who are no users of the host.",
 				"Add them with `postroadctl import-recipients`.")
 		}
-		for _, name := range slices.Sorted(maps.Keys(r.commands)) {
+		for _, name := range slices.Concat(slices.Sorted(maps.Keys(r.aliasCommands)), slices.Sorted(maps.Keys(r.userCommands))) {
 			r.NotPossible("the command for "+name, "The mail goes to the LMTP server instead.", "Let a Sieve script run the command.")
 		}
 	}
@@ -58,7 +58,8 @@ func (r *recipients) convertMailboxes() {
 
 // configureAgent writes the file of `postroad local-delivery`.
 func (r *recipients) configureAgent() {
-	config := hostusers.Config{Command: r.main.get("mailbox_command"), Commands: r.commands}
+	config := hostusers.Config{Command: r.main.get("mailbox_command"), Commands: r.userCommands, Aliases: r.aliasCommands,
+		TagSeparators: strings.ReplaceAll(r.main.get("recipient_delimiter"), "+", "")}
 	if home, spool := r.main.get("home_mailbox"), r.main.get("mail_spool_directory"); home != "" {
 		config.Mailbox = "~/" + home
 	} else if strings.HasSuffix(spool, "/") {
@@ -69,12 +70,9 @@ func (r *recipients) configureAgent() {
 	for _, t := range r.main.lookupTables("mailbox_command_maps") {
 		for _, u := range r.source.host.Users {
 			if e, command := t.get(u.Name, true); e != nil {
-				r.commands[u.Name] = cmp.Or(r.commands[u.Name], command)
+				r.userCommands[u.Name] = cmp.Or(r.userCommands[u.Name], command)
 			}
 		}
-	}
-	if delimiter := r.main.get("recipient_delimiter"); len(delimiter) == 1 && delimiter != "+" {
-		config.TagSeparator = delimiter
 	}
 	r.main.convertedIfSet(hostusers.ConfigFile, "home_mailbox", "mail_spool_directory", "mailbox_command")
 	if r.source.collected {

@@ -13,7 +13,8 @@ import (
 // hostNames is what Postfix's local program knows about the names that it gets mail for.
 type hostNames struct {
 	aliases, forwards map[string][]string // the targets of a name
-	commands          map[string]string
+	// A user's command runs as that user, and the command of an alias as nobody.
+	userCommands, aliasCommands map[string]string
 }
 
 // isLocal says whether Postfix's local program gets the mail for an address or a domain.
@@ -32,7 +33,7 @@ func localPart(address string) string {
 }
 
 func (r *recipients) readAliases() {
-	r.hostNames = hostNames{map[string][]string{}, map[string][]string{}, map[string]string{}}
+	r.hostNames = hostNames{map[string][]string{}, map[string][]string{}, map[string]string{}, map[string]string{}}
 	domains := r.localDomains()
 	if len(domains) == 0 {
 		if r.main.changed("alias_maps") {
@@ -47,13 +48,23 @@ func (r *recipients) readAliases() {
 				r.skip(e, "The alias is a pattern or no valid name, and is left out.", "Add a Recipient, or a rewrite rule for the field recipient.")
 			} else if r.aliases[e.key] == nil {
 				// Postfix runs the commands of another table as the owner of that table.
-				ofRoot := path.Base(t.name) == "aliases" && strings.Contains(t.name, ":/etc/") && !r.main.changed("default_privs")
-				if r.aliases[e.key] = r.localTargets(r.included(e), addresses, ofRoot && (e.key == "root" || !r.isUser(e.key))); r.aliases[e.key] != nil {
+				var commands map[string]string
+				if path.Base(t.name) == "aliases" && strings.Contains(t.name, ":/etc/") && !r.main.changed("default_privs") &&
+					(e.key == "root" || !r.isUser(e.key)) && r.runsCommands("alias") {
+					commands = r.aliasCommands
+				}
+				if r.aliases[e.key] = r.localTargets(r.included(e), addresses, commands); r.aliases[e.key] != nil {
 					r.add("alias_maps", addresses, r.aliases[e.key])
 				}
 			}
 		}
 	}
+}
+
+// runsCommands says whether Postfix gave the commands in an "alias" or a "forward" file to an unrestricted shell.
+func (r *recipients) runsCommands(in string) bool {
+	allowed := r.main.setting("allow_mail_to_commands")
+	return (allowed == nil || slices.Contains(list(allowed.value), in)) && r.main.peek("local_command_shell") == ""
 }
 
 func (c *converter) isUser(name string) bool {
@@ -88,12 +99,15 @@ func (r *recipients) included(e *entry) *entry {
 	return &expanded
 }
 
-// localTargets reads an alias or a .forward file. A command takes the place of the name's own mailbox.
-func (r *recipients) localTargets(e *entry, addresses []string, mayRun bool) (targets []string) {
+// localTargets reads an alias or a .forward file. A command takes the place of the name's own mailbox,
+// and goes into commands. If that is nil, the command is reported.
+func (r *recipients) localTargets(e *entry, addresses []string, commands map[string]string) (targets []string) {
 	rest, command := *e, ""
 	if rest.value = nullTarget.ReplaceAllString(e.value, ","); len(list(rest.value)) == 0 && rest.value != e.value {
-		command = "cat >/dev/null"
-	} else if m := commandTarget.FindStringSubmatch(rest.value); m != nil && mayRun {
+		if command = "cat >/dev/null"; commands == nil {
+			commands = r.aliasCommands // it needs no rights
+		}
+	} else if m := commandTarget.FindStringSubmatch(rest.value); m != nil && commands != nil {
 		command, rest.value = m[1]+m[2]+m[3], strings.Replace(rest.value, m[0], ",", 1)
 	}
 	name := localPart(addresses[0])
@@ -104,7 +118,7 @@ func (r *recipients) localTargets(e *entry, addresses []string, mayRun bool) (ta
 		if slices.ContainsFunc(targets, func(to string) bool { return localPart(to) == name && r.isLocal(to) }) {
 			r.skip(e, "A name has a mailbox or a command, not both, so the command is left out.", "Let the command store the mail too.")
 		} else {
-			r.commands[name], targets = command, append(targets, addresses[0])
+			commands[name], targets = command, append(targets, addresses[0])
 		}
 	}
 	for i, to := range targets {
@@ -144,9 +158,11 @@ func (r *recipients) readUsers() {
 		r.main.notPossible("mydestination", "The users of the host had mailboxes in "+domains[i]+
 			". They are not in Postfix's files, so their mail is refused unless an alias names them.", r.source.missingFile())
 	default:
-		r.main.converted("mydestination", "the addresses of root and of the aliases; only an archive of collect-postfix has the other users")
+		r.main.converted("mydestination", "the addresses of root and of the aliases")
 	}
 	if !r.source.collected {
+		r.Step("A folder has neither the users of the host nor their .forward files. Mail for a user whom no alias names is treated as mail " +
+			"for an unknown address, and no .forward file applies. To carry both over, convert an archive of `postroadctl convert collect-postfix`.")
 		users = []user{{Name: "root"}}
 	}
 	for _, u := range users {
@@ -176,7 +192,11 @@ func (r *recipients) readForward(u user) {
 		case err != nil:
 			r.skip(e, "The file could not be read, so the mail stays in the mailbox.", r.source.missingFile())
 		case e.value != "":
-			if r.forwards[u.Name] = r.localTargets(e, inDomains(u.Name, domains), true); r.forwards[u.Name] != nil {
+			var commands map[string]string
+			if r.runsCommands("forward") {
+				commands = r.userCommands
+			}
+			if r.forwards[u.Name] = r.localTargets(e, inDomains(u.Name, domains), commands); r.forwards[u.Name] != nil {
 				r.Converted(file, "the user's Recipient; later changes of the file have no effect")
 			}
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/access"
 	"github.com/postroad/postroad/node/outbound/deliver"
+	"github.com/postroad/postroad/node/outbound/hostusers"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -96,7 +97,9 @@ func (w *world) answersOf(ctx context.Context, h mail.Hop) (answers []doctor.Hos
 		case c.Failed == "":
 			a.Code = ""
 		case h.Kind == mail.HopLMTP:
-			a.Code = doctor.LMTP
+			if a.Code = doctor.LMTP; a.Host == "unix:"+hostusers.Socket {
+				a.Cure = "Run `systemctl enable --now postroad-local` on this host. If the service does not start, `journalctl -u postroad-local` says why."
+			}
 		case c.Outcome.Status == mail.StatusLoopsToSelf:
 		case c.Failed == deliver.PhaseDNS:
 			if a.Code = doctor.SmartHostName; c.Outcome.Result == mail.Failed {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -25,15 +26,18 @@ type Config struct {
 	Mailbox string `json:"mailbox,omitempty"`
 	// Command is a shell command that gets the mail of all users in place of Mailbox.
 	Command string `json:"command,omitempty"`
-	// Commands replace Command for single names. A name need not be that of a user.
+	// Commands replace Command for single users.
 	Commands map[string]string `json:"commands,omitempty"`
-	// TagSeparator divides a name from its tag. The default is "+".
-	TagSeparator string `json:"tagSeparator,omitempty"`
+	// Aliases are the commands of names that need not be users. They run as nobody. They are kept apart from
+	// Commands, or a user's own command would get nobody's rights whenever the user cannot be found.
+	Aliases map[string]string `json:"aliases,omitempty"`
+	// TagSeparators are the characters besides "+" that divide a name from its tag.
+	TagSeparators string `json:"tagSeparators,omitempty"`
 }
 
 // ReadConfig gives the defaults if the file does not exist.
 func ReadConfig(path string) (Config, error) {
-	c := Config{Mailbox: "/var/mail/%u", TagSeparator: "+"}
+	c := Config{Mailbox: "/var/mail/%u"}
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
@@ -41,10 +45,12 @@ func ReadConfig(path string) (Config, error) {
 		return c, err
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err != nil {
-		return c, err
-	} else if info.Sys().(*syscall.Stat_t).Uid != 0 || info.Mode()&0o022 != 0 {
-		return c, fmt.Errorf("%s names commands that run as any user, so only root may write it; run `chown root %[1]s; chmod go-w %[1]s`", path)
+	for _, name := range []string{filepath.Dir(path), path} {
+		if info, err := os.Stat(name); err != nil {
+			return c, err
+		} else if info.Sys().(*syscall.Stat_t).Uid != 0 || info.Mode()&0o022 != 0 {
+			return c, fmt.Errorf("%s names commands that run as any user, so only root may write %s; run `chown root %[2]s; chmod go-w %[2]s`", path, name)
+		}
 	}
 	text, err := io.ReadAll(f)
 	if err == nil {

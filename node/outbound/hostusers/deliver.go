@@ -1,6 +1,7 @@
 package hostusers
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -15,6 +16,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/postroad/postroad/node/mail"
 )
 
 // timeLimit is shorter than the ten minutes for which a node waits for the reply.
@@ -25,14 +28,19 @@ type user struct {
 	uid, gid          uint32
 }
 
+var errNoUser = errors.New("this host has no user")
+
 // lookUp asks getent, which also knows the users from LDAP.
 func lookUp(name string) (user, error) {
-	out, err := exec.Command("getent", "passwd", "--", name).Output()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "getent", "passwd", "--", name)
+	out, err := cmd.Output()
 	f := strings.Split(strings.TrimSpace(string(out)), ":")
-	if errors.Is(err, exec.ErrNotFound) {
-		return user{}, err
-	} else if err != nil || len(f) != 7 || f[0] != name { // getent takes a number for a user ID
-		return user{}, fmt.Errorf("this host has no user %s; add the user, or change the Recipient", name)
+	if err != nil && cmd.ProcessState.ExitCode() != 2 { // 2 means that the name was not found
+		return user{}, fmt.Errorf("getent cannot look the user %s up: %w", name, err)
+	} else if len(f) != 7 || f[0] != name { // getent takes a number for a user ID
+		return user{}, fmt.Errorf("%w %s; add the user, or change the Recipient", errNoUser, name)
 	}
 	uid, errUID := strconv.ParseUint(f[2], 10, 32)
 	gid, errGID := strconv.ParseUint(f[3], 10, 32)
@@ -42,23 +50,38 @@ func lookUp(name string) (user, error) {
 // recipient is an address, and the user with whose rights its mail is delivered.
 type recipient struct {
 	user
-	local, name, tag, domain string
-	command                  string // empty for a delivery into the mailbox
+	address   mail.Address
+	name, tag string
+	command   string // empty for a delivery into the mailbox
 }
 
-func (c Config) recipient(address string) (r recipient, err error) {
-	r.local, r.domain, _ = strings.Cut(address, "@")
-	r.name = strings.ToLower(r.local)
-	r.user, err = lookUp(r.name)
-	if name, tag, tagged := strings.Cut(r.local, c.TagSeparator); err != nil && c.Commands[r.name] == "" && tagged && name != "" {
-		r.name, r.tag = strings.ToLower(name), tag
-		r.user, err = lookUp(r.name)
+// recipient tries the whole local part, and then the part before each separator, because a user's name may contain one.
+func (c Config) recipient(address string) (recipient, error) {
+	a, err := mail.ParseAddress(address)
+	if err != nil {
+		return recipient{}, err
 	}
-	if err != nil && c.Commands[r.name] == "" {
-		return r, err
+	r, err := c.named(a.Local)
+	for i := 1; i < len(a.Local) && errors.Is(err, errNoUser); i++ {
+		if strings.IndexByte("+"+c.TagSeparators, a.Local[i]) >= 0 {
+			r, err = c.named(a.Local[:i])
+			r.tag = a.Local[i+1:]
+		}
 	}
-	if r.command = cmp.Or(c.Commands[r.name], c.Command); r.command != "" && (err != nil || r.uid == 0) {
-		r.user, err = lookUp("nobody") // as in Postfix, no command runs as root
+	r.address = a
+	return r, err
+}
+
+func (c Config) named(name string) (r recipient, err error) {
+	r.name = strings.ToLower(name)
+	if r.command = c.Aliases[r.name]; r.command == "" {
+		if r.user, err = lookUp(r.name); err != nil {
+			return r, err
+		}
+		r.command = cmp.Or(c.Commands[r.name], c.Command)
+	}
+	if r.command != "" && r.uid == 0 { // an alias has no user, and as in Postfix no command runs as root
+		r.user, err = lookUp("nobody")
 	}
 	return r, err
 }
@@ -69,25 +92,39 @@ var unsafeText = regexp.MustCompile(`[^\w!@%=+:,./-]`)
 // environment has the variables that Postfix's local(8) gives a command.
 func (r recipient) environment(sender string) []string {
 	env := []string{"PATH=/usr/bin:/bin", "LANG=C", "HOME=" + r.home, "SHELL=" + r.shell}
-	for name, value := range map[string]string{"USER": r.name, "LOGNAME": r.name, "SENDER": sender, "LOCAL": r.local, "EXTENSION": r.tag,
-		"DOMAIN": r.domain, "RECIPIENT": r.local + "@" + r.domain} {
+	for name, value := range map[string]string{"USER": r.name, "LOGNAME": r.name, "SENDER": sender, "LOCAL": r.address.Local, "EXTENSION": r.tag,
+		"DOMAIN": r.address.Domain, "RECIPIENT": r.address.String()} {
 		env = append(env, name+"="+unsafeText.ReplaceAllString(value, "_"))
 	}
 	return env
 }
 
-// deliver returns the reply for one recipient.
-func (a *Agent) deliver(r recipient, sender string, content io.Reader) string {
-	args, done := []string{"/bin/sh", "-c", r.command}, "delivered to a command"
-	header := fmt.Sprintf("From %s  %s\nReturn-Path: <%s>\nDelivered-To: %s@%s\n",
-		strings.ReplaceAll(cmp.Or(sender, "MAILER-DAEMON"), " ", "_"), time.Now().Format(time.ANSIC), sender, r.local, r.domain)
-	if r.command == "" {
-		mailbox := strings.ReplaceAll(a.Config.Mailbox, "%u", r.name)
-		if rest, inHome := strings.CutPrefix(mailbox, "~"); inHome {
-			mailbox = r.home + rest
-		} else if info, err := os.Stat(path.Dir(path.Clean(mailbox))); err == nil && info.Mode()&0o022 == 0o020 {
-			r.gid = info.Sys().(*syscall.Stat_t).Gid // only the group mail may create files in /var/mail
+// mailbox gives the path of a user's mailbox, and the group that writes it. Only the group mail may create an mbox
+// file or its lock in /var/mail. No group is taken from a path that the user could turn elsewhere with a link.
+func (c Config) mailbox(u user) (file string, gid uint32) {
+	file = strings.ReplaceAll(c.Mailbox, "%u", u.name)
+	if rest, inHome := strings.CutPrefix(file, "~"); inHome {
+		return u.home + rest, u.gid
+	}
+	if spool, _ := path.Split(c.Mailbox); !strings.Contains(spool, "%u") {
+		if info, err := os.Stat(spool); err == nil && info.Mode()&0o022 == 0o020 {
+			return file, info.Sys().(*syscall.Stat_t).Gid
 		}
+	}
+	return file, u.gid
+}
+
+// deliver returns the reply for one recipient.
+func (a *Agent) deliver(r recipient, sender string, content *io.SectionReader) string {
+	if wasDeliveredTo(r.address, io.NewSectionReader(content, 0, content.Size())) {
+		return "554 5.4.6 " + oneLine("mail forwarding loop for "+r.address.String())
+	}
+	args, done := []string{"/bin/sh", "-c", r.command}, "delivered to a command"
+	header := fmt.Sprintf("From %s  %s\nReturn-Path: <%s>\nDelivered-To: %s\n",
+		strings.ReplaceAll(cmp.Or(sender, "MAILER-DAEMON"), " ", "_"), time.Now().Format(time.ANSIC), sender, r.address)
+	if r.command == "" {
+		var mailbox string
+		mailbox, r.gid = a.Config.mailbox(r.user)
 		args, done = append(slices.Clip(a.Store), mailbox), "delivered to "+mailbox
 	}
 	output, err := r.run(args, r.environment(sender), io.MultiReader(strings.NewReader(header), content))
@@ -95,12 +132,25 @@ func (a *Agent) deliver(r recipient, sender string, content io.Reader) string {
 		return "250 2.0.0 " + oneLine(done)
 	}
 	// 71, 75 and 78 are the temporary codes of sysexits.h. With 126 and above, the command is missing or was killed.
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && r.command != "" {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && r.command != "" && !temporaryStatus.MatchString(output) {
 		if code := exit.ExitCode(); code > 0 && code < 126 && code != 71 && code != 75 && code != 78 {
 			return "554 5.3.0 " + oneLine(fmt.Sprintf("the delivery command failed (%v): %s", err, output))
 		}
 	}
 	return "451 4.3.0 " + oneLine(fmt.Sprintf("the delivery failed (%v): %s", err, output))
+}
+
+// temporaryStatus matches the output with which a command asks Postfix to try again, whatever its exit code is.
+var temporaryStatus = regexp.MustCompile(`^4\.\d{1,3}\.\d{1,3}(\s|$)`)
+
+// wasDeliveredTo finds a message that a user's command has forwarded, and that has come back.
+func wasDeliveredTo(a mail.Address, message io.Reader) bool {
+	for lines := bufio.NewScanner(message); lines.Scan() && lines.Text() != ""; {
+		if strings.EqualFold(lines.Text(), "Delivered-To: "+a.String()) {
+			return true
+		}
+	}
+	return false
 }
 
 // run runs a program with the user's rights, and returns the beginning of its output.

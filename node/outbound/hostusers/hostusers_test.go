@@ -4,8 +4,12 @@ import (
 	"bufio"
 	"errors"
 	"io"
+	"maps"
+	"net"
+	"net/textproto"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -48,16 +52,96 @@ func TestBadConfigs(t *testing.T) {
 	}
 }
 
+func TestConfigInAFolderOfOthers(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "local.yaml")
+	must(t, errors.Join(os.WriteFile(file, []byte("command: x"), 0o600), os.Chmod(filepath.Dir(file), 0o770)))
+	if _, err := ReadConfig(file); err == nil || !strings.Contains(err.Error(), "chmod go-w "+filepath.Dir(file)+"`") {
+		t.Error(err)
+	}
+}
+
+func TestMboxAfterACrash(t *testing.T) {
+	mbox := filepath.Join(t.TempDir(), "ada")
+	must(t, os.WriteFile(mbox, []byte("From a\n\nhal"), 0o600))
+	must(t, Store(mbox, strings.NewReader("From b\n\nx\n")))
+	if got, _ := os.ReadFile(mbox); string(got) != "From a\n\nhal\n\nFrom b\n\nx\n\n" {
+		t.Errorf("the file has %q", got)
+	}
+}
+
 func TestWhoseRights(t *testing.T) {
-	c := Config{TagSeparator: "+", Commands: map[string]string{"tickets": "x"}}
-	for address, want := range map[string]string{"Root+a@h": "root", "tickets+a@h": "nobody", "0@h": "", "-s@h": "", "../root@h": "", "+root@h": "", "": ""} {
+	c := Config{TagSeparators: "-=", Aliases: map[string]string{"tickets": "x", "daemon": "x", "a-list": "x"}, Commands: map[string]string{"gone": "x"}}
+	for address, want := range map[string]string{"Root+a@h": "root", "root=a@h": "root", `"root+a b@c"@h`: "root", "tickets+a@h": "nobody",
+		"a-list-a@h": "nobody", "daemon@h": "nobody", "gone@h": "", "0@h": "", "-s@h": "", "../root@h": "", "+root@h": "", "": ""} {
 		if r, err := c.recipient(address); r.user.name != want || (err != nil) != (want == "") {
 			t.Errorf("%s is delivered as %q: %v", address, r.user.name, err)
 		}
 	}
 	c.Command = "x"
-	r, err := c.recipient("root+$(id)@h")
-	if env := strings.Join(r.environment("`a`;b@c"), " "); err != nil || r.uid == 0 || strings.ContainsAny(env, "$(`;") {
+	r, err := c.recipient(`"root+$(id)"@h`)
+	if env := strings.Join(r.environment("`a`;b@c"), " "); err != nil || r.uid == 0 || strings.ContainsAny(env, "$(`;\"") {
 		t.Errorf("root's command runs as %d with %s: %v", r.uid, env, err)
+	}
+}
+
+func TestOnlyTheSpoolLendsItsGroup(t *testing.T) {
+	spool, ada := t.TempDir(), user{name: "ada", gid: 7001}
+	must(t, errors.Join(os.Chmod(spool, 0o775), os.Mkdir(spool+"/ada", 0o700), os.Symlink(spool, spool+"/ada/mail")))
+	for mailbox, want := range map[string]int{"/%u": os.Getgid(), "/%u/": 7001, "/%u/mail/inbox": 7001} {
+		if _, gid := (Config{Mailbox: spool + mailbox}).mailbox(ada); int(gid) != want {
+			t.Errorf("%s is written by group %d", mailbox, gid)
+		}
+	}
+}
+
+// Only root can start a command as another user. For any other user, each command fails to start, and its mail waits.
+func TestReplies(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
+	l, err := net.Listen("unix", socket)
+	must(t, err)
+	cases := map[string]struct {
+		command string
+		code    int
+	}{
+		"alone":   {`[ "$(id -un)" = nobody ] && [ "$(id -G)" = "$(id -g)" ] && grep -qx .dot`, 250},
+		"fails":   {"exit 1", 554},
+		"later":   {"exit 75", 451},
+		"full":    {"echo 4.2.2 over quota; exit 1", 451},
+		"killed":  {"kill -9 $$", 451},
+		"missing": {"/nowhere", 451},
+		"looped":  {"true", 554},
+	}
+	agent, names := Agent{Config: Config{Aliases: map[string]string{}}}, slices.Sorted(maps.Keys(cases))
+	for name, c := range cases {
+		agent.Config.Aliases[name] = c.command
+	}
+	go func() { _ = agent.Serve(t.Context(), l) }()
+	c, err := textproto.Dial("unix", socket)
+	must(t, err)
+	defer c.Close()
+	expect := func(what string, code int) {
+		if _, _, err := c.ReadResponse(code); err != nil {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	expect("the greeting", 220)
+	must(t, c.PrintfLine("MAIL FROM:<>\r\nRCPT TO:<gone@h>\r\nRCPT TO:<%s@h>\r\nDATA", strings.Join(names, "@h>\r\nRCPT TO:<")))
+	expect("MAIL", 250)
+	expect("an unknown user", 450)
+	for _, name := range names {
+		expect(name, 250)
+	}
+	expect("DATA", 354)
+	must(t, c.PrintfLine("Delivered-To: Looped@h\r\n\r\nDelivered-To: alone@h\r\n..dot\r\n."))
+	for _, name := range names {
+		if os.Getuid() == 0 || name == "looped" {
+			expect(name, cases[name].code)
+		} else {
+			expect(name, 451)
+		}
+	}
+	must(t, c.PrintfLine("NOOP %s", strings.Repeat("x", 5000)))
+	if line, err := c.ReadLine(); err == nil {
+		t.Errorf("an endless command got %q", line)
 	}
 }

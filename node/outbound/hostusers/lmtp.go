@@ -1,6 +1,7 @@
 package hostusers
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -54,12 +55,13 @@ var pathArgument = regexp.MustCompile(`<((?:"(?:[^"\\]|\\.)*")?[^>]*)>`)
 
 func (s *session) run() {
 	for reply := "220 localhost Postroad local delivery"; s.PrintfLine("%s", reply) == nil && !strings.HasPrefix(reply, "221"); {
-		line, err := s.ReadLine()
+		raw, err := s.R.ReadSlice('\n') // the buffer limits the length of a command
 		if err != nil {
 			return
 		}
+		line := string(mail.Visible(bytes.TrimRight(raw, "\r\n")))
 		verb, _, _ := strings.Cut(strings.ToUpper(line), " ")
-		path := pathArgument.FindStringSubmatch(string(mail.Visible([]byte(line))))
+		path := pathArgument.FindStringSubmatch(line)
 		switch reply = "250 2.0.0 OK"; {
 		case verb == "LHLO":
 			reply = "250-localhost\r\n250-8BITMIME\r\n250-SMTPUTF8\r\n250 ENHANCEDSTATUSCODES"

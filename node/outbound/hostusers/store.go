@@ -70,7 +70,7 @@ func appendToMbox(path, first string, message *bufio.Reader) error {
 		return err
 	}
 	defer unlock()
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o600)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND|os.O_CREATE|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o600)
 	if err != nil {
 		return err
 	}
@@ -84,6 +84,12 @@ func appendToMbox(path, first string, message *bufio.Reader) error {
 	}
 	if s := info.Sys().(*syscall.Stat_t); !info.Mode().IsRegular() || s.Nlink != 1 || int(s.Uid) != os.Getuid() {
 		return fmt.Errorf("%s must be a plain file that belongs to its user and has no other name; move it away", path)
+	}
+	// A crash may have cut the last message short. A reader would take this one for the rest of it.
+	if end := make([]byte, 2); info.Size() > 0 {
+		if _, err := f.ReadAt(end, info.Size()-2); err != nil || string(end) != "\n\n" {
+			first = "\n\n" + first
+		}
 	}
 	if err = writeMbox(bufio.NewWriter(f), first, message); err == nil {
 		err = f.Sync()
