@@ -77,7 +77,7 @@ func (s *session) authUser(name, password string) error {
 		return err
 	}
 	account, known = s.v.deps.Directory.Config().Account(name) // the guess may have waited
-	if socket := s.rules().dovecot; (!known || account.Spec.GetDovecot()) && socket != "" {
+	if socket := s.rules().dovecot; (!known || account.Spec.GetDovecot() && !account.Spec.GetDisabled()) && socket != "" {
 		return s.authDovecot(socket, name, password)
 	}
 	if !directory.VerifyPassword(account.Spec.GetKeys(), password) || account.Spec.GetDisabled() {

@@ -150,6 +150,20 @@ func FuzzDovecotAnswer(f *testing.F) {
 	})
 }
 
+func TestAccountsOfDovecotUsers(t *testing.T) {
+	f := newFakeDovecot(t, nil)
+	for _, c := range []struct{ name, spec, login string }{
+		{"carol@dovecot.test", "sendAs: [a@dovecot.test]", "235"}, {"carol@dovecot.test", "disabled: true", "535"}, {"carol", "disabled: true", "535"},
+	} {
+		p := newSite(t, ", authentication: {dovecotSocket: "+f.path+"}", "\n---\n{kind: Account, name: "+c.name+", spec: {dovecot: true, "+c.spec+"}}\n").connect()
+		p.startTLS()
+		if p.say("AUTH PLAIN "+plain("carol", "right"), c.login); c.login == "235" {
+			p.say("MAIL FROM:<b@dovecot.test>", "5")
+			p.say("MAIL FROM:<a@dovecot.test>", "250")
+		}
+	}
+}
+
 func TestDovecotUsers(t *testing.T) {
 	f := newFakeDovecot(t, nil)
 	s := newSite(t, ", authentication: {dovecotSocket: "+f.path+"}", accounts)

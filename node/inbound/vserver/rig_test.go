@@ -127,6 +127,9 @@ func (b *book) set(t testing.TB, yaml string) {
 
 // keysOf keeps the keys of an unchanged password, as the real directory does.
 func (b *book) keysOf(t testing.TB, account, password string) *directoryv1.ScramKeys {
+	if password == "" {
+		return nil
+	}
 	if conf := b.Config(); conf != nil {
 		if old, _ := conf.Account(account); old.Spec.GetPassword() == password {
 			return old.Spec.GetKeys()
