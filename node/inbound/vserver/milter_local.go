@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/draft"
@@ -33,6 +34,14 @@ func (s *Set) SubmitLocal(ctx context.Context, sub *mail.Submission, d *draft.Dr
 	text := fmt.Sprintf("%d %s", refused.Code, refused.Message)
 	if refused.milter != "" {
 		text = "milter " + refused.milter + ": " + text
+	}
+	if refused.Code >= 500 { // no bounce tells the sender, so a search for the message must
+		e := mail.Event{
+			Kind: mail.EventRefuse, Source: "MILTER", Command: "DATA", Peer: string(phrase.LocalUser) + sub.Envelope.UserID,
+			Detail: clipped(text) + "; the message is kept in the folder pickup/bad",
+		}
+		describeRefused(&e, sub.Envelope)
+		s.deps.Refused(e)
 	}
 	return &LocalRefusal{refused.Code < 500, text}
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// longestForwardedName keeps XFORWARD within 512 octets, even if xtext triples each character.
-const longestForwardedName = 128
+// longestForwardedName keeps the value within the 255 octets that scanners take, even if xtext triples each character.
+const longestForwardedName = 85
 
 // appendForward tells a content scanner which client has brought the message. By that address, amavis
 // tells your own mail from a stranger's. No other host learns of the client in this way.
@@ -16,8 +16,12 @@ func (s *session) appendForward(b []byte, f *flight) []byte {
 	if err != nil || !p.outside() || p.leaves() || !p.ext.pipelining || !slices.Contains(p.ext.forward, "ADDR") {
 		return b
 	}
+	// Amavis trusts all private addresses by default, and a stranger's mail has one if a gateway or another scanner has brought it.
+	if client = client.Unmap().WithZone(""); !e.Ours() && (client.IsPrivate() || !client.IsGlobalUnicast()) {
+		return b
+	}
 	b = append(b, "XFORWARD ADDR="...)
-	if client = client.Unmap().WithZone(""); client.Is6() {
+	if client.Is6() {
 		b = append(b, "IPV6:"...)
 	}
 	b = client.AppendTo(b)
