@@ -64,6 +64,7 @@ MiB. If you ask for an older table, the error names the oldest one available.`,
 	f.StringVar(&req.Sender, "sender", "", "envelope sender, for mail rules and sender restrictions; \"<>\" for a bounce from another host")
 	f.BoolVar(&req.Authenticated, "authenticated", false, "assume that the sender has signed in")
 	f.StringVar(&req.Client, "client", "", "IP address of the client that sends the message, for relay control and mail rules")
+	f.StringVar(&req.Helo, "helo", "", "name that the client gives in HELO or EHLO, for the checks of a virtual server")
 	f.StringVar(&req.Account, "account", "", "account with which the client has signed in, for mail rules")
 	f.StringVar(&req.VirtualServer, "virtual-server", "", "virtual server that accepts the message, for mail rules")
 	f.StringVar(&size, "size", "0", "size of the message in bytes, or with a unit as in 500K, 5M or 1G")

@@ -41,6 +41,7 @@ const (
 	Unsigned        Phrase = "no administrator has signed"  // in the refusal of a call or a write
 	LocalUser       Phrase = "uid "                         // begins the peer of a tracking event for mail from a local program
 	RefusedByRule   Phrase = "Refused by rule "             // precedes the rule's name in the SMTP reply
+	RefusedByCheck  Phrase = "; refused by "                // precedes a check's name at the end of a refusal in message tracking
 	UnableToRelay   Phrase = "Unable to relay for "         // precedes the recipient in the SMTP reply to a client that may not relay
 	// SessionMayNot begins a member's refusal of a change that only postroadctl may make.
 	SessionMayNot Phrase = "a session of the web console may not"

@@ -66,3 +66,12 @@ func TestAStoryWithoutTracking(t *testing.T) {
 	f.fail(queuev1.QueueService_Show_FullMethodName, unknown)
 	r.get(trust.RoleViewer, "/find/B").is(http.StatusNotFound).has("No node knows the message B")
 }
+
+func TestFindExplainsTheRefusalOfACheck(t *testing.T) {
+	events := []*trackingv1.Event{{TimeUnixUs: time.Now().UnixMicro(), Node: "paris-1", Kind: trackingv1.EventKind_EVENT_KIND_REFUSE, Command: "RCPT",
+		VirtualServer: "mx", Peer: hostile, Sender: "joe@example.net", Recipients: []string{"ada@example.com"}, Status: "4.2.0",
+		Detail: "450 4.2.0 <ada@example.com>: Recipient address rejected: Greylisted; refused by checks[1]"}}
+	f := newFake().set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: verify.Summaries(events, nil), Filtered: true})
+	newRig(t, f).get(trust.RoleViewer, "/find?q=joe@example.net").is(http.StatusOK).isInert().
+		has("Refused", "virtual server mx has refused it by its setting checks[1]", "tries again by itself", "Greylisted")
+}

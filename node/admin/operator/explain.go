@@ -81,7 +81,7 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	if err := entrance.senderRouting(tp.catalog, &q.Envelope, out); err != nil || out.GetRefusal() != "" {
 		return out, err
 	}
-	entrance.checks(&q.Envelope, out)
+	entrance.checks(&q.Envelope, req.GetHelo(), out)
 	return out, nil
 }
 

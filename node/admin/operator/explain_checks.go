@@ -1,12 +1,14 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/border/mailrule"
+	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/access"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -16,7 +18,7 @@ import (
 
 // checks adds a line for each check that the mail may meet. It replaces the routes by a refusal if
 // every virtual server is certain to refuse the mail. It asks neither DNS nor a policy service.
-func (e *entrance) checks(env *mail.Envelope, out *topologyv1.ExplainResponse) {
+func (e *entrance) checks(env *mail.Envelope, helo string, out *topologyv1.ExplainResponse) {
 	if env.System || env.Local || e.to.Domain == "" {
 		return
 	}
@@ -24,7 +26,7 @@ func (e *entrance) checks(env *mail.Envelope, out *topologyv1.ExplainResponse) {
 	if !e.from.IsZero() {
 		arriving.From = e.from
 	}
-	m := &askedSession{mailrule.Message{Envelope: &arriving, Recipient: e.to}, e}
+	m := &askedSession{mailrule.Message{Envelope: &arriving, Recipient: e.to}, e, helo}
 	var lines []string
 	var refusals []access.Action
 	for _, v := range e.servers {
@@ -44,7 +46,7 @@ func (e *entrance) checks(env *mail.Envelope, out *topologyv1.ExplainResponse) {
 }
 
 // checksMet also returns the action of the check that is certain to refuse the mail, if there is one.
-func checksMet(v directory.VirtualServer, m filter.Record) (lines []string, refusal access.Action) {
+func checksMet(v directory.VirtualServer, m *askedSession) (lines []string, refusal access.Action) {
 	type list struct {
 		name  string
 		stage directoryv1.CheckStage
@@ -57,7 +59,8 @@ func checksMet(v directory.VirtualServer, m filter.Record) (lines []string, refu
 		if ended[in] || verdict == filter.No {
 			continue
 		}
-		line := fmt.Sprintf("checks[%d] of virtual server %s %s", i, v.Name, checkWords(k))
+		words, a := m.judge(k)
+		line := fmt.Sprintf("checks[%d] of virtual server %s %s", i, v.Name, words)
 		if verdict == filter.Unknown {
 			line += ", if " + k.GetMatch()
 		}
@@ -65,7 +68,6 @@ func checksMet(v directory.VirtualServer, m filter.Record) (lines []string, refu
 			line += " (dry run)"
 		}
 		lines = append(lines, line)
-		a, _ := access.Parse(k.GetAction())
 		if a.Verb == access.Reject && verdict == filter.Yes && !mayEnd[in] && !k.GetDryRun() {
 			return lines, a
 		}
@@ -75,29 +77,55 @@ func checksMet(v directory.VirtualServer, m filter.Record) (lines []string, refu
 	return lines, refusal
 }
 
-func checkWords(k *directoryv1.Check) string {
+// judge says in words what a check does with the mail, and returns its action if that is certain.
+func (m *askedSession) judge(k *directoryv1.Check) (words string, a access.Action) {
 	if p := k.GetPolicyService(); p != nil {
-		return "asks the policy service " + p.GetAddress()
+		return "asks the policy service " + p.GetAddress(), a
 	}
 	if k.GetAction() != "" {
-		return "has the action " + k.GetAction()
+		a, _ = access.Parse(k.GetAction()) // it was validated
+		return "has the action " + k.GetAction(), a
 	}
-	var names []string
+	var from *mail.Address
+	if !m.e.anybody {
+		from = &m.Envelope.From
+	}
+	var absent, open, parts []string
 	for _, d := range k.GetRefuse() {
+		name := fmt.Sprint(d.Number())
 		if value := d.Descriptor().Values().ByNumber(d.Number()); value != nil {
-			names = append(names, directory.EnumText(d.Descriptor(), value))
+			name = directory.EnumText(d.Descriptor(), value)
+		}
+		switch refusal, certain := vserver.Foresee(d, m.helo, from, m.Recipient); {
+		case refusal.Code != 0:
+			refusal.Status.Class = uint16(cmp.Or(int(k.GetCode()), refusal.Code) / 100)
+			return "refuses the mail for " + name, refusal
+		case certain:
+			absent = append(absent, name)
+		default:
+			open = append(open, name)
 		}
 	}
-	return "refuses mail for " + strings.Join(names, ", ")
+	if absent != nil {
+		parts = append(parts, "finds no "+strings.Join(absent, " or "))
+	}
+	if open != nil {
+		parts = append(parts, "will test for "+strings.Join(open, ", "))
+	}
+	return strings.Join(parts, ", and "), a
 }
 
 // askedSession knows the fields that the question gives.
 type askedSession struct {
 	mailrule.Message
-	e *entrance
+	e    *entrance
+	helo string
 }
 
 func (m *askedSession) Text(f filter.Field) ([]string, bool) {
+	if f == filter.Helo {
+		return []string{m.helo}, m.helo != ""
+	}
 	known := slices.Contains(m.e.given, f) || f == filter.Recipient || f == filter.Sender && !m.e.anybody || f == filter.Submitter && m.e.submitter != ""
 	values, _ := m.Message.Text(f)
 	return values, known

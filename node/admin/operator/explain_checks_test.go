@@ -15,7 +15,7 @@ func TestExplainChecks(t *testing.T) {
 		`{list: names, match: submitter = stranger, refuse: [unknown-sender-domain]}, {match: submitter = relay, action: OK}, `+
 		`{match: recipient = all@firm.test, action: REJECT staff only}]}}`)
 	for _, c := range []struct{ client, to, refusal, has, lacks string }{
-		{"192.0.2.1", "ada@firm.test", "", "checks[0] of virtual server gate refuses mail for unknown-sender-domain", "checks[2]"},
+		{"192.0.2.1", "ada@firm.test", "", "checks[0] of virtual server gate will test for unknown-sender-domain", "checks[2]"},
 		{"192.0.2.1", "all@firm.test", "5.7.1", "staff only", "checks[1]"},
 		{"10.0.0.1", "all@firm.test", "", "checks[1] of virtual server gate has the action OK", "checks[2]"},
 		{"", "all@firm.test", "", "has the action OK, if submitter = relay", "failed"},
@@ -25,6 +25,28 @@ func TestExplainChecks(t *testing.T) {
 			t.Fatal(err)
 		}
 		if text := strings.Join(strings.Fields(view.Route(m)), " "); m.GetRefusal() != c.refusal || !strings.Contains(text, c.has) || strings.Contains(text, c.lacks) {
+			t.Errorf("%+v: refusal %q:\n%s", c, m.GetRefusal(), text)
+		}
+	}
+}
+
+func TestExplainJudgesDefectsThatNeedNoDNS(t *testing.T) {
+	op := withObjects(t, `
+{kind: SMTPConnector, name: inside, spec: {routingGroup: paris, addressSpaces: [firm.test], smartHosts: [inside.test], allowRelay: true}}
+{kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], checks: [`+
+		`{match: helo = printer, action: OK}, {refuse: [unknown-helo, non-fqdn-helo]}, {list: b, refuse: [non-fqdn-sender, non-fqdn-recipient], code: 450}]}}`)
+	for _, c := range []struct{ helo, sender, refusal, has string }{
+		{"", "", "", "finds no non-fqdn-recipient, and will test for non-fqdn-sender"},
+		{"mx.partner.test", "<>", "", "finds no non-fqdn-helo, and will test for unknown-helo"},
+		{"pc", "a@partner.test", "5.5.2", "<pc>: Helo command rejected: need fully-qualified hostname"},
+		{"printer", "a@partner.test", "", "finds no non-fqdn-sender or non-fqdn-recipient"},
+		{"", "root@pc", "4.5.2", "checks[2] of virtual server gate refuses the mail for non-fqdn-sender"},
+	} {
+		m, err := op.Explain(&topologyv1.ExplainRequest{Address: "ada@firm.test", Helo: c.helo, Sender: c.sender, Client: "192.0.2.1", VirtualServer: "gate"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text := strings.Join(strings.Fields(view.Route(m)), " "); m.GetRefusal() != c.refusal || !strings.Contains(text, c.has) {
 			t.Errorf("%+v: refusal %q:\n%s", c, m.GetRefusal(), text)
 		}
 	}

@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail"
@@ -19,12 +20,23 @@ func relayRefused(e *trackingv1.Event) bool {
 	return e.GetKind() == trackingv1.EventKind_EVENT_KIND_REFUSE && ("550 5.7.1 " + phrase.UnableToRelay).Begins(e.GetDetail())
 }
 
+var checkAtEnd = regexp.MustCompile(string(phrase.RefusedByCheck) + `(checks\[\d+\])$`)
+
+// refusingCheck is the name of the check that has caused a refusal, or "".
+func refusingCheck(e *trackingv1.Event) string {
+	if m := checkAtEnd.FindStringSubmatch(e.GetDetail()); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
 // refusal puts a refusal by one of our own nodes into plain words. The cures of the status codes do
 // not fit, because they are written for a sender whom another organisation has refused.
 func refusal(e *trackingv1.Event, at string) Whereabouts {
 	w := Whereabouts{Word: "Refused", Reply: eventDetail(e),
 		Sentence: fmt.Sprintf("Our server %s did not accept the message from %s on %s.", e.GetNode(), e.GetPeer(), at)}
 	status, known := mail.ParseStatus(e.GetStatus())
+	check := refusingCheck(e)
 	switch server := "virtual server " + e.GetVirtualServer(); {
 	case e.GetCommand() == "AUTH":
 		w.Word = "Sign-in failed"
@@ -40,6 +52,12 @@ func refusal(e *trackingv1.Event, at string) Whereabouts {
 	case relayRefused(e):
 		w.Meaning = "The client is not allowed to relay: it did not sign in, and it is neither an allowed device nor in a relay network. " +
 			"If it is one of your printers or applications, your own administrator can allow it."
+	case check != "":
+		w.Meaning = fmt.Sprintf("Our %s has refused it by its setting %s, which is a check against unwanted mail.", server, check)
+		if status.Class == 4 {
+			w.Meaning += " The refusal was temporary, so a mail server tries again by itself."
+		}
+		w.Meaning += " If the mail is wanted and does not arrive, give the reply to your own administrator."
 	case e.GetStatus() == "5.7.1":
 		w.Meaning = fmt.Sprintf("A setting of our %s or a mail rule has caused this. Give the reply to your own administrator.", server)
 	case known:

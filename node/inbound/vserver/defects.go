@@ -34,6 +34,8 @@ func needsDNS(d directoryv1.Defect) bool {
 // part is the part of the dialogue that a refusal names.
 type part struct{ class, name string }
 
+const classHelo, classSender, classRecipient = "Helo command", "Sender address", "Recipient address"
+
 func (in *inspection) client() part {
 	name, _ := in.s.client.host.name()
 	return part{"Client host", fmt.Sprintf("%s[%s]", cmp.Or(name, "unknown"), in.s.client.ip)}
@@ -41,11 +43,11 @@ func (in *inspection) client() part {
 
 func (in *inspection) helo() part {
 	name, _ := in.Text(filter.Helo)
-	return part{"Helo command", cmp.Or(name...)}
+	return part{classHelo, cmp.Or(name...)}
 }
 
-func (in *inspection) sender() part    { return part{"Sender address", in.Envelope.From.String()} }
-func (in *inspection) recipient() part { return part{"Recipient address", in.Recipient.String()} }
+func (in *inspection) sender() part    { return part{classSender, in.Envelope.From.String()} }
+func (in *inspection) recipient() part { return part{classRecipient, in.Recipient.String()} }
 
 func (in *inspection) partOf(r *restriction) part {
 	switch {
@@ -93,8 +95,10 @@ func (in *inspection) defect(r *restriction, d directoryv1.Defect) finding {
 		return in.listed(r, d)
 	}
 	switch d {
-	case directoryv1.Defect_DEFECT_INVALID_HELO, directoryv1.Defect_DEFECT_NON_FQDN_HELO, directoryv1.Defect_DEFECT_UNKNOWN_HELO:
-		return in.badHelo(d)
+	case directoryv1.Defect_DEFECT_INVALID_HELO, directoryv1.Defect_DEFECT_NON_FQDN_HELO:
+		return in.helo().malformed(d)
+	case directoryv1.Defect_DEFECT_UNKNOWN_HELO:
+		return in.unknownHelo()
 	case directoryv1.Defect_DEFECT_NON_FQDN_SENDER:
 		return in.sender().unqualified(s.env.From, s.conn.Allowances()&smtpd.NoSenderDomain != 0)
 	case directoryv1.Defect_DEFECT_NON_FQDN_RECIPIENT:
@@ -125,8 +129,26 @@ func (in *inspection) defect(r *restriction, d directoryv1.Defect) finding {
 	return finding{}
 }
 
-func (in *inspection) badHelo(d directoryv1.Defect) finding {
-	p := in.helo()
+// Foresee tests for a defect without a client, for `route explain`. The HELO name is "" and the sender
+// is nil if they are not known. A refusal has a code, and certain is false if the facts do not decide.
+func Foresee(d directoryv1.Defect, helo string, from *mail.Address, to mail.Address) (refusal access.Action, certain bool) {
+	switch d {
+	case directoryv1.Defect_DEFECT_INVALID_HELO, directoryv1.Defect_DEFECT_NON_FQDN_HELO:
+		return part{classHelo, helo}.malformed(d).Action, helo != ""
+	case directoryv1.Defect_DEFECT_NON_FQDN_RECIPIENT:
+		return part{classRecipient, to.String()}.unqualified(to, false).Action, true
+	case directoryv1.Defect_DEFECT_NON_FQDN_SENDER:
+		if from != nil {
+			return part{classSender, from.String()}.unqualified(*from, false).Action, true
+		}
+	case directoryv1.Defect_DEFECT_MULTI_RECIPIENT_BOUNCE:
+		return refusal, from != nil && !from.IsZero()
+	}
+	return refusal, false
+}
+
+// malformed judges the form of a HELO name.
+func (p part) malformed(d directoryv1.Defect) finding {
 	name := strings.TrimSuffix(p.name, ".")
 	_, notAddress := netip.ParseAddr(name)
 	switch {
@@ -139,10 +161,17 @@ func (in *inspection) badHelo(d directoryv1.Defect) finding {
 		return p.refusal(501, status(5, 2), "Invalid name")
 	case d == directoryv1.Defect_DEFECT_NON_FQDN_HELO && !isQualified(name):
 		return p.refusal(504, status(5, 2), "need fully-qualified hostname")
-	case d == directoryv1.Defect_DEFECT_UNKNOWN_HELO:
-		if records, err := in.mailRecords(name); len(records) == 0 {
-			return p.refusal(450, status(7, 1), "Host not found").unsure(err, access.DeferIfPermit)
-		}
+	}
+	return finding{}
+}
+
+func (in *inspection) unknownHelo() finding {
+	p := in.helo()
+	if p.name == "" || p.name[0] == '[' {
+		return p.malformed(directoryv1.Defect_DEFECT_UNKNOWN_HELO)
+	}
+	if records, err := in.mailRecords(strings.TrimSuffix(p.name, ".")); len(records) == 0 {
+		return p.refusal(450, status(7, 1), "Host not found").unsure(err, access.DeferIfPermit)
 	}
 	return finding{}
 }

@@ -30,6 +30,7 @@ type inspection struct {
 	stage        directoryv1.CheckStage
 	size         int64 // as declared, until the content has come
 	dataPassed   bool
+	nameless     bool // a client whose name DNS cannot tell counts as one without a name
 
 	// The actions for the whole message wait for its content.
 	fields   []header.RawField
@@ -57,7 +58,7 @@ func (in *inspection) Text(f filter.Field) ([]string, bool) {
 		return []string{in.s.conn.Hostname()}, true
 	case filter.ClientName:
 		name, err := in.s.client.host.name()
-		return []string{name}, err == nil
+		return []string{name}, err == nil || in.nameless
 	case filter.Recipient:
 		return []string{in.Recipient.String()}, true
 	}
@@ -69,6 +70,15 @@ func (in *inspection) run(stage directoryv1.CheckStage, to mail.Address) error {
 	if in == nil {
 		return nil
 	}
+	d := in.refusal(stage, to)
+	if d == nil {
+		return nil
+	}
+	in.s.refusedBy = d.check
+	return d
+}
+
+func (in *inspection) refusal(stage directoryv1.CheckStage, to mail.Address) *denial {
 	if in.stage, in.Recipient = stage, to; stage != stageRcpt && len(in.Envelope.Recipients) == 1 {
 		in.Recipient = in.Envelope.Recipients[0].Address
 	}
@@ -84,7 +94,7 @@ func (in *inspection) run(stage directoryv1.CheckStage, to mail.Address) error {
 			switch {
 			case r.dry && !slices.Contains([]access.Verb{access.OK, access.Prepend, access.Warn}, f.Verb):
 				in.wouldRefuse(r, f)
-			case f.Verb == access.Reject && f.Code >= 500:
+			case f.Verb == access.Reject && f.Code >= 500, f.Verb == access.Discard && ifRefused[r.list] != nil:
 				return cmp.Or(ifRefused[r.list], f.denial(r))
 			case f.Verb == access.Reject:
 				return f.denial(r)
@@ -99,10 +109,7 @@ func (in *inspection) run(stage directoryv1.CheckStage, to mail.Address) error {
 			}
 		}
 	}
-	if ifPermitted != nil {
-		return ifPermitted
-	}
-	return nil
+	return ifPermitted
 }
 
 // finding is an action with the words of its refusal.
@@ -126,7 +133,7 @@ func (in *inspection) findings(r *restriction) (found []finding) {
 			return nil
 		case filter.Unknown:
 			if _, err := in.s.client.host.name(); err != nil {
-				return []finding{in.client().refusal(450, status(7, 25), "cannot find your hostname").unsure(err, access.Reject)}
+				return in.withoutName(r, err)
 			}
 			if r.action.Verb != access.OK { // a rehearsal gives the mail the benefit of the doubt
 				return nil
@@ -150,6 +157,24 @@ func (in *inspection) findings(r *restriction) (found []finding) {
 		found = append(found, f)
 	}
 	return found
+}
+
+// withoutName decides a check whose match depends on a client name that DNS cannot tell now. Many
+// honest hosts have a broken reverse zone, so their mail waits only if the name could have saved it.
+func (in *inspection) withoutName(r *restriction, cause error) []finding {
+	in.nameless = true
+	matches := r.match.Judge(in) == filter.Yes
+	in.nameless = false
+	wait := in.client().refusal(450, status(7, 25), "cannot find your hostname")
+	switch permits := r.action.Verb == access.OK; {
+	case matches && permits:
+		return []finding{{Action: r.action}}
+	case matches:
+		return []finding{wait.unsure(cause, access.Reject)}
+	case permits:
+		return []finding{wait.unsure(cause, access.DeferIfReject)}
+	}
+	return nil
 }
 
 // worded begins the text of a refusal with the part of the dialogue that the check's list is about.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 )
@@ -19,8 +20,10 @@ const (
 // It sits behind the replies, so it sees the refusals of the protocol engine too.
 func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 	var env *mail.Envelope
+	var check string
 	if s := sessionOf(c); s != nil {
 		env, s.ended = cmp.Or(s.env, s.ended), nil
+		check, s.refusedBy = s.refusedBy, ""
 	}
 	if x.Code < 400 && x.Code != 0 || isSequel(x, env) {
 		return
@@ -53,6 +56,9 @@ func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 	}
 	if x.Code == 0 {
 		e.Detail = clipped(x.Reply)
+	}
+	if check != "" {
+		e.Detail += string(phrase.RefusedByCheck) + check
 	}
 	if x.Lacks != 0 {
 		e.Detail += "; " + v.cureFor(x.Lacks)

@@ -78,3 +78,12 @@ func TestRefusedConnectionIsTracked(t *testing.T) {
 	(&typist{t: t, conn: conn, in: newReader(conn)}).expect("421")
 	expect("CONNECT [127.0.0.1] <> []")
 }
+
+func TestTrackingNamesTheCheck(t *testing.T) {
+	s, expect := refusalsOf(t, ", checks: [{refuse: [non-fqdn-sender]}, {refuse: [non-fqdn-helo]}]", "", &atomic.Bool{})
+	p := s.connect()
+	p.say("EHLO pc", "250")
+	p.say("MAIL FROM:<a@outside.test>", "250")
+	p.say("RCPT TO:<bob@example.test>", "504")
+	expect("RCPT pc [127.0.0.1] <a@outside.test> [bob@example.test] 5.5.2|504 5.5.2 <pc>: Helo command rejected: need fully-qualified hostname; refused by checks[1]")
+}

@@ -32,6 +32,7 @@ type session struct {
 	user       user // of client.account
 	credential credential
 	tried      string    // the name in the last attempt to sign in, for the record of a refusal
+	refusedBy  string    // the check that has refused the last command, for the same record
 	node       mail.GUID // zero for who is no node
 	cipher     string    // of the TLS connection, for the trace header
 	// hostName is the verified name of the client's address, if it is to be told.
