@@ -161,7 +161,8 @@ func (c *converter) convertFilters() {
 	for _, f := range c.filters {
 		c.rule("content-filter", strings.Join(f.settings, " and "), f.mail, &directoryv1.MailRule{Action: actionRedirect, To: net.JoinHostPort(f.host, f.port)})
 		for _, setting := range f.settings {
-			c.Converted(setting, "a rule that redirects mail to the filter, which must be running on "+net.JoinHostPort(f.host, f.port))
+			c.Converted(setting, "a rule that redirects mail to the filter, which must be running on "+net.JoinHostPort(f.host, f.port)+
+				"; amavis always learns the client by XFORWARD, and applies its @mynetworks")
 		}
 	}
 	c.convertOverrides()

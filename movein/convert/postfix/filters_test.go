@@ -30,6 +30,7 @@ func TestFilters(t *testing.T) {
 		{"aliases on neither side", aliases + services, "", "receive_override_options"},
 		{"Received is removed before the filter", amavis + "header_checks = regexp:{{/^Received:/ IGNORE}}\n" + back, "spec:\n  action: rewrite", ""},
 		{"a refusal behind the filter", amavis + "header_checks = regexp:{{/^X-Spam:/ REJECT}}\n" + strings.Replace(back, "no_header_body_checks", "", 1), "action: bounce", ""},
+		{"a table that holds mail after warn_if_reject", "smtpd_helo_restrictions = warn_if_reject check_helo_access inline:{pc.test=HOLD}\n" + services, "action: HOLD}", ""},
 		{"a socket in the chroot", "smtpd_milters = unix:/dkim/sock\n" + services, "unix:/var/spool/postfix/dkim/sock", ""},
 		{"a milter for sendmail", "non_smtpd_milters = unix:/dkim/sock\n" + strings.Replace(services, "n - y - 0", "n - n - 0", 1), `localMilters: [{address: "unix:/dkim/sock"}]`, ""},
 	} {

@@ -168,7 +168,7 @@ func (w *walk) check(s step, spec *directoryv1.Check) {
 		w.skippable = true
 		return true
 	})
-	spec.DryRun = s.trial
+	spec.DryRun = s.trial && s.effect == inspect // warn_if_reject does not keep a table from holding or discarding mail
 	guard, alternatives := w.selection(s)
 	for _, when := range alternatives {
 		w.addCheck(s.setting, proto.CloneOf(spec), guard, when)
