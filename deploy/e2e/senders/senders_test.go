@@ -95,6 +95,9 @@ func TestALocalUserCannotSendAsAColleague(t *testing.T) {
 	asBoss := func() string { return w.leave(nobody, "boss@example.test", "From: The Boss <boss@example.test>") }
 	const unchanged = `(?s)FROM:<boss@.*DKIM-Signature.*\nFrom: The Boss <boss@example.test>`
 	harness.ShowsMatch(w.T, time.Minute, asBoss, unchanged)
+	// The other virtual servers still refuse the printer's mail, so doctor must name it.
+	w.admin("{kind: VirtualServer, name: free, spec: {server: inner, state: stopped, bindings: ['127.0.0.1:2599'], senderPolicy: {anyAddress: true}}}",
+		"apply -f -").OK(t)
 	w.admin("{kind: Account, name: printer, spec: {password: k3Xq9vLm2Zp7}}", "apply -f -").OK(t)
 	harness.ShowsMatch(w.T, time.Minute, func() string { return said(w.admin("", "doctor --all --check account-senders")) }, `Recipient:\s+printer`)
 	w.makeStrict()

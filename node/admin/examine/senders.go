@@ -27,7 +27,12 @@ func (w *world) accountSenders(context.Context) []doctor.Finding {
 		return []doctor.Finding{doctor.Skipped(doctor.AccountSenders, "A server with hashedRecipients has no accounts.")}
 	}
 	var without []string
-	if slices.ContainsFunc(w.conf.VirtualServers(), func(v directory.VirtualServer) bool { return v.Spec.GetSenderPolicy().GetAnyAddress() }) {
+	var free, limited bool
+	for _, v := range w.conf.VirtualServers() {
+		anyAddress := v.Spec.GetSenderPolicy().GetAnyAddress() && !v.Spec.GetSenderPolicy().GetOwnAddressesOnly()
+		free, limited = free || anyAddress, limited || !anyAddress && !v.Spec.GetAuthentication().GetNoBasic()
+	}
+	if free && !limited {
 		return []doctor.Finding{doctor.Skipped(doctor.AccountSenders, "With senderPolicy.anyAddress, an account needs no address of its own.")}
 	}
 	for _, a := range w.conf.Accounts() {
