@@ -63,7 +63,7 @@ func (d *Directory) apply(ctx context.Context, req request, dryRun bool, r *reco
 		}
 		p.warnings = append(p.warnings, slices.Concat(directory.Strays(req.want), directory.WeakPasswords(req.want))...)
 		if dryRun {
-			return p.changes, p.revision, p.warnings, nil
+			return p.changes, p.revision, p.warnings, d.judgeDryRun(p)
 		}
 		revision, err := d.carryOut(ctx, r, p, commit)
 		if errors.Is(err, errLostRace) {

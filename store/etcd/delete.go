@@ -57,7 +57,7 @@ func (d *Directory) tryDelete(ctx context.Context, r *record, key directory.Key,
 			others[0].Key())}})
 	}
 	if dryRun {
-		return change, p.revision, nil
+		return change, p.revision, d.judgeDryRun(p)
 	}
 	done, err := d.logged(ctx, r, p, func() (int64, error) { return d.atOnce(ctx, p, []int{0}) })
 	return change, done, err

@@ -26,6 +26,8 @@ func Over(client *clientv3.Client, organization string, log *zap.Logger) *Direct
 type Commission struct {
 	// Judge sees each plan before it is committed, with the configuration that it was made for.
 	Judge func(config map[directory.Key]*directory.Object, changes []directory.Change) error
+	// JudgeDryRun sees the plan of a dry run in the same way. It may be nil.
+	JudgeDryRun func(config map[directory.Key]*directory.Object, changes []directory.Change) error
 	// Ticket is a key that the change writes and that must not exist, so that a permit makes only one
 	// change. It is empty if there is no permit. See [protocol.Keys.Ticket].
 	Ticket string
@@ -48,6 +50,14 @@ func (d *Directory) For(ctx context.Context, c Commission) (*Directory, error) {
 		err = protocol.ErrSpent
 	}
 	return one, err
+}
+
+// judgeDryRun returns the refusal that a plan would meet if it were committed.
+func (d *Directory) judgeDryRun(p *plan) error {
+	if d.commission.JudgeDryRun == nil {
+		return nil
+	}
+	return d.commission.JudgeDryRun(p.config, p.changes)
 }
 
 // Follows returns the identity of the directory that this client follows while it refuses the one

@@ -63,7 +63,7 @@ func (d *Directory) Undo(ctx context.Context, revision int64, force, dryRun bool
 		if err != nil {
 			return nil, 0, err
 		}
-		return p.changes, p.revision, nil
+		return p.changes, p.revision, d.judgeDryRun(p)
 	}
 	return d.undo(ctx, revision, logged, rule)
 }

@@ -126,8 +126,6 @@ func (d demo) TestASessionCannotChangeWhoSignsIn(t *testing.T) {
 	tab.ExpectStatus(http.StatusForbidden)
 	refused := func() {
 		t.Helper()
-		tab.Fill("#reason", "For a friend")
-		tab.Press("Apply")
 		tab.See("may not change who can sign in")
 	}
 	tab.Open("/configuration/edit?kind=Server&name=oslo-1")

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/cluster/judge"
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
@@ -38,6 +40,16 @@ func signedCall(ctx context.Context) *trust.Call {
 	return call
 }
 
+// errNoJudge keeps a person without a key from a direct write, which would escape the limits of a session.
+var errNoJudge = errors.New(string(phrase.SessionMayNot) + " make changes while only older members of etcd answer; " +
+	"upgrade `postroad etcd` on all its hosts, or make this change with postroadctl")
+
+// isGranted reports whether a member of etcd has signed the call that a context serves.
+func isGranted(ctx context.Context) bool {
+	md, _ := metadata.FromOutgoingContext(ctx)
+	return slices.ContainsFunc(md.Get(trust.DelegationKey), func(d string) bool { return trust.IsGrant([]byte(d)) })
+}
+
 // propose has a member make a change, or returns errDirect.
 func (c Client) propose(ctx context.Context, op judge.Operation, p *changev1.Proposal) (*changev1.Outcome, error) {
 	if call := signedCall(ctx); call != nil {
@@ -55,6 +67,8 @@ func (c Client) propose(ctx context.Context, op judge.Operation, p *changev1.Pro
 	switch {
 	case err != nil:
 		return nil, err
+	case !served && isGranted(ctx):
+		return nil, errNoJudge
 	case !served:
 		return nil, errDirect
 	}

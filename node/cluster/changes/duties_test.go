@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/cluster/changes"
@@ -271,5 +272,36 @@ func TestNoProvisionalChangeThatNobodyCouldUndo(t *testing.T) {
 			_, _, _, err := r.node("reader").ApplyProvisionally(ctx, objs, time.Hour)
 			return err
 		})
+	}
+}
+
+func TestASessionNeverFallsBackToADirectWrite(t *testing.T) {
+	r := newDutyRig(t, strings.Replace(dutyObjects, "security: strict", "", 1), func(c *member.Config) { c.Changes = nil })
+	const method = directoryv1.DirectoryService_Delete_FullMethodName
+	grant, err := r.authority.Identity(trust.RoleMember, "etcd").Grant(trust.Permit{Method: method}, trust.Name{Role: trust.RoleAdmin}, time.Now().Add(time.Hour))
+	r.must(err)
+	ctx := context.WithValue(metadata.AppendToOutgoingContext(t.Context(), trust.DelegationKey, string(grant)), trust.CallKey{}, &trust.Call{Method: method})
+	r.refuses("only older members", func() error {
+		_, _, err := r.node("reader").Delete(ctx, directory.KindDirectorySource, "paused", 0, false)
+		return err
+	})
+}
+
+func TestADryRunShowsWhatASessionMayNotDo(t *testing.T) {
+	r := newDutyRig(t, dutyObjects, func(*member.Config) {})
+	objs, err := document.DecodeYAML(strings.NewReader("{kind: Organization, name: o, spec: {}}"), "test")
+	r.must(err)
+	call := &trust.Call{Method: directoryv1.DirectoryService_Apply_FullMethodName}
+	r.must(call.Add(&directoryv1.ApplyRequest{Objects: objs, DryRun: true}))
+	node := trust.Name{Organization: "default", Role: trust.RoleServer, Name: "reader"}
+	for _, session := range []bool{false, true} {
+		signed, err := r.authority.Identity(trust.RoleAdmin, "ada").Sign(trust.Permit{Node: node.String(), Method: call.Method, Session: session}, time.Now())
+		r.must(err)
+		ctx := context.WithValue(metadata.AppendToOutgoingContext(t.Context(), trust.DelegationKey, string(signed)), trust.CallKey{}, call)
+		if _, _, _, err = r.node("reader").Apply(ctx, objs, true); !session {
+			r.must(err)
+		} else if err == nil || !strings.Contains(err.Error(), "may not take `security: strict`") {
+			t.Errorf("got %v, want the refusal of a session", err)
+		}
 	}
 }

@@ -91,6 +91,11 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 		if asks.Request, err = asks.Permit.Request(p.GetRequest()); err != nil {
 			return nil, err
 		}
+		if asks.Permit.Session { // the console's review is a dry run, and must show the refusal
+			commission.JudgeDryRun = func(config map[directory.Key]*directory.Object, changes []directory.Change) error {
+				return judge.SessionMay(judge.Case{Node: asks.Node, Config: config, Changes: changes})
+			}
+		}
 		if asks.Permit.Nonce != "" {
 			commission.Ticket = s.Keys.Ticket(asks.Permit.Until, asks.Permit.Nonce, p.GetOperation())
 		}

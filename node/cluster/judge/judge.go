@@ -71,7 +71,7 @@ func Judge(c Case) error {
 		}
 	}
 	if c.Permit.Session {
-		return keepsProtections(c)
+		return SessionMay(c)
 	}
 	return nil
 }
@@ -91,8 +91,9 @@ func beyond(c Case, what string) error {
 	return fmt.Errorf("%s has signed a request of %s, which does not allow %s", c.Permit.By.Name, c.Permit.Method, what)
 }
 
-// keepsProtections limits a session of the web console, whose signatures the node holds for hours.
-func keepsProtections(c Case) error {
+// SessionMay says why a session of the web console may not make the changes. A session is limited
+// because the node holds its signatures for hours.
+func SessionMay(c Case) error {
 	const cure = "make this change with postroadctl and an administrator's context"
 	after := maps.Clone(c.Config)
 	for _, ch := range c.Changes {
@@ -101,6 +102,9 @@ func keepsProtections(c Case) error {
 		}
 		if directory.ChangesSignIn(ch, c.Config) {
 			return fmt.Errorf("%s change who can sign in, as this change of %s would; %s", phrase.SessionMayNot, ch.Key(), cure)
+		}
+		if how := exposure(ch); how != "" {
+			return fmt.Errorf("%s %s; %s", phrase.SessionMayNot, how, cure)
 		}
 		if ch.After == nil {
 			delete(after, ch.Key())
