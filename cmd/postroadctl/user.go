@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,12 +12,15 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/cluster/trust"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
+	"github.com/postroad/postroad/store/directory/layout"
 )
 
 func userCommand(c *cli) *cobra.Command {
@@ -55,13 +59,22 @@ func userList(c *cli) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the users with their roles and the end of their certificates",
-		Long: `List the users' certificates. Nodes keep no list of users, so the command reads the copies of the
-certificates in the CA's folder, and asks a node which of them are withdrawn.`,
+		Short: "List the users with their roles, certificates and passwords",
+		Long: `List the users' certificates, and the people who have a password for the web console. Nodes keep no
+list of certificates, so the command reads the copies in the CA's folder, and asks a node which of
+them are withdrawn.`,
 		Args: needs(),
 		RunE: c.run(func(ctx context.Context, _ []string) error {
+			passwords, err := c.consoleUsers(ctx)
+			if err != nil {
+				c.warn([]string{"the passwords for the web console are not listed: " + status.Convert(err).Message()})
+			}
 			if c.caFolder() == "" {
-				return errors.New("only the CA's folder lists the users; run the command on the host that has that folder, and name it with --ca-dir")
+				const cure = "run the command on the host that has that folder, and name it with --ca-dir"
+				if len(passwords) == 0 {
+					return errors.New("only the CA's folder lists the users; " + cure)
+				}
+				c.warn([]string{"only the CA's folder lists all certificates; " + cure})
 			}
 			listed, _, err := c.listCertificates(ctx)
 			if err != nil {
@@ -71,7 +84,7 @@ certificates in the CA's folder, and asks a node which of them are withdrawn.`,
 			if !all {
 				users = slices.DeleteFunc(users, func(k *trustv1.Certificate) bool { return k.GetWithdrawal() != nil })
 			}
-			return c.answerTable(&trustv1.ListResponse{Certificates: users}, view.Users(users, now))
+			return c.answerUsers(users, passwords, now)
 		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "also list the certificates that were withdrawn")
@@ -79,15 +92,35 @@ certificates in the CA's folder, and asks a node which of them are withdrawn.`,
 	return cmd
 }
 
+// answerUsers prints the fields of a [trustv1.ListResponse], and console_users beside them.
+func (c *cli) answerUsers(certificates []*trustv1.Certificate, passwords layout.Layout, now time.Time) error {
+	text, err := forPrograms().Marshal(&trustv1.ListResponse{Certificates: certificates})
+	answer, people := map[string]any{}, []map[string]string{}
+	if err = cmp.Or(err, json.Unmarshal(text, &answer)); err != nil {
+		return err
+	}
+	t := view.Users(certificates, now)
+	for _, o := range passwords {
+		name, role := o.GetMetadata().GetName(), consoleRole(o)
+		people = append(people, map[string]string{"name": name, "role": role})
+		t.Add(name, role, "-", "-", "console password", "-")
+	}
+	answer["console_users"] = people
+	return c.answerValue(answer, t)
+}
+
 func userRemove(c *cli) *cobra.Command {
 	var only string
 	var w withdrawing
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
-		Short: "Withdraw all certificates of a user",
+		Short: "Withdraw all certificates of a user, and delete the password for the web console",
 		Long: `Withdraw all certificates that were issued for a user until now. Nodes refuse them within ten
 seconds, on open connections too. This cannot be undone, but 'user add' can give the same name a
 new certificate. You cannot remove yourself.
+
+The command also deletes the ConsoleUser of that name, which ends the person's sessions in the web
+console. A person who signs in through a SignIn must be removed at the provider or in the LDAP directory.
 
 The command does not need the CA's key, but without the CA's folder it needs --role. The exit code is
 6 if a node has not confirmed the change; that node learns of it when it reaches etcd again.`,
@@ -99,18 +132,33 @@ The command does not need the CA's key, but without the CA's folder it needs --r
 			if err != nil {
 				return err
 			}
-			if _, err := c.consoleUser(ctx, args[0], ""); err == nil {
-				c.warn([]string{fmt.Sprintf("%s keeps a password for the web console; remove that with 'postroadctl delete ConsoleUser %[1]s'", args[0])})
-			}
-			targets, err := withdrawalsOfUser(listed, args[0], only)
+			password, err := c.passwordToRemove(ctx, args[0], only)
 			if err != nil {
 				return err
 			}
-			_, err = c.withdraw(whole, w, targets, known)
-			return err
+			targets, err := withdrawalsOfUser(listed, args[0], only)
+			switch {
+			case err != nil && password == "":
+				return err
+			case err != nil:
+				if c.caFolder() == "" {
+					c.warn([]string{"without the CA's folder, no certificate is withdrawn; if " + password + " has one, run the command with its --role"})
+				}
+				return c.removePassword(whole, w, password, c.answerText)
+			case password != "":
+				c.warn([]string{password + " also has a password for the web console, which is deleted with the certificates"})
+			}
+			done, err := c.withdraw(whole, w, targets, known)
+			if password == "" || err != nil && !done {
+				return err
+			}
+			w.yes = w.yes || done
+			// The withdrawal is the answer, and a program that reads it expects no second document.
+			aside := func(_ proto.Message, text string) error { return printText(c.stderr, text) }
+			return errors.Join(c.removePassword(whole, w, password, aside), err)
 		}),
 	}
-	cmd.Flags().StringVar(&only, "role", "", "withdraw only the certificates with this role; the name need not be listed")
+	cmd.Flags().StringVar(&only, "role", "", "remove only the certificates and the password with this role; the name need not be listed")
 	w.flags(c, cmd, "user removed")
 	return cmd
 }

@@ -13,6 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
@@ -33,7 +36,7 @@ The person can then sign in to the web console of each server that has signIn. T
 neither for postroadctl nor for sending mail.
 
 The command asks for the password at a terminal, and otherwise reads one line from standard input.
-'postroadctl delete ConsoleUser NAME' takes the access away.`,
+'postroadctl user remove NAME' takes the access away.`,
 		Example: "  postroadctl user password ada --role admin\n  postroadctl user password desk --role operator --generate",
 		Args:    needs("NAME"),
 		RunE: c.runLong(func(ctx context.Context, args []string) error {
@@ -53,7 +56,7 @@ The command asks for the password at a terminal, and otherwise reads one line fr
 				return refused(err)
 			}
 			c.warn(done.GetWarnings())
-			answer := map[string]string{"name": o.GetMetadata().GetName(), "role": view.Word(o.GetConsoleUser().GetRole().String(), consoleRolePrefix)}
+			answer := map[string]string{"name": o.GetMetadata().GetName(), "role": consoleRole(o)}
 			t := view.NewTable("USER", "ROLE", "PASSWORD")
 			if generate {
 				answer["password"] = password
@@ -70,13 +73,57 @@ The command asks for the password at a terminal, and otherwise reads one line fr
 
 const consoleRolePrefix = "CONSOLE_ROLE_"
 
+func consoleRole(o *directory.Object) string {
+	return view.Word(o.GetConsoleUser().GetRole().String(), consoleRolePrefix)
+}
+
+// consoleUsers returns all ConsoleUsers. An older node does not know the kind, and has none.
+func (c *cli) consoleUsers(ctx context.Context) (layout.Layout, error) {
+	all, err := client.Get(ctx, c.timeout, c.conn, &directoryv1.GetRequest{Kind: directory.KindConsoleUser})
+	if status.Code(err) == codes.InvalidArgument {
+		return nil, nil
+	}
+	return layout.Layout(all.GetObjects()).Of(directory.KindConsoleUser), err
+}
+
+// passwordToRemove returns the name of the ConsoleUser that 'user remove' deletes, or "".
+func (c *cli) passwordToRemove(ctx context.Context, name, onlyRole string) (string, error) {
+	all, err := c.consoleUsers(ctx)
+	o, _ := all.Find(directory.KindConsoleUser, name)
+	if role, _ := userRole(onlyRole); o != nil && onlyRole != "" && string(role) != consoleRole(o) {
+		c.warn([]string{fmt.Sprintf("%s keeps a password for the web console with the role %s; without --role, the command deletes it", name, consoleRole(o))})
+		return "", nil
+	}
+	return o.GetMetadata().GetName(), err
+}
+
+func (c *cli) removePassword(whole context.Context, w withdrawing, name string, answer func(proto.Message, string) error) error {
+	if !w.yes && !w.dryRun {
+		if err := c.confirm("delete the password of " + name + " for the web console"); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(whole, c.timeout)
+	defer cancel()
+	resp, err := directoryv1.NewDirectoryServiceClient(c.conn).Delete(ctx,
+		&directoryv1.DeleteRequest{Kind: directory.KindConsoleUser, Name: name, Reason: w.reason, DryRun: w.dryRun})
+	if err != nil {
+		return fmt.Errorf("%s keeps the password for the web console: %w", name, refused(err))
+	}
+	text := view.ObjectChange(resp.GetChange())
+	if w.dryRun {
+		text = "dry run: ConsoleUser/" + name + " would be deleted"
+	}
+	return answer(resp, text+"\n")
+}
+
 // consoleUser returns the stored or a new ConsoleUser, with the typed role if there is one.
 func (c *cli) consoleUser(ctx context.Context, name, typedRole string) (*directory.Object, error) {
-	all, err := client.Get(ctx, c.timeout, c.conn, &directoryv1.GetRequest{Kind: directory.KindConsoleUser})
+	all, err := c.consoleUsers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	o, missing := layout.Layout(all.GetObjects()).Find(directory.KindConsoleUser, name)
+	o, missing := all.Find(directory.KindConsoleUser, name)
 	switch {
 	case missing == nil && typedRole == "":
 		return o, nil

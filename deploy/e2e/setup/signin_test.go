@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -74,7 +75,19 @@ func TestAPersonWithoutAShellSignsIn(t *testing.T) {
 	harness.Has(t, grace.ask("/nodes/relay/drain", drain), "status 200")
 	harness.Has(t, h.run("postroadctl directory log").OK(t).Stdout, "grace", "A new disk")
 
-	h.run("postroadctl delete ConsoleUser grace").OK(t)
+	edit := url.Values{"yaml": {"{kind: Channel, name: chat, spec: {type: slack, urlFile: /etc/postroad/relay.password}}"}}
+	harness.Has(t, grace.ask("/configuration/edit?kind=Channel", edit), "status 403", "may not name a file")
+
+	harness.Has(t, h.run("sudo postroadctl user list").OK(t).Stdout, "ada", "grace", "console password")
+	harness.Has(t, h.run("sudo postroadctl user list -o json").OK(t).Stdout, `"certificates"`, `"missing_members"`, `"console_users"`, `"name": "otto"`)
+	h.run("sudo postroadctl user add leaver --role viewer --file /root/leaver.context").OK(t)
+	h.run("sudo postroadctl user remove leaver --dry-run").OK(t)
+	harness.Has(t, h.run("sudo postroadctl user remove grace").Stderr, "nobody answered")
+	harness.Has(t, h.run("sudo postroadctl user remove Leaver --yes").OK(t).Stderr, "ConsoleUser/leaver deleted")
+	harness.Has(t, h.run("postroadctl user remove grace --yes").OK(t).Stdout, "ConsoleUser/grace deleted")
+	if left := h.run("sudo postroadctl user list").OK(t).Stdout; strings.Contains(left, "leaver") || strings.Contains(left, "grace") {
+		t.Errorf("a removed user is still listed:\n%s", left)
+	}
 	grace.sees(t, "/queues", "status 401", "Your session has ended")
 	otto.sees(t, "/queues", "status 200")
 	harness.Has(t, h.run("postroadctl user password newcomer --generate").Stderr, "needs a role")
