@@ -90,9 +90,9 @@ func TestClaimsDecideTheRole(t *testing.T) {
 		claims claims
 		want   string
 	}{
-		{claims{"groups": []string{"staff", "mail-admins"}, "preferred_username": "ada"}, "ada admin"},
+		{claims{"groups": []string{"staff", "mail-admins"}, "preferred_username": "ada"}, "ada #043a718774c5 admin"},
 		{claims{"groups": "staff"}, "s viewer"},
-		{claims{"roles": []string{"mail-admins"}, "preferred_username": "a\nb"}, "a b admin"},
+		{claims{"roles": []string{"mail-admins"}, "preferred_username": "a\nb"}, "a b #043a718774c5 admin"},
 		{claims{"realm_access": claims{"roles": []string{"/staff/desk"}}}, "s operator"},
 		{claims{"sub": "sub-of-wall"}, "sub-of-wall viewer"},
 		{claims{"email": "Kim@Example.test", "email_verified": true}, "Kim@Example.test admin"},

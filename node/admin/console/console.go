@@ -54,11 +54,12 @@ type Console struct {
 	sessions  *passes
 	answering chan struct{} // has an element for each request that is being answered
 	shared    *shared
+	doorLog   *zap.Logger // for the events that a stranger can cause
 }
 
 // New prepares the pages. Close the console when its server has stopped.
 func New(cfg Config) (*Console, error) {
-	c := &Console{cfg: cfg, shared: newShared(), answering: make(chan struct{}, maxRequests),
+	c := &Console{cfg: cfg, shared: newShared(), doorLog: sampled(cfg.Logger), answering: make(chan struct{}, maxRequests),
 		links: newPasses("unused links", linkLife, linkLife), sessions: newPasses("sessions", sessionLife, SessionIdle)}
 	var err error
 	if c.assets, err = loadAssets(); err != nil {

@@ -27,6 +27,7 @@ type pass struct {
 	who        trust.Name
 	conn       Conn // nil for a link
 	made, used time.Time
+	forget     func() // removes the session from the disk; nil if it is not there
 }
 
 // passes holds passes by the hashes of their secrets, so that neither the node's memory nor the
@@ -35,8 +36,9 @@ type passes struct {
 	kind       string // in the plural, for errors
 	life, idle time.Duration
 
-	mu  sync.Mutex
-	all map[[sha256.Size]byte]*pass
+	mu    sync.Mutex
+	all   map[[sha256.Size]byte]*pass
+	ended []*pass // removed under the present hold of mu
 }
 
 func newPasses(kind string, life, idle time.Duration) *passes {
@@ -48,7 +50,7 @@ func newPasses(kind string, life, idle time.Duration) *passes {
 func (s *passes) add(secret string, p *pass) (*pass, error) {
 	key, now := sha256.Sum256([]byte(secret)), time.Now()
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	var own [][sha256.Size]byte
 	for k, other := range s.all {
 		switch {
@@ -79,7 +81,7 @@ func (s *passes) add(secret string, p *pass) (*pass, error) {
 func (s *passes) find(secret string) *pass {
 	key, now := sha256.Sum256([]byte(secret)), time.Now()
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	p := s.all[key]
 	if p == nil || s.expired(p, now) {
 		s.remove(key)
@@ -93,8 +95,14 @@ func (s *passes) find(secret string) *pass {
 func (s *passes) end(secret string) *pass {
 	key := sha256.Sum256([]byte(secret))
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	p := s.all[key]
+	s.mu.Unlock()
+	if p != nil && p.forget != nil {
+		p.forget() // the file goes first, or a parallel request could resume the session from it
+	}
+	s.mu.Lock()
+	defer s.unlock()
+	p = s.all[key]
 	s.remove(key)
 	if p == nil || s.expired(p, time.Now()) {
 		return nil
@@ -104,7 +112,7 @@ func (s *passes) end(secret string) *pass {
 
 func (s *passes) close() {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	defer s.unlock()
 	for _, p := range s.all {
 		p.close()
 	}
@@ -119,8 +127,18 @@ func (s *passes) remove(key [sha256.Size]byte) {
 	if p := s.all[key]; p != nil {
 		p.close()
 		delete(s.all, key)
-		if p.user.Session != nil {
-			p.user.Session.End()
+		s.ended = append(s.ended, p)
+	}
+}
+
+// unlock removes the ended sessions from the disk only after it has let go of mu, which every request needs.
+func (s *passes) unlock() {
+	ended := s.ended
+	s.ended = nil
+	s.mu.Unlock()
+	for _, p := range ended {
+		if p.forget != nil {
+			p.forget()
 		}
 	}
 }

@@ -132,6 +132,9 @@ func (c *Console) open(w http.ResponseWriter, r *http.Request, secret string, u 
 		return nil
 	}
 	s := &pass{user: u, who: who}
+	if u.Session != nil {
+		s.forget = u.Session.End
+	}
 	if s.conn, err = c.cfg.Connect(u); err == nil {
 		s, err = c.sessions.add(secret, s)
 	}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
@@ -70,8 +71,18 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 		c.turnAway(w, r, d, fmt.Errorf("%w: %.100s: %.300s", grants.Refusal("the provider has refused the sign-in"), code, r.FormValue("error_description")))
 		return
 	}
-	session, err := c.cfg.Sessions.ByCode(r.Context(), byCookie+secret, v.Visit, callback(r), r.URL.Query())
-	if err != nil {
+	var session *grants.Session
+	var err error
+	// Each code costs a request to the provider, so a refused code counts like a wrong password. It
+	// has no name yet, and the client's address keeps it from counting against anybody else.
+	client := addressOf(r)
+	limited := c.cfg.Guard(r.Context(), client, callbackPath+" "+client.String(), secret, func() (tried, right bool) {
+		session, err = c.cfg.Sessions.ByCode(context.WithoutCancel(r.Context()), byCookie+secret, v.Visit, callback(r), r.URL.Query())
+		return grants.SpentCode(err), err == nil
+	})
+	if limited != nil {
+		c.tooMany(w, r, d, "failed sign-ins from your address")
+	} else if err != nil {
 		c.turnAway(w, r, d, err)
 	} else if c.admit(w, r, secret, User{Session: session}) {
 		// A redirect would still count as coming from the provider's site, and the browser would withhold the new cookie.

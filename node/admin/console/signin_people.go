@@ -8,8 +8,10 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 
 	"github.com/postroad/postroad/node/cluster/grants"
 )
@@ -17,6 +19,7 @@ import (
 const (
 	maxSignInForm = 16 << 10
 	maxName       = 256
+	maxDoorLines  = 60
 )
 
 // Guard limits wrong passwords. It calls check unless the client or the name has failed too often.
@@ -34,17 +37,14 @@ func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
 	var session *grants.Session
 	var err error
 	secret := rand.Text()
-	client, _ := netip.ParseAddrPort(r.RemoteAddr)
-	limited := c.cfg.Guard(r.Context(), client.Addr().Unmap(), name, password, func() (tried, right bool) {
+	limited := c.cfg.Guard(r.Context(), addressOf(r), name, password, func() (tried, right bool) {
 		// A client that hangs up must not make a try look as if no member had got it.
 		session, err = c.cfg.Sessions.ByPassword(context.WithoutCancel(r.Context()), byCookie+secret, name, password)
 		return grants.ReachedMember(err), err == nil
 	})
 	switch {
 	case limited != nil:
-		c.cfg.Logger.Info("console_sign_in_limited", zap.String("who", name), zap.String("remote", r.RemoteAddr))
-		d.Problem = "There were too many wrong passwords from your address or for this name. Try again in ten minutes."
-		c.door(w, http.StatusTooManyRequests, d)
+		c.tooMany(w, r, d, "wrong passwords from your address or for this name")
 	case err != nil:
 		c.turnAway(w, r, d, err)
 	case c.admit(w, r, secret, User{Session: session}):
@@ -52,15 +52,36 @@ func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+func addressOf(r *http.Request) netip.Addr {
+	client, _ := netip.ParseAddrPort(r.RemoteAddr)
+	return client.Addr().Unmap()
+}
+
+func (c *Console) tooMany(w http.ResponseWriter, r *http.Request, d door, what string) {
+	c.doorLog.Info("console_sign_in_limited", zap.String("who", d.Name), zap.String("remote", r.RemoteAddr))
+	d.Problem = "There were too many " + what + ". Try again in ten minutes."
+	c.door(w, http.StatusTooManyRequests, d)
+}
+
+// sampled keeps strangers from filling the log. It passes maxDoorLines of each event in a minute.
+func sampled(log *zap.Logger) *zap.Logger {
+	return log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
+		return zapcore.NewSamplerWithOptions(core, time.Minute, maxDoorLines, 0)
+	}))
+}
+
 // turnAway explains why a person was not signed in. The cause of a fault names hosts, so only the log has it.
 func (c *Console) turnAway(w http.ResponseWriter, r *http.Request, d door, err error) {
-	c.cfg.Logger.Warn("console_sign_in_failed", zap.String("who", d.Name), zap.String("remote", r.RemoteAddr), zap.Error(err))
+	c.doorLog.Warn("console_sign_in_failed", zap.String("who", d.Name), zap.String("remote", r.RemoteAddr), zap.Error(err))
 	status := http.StatusServiceUnavailable
 	d.Problem = "Your sign-in cannot be verified now. " + tryLater
 	if refusal, refused := errors.AsType[grants.Refusal](err); refused {
 		status, d.Problem = http.StatusUnauthorized, fmt.Sprintf("You are not signed in, because %s.", refusal)
 	} else if errors.Is(err, grants.ErrNotServed) {
 		d.Problem = fmt.Sprintf("You are not signed in, because %v.", err)
+	} else if errors.Is(err, grants.ErrNoMember) {
+		d.Problem = "Your sign-in cannot be verified, because etcd, which stores the configuration, is down or has no majority. " +
+			"Try again later. An administrator can run `postroadctl doctor`, and can still sign in with `postroadctl console`."
 	}
 	c.door(w, status, d)
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/url"
 	"time"
@@ -88,6 +89,13 @@ func (all *Sessions) ByCode(ctx context.Context, secret string, v Visit, callbac
 	}
 	return all.begin(ctx, secret, kept{Tokens: tokens, Refreshed: time.Now()},
 		&changev1.GrantRequest{SignIn: v.SignIn, IdToken: tokens.ID, Seed: v.Seed, BeganUnix: v.Began})
+}
+
+// SpentCode reports whether a failure of [Sessions.ByCode] counts against the client. A fault does,
+// because a malformed code causes one. An outage of etcd does not, and neither does an answer to no
+// visit of the browser, because any site can send a browser to the callback.
+func SpentCode(err error) bool {
+	return ReachedMember(err) && !errors.Is(err, errStale) && !errors.Is(err, errSignInGone)
 }
 
 // refresh gets a new ID token if one is due. Without a refresh token, the session ends with its ID token.

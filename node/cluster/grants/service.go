@@ -108,7 +108,7 @@ func (s *Service) grant(ctx context.Context, conf *directory.Configuration, asks
 	}
 	a.Person.Organization, a.Until = s.Identity.Name.Organization, time.Now().Add(s.SessionLife)
 	s.Log.Info("console_session_granted", zap.String("who", a.Person.Name), zap.String("role", string(a.Person.Role)),
-		zap.String("server", asks.Node), zap.String("object", a.Kind+"/"+a.Object))
+		zap.String("server", asks.Node), zap.String("object", a.Kind+"/"+a.Object), zap.String("account", a.Account.ID))
 	return s.sign(asks.Node, a)
 }
 

@@ -123,12 +123,13 @@ func (all *Sessions) Resume(secret string) *Session {
 var ErrNotServed = errors.New("no member of etcd can verify people. An administrator must upgrade `postroad etcd`. " +
 	"With any other etcd, people sign in with `postroadctl console` or a client certificate")
 
-var errNoMember = errors.New("no member of etcd answers")
+// ErrNoMember is the answer while etcd is stopped, out of reach or without a majority.
+var ErrNoMember = errors.New("no member of etcd answers")
 
 // ReachedMember reports whether a member has taken up the request that ended with err. Even a fault
 // can then tell something of a password, because an LDAP directory may fail after a wrong local one.
 func ReachedMember(err error) bool {
-	return !errors.Is(err, errNoMember) && !errors.Is(err, ErrNotServed)
+	return !errors.Is(err, ErrNoMember) && !errors.Is(err, ErrNotServed)
 }
 
 // ask sends a request to a member of etcd.
@@ -148,7 +149,7 @@ func (all *Sessions) ask(ctx context.Context, req *changev1.GrantRequest) (answe
 	case err != nil && served:
 		return nil, fmt.Errorf("the member of etcd has not finished its answer: %w", err)
 	case err != nil:
-		return nil, fmt.Errorf("%w: %w", errNoMember, err)
+		return nil, fmt.Errorf("%w: %w", ErrNoMember, err)
 	case !served:
 		return nil, ErrNotServed
 	case answer.GetRefusal() != "":

@@ -3,6 +3,7 @@ package identity
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -125,7 +126,16 @@ func personOf(s *directoryv1.SignIn, token *oidc.IDToken) (Person, error) {
 	if !ok {
 		return Person{}, fmt.Errorf("%w: %s", ErrNoRole, c.describe(token.Subject))
 	}
-	return Person{ID: token.Subject, Name: oneLine(cmp.Or(c.address(), c.Username, token.Subject)), Role: role, Until: token.Expiry}, nil
+	return Person{ID: token.Subject, Name: c.name(token.Subject), Role: role, Until: token.Expiry}, nil
+}
+
+// name returns what the history calls a person. At many providers people choose their user names,
+// so a digest of the subject follows such a name and tells a namesake from a colleague.
+func (c claims) name(subject string) string {
+	if c.address() != "" || c.Username == "" {
+		return oneLine(cmp.Or(c.address(), subject))
+	}
+	return fmt.Sprintf("%.100s #%.6x", oneLine(c.Username), sha256.Sum256([]byte(subject)))
 }
 
 // equalASCIIFold does not take the Kelvin sign for a k, as [strings.EqualFold] alone would.
