@@ -98,7 +98,11 @@ func (all *Sessions) ByPassword(ctx context.Context, secret, name, password stri
 
 func (all *Sessions) begin(ctx context.Context, secret string, k kept, req *changev1.GrantRequest) (*Session, error) {
 	s := &Session{of: all, file: all.fileOf(secret), kept: k, asked: time.Now()}
-	if err := s.obtain(ctx, req); err != nil {
+	err := s.obtain(ctx, req)
+	if errors.Is(err, ErrNoMember) { // one member may hang, and the next call goes to another
+		err = s.obtain(ctx, req)
+	}
+	if err != nil {
 		return nil, err
 	}
 	s.Person, s.seen = s.kept.Admission.Person, s.kept.Admission.Revision

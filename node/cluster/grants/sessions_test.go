@@ -241,3 +241,17 @@ func TestWhichTriesCanCountAsWrongPasswords(t *testing.T) {
 		t.Errorf("%v counts as a try", err)
 	}
 }
+
+func TestSigningInOutlastsOneHangingMember(t *testing.T) {
+	w := newWorld(t)
+	w.down = context.DeadlineExceeded
+	paris := w.node("paris")
+	call := paris.Call
+	paris.Call = func(ctx context.Context, try func(context.Context, grpc.ClientConnInterface, func()) error) (bool, error) {
+		defer func() { w.down = nil }()
+		return call(ctx, try)
+	}
+	if _, err := paris.ByPassword(t.Context(), "secret", "otto", password); err != nil {
+		t.Error(err)
+	}
+}
