@@ -134,3 +134,12 @@ func FuzzClientRange(f *testing.F) {
 		}
 	})
 }
+
+func TestHeaderSizeWithoutEffectIsWarnedOf(t *testing.T) {
+	for size, want := range map[string]int{"1MiB": 0, "2MiB": 1} {
+		w := directory.Warnings(withDocuments(t, "kind: VirtualServer\nname: x\nspec: {server: paris-1, bindings: [':2501'], limits: {maxHeaderSize: "+size+"}}"))
+		if got := strings.Count(fmt.Sprint(w), "limits.maxHeaderSize"); got != want {
+			t.Errorf("%s gives the warnings %v", size, w)
+		}
+	}
+}

@@ -202,6 +202,9 @@ func (c *checker) bounds(l *directoryv1.InboundLimits) {
 		c.notNegative("limits."+field, int64(n))
 	}
 	c.notNegative("limits.maxHeaderSize", l.GetMaxHeaderSize())
+	if l.GetMaxHeaderSize() > 1<<20 {
+		c.warnf("limits.maxHeaderSize", "is above 1MiB, but a node takes no larger header; write 1MiB or less")
+	}
 	c.period("limits.authFailureWindow", l.GetAuthFailureWindow())
 	c.clientWait("limits.authFailureDelay", l.GetAuthFailureDelay())
 	c.period("limits.messageTimeout", l.GetMessageTimeout())

@@ -116,6 +116,7 @@ func start(t *testing.T, files map[string]string, exitCode int, startPeers func(
 	if p.file = converted.Stdout; converted.Code != exitCode {
 		t.Fatalf("convert ended with %d, not %d:\n%s", converted.Code, exitCode, converted.Stderr)
 	}
+	startUnits(t)
 	// The node learns of a change a moment later. A further rule shows when it has.
 	harness.Ctl(t, p.file+"---\n{kind: MailRule, name: ready, spec: {action: refuse, match: sender = ready@example.test}}\n", "apply", "-f", "-").OK(t)
 	harness.Eventually(t, time.Minute, func() error {

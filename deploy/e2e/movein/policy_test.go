@@ -2,6 +2,9 @@ package movein
 
 import (
 	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +18,21 @@ func startPolicyServices(t *testing.T) {
 	harness.Start(t, exec.Command("systemd-socket-activate", "--listen=127.0.0.1:10024", "--accept", "--inetd", harness.Program(t, "/usr/bin/policyd-spf")))
 	harness.AwaitPort(t, "127.0.0.1:10023")
 	harness.AwaitPort(t, "127.0.0.1:10024")
+}
+
+// startUnits does what systemd does with the socket units that the converter has written.
+func startUnits(t *testing.T) {
+	sockets, err := filepath.Glob("/etc/postroad/*.socket")
+	harness.Must(t, err)
+	for _, socket := range sockets {
+		units := harness.ReadFile(t, socket) + harness.ReadFile(t, strings.TrimSuffix(socket, ".socket")+"@.service")
+		value := func(key string) string {
+			return regexp.MustCompile("(?m)^" + key + "=(.*)").FindStringSubmatch(units)[1]
+		}
+		harness.Start(t, exec.Command("systemd-socket-activate", append([]string{"--listen=" + value("ListenStream"), "--accept", "--inetd",
+			"runuser", "-u", value("User"), "--"}, strings.Fields(value("ExecStart"))...)...))
+		harness.Eventually(t, time.Minute, func() error { return exec.Command("chown", value("SocketUser"), value("ListenStream")).Run() })
+	}
 }
 
 func TestDoctorAsksPolicyServices(t *testing.T) {

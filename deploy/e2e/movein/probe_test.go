@@ -61,7 +61,7 @@ func (p probe) send(t *testing.T, server, id string) reply {
 	defer conn.Close()
 	harness.Must(t, conn.SetDeadline(time.Now().Add(2*time.Minute)))
 	r := reply{code: 250}
-	config := &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error {
+	config := &tls.Config{InsecureSkipVerify: true, ServerName: p.options["sni"], VerifyConnection: func(s tls.ConnectionState) error {
 		r.seen += " shows " + s.PeerCertificates[0].Subject.CommonName
 		return nil
 	}}
@@ -88,7 +88,7 @@ func (p probe) commands(c *textproto.Conn) (seen string) {
 		return " " + all
 	}
 	for command := range strings.SplitSeq(p.options["talk"], ";") {
-		_ = c.PrintfLine("%s", command) // the reply shows a connection that has ended
+		_ = c.PrintfLine("%s", strings.ReplaceAll(command, " + ", "\r\n")) // the reply shows a connection that has ended
 		code, text, _ := c.ReadResponse(0)
 		if all += text; strings.HasPrefix(command, "VRFY") || strings.HasPrefix(command, "ETRN") {
 			seen += fmt.Sprint(" done=", code == 250)

@@ -1,7 +1,6 @@
 package postfix
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -114,24 +113,13 @@ func (r *restrictionReader) addPolicyService(argument string, s step) {
 	r.add(s, inspect)
 }
 
-var notInUnitName = regexp.MustCompile(`[^A-Za-z0-9_]+`)
-
 // locatePolicyService says what the administrator has to do for a service that needs Postfix.
 func (r *restrictionReader) locatePolicyService(p *directoryv1.PolicyService, setting string) {
 	kind, where, _ := strings.Cut(p.Address, ":")
 	name := strings.TrimPrefix(where, "private/")
 	switch spawned := r.source.service(name, kind); {
 	case spawned != nil && spawned.command == "spawn":
-		spawned.used = true
-		unit, listen := "policy-"+strings.Trim(notInUnitName.ReplaceAllString(name, "-"), "-"), where
-		if kind == "unix" {
-			listen = "/run/" + unit + ".sock"
-			p.Address = "unix:" + listen
-		}
-		user, program := spawned.spawns()
-		r.NotPossible(setting, "Postfix's master started this program. Until systemd does, the mail that it checks gets the service's defaultAction.",
-			"Write the units "+unit+".socket with ListenStream="+listen+", and "+unit+"@.service with User="+user+" and ExecStart="+program+
-				", as docs/checks.md shows. Then run `systemctl enable --now "+unit+".socket`.")
+		p.Address = r.writeUnits(spawned, setting)
 	case kind == "unix" && !strings.HasPrefix(where, "/"):
 		p.Address = "unix:" + r.get("queue_directory") + "/" + where
 		if name != where {
@@ -144,18 +132,6 @@ func (r *restrictionReader) locatePolicyService(p *directoryv1.PolicyService, se
 		p.Address = "unix:" + r.socketPath(where)
 		r.Converted(setting, "checks; the user postroad must be able to reach "+p.Address)
 	}
-}
-
-// spawns returns the attributes of a spawn service.
-func (s *service) spawns() (user, program string) {
-	for i, word := range s.arguments {
-		if name, ok := strings.CutPrefix(word, "user="); ok {
-			user, _, _ = strings.Cut(name, ":")
-		} else if first, ok := strings.CutPrefix(word, "argv="); ok {
-			return user, strings.Join(append([]string{first}, s.arguments[i+1:]...), " ")
-		}
-	}
-	return user, ""
 }
 
 // checkDraft is a check whose match is not yet written.

@@ -33,6 +33,7 @@ func (c *converter) features() map[string]bool {
 		"postscreen":          runs("postscreen", false),
 		"qmqpd":               runs("qmqpd", false),
 		"lmtp":                runs("lmtp", true) || named("lmtp:"),
+		"lmtp-tls":            set("lmtp_tls_security_level", "lmtp_use_tls", "lmtp_enforce_tls", "lmtp_tls_policy_maps", "lmtp_tls_per_site", "lmtp_tls_wrappermode"),
 		"pipe":                runs("pipe", true),
 		"local":               runs("local", true),
 		"own-mailboxes":       c.fillsMailboxes,

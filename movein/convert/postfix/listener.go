@@ -181,7 +181,32 @@ func (l *listener) convertTLS() {
 	}
 	l.convertedIfSet("tls", "smtpd_tls_security_level", "smtpd_tls_wrappermode", "smtpd_enforce_tls", "smtpd_use_tls")
 	tls.CertificateFile, tls.KeyFile = l.certificate("smtpd", "tls.certificateFile and keyFile")
+	tls.Certificates = l.certificatesByName()
+	if second := l.get("smtpd_tls_eccert_file"); second != "" && second != tls.CertificateFile && l.get("smtpd_tls_chain_files") == "" {
+		tls.Certificates = append(tls.Certificates, &directoryv1.CertificateFiles{CertificateFile: second, KeyFile: cmp.Or(l.get("smtpd_tls_eckey_file"), second)})
+		l.convertedIfSet("tls.certificates; Postroad prefers the certificate of smtpd_tls_cert_file", "smtpd_tls_eccert_file", "smtpd_tls_eckey_file")
+	}
 	l.spec.Tls = orNil(tls)
+}
+
+// certificatesByName reads the certificates among which a client chooses by the name that it asks for (SNI).
+func (l *listener) certificatesByName() (all []*directoryv1.CertificateFiles) {
+	const name = "tls_server_sni_maps"
+	for _, t := range l.lookupTables(name) {
+		for _, e := range t.entries {
+			files := list(e.value)
+			if len(files) == 0 || len(files) > 2 || slices.ContainsFunc(files, func(f string) bool { return f[0] != '/' || strings.Contains(f, "$") }) {
+				l.skip(e, "The entry does not name the files of one key and one certificate, so clients get another certificate.", "List the files in tls.certificates.")
+				continue
+			}
+			pair := &directoryv1.CertificateFiles{KeyFile: files[0], CertificateFile: files[len(files)-1]}
+			if !slices.ContainsFunc(all, func(p *directoryv1.CertificateFiles) bool { return proto.Equal(p, pair) }) {
+				all = append(all, pair)
+			}
+			l.converted(name, "tls.certificates, which are chosen by the names in them; the user postroad must be able to read these files")
+		}
+	}
+	return all
 }
 
 // certificate finds the files of the SMTP server or the SMTP client.

@@ -37,15 +37,21 @@ func (v view) covers(r row, name string) bool {
 		ok, _ := path.Match(pattern, text) // a test checks the patterns
 		return ok
 	}
+	words := func() []string {
+		if strings.HasSuffix(name, "_protocols") {
+			return split(strings.ToLower(v.get(name)), ":,"+blanks)
+		}
+		return list(strings.ToLower(v.get(name)))
+	}
 	return slices.ContainsFunc(r.names, func(pattern string) bool {
 		pattern, values, limited := strings.Cut(pattern, "=")
 		if rest, ok := strings.CutPrefix(pattern, "@"); ok {
 			return slices.ContainsFunc(v.source.services, func(s *service) bool {
 				own, ok := strings.CutPrefix(name, s.name)
-				return ok && s.kind == "unix" && matches(rest, own)
+				return ok && s.hasParameters() && matches(rest, own)
 			})
 		}
-		return matches(pattern, name) && (!limited || !slices.ContainsFunc(list(strings.ToLower(v.get(name))), func(word string) bool {
+		return matches(pattern, name) && (!limited || !slices.ContainsFunc(words(), func(word string) bool {
 			return !slices.ContainsFunc(list(values), func(choice string) bool { return matches(choice, word) })
 		}))
 	})
@@ -130,6 +136,9 @@ func (v view) withoutEffect(s *setting) string {
 	if s.service != nil && !s.service.used && slices.Contains([]string{"smtp", "lmtp", "pipe", "spawn"}, s.service.command) {
 		return unusedWay
 	}
+	if why := v.unreached(s); why != "" && !v.source.refersTo(s.name) {
+		return why
+	}
 	otherwise := v.usual(s.name)
 	if s.service != nil {
 		otherwise = v.main.peek(s.name)
@@ -156,6 +165,23 @@ func (v view) withoutEffect(s *setting) string {
 	return ""
 }
 
+// unreached says why no program that reads a parameter gets this value of it.
+func (v view) unreached(s *setting) string {
+	if s.service != nil {
+		foreign := map[string][]string{"smtpd": {"smtp_", "lmtp_"}, "smtp": {"smtpd_"}, "lmtp": {"smtpd_"}, "postscreen": {"smtpd_sasl_"}}
+		if slices.ContainsFunc(foreign[s.service.command], func(prefix string) bool { return strings.HasPrefix(s.name, prefix) }) {
+			return "The program of that service does not read this parameter."
+		}
+		return ""
+	}
+	readers := slices.DeleteFunc(slices.Clone(v.listeners), func(l *listener) bool { return !l.signIn })
+	if strings.HasPrefix(s.name, "smtpd_sasl_") && len(readers) > 0 && !s.read &&
+		!slices.ContainsFunc(readers, func(l *listener) bool { return l.setting(s.name).service == nil }) {
+		return "Each service that lets clients sign in has a value of its own."
+	}
+	return ""
+}
+
 // knows says whether Postfix has a parameter. Some former names live on in the defaults of their successors.
 func (s *source) knows(name string) bool {
 	all := defaults
@@ -170,10 +196,13 @@ func (s *source) knows(name string) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(s.services, func(x *service) bool {
-		return strings.HasPrefix(name, x.name+"_") && x.name != "smtp" && x.name != "relay"
+	return !s.collected && slices.ContainsFunc(s.services, func(x *service) bool { // postconf -d has listed those of the services
+		return x.hasParameters() && strings.HasPrefix(name, x.name+"_") && x.name != "smtp" && x.name != "relay"
 	})
 }
+
+// hasParameters says whether Postfix has parameters that begin with the name of the service.
+func (s *service) hasParameters() bool { return s.kind == "unix" || s.command == "spawn" }
 
 func (s *source) refersTo(name string) bool {
 	return slices.ContainsFunc(s.settings, func(x *setting) bool { return refers(x.value, name) })

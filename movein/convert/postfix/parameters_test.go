@@ -162,6 +162,11 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 		{"features that are off", "smtpd_sasl_type = dovecot\nlmtp_tcp_port = 2024\npostscreen_greet_action = enforce\nhome_mailbox = Maildir/", ""},
 		{"the usual value", "soft_bounce = no\nqueue_run_delay = 5m\nsmtp_line_length_limit = 998", ""},
 		{"a limit that changes mail", "smtp_line_length_limit = 200\nheader_size_limit = 100", "smtp_line_length_limit; header_size_limit"},
+		{"a port in an address", "smtp_bind_address = 0.0.0.0:2525", "smtp_bind_address"},
+		{"a name like that of a service", "submission_checks = permit_mynetworks, reject\n-- master.cf --\nsmtp unix - - n - - smtp\n" +
+			"submission inet n - n - - smtpd -o smtpd_client_restrictions=$submission_checks", ""},
+		{"a key in place of its file", "smtpd_use_tls = yes\ntls_server_sni_maps = inline:{a.test=LS0tLS1CRUdJTg}", "inline"},
+		{"two certificates", "smtpd_use_tls = yes\nsmtpd_tls_cert_file = /rsa.pem\nsmtpd_tls_eccert_file = /ec.pem", ""},
 		{"a temporary refusal", "unknown_local_recipient_reject_code = 450", "unknown_local_recipient_reject_code"},
 		{"only TLS 1.3", "smtp_tls_mandatory_protocols = >=TLSv1.3", "smtp_tls_mandatory_protocols"},
 		{"Postfix's words in Received", "header_checks = regexp:{ {/^Received:.*\\(Postfix\\)/ IGNORE} }", "regexp table, line 1"},

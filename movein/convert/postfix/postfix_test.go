@@ -194,7 +194,7 @@ func TestSettings(t *testing.T) {
 		{"a class with many exceptions", "smtpd_restriction_classes = few\nfew = check_recipient_access inline:{one.example=OK two.example=OK three.example=OK}, reject\n" +
 			"smtpd_sender_restrictions = check_sender_access inline:{intern@example.test=few}", "{match: sender = intern@example.test, list: sender, action: REJECT}", ""},
 		{"a spawned policy service", "smtpd_recipient_restrictions = check_policy_service unix:private/spf\n-- master.cf --\nsmtp inet n - n - - smtpd\nsmtp unix - - n - - smtp\n" +
-			"spf unix - n n - 0 spawn user=nobody argv=/usr/bin/policyd-spf", "unix:/run/policy-spf.sock", "smtpd_recipient_restrictions, check_policy_service unix:private/spf"},
+			"spf unix - n n - 0 spawn user=nobody argv=/usr/bin/policyd-spf", "unix:/run/policy-spf.sock", ""},
 		{"answers of a block list", "smtpd_client_restrictions = reject_rbl_client bl.example=127.0.0.[2..3;9]", "codes: [127.0.0.2/31, 127.0.0.9]", ""},
 		{"submission", "smtpd_tls_cert_file = /etc/c.pem\n-- master.cf --\nsmtp unix - - n - - smtp\nsubmission inet n - n - - smtpd\n -o smtpd_tls_security_level=encrypt -o smtpd_sasl_auth_enable=yes\n -o { smtpd_client_restrictions = permit_sasl_authenticated, reject }",
 			"and submitter = stranger", "smtpd_sasl_auth_enable of service submission in master.cf"},

@@ -48,6 +48,7 @@ func (c *converter) convertRecipients() {
 		}
 	}
 	r.readUnknownUsers()
+	r.relayPostmasters()
 	for i := 0; i < len(r.order); i++ { // building adds the targets
 		r.build(r.order[i])
 	}
@@ -255,6 +256,26 @@ func (r *recipients) addKnown(name, key string, of class) {
 		default:
 			r.shared[address[1:]] = true
 			r.main.converted(name, "recipients")
+		}
+	}
+}
+
+// relayPostmasters keeps mail for postmaster in a relay domain on that domain's way. Postroad always
+// accepts the address, and without a recipient it would give the mail to the organisation's postmaster.
+func (r *recipients) relayPostmasters() {
+	const name = "relay_recipient_maps"
+	imported := slices.ContainsFunc(r.main.list(name), func(spec string) bool { return r.main.directorySource(spec) != nil })
+	for _, domain := range r.classes.patterns {
+		address := "postmaster@" + domain
+		switch {
+		case r.classes.class[domain] != relayed || domain[0] == '*' || !r.canHavePolicy(domain) || r.acceptsAll(domain) || r.isDelivered(address):
+		case r.existingHolders[address] != nil:
+			r.Step("Mail for " + address + " goes to the existing Recipient " + r.existingHolders[address].name + ". Remove the address there to relay that mail.")
+		case imported:
+			r.Step("Mail for " + address + " goes to the organisation's postmaster, unless an entry of the LDAP directory has that address.")
+		case r.find(address) == nil:
+			r.add(name, []string{address}, []string{address})
+			r.Converted(r.main.label(name)+", "+address, "a contact, although the table lacks the address, because Postroad never refuses postmaster")
 		}
 	}
 }

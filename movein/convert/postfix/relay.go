@@ -34,6 +34,11 @@ func (l *listener) convertRestrictions(d *drafts) {
 		}
 	}
 	l.finishChecks()
+	if name := "smtpd_forbid_unauth_pipelining"; l.changed(name) && l.yes(name) {
+		l.spec.Checks = append(l.spec.Checks, &directoryv1.Check{List: "pipelining", Stage: directoryv1.CheckStage_CHECK_STAGE_DATA,
+			Refuse: []directoryv1.Defect{directoryv1.Defect_DEFECT_UNAUTH_PIPELINING}})
+		l.converted(name, "checks, which refuse such a client at DATA and do not hang up")
+	}
 	if l.spec.OldDevices != nil && l.yes("smtpd_helo_required") {
 		l.spec.OldDevices.RequireHello = true
 		l.converted("smtpd_helo_required", "oldDevices.requireHello")

@@ -33,7 +33,11 @@ func (c *converter) convertSending() {
 		v.converted("smtp_helo_name", "outbound.heloName")
 	}
 	for _, name := range []string{"smtp_bind_address", "smtp_bind_address6"} {
-		if address, ok := parseNetwork(v.get(name)); ok && !address.Addr().IsUnspecified() {
+		switch address, ok := parseNetwork(v.get(name)); {
+		case v.get(name) == "":
+		case !ok || !address.IsSingleIP():
+			v.notPossible(name, "The value is no IP address, so the system chooses the address from which mail is sent.", "Set outbound.sourceAddresses.")
+		case !address.Addr().IsUnspecified():
 			out.SourceAddresses = append(out.SourceAddresses, address.Addr().String())
 			v.converted(name, "outbound.sourceAddresses; an IP version without an address there is not used")
 		}

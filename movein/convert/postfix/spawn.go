@@ -1,0 +1,72 @@
+package postfix
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+const socketUnit = `[Socket]
+ListenStream=%s
+SocketUser=postroad
+SocketMode=0600
+Accept=yes
+MaxConnections=500
+
+[Install]
+WantedBy=sockets.target
+`
+
+const serviceUnit = `[Unit]
+CollectMode=inactive-or-failed
+
+[Service]
+%s
+StandardInput=socket
+StandardError=journal
+`
+
+var (
+	notInUnitName = regexp.MustCompile(`[^A-Za-z0-9_]+`)
+	plainArgument = regexp.MustCompile(`^[\w/.,:=@+-]+$`)
+)
+
+// writeUnits lets systemd start a spawn service for each connection, and returns the service's new address.
+func (c *converter) writeUnits(s *service, setting string) (address string) {
+	s.used = true
+	unit := "policy-" + strings.Trim(notInUnitName.ReplaceAllString(s.name, "-"), "-")
+	listen := strings.Replace(s.name, "localhost:", "127.0.0.1:", 1) // systemd looks up no names
+	if s.kind == "unix" {
+		listen = "/run/" + unit + ".sock"
+	}
+	if lines, ok := s.unitLines(); ok {
+		c.Files[unit+".socket"], c.Files[unit+"@.service"] = fmt.Sprintf(socketUnit, listen), fmt.Sprintf(serviceUnit, lines)
+		c.Converted(s.String(), "the systemd units "+unit+".socket and "+unit+"@.service")
+		c.Step("Postfix started the policy service " + s.name + ", and systemd must do that on " + c.Server() + ". Install the program there. Copy " +
+			unit + ".socket and " + unit + "@.service, which the converter has written next to the folder of --passwords, to /etc/systemd/system, " +
+			"and run `systemctl enable --now " + unit + ".socket`. Until then, the mail that the service checks gets its defaultAction.")
+	} else {
+		c.NotPossible(setting, "The service in master.cf lacks user= or argv=, so the mail that it checks gets its defaultAction.",
+			"Write systemd units that listen on "+listen+", as docs/checks.md shows.")
+	}
+	return s.kind + ":" + listen
+}
+
+// unitLines turns the attributes of a spawn service into the lines of a systemd unit.
+func (s *service) unitLines() (lines string, ok bool) {
+	for i, word := range s.arguments {
+		if name, isUser := strings.CutPrefix(word, "user="); isUser && plainArgument.MatchString(name) {
+			lines = "User=" + strings.Replace(name, ":", "\nGroup=", 1) + "\n"
+		} else if program, isCommand := strings.CutPrefix(word, "argv="); isCommand {
+			command := append([]string{program}, s.arguments[i+1:]...)
+			for j, argument := range command {
+				if !plainArgument.MatchString(argument) { // systemd expands % and $ also in quotes
+					command[j] = strconv.Quote(strings.NewReplacer("%", "%%", "$", "$$").Replace(unbrace(argument)))
+				}
+			}
+			return lines + "ExecStart=" + strings.Join(command, " "), lines != "" && program != ""
+		}
+	}
+	return "", false
+}
