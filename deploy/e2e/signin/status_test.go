@@ -60,7 +60,7 @@ func TestExpiredSecretShowsInEveryStatus(t *testing.T) {
 		t.Helper()
 		harness.Eventually(t, time.Minute, func() error { return c.Ctl("status").Says(code, parts...) })
 	}
-	says(0, "All is well.", "WARN  secret-expiring  SMTPConnector/token")
+	says(0, "Warning: ", "WARN  secret-expiring  SMTPConnector/token")
 
 	tokens.Refuse(standin.SecretExpired)
 	harness.Must(t, c.Send("relay", mailbox, "held", "a scan", "known@token.test"))

@@ -174,6 +174,9 @@ type proposal struct {
 
 func (p *proposal) content(r *request, title string, change configChange) *content {
 	done := p.run(r, "", change)
+	if p.Reason == "" {
+		p.Reason = title
+	}
 	return &content{title: title, template: "configuration_review", data: p, redirect: done, status: p.status()}
 }
 

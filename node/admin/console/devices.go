@@ -33,6 +33,8 @@ type devicesPage struct {
 	MoreRefused int
 	Table       table
 	Pager       configPager
+	// Networks names the networks that may relay besides the allowed devices.
+	Networks string
 }
 
 type deviceTab struct {
@@ -50,7 +52,8 @@ type refusedDevice struct {
 func deviceTabs() []deviceTab {
 	return []deviceTab{
 		{List: "allowed", Title: "Allowed", Empty: "No device has a name yet. Allow a device, or name one of the unnamed addresses.",
-			About: "These devices may send to any address without a password. A device without mail is “not known” until the records cover 90 days."},
+			About: "These devices may send to any address without a password. A device with “no mail yet” counts as silent once the records cover 90 days. " +
+				"Needs lists the allowances for old devices, such as old TLS, that the last message needed."},
 		{List: "refused", Title: "Refused", Empty: "No client of your networks was refused in the last seven days.",
 			About: "These clients were refused in the last seven days, and have not relayed since. Unknown hosts on the Internet are left out."},
 		{List: "old-tls", Title: "Old TLS", Empty: "No device needed old TLS for its last message.",
@@ -90,7 +93,7 @@ func loadDevices(r *request) (*content, error) {
 	if chosen == 0 && r.Form.Get("q") != "" { // a search opens the first list that has a hit
 		p.Tab = p.Tabs[max(slices.IndexFunc(p.Tabs, func(t deviceTab) bool { return t.Total > 0 }), 0)]
 	}
-	refused := found.GetRefused()
+	refused, whole := found.GetRefused(), len(all.GetMissing()) == 0
 	switch list := p.Tab.List; {
 	case list == "refused":
 		refused = pageOf(&p.Pager, refused)
@@ -98,9 +101,16 @@ func loadDevices(r *request) (*content, error) {
 		if len(refused) > refusedOnTop {
 			p.MoreRefused, refused = len(refused), refused[:refusedOnTop]
 		}
-		p.Table = deviceTable(r, list, pageOf(&p.Pager, found.GetDevices()))
+		p.Table = deviceTable(r, list, pageOf(&p.Pager, found.GetDevices()), whole)
+		var networks []string
+		for _, n := range found.GetNetworks() {
+			networks = append(networks, n.GetAddresses()...)
+		}
+		if len(networks) > 0 {
+			p.Networks = someOf(networks)
+		}
 	default:
-		p.Table, refused = deviceTable(r, list, pageOf(&p.Pager, view.DevicesIn(found, list))), nil
+		p.Table, refused = deviceTable(r, list, pageOf(&p.Pager, view.DevicesIn(found, list)), whole), nil
 	}
 	for i, c := range refused {
 		d := refusedDevice{RefusedClient: c, When: view.Ago(c.GetLastUnix(), r.now), Focus: i == 0}
@@ -128,7 +138,8 @@ func pageOf[T any](p *configPager, all []T) []T {
 	return rest[:p.show(len(rest))]
 }
 
-func deviceTable(r *request, list string, entries []*trackingv1.Allowed) table {
+// deviceTable says that a device has sent nothing only if the answer is whole, with the records of every node.
+func deviceTable(r *request, list string, entries []*trackingv1.Allowed, whole bool) table {
 	t, admin := plainTable(view.AllowedTable(list, entries, r.now)), r.who.Role.Includes(trust.RoleAdmin)
 	if admin {
 		t.Columns = append(t.Columns, column{Column: view.Column{Name: "ACTION"}})
@@ -136,7 +147,9 @@ func deviceTable(r *request, list string, entries []*trackingv1.Allowed) table {
 	for i, a := range entries {
 		cells := t.Rows[i].Cells
 		cells[0].Link = link("/find", "q", cells[0].Text)
-		cells[1].Level, _ = view.DeviceState(a)
+		if cells[1].Level, _ = view.DeviceState(a); cells[1].Level == idle && whole && a.GetSent().GetLastUnix() == 0 {
+			cells[1].Level, cells[1].Text = "", "no mail yet"
+		}
 		if admin {
 			t.Rows[i].Cells = append(cells, deviceAction(list, a))
 		}

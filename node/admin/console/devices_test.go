@@ -36,4 +36,7 @@ func TestDevicesPage(t *testing.T) {
 	r.get(trust.RoleViewer, "/devices?list=other").is(http.StatusBadRequest)
 	r.get(trust.RoleAdmin, "/tasks/device?address=10.7.0.1").is(http.StatusOK).has(`value="device-10-7-0-1"`, `name="at" value="mx"`)
 	r.get(trust.RoleOperator, "/tasks/device").is(http.StatusForbidden)
+	r.get(trust.RoleViewer, "/devices").has("may send too: 10.9.0.0/16", "not known")
+	m.Missing = nil
+	newRig(t, newFake().set(trackingv1.DeviceService_ListDevices_FullMethodName, m)).get(trust.RoleViewer, "/devices").has(">no mail yet<").lacks("not known")
 }

@@ -43,6 +43,7 @@ type findings struct {
 	Since, Zone, Problem string
 	Periods, States      []searchChoice
 	Subjects, Searched   bool
+	NoSubjects           bool // the organisation is known to record none
 	Messages             []foundMessage
 	Count, Download      string
 	// Older is the setting "before" of the next page, and Reached is the same time in words.
@@ -76,11 +77,12 @@ func fateOf(o *trackingv1.Outcome) fate {
 }
 
 func findPage(r *request) (*content, error) {
-	f := &findings{Since: cmp.Or(r.FormValue("since"), "1d"), States: searchStates(), Subjects: recordsSubjects(r)}
+	f := &findings{Since: cmp.Or(r.FormValue("since"), "1d"), States: searchStates(), NoSubjects: recordsNoSubjects(r)}
+	f.Subjects = !f.NoSubjects && r.who.Role.Includes(trust.RoleAdmin) // only administrators may see subjects
 	f.Periods, f.Zone, f.Download = searchPeriods(f.Since), r.now.Format("MST"), address("/find.csv", r.URL.Query(), []string{"before", ""})
 	c := &content{title: "Find a message", template: "find", data: f}
 	var m *trackingv1.SearchResponse
-	req, err := searchOf(r.Form, r.now)
+	req, err := searchOf(withAddresses(r), r.now)
 	if f.Searched = req != nil; f.Searched {
 		m, err = findMessages(r, req, maxFound)
 	}
@@ -100,14 +102,10 @@ func findPage(r *request) (*content, error) {
 	return c, nil
 }
 
-// recordsSubjects says whether a search by subject makes sense. Only administrators may see subjects.
-func recordsSubjects(r *request) bool {
-	if !r.who.Role.Includes(trust.RoleAdmin) {
-		return false
-	}
-	// Without an answer the form lacks one field, and the search itself reports the fault.
-	m, _ := directoryv1.NewDirectoryServiceClient(r.conn).Get(r.Context(), &directoryv1.GetRequest{Kind: directory.KindOrganization})
-	return slices.ContainsFunc(m.GetObjects(), func(o *directoryv1.Object) bool { return o.GetOrganization().GetTracking().GetSubjects() })
+// recordsNoSubjects is false without an answer, so that a page claims nothing. The search itself reports the fault.
+func recordsNoSubjects(r *request) bool {
+	m, err := directoryv1.NewDirectoryServiceClient(r.conn).Get(r.Context(), &directoryv1.GetRequest{Kind: directory.KindOrganization})
+	return err == nil && !slices.ContainsFunc(m.GetObjects(), func(o *directoryv1.Object) bool { return o.GetOrganization().GetTracking().GetSubjects() })
 }
 
 func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
@@ -134,7 +132,7 @@ func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
 
 // findFile gives the results of a search as CSV.
 func findFile(r *request) (*content, error) {
-	req, err := searchOf(r.Form, r.now)
+	req, err := searchOf(withAddresses(r), r.now)
 	if err != nil || req == nil {
 		return &content{redirect: address("/find", r.URL.Query(), nil)}, nil // that page says what is wrong
 	}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/mail"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // searchChoice is one option of a list in the search form.
@@ -33,6 +35,22 @@ func searchPeriods(since string) []searchChoice {
 func searchStates() []searchChoice {
 	return []searchChoice{{"", "Any"}, {"refused", "Refused"}, {"failed", "Not delivered"}, {"held", "Frozen"},
 		{"deferred,queued", "Waiting or delayed"}, {"deferred", "Delayed"}, {"sent,delivered", "Sent or delivered"}, {"unknown", "Unknown"}}
+}
+
+// withAddresses returns the settings of a search, with the primary address for a sender or recipient that is given by name.
+func withAddresses(r *request) url.Values {
+	settings := maps.Clone(r.Form)
+	for _, name := range []string{"sender", "recipient"} {
+		typed := strings.TrimSpace(settings.Get(name))
+		if typed == "" || strings.ContainsAny(typed, "@.<*") {
+			continue
+		}
+		// Without an answer the text stays, and the search asks for the whole address.
+		if o, _ := (&form{r: r}).recipient(name, typed); o != nil {
+			settings.Set(name, cmp.Or(directory.PrimaryKey(o.GetRecipient()), typed))
+		}
+	}
+	return settings
 }
 
 // searchOf reads the settings of a search. It returns nil if they have no condition.

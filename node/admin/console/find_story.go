@@ -30,6 +30,8 @@ func storyAddress(id string) string { return "/find/" + url.PathEscape(id) }
 type story struct {
 	ID, MessageID, Sender, Recipients, Subject, Client, Accepted, Size string
 
+	NoSubjects bool // the organisation is known to record none
+
 	Fates     []fate
 	MoreFates int
 	Waits     []storyWait
@@ -72,7 +74,7 @@ func storyPage(r *request) (*content, error) {
 	if err != nil && status.Code(err) != codes.NotFound {
 		return nil, err
 	}
-	s := &story{ID: originIn(trace.GetEvents(), id)}
+	s := &story{ID: originIn(trace.GetEvents(), id), NoSubjects: recordsNoSubjects(r)}
 	missing := map[string]string{}
 	maps.Copy(missing, trace.GetMissing())
 	nodes := slices.Collect(maps.Keys(missing))

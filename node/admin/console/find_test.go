@@ -9,9 +9,11 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
@@ -74,4 +76,37 @@ func TestFindExplainsTheRefusalOfACheck(t *testing.T) {
 	f := newFake().set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: verify.Summaries(events, nil), Filtered: true})
 	newRig(t, f).get(trust.RoleViewer, "/find?q=joe@example.net").is(http.StatusOK).isInert().
 		has("Refused", "virtual server mx has refused it by its setting checks[1]", "tries again by itself", "Greylisted")
+}
+
+func TestPagesSayWhyTheyShowNoSubjects(t *testing.T) {
+	f, organization := newFake(), &directoryv1.Organization{}
+	answer := func() {
+		f.set(directoryv1.DirectoryService_Get_FullMethodName, &directoryv1.GetResponse{Objects: []*directoryv1.Object{
+			{Spec: &directoryv1.Object_Organization{Organization: organization}}}})
+	}
+	answer()
+	r := newRig(t, f)
+	r.get(trust.RoleAdmin, "/find").has("Subjects are not recorded", "subjects: true").lacks("Words of the subject")
+	if err := protojson.Unmarshal([]byte(`{"tracking": {"subjects": true}}`), organization); err != nil {
+		t.Fatal(err)
+	}
+	answer()
+	r.get(trust.RoleAdmin, "/find").has("Words of the subject").lacks("not recorded", "Only administrators")
+	r.get(trust.RoleOperator, "/find").has("Only administrators see subjects").lacks("Words of the subject", "not recorded")
+}
+
+func TestAnOperatorLearnsWhoCanReadFrozenMail(t *testing.T) {
+	r := newRig(t, fakeStory().set(queuev1.QueueService_Show_FullMethodName, &queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{{
+		Message: &queuev1.Message{Node: "london-1", Queue: "q", QueueId: "B", Hold: "suspicious"}}}}))
+	r.get(trust.RoleOperator, "/find/B").has("Thaw", "Only an administrator can read").lacks("Read it")
+	r.get(trust.RoleAdmin, "/find/B").has("Read it").lacks("Only an administrator can read")
+}
+
+func TestFindTakesTheNameOfAPerson(t *testing.T) {
+	ada := &directoryv1.Object{Spec: &directoryv1.Object_Recipient{Recipient: &directoryv1.Recipient{Addresses: []string{"ada@example.com"}}}}
+	f := fakeStory().set(directoryv1.DirectoryService_List_FullMethodName, &directoryv1.ListResponse{Part: &directoryv1.GetResponse{Objects: []*directoryv1.Object{ada}}})
+	newRig(t, f).get(trust.RoleViewer, "/find?recipient=ada").is(http.StatusOK)
+	if got := f.asked(trackingv1.TrackingService_Search_FullMethodName)[0].(*trackingv1.SearchRequest).GetRecipient(); got != "ada@example.com" {
+		t.Errorf("the search was for the recipient %q", got)
+	}
 }

@@ -139,7 +139,7 @@ func unlockAccount(f *form) error {
 		return nil
 	}
 	name, err := f.setLock(typed, false)
-	f.say("%s can sign in again with the same password. If that password was stolen, set a new one first.", name)
+	f.say("%s can sign in again with the password that was set last. If a stolen password has not been replaced yet, set a new one first.", name)
 	f.reason = "Unlock " + name
 	return err
 }

@@ -59,9 +59,14 @@ func addDomain(f *form) error {
 	if file != nil {
 		f.say("The domain gets a RecipientPolicy of its own, because the policy “default” comes from the file %s.", file.GetName())
 	}
-	f.say("The next page shows the DNS records to publish.")
+	hosts, unread := mailHosts(f.r)
+	if len(hosts) > 0 {
+		f.say("The next page shows the DNS records to publish.")
+	} else {
+		f.say("No server takes mail from the Internet, so no MX record can point to Postroad. The next page says what to do about DNS.")
+	}
 	f.reason, f.done = "Add the domain "+domain, link("/tasks/dns", "domain", domain)
-	return err
+	return cmp.Or(err, unread)
 }
 
 // domainRecords is the data of the page with the DNS records of a domain.

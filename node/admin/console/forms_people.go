@@ -89,7 +89,7 @@ func (f *form) checkOwnAddress(at, address string) error {
 func addAlias(f *form) error {
 	typed := f.ask(field{Name: "recipient", Label: "Person or group", Required: true, Example: "carla@example.com", Help: "The name or any present address."})
 	alias := syntax.BareAddress(f.ask(field{Name: "alias", Label: "New address", Path: "addresses", Required: true, Example: "info@example.com",
-		Help: "An address has one owner. For an address that reaches several people, use a distribution group."}))
+		Help: "Without a domain, it gets the person's domain. An address has one owner. For an address that reaches several people, use a distribution group."}))
 	if !f.ready() {
 		return nil
 	}
@@ -99,8 +99,8 @@ func addAlias(f *form) error {
 	}
 	r := o.GetRecipient()
 	primary := directory.PrimaryKey(r)
-	if _, domain, ok := strings.Cut(primary, "@"); ok && !strings.Contains(alias, "@") {
-		alias += "@" + domain
+	if _, domain, ok := strings.Cut(primary, "@"); ok && !strings.Contains(strings.TrimSuffix(alias, "@"), "@") {
+		alias = strings.TrimSuffix(alias, "@") + "@" + domain
 	}
 	if directory.HasAddress(r, alias) {
 		f.fail("alias", "%s has the address %s already.", o.GetMetadata().GetName(), alias)
@@ -233,7 +233,7 @@ func (f *form) openRecipient(at, typed string) (*directoryv1.Object, error) {
 	return f.open(at, directory.KeyOf(o))
 }
 
-// recipient finds a recipient by its name or by an address. If there is none, the field offers similar ones.
+// recipient finds a recipient by its name, an address or its full name. If there is none, the field offers similar ones.
 func (f *form) recipient(at, typed string) (*directoryv1.Object, error) {
 	typed = syntax.BareAddress(typed)
 	// Most recipients are named after their address, which spares the search through all of them.
@@ -247,13 +247,22 @@ func (f *form) recipient(at, typed string) (*directoryv1.Object, error) {
 		return nil, err
 	}
 	var similar []string
+	var named []*directoryv1.Object
 	for _, o := range found {
 		if directory.HasAddress(o.GetRecipient(), typed) || strings.EqualFold(o.GetMetadata().GetName(), typed) {
 			return o, nil
 		}
 		similar = append(similar, o.GetMetadata().GetName())
+		if strings.EqualFold(o.GetRecipient().GetDisplayName(), typed) {
+			named = append(named, o)
+		}
 	}
-	if len(similar) > 0 {
+	if len(named) == 1 && len(found) < largestObjectPage { // two people may have one full name
+		return named[0], nil
+	}
+	if len(named) > 1 {
+		f.fail(at, "Several people are called “%s”. Use the address, or one of these names: %s.", typed, someOf(similar))
+	} else if len(similar) > 0 {
 		f.fail(at, "Nobody has the name or address “%s”. Use one of these names if it fits: %s.", typed, someOf(similar))
 	} else {
 		f.fail(at, "Nobody has the name or address “%s”. Check the spelling, or add the person first.", typed)

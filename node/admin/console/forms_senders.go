@@ -43,6 +43,7 @@ func stopSender(f *form) error {
 		name = fmt.Sprintf("%s-%.6x", verb, sha256.Sum256([]byte(sender)))
 	}
 	f.say("On all nodes, mail from %s %s until %s.", sender, effect, until)
+	f.link("See whether mail from "+sender+" is waiting", link("/queues/messages", "filter", match))
 	f.reason, f.done = heading(strings.ToUpper(verb))+" mail from "+sender, "/tasks"
 	key := directory.Key{Kind: directory.KindMailRule, Name: name}
 	o, _, err := f.find(key)

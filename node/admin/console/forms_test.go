@@ -128,7 +128,9 @@ func TestNoMXRecordForAnInsideRelay(t *testing.T) {
 	} {
 		c := newFormsRig(t)
 		proto.Merge(c.stored[directory.Key{Kind: directory.KindVirtualServer, Name: "mx"}].GetVirtualServer(), v)
-		c.get(trust.RoleViewer, "/tasks/dns").has("None of your servers is set up").lacks("10 mail.example.test.", "v=spf1")
+		c.get(trust.RoleViewer, "/tasks/dns").has("None of your servers is set up", "If Postroad is to receive it").
+			lacks("10 mail.example.test.", "v=spf1", "Before you publish")
+		c.send("/tasks/domain", reply{}, "domain", "example.org").has("no MX record can point to Postroad").lacks("shows the DNS records")
 	}
 }
 
@@ -234,4 +236,17 @@ func TestALargeGroupMakesASmallPage(t *testing.T) {
 	}
 	p := c.get(trust.RoleAdmin, "/tasks/group?group=staff").has("5001 members").lacks("user4999")
 	c.send("/tasks/group?group=staff", p, "add", "ann").is(http.StatusOK).has("- ann</ins>").lacks("user2500")
+}
+
+func TestAnAliasTakesNamesAsPeopleSayThem(t *testing.T) {
+	c := newFormsRig(t)
+	call := func(name string) {
+		c.stored[directory.Key{Kind: "Recipient", Name: name}].GetRecipient().DisplayName = "Ann Berg"
+	}
+	call("ann")
+	for _, alias := range []string{"info", "info@"} {
+		c.send("/tasks/alias", reply{}, "recipient", "Ann Berg", "alias", alias).is(http.StatusOK).has("Mail for info@example.test goes to a.berg@example.test")
+	}
+	call("lee")
+	c.send("/tasks/alias", reply{}, "recipient", "Ann Berg", "alias", "info").is(http.StatusBadRequest).has("Several people are called")
 }

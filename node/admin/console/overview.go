@@ -51,8 +51,11 @@ func loadOverview(r *request) (*content, error) {
 	verify.CopyPartition(links, p.Map.shown)
 	p.Doctor, p.Waiting, p.WaitingUnknown = readDoctor(), queues.Value, queues.absence()
 	all := view.Overview{Links: view.LinkHealthOf(links), Waiting: queues.Value.Waiting, QueuesFailed: queues.Err != nil, Hour: hour.Value,
-		Findings: p.Doctor.failed, Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Complete: p.Doctor.Absence == "" && !queues.At.IsZero()}
+		Findings: p.Doctor.faults, Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Complete: p.Doctor.Absence == "" && !queues.At.IsZero()}
 	p.Verdict, p.Figures = all.Verdict(), all.Figures()
+	if p.Verdict.Level == good && all.Warnings > 0 { // scripts read the level of `status`, so only the page changes it
+		p.Verdict.Level = warning
+	}
 	p.Hour, p.Day = newFlowChart("Last hour", hour), newFlowChart("Last 24 hours", day)
 	return &content{title: "Overview", template: "overview", data: p, missing: silence(hour.Value.GetMissing(), queues.Value.Missing)}, nil
 }

@@ -32,7 +32,7 @@ type diagnosis struct {
 	Absence  string
 
 	failures, warnings int64 // count causes, not their effects
-	failed             []*doctorv1.Finding
+	faults             []*doctorv1.Finding
 }
 
 type doctorFinding struct {
@@ -86,8 +86,8 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
 	listed := false // whether the last cause is on the page
 	for _, f := range m.GetFindings() {
-		if f.GetResult() == doctor.Fail && !(moved && slices.Contains(ofLinks, cmp.Or(f.GetCausedBy(), f.GetCode()))) {
-			d.failed = append(d.failed, f)
+		if (f.GetResult() == doctor.Fail || f.GetResult() == doctor.Warn) && !(moved && slices.Contains(ofLinks, cmp.Or(f.GetCausedBy(), f.GetCode()))) {
+			d.faults = append(d.faults, f)
 		}
 		if f.GetCausedBy() != "" {
 			if n := len(d.Findings) - 1; listed && len(d.Findings[n].Effects) < findingsShown {

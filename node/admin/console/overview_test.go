@@ -121,7 +121,7 @@ func TestOverviewDropsFindingsThatLinkStateHasOvertaken(t *testing.T) {
 	r.await(trust.RoleViewer, "/", "Node site-01-1 is down, and 1 check has failed.", "mail-stalled")
 	f.hang(t, doctorv1.DoctorService_Examine_FullMethodName)
 	f.set(topologyv1.TopologyService_Show_FullMethodName, ringOfSites(3))
-	r.await(trust.RoleViewer, "/", "All is well.", "dmarc", "checking now").lacks(doctor.ServerDown, "mail-stalled")
+	r.await(trust.RoleViewer, "/", "The check dmarc needs attention.", "checking now").lacks(doctor.ServerDown, "mail-stalled")
 }
 
 func TestOverviewSentenceFollowsTheQueues(t *testing.T) {
@@ -159,4 +159,10 @@ func TestOverviewOfALargeOrganisationInTrouble(t *testing.T) {
 	}
 	f.set(topologyv1.TopologyService_Show_FullMethodName, links).set(queuev1.QueueService_List_FullMethodName, queues).set(doctorv1.DoctorService_Examine_FullMethodName, found)
 	newRig(t, f).await(trust.RoleViewer, "/", "1,000,000", "30 checks have failed", "lists 10 more", "d4999.example", "site-07-1 did not answer").lacks("d4994.example").isInert()
+}
+
+func TestAWarningLeadsTheOverview(t *testing.T) {
+	f := healthyFake(3).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
+		{Code: doctor.SmartHost, Result: doctor.Warn, Text: "The smart host does not answer (connection refused). Mail waits."}}})
+	newRig(t, f).await(trust.RoleViewer, "/", "<h1>Warning: The smart host does not answer.</h1>", `class="verdict warning"`).lacks("All is well")
 }

@@ -116,5 +116,9 @@ func newTopTable(r *request, m *trackingv1.TopTable, sort trackingv1.TopColumn) 
 		t.Rows[i].Cells[0].Link = topLink(m.GetKind(), row.GetName(), cmp.Or(r.Form.Get("since"), "1h"))
 	}
 	t.Columns[sort].Sorted = "descending"
-	return topTable{Name: view.Word(m.GetKind().String(), "TOP_TABLE_KIND_"), Title: heading(t.Columns[0].Name) + "s", More: m.GetMore(), Table: t}
+	title := heading(t.Columns[0].Name) + "s"
+	if m.GetKind() == trackingv1.TopTableKind_TOP_TABLE_KIND_DEVICES { // a new printer that is refused is listed too
+		title, t.Columns[0].Name = "Devices that were refused or needed an allowance", "CLIENT AND CAUSE"
+	}
+	return topTable{Name: view.Word(m.GetKind().String(), "TOP_TABLE_KIND_"), Title: title, More: m.GetMore(), Table: t}
 }

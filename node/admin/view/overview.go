@@ -92,7 +92,10 @@ func (o Overview) Figures() []Figure {
 	}
 	waiting, in, out := unknown("Waiting", "/queues"), unknown("In, last hour", "/traffic"), unknown("Out, last hour", "/traffic")
 	if w := o.Waiting; w.Known {
-		if waiting.Value, waiting.Detail = Thousands(w.Messages-w.Files), "messages"; w.Messages > w.Files {
+		if waiting.Value, waiting.Detail = Thousands(w.Messages-w.Files), "messages"; w.Messages-w.Files == 1 {
+			waiting.Detail = "message"
+		}
+		if w.Messages > w.Files {
 			waiting.Detail += ", oldest " + RoughSpan(time.Duration(w.OldestAgeMs)*time.Millisecond)
 		}
 	}

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -191,6 +192,8 @@ func (o Overview) Verdict() Verdict {
 	switch said := min(troubles, 2); {
 	case said > 0:
 		return Verdict{all[0].Level, sentence(all[:said]), all[said:]}
+	case o.Warnings > 0:
+		return Verdict{Good, o.firstWarning(), all}
 	case notes > 0 && o.Complete:
 		return Verdict{Good, "Nothing is broken, and " + all[0].Text + ".", all[1:]}
 	case notes > 0:
@@ -203,6 +206,26 @@ func (o Overview) Verdict() Verdict {
 
 // longestHeadline bounds the sentence of a finding that a verdict quotes.
 const longestHeadline = 120
+
+// headline returns the first sentence of a finding without its full stop, or nothing if it does not fit into a verdict.
+func headline(text string) string {
+	text, _, _ = strings.Cut(text, ". ")
+	if text = strings.TrimSuffix(text, "."); len(text) > longestHeadline || strings.Contains(text, "\n") {
+		return ""
+	}
+	return text
+}
+
+// firstWarning quotes a warning without its details, because a verdict must not call all well above one.
+func (o Overview) firstWarning() string {
+	for _, f := range o.Findings {
+		if f.GetResult() == doctor.Warn && f.GetCausedBy() == "" {
+			text, _, _ := strings.Cut(f.GetText(), " (")
+			return "Warning: " + cmp.Or(headline(text), "The check "+f.GetCode()+" needs attention") + "."
+		}
+	}
+	return "A check needs attention."
+}
 
 // failedChecks says what has failed, because a bare number tells nobody how bad it is. It names a failure of etcd,
 // and otherwise quotes the first failure if no other trouble leads the verdict.
@@ -217,10 +240,7 @@ func (o Overview) failedChecks(leads bool) (all []Remark) {
 	if f != nil {
 		text = "the configuration cannot be changed because etcd is down"
 	} else if f = failed(func(f *doctorv1.Finding) bool { return f.GetCausedBy() == "" }); f != nil && leads {
-		text, _, _ = strings.Cut(f.GetText(), ". ")
-		if text = strings.TrimSuffix(text, "."); text == "" || len(text) > longestHeadline || strings.Contains(text, "\n") {
-			text = "the check " + f.GetCode() + " has failed"
-		}
+		text = cmp.Or(headline(f.GetText()), "the check "+f.GetCode()+" has failed")
 	}
 	rest, check := o.Failures, "check"
 	if text != "" {

@@ -38,7 +38,7 @@ func WhereIs(o *trackingv1.Outcome) Whereabouts {
 			"The message waits on %s, because an attempt to deliver it failed on %s. The server tries again by itself, so you do not need to send it again.",
 			node, at)
 	case trackingv1.State_STATE_HELD:
-		say("Frozen", "The message has been on hold on %s since %s. It stays there until an administrator releases it.", node, at)
+		say("Frozen", "The message has been frozen on %s since %s. It stays there until an operator or an administrator thaws it, or its cause ends.", node, at)
 	case trackingv1.State_STATE_FAILED:
 		say("Not delivered", "On %s, the server %s gave the message up. It will not be tried again.", at, node)
 		if e.GetSource() == mail.SourceRule {
