@@ -30,7 +30,7 @@ func (c *converter) features() map[string]bool {
 		})
 	}
 	return map[string]bool{
-		"postscreen":          runs("postscreen", false),
+		"postscreen":          slices.ContainsFunc(c.source.services, func(s *service) bool { return s.command == "postscreen" && view{c, s}.screens() }),
 		"qmqpd":               runs("qmqpd", false),
 		"lmtp":                runs("lmtp", true) || named("lmtp:"),
 		"lmtp-tls":            set("lmtp_tls_security_level", "lmtp_use_tls", "lmtp_enforce_tls", "lmtp_tls_policy_maps", "lmtp_tls_per_site", "lmtp_tls_wrappermode"),

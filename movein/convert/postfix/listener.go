@@ -45,8 +45,10 @@ func (c *converter) convertListeners() {
 			if l.service = cmp.Or(behind, s); behind != nil {
 				behind.used = true
 			}
-			c.NotPossible(s.String(), "Postroad has no postscreen, so its tests of new clients are not made.",
-				"List its DNS block lists in blockLists of the virtual server.")
+			if (view{c, s}).screens() {
+				c.NotPossible(s.String(), "Postroad has no postscreen, so its tests of new clients are not made.",
+					"List its DNS block lists in blockLists of the virtual server.")
+			}
 		}
 		if port := l.bind(s); port != "" {
 			l.name = c.Add(cmp.Or(map[string]string{"25": "smtp", "465": "submissions", "587": "submission"}[port], "port-"+port),
@@ -63,6 +65,14 @@ func (c *converter) convertListeners() {
 		c.Add("smtp", "Postfix had no SMTP service. This virtual server is stopped, and only holds the settings for sending.", l.spec)
 		c.listeners = append(c.listeners, l)
 	}
+}
+
+// screens says whether a postscreen does more than log the results of its tests.
+func (v view) screens() bool {
+	return slices.ContainsFunc(list("dnsbl_action greet_action blacklist_action denylist_action bare_newline_enable non_smtp_command_enable "+
+		"pipelining_enable whitelist_interfaces allowlist_interfaces upstream_proxy_protocol"), func(name string) bool {
+		return !slices.Contains([]string{"", "ignore", "no", "static:all"}, strings.ToLower(v.get("postscreen_"+name)))
+	})
 }
 
 const standardServices = `

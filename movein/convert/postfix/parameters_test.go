@@ -167,6 +167,8 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 			"submission inet n - n - - smtpd -o smtpd_client_restrictions=$submission_checks", ""},
 		{"a key in place of its file", "smtpd_use_tls = yes\ntls_server_sni_maps = inline:{a.test=LS0tLS1CRUdJTg}", "inline"},
 		{"two certificates", "smtpd_use_tls = yes\nsmtpd_tls_cert_file = /rsa.pem\nsmtpd_tls_eccert_file = /ec.pem", ""},
+		{"a postscreen that refuses", "postscreen_greet_action = enforce\n-- master.cf --\nsmtp unix - - n - - smtp\n" +
+			"smtp inet n - n - 1 postscreen\nsmtpd pass - - n - - smtpd", "service smtp in master.cf"},
 		{"a temporary refusal", "unknown_local_recipient_reject_code = 450", "unknown_local_recipient_reject_code"},
 		{"only TLS 1.3", "smtp_tls_mandatory_protocols = >=TLSv1.3", "smtp_tls_mandatory_protocols"},
 		{"Postfix's words in Received", "header_checks = regexp:{ {/^Received:.*\\(Postfix\\)/ IGNORE} }", "regexp table, line 1"},
