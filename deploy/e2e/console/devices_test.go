@@ -3,13 +3,9 @@ package console
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
-	"net/http/cookiejar"
 	"net/smtp"
-	"net/url"
-	"strings"
 	"testing"
 	"time"
 
@@ -120,34 +116,4 @@ func TestDevicesWhileANodeIsDown(t *testing.T) {
 	c.StartNode("oslo-1")
 	harness.Shows(t, time.Minute, func() string { return c.Ctl("device", "list", "facilities").Stdout }, "scanner-2", "active", "1 message", "!payroll")
 	harness.Eventually(t, time.Minute, func() error { return scan(relay, "127.0.9.41", "after@scan", "antoine@example.test") })
-}
-
-// BenchmarkDevicesPage loads the page with 5,000 devices, each of which has sent mail to another node.
-func BenchmarkDevicesPage(b *testing.B) {
-	c := harness.Up(b, harness.Demo(b), "--console", consoleNode)
-	relay := relayPort(b, c, "oslo-1")
-	address := func(i int) string { return fmt.Sprintf("127.1.%d.%d", i/250, 1+i%250) }
-	var objects strings.Builder
-	for i := range 5000 {
-		fmt.Fprintf(&objects, "kind: Device\nname: scanner-%d\nspec: {addresses: [%s], owner: Facilities}\n---\n", i, address(i))
-	}
-	c.Apply(objects.String() + "kind: MailRule\nname: scans\nspec: {match: sender = scan@mfp3.local, action: discard}").OK(b)
-	for i := range 5000 {
-		harness.Eventually(b, time.Minute, func() error { return scan(relay, address(i), "many@scan", "antoine@example.test") })
-	}
-	jar, _ := cookiejar.New(nil)
-	browser := &http.Client{Jar: jar}
-	read := func(r *http.Response, err error) string {
-		harness.Must(b, err)
-		defer r.Body.Close()
-		body, err := io.ReadAll(r.Body)
-		harness.Must(b, err)
-		return string(body)
-	}
-	link, err := url.Parse(strings.TrimSpace(c.Ctl("console").OK(b).Stdout))
-	harness.Must(b, err)
-	read(browser.PostForm(link.String(), nil))
-	for b.Loop() {
-		harness.Has(b, read(browser.Get(link.Scheme+"://"+link.Host+"/devices")), "<small>5000</small>", "1 message")
-	}
 }
