@@ -21,8 +21,8 @@ relay_domains = brand.example.test
 relay_transport = smtp:[mbx.corp.example.test]
 relayhost = [out.isp.example.test]
 `
-	filteringServices = `smtp inet n - n - - smtpd -o content_filter=smtp:[127.0.0.1]:10024
-2525 inet n - n - - smtpd -o smtpd_proxy_filter=127.0.0.1:10024
+	filteringServices = `smtp inet n - n - - smtpd -o content_filter=smtp:[127.0.0.1]:10030
+2525 inet n - n - - smtpd -o smtpd_proxy_filter=127.0.0.1:10030
 10025 inet n - n - - smtpd -o myhostname=back.corp.example.test
 `
 	withoutBrand = `{kind: RoutingGroup, name: site}
@@ -43,7 +43,7 @@ func TestReplayBehindFilters(t *testing.T) {
 	onOwnMachine(t, "filters", func(t *testing.T) {
 		startInternet(t)
 		postfix, ports := harness.StartPostfixFrom(t, install(t, map[string]string{"main.cf": filteringSite, "master.cf": filteringServices}))
-		passOn(t, "127.0.0.1:10024", ports[10025])
+		passOn(t, "127.0.0.1:10030", ports[10025])
 		for _, port := range []int{25, 2525} {
 			for client, to := range map[string]string{"10.20.4.11": "joe@elsewhere.example.test", "203.0.113.9": "kim@brand.example.test"} {
 				probe{port, client, "ada@partner.example.test", to, "Scan", nil}.send(t, ports[port], client)

@@ -59,7 +59,7 @@ func TestPrinterOutsideTheRelayNetworks(t *testing.T) {
 	const colleague = "colleague@example.test"
 	harness.Must(t, outside.SendMail(printer, []string{colleague}, strings.NewReader(harness.Letter(printer, colleague, "outside@mfp3.local", ""))))
 
-	said := shows(t, c, "doctor --check provider-hold", "127.0.0.7 is not in the relay networks", "relay.networks of VirtualServer/mx", "relay.only")
+	said := shows(t, c, "doctor --check provider-hold", "127.0.0.7 is not in the relay networks", "device allow NAME 127.0.0.7 --virtual-server mx", "relay.only")
 	if strings.Contains(said, "with a MailRule at departure") {
 		t.Errorf("doctor prescribes the rule that exists: %s", said)
 	}

@@ -127,7 +127,8 @@ func (w *world) explain(t *testing.T) {
 		provided + " --from inner --sender scan@mfp3.local --client " + printer: {
 			"at arrival, rule 10-printers rewrites sender scan@mfp3.local to devices@example.test", "keeps scan@mfp3.local in Reply-To",
 			"removes the header field X-Originating-IP", "bounces and delay notices go to " + provided},
-		provided + " --from inner --sender scan@mfp3.local --client " + stranger: {"leaves sender scan@mfp3.local as it is"},
+		provided + " --from inner --sender scan@mfp3.local --client " + stranger:           {"may not relay", "!rewrites"},
+		"provided@example.test --from inner --sender scan@mfp3.local --client " + stranger: {"leaves sender scan@mfp3.local as it is"},
 		provided + " --from inner --sender ups@ups1.local": {"the question does not give client", "!45-reports",
 			"at departure from a later server, rule 40-provider rewrites sender ups@ups1.local to devices@example.test"},
 		provided + " --from edge --system": {"at departure, rule 40-provider rewrites sender <> to devices@example.test", "!arrival"},

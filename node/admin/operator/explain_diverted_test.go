@@ -99,10 +99,12 @@ func TestWhatIfShowsTheMailOfSenders(t *testing.T) {
 // A stranger reaches a connector by writing to a relay domain or to an address that forwards.
 func TestStrangersTakeNoReservedConnector(t *testing.T) {
 	op := withObjects(t, bySender+`
-{kind: SMTPConnector, name: listed, spec: {routingGroup: paris, addressSpaces: [listed.example], smartHosts: [d.test], restrictions: {acceptFrom: ["@shop.test"]}}}`)
+{kind: SMTPConnector, name: listed, spec: {routingGroup: paris, addressSpaces: [listed.example], smartHosts: [d.test], restrictions: {acceptFrom: ["@shop.test"]}, allowRelay: true}}
+---
+{kind: Recipient, name: away, spec: {addresses: [away@example.test], contact: {targetAddress: x@far.example}}}`)
 	for _, c := range []struct{ to, sender, account, want string }{
-		{"x@far.example", "x@shop.test", "", "internet"},
-		{"x@far.example", "<>", "", "internet"},
+		{"away@example.test", "x@shop.test", "", "internet"},
+		{"away@example.test", "<>", "", "internet"},
 		{"x@far.example", "x@shop.test", "printer", "shops"},
 		{"x@listed.example", "x@shop.test", "", "listed"},
 	} {

@@ -55,7 +55,7 @@ func (a *admission) permit(ctx context.Context, written []byte) (trust.Permit, e
 	}
 	return a.identity.PermitOrGrant(written, c.cert, time.Now(), func(signer trust.Name, chain []*x509.Certificate, node string) error {
 		if !directory.ServesSignIn(c.server) || a.inPerimeter(c) {
-			return fmt.Errorf("Server/%s does not let people sign in", node)
+			return fmt.Errorf("the server %s does not let people sign in", node)
 		}
 		if by, err := a.identify(ctx, &presented{chain: chain, at: time.Now()}); err != nil || by.standing != isMember {
 			return fmt.Errorf("%s is no member of etcd, and so cannot sign for a person", signer)
