@@ -43,6 +43,11 @@ const (
 	RefusedByRule   Phrase = "Refused by rule "             // precedes the rule's name in the SMTP reply
 	RefusedByCheck  Phrase = "; refused by "                // precedes a check's name at the end of a refusal in message tracking
 	UnableToRelay   Phrase = "Unable to relay for "         // precedes the recipient in the SMTP reply to a client that may not relay
+	// RetryOfMessages begins what a queue waits for if its next hop works, but has deferred single messages.
+	RetryOfMessages Phrase = "retry of deferred messages"
+	// WayForOthers and RelaysOnlyIf are in the lines of a route's explanation that limit it to some clients or virtual servers.
+	WayForOthers Phrase = "; the way below is for "
+	RelaysOnlyIf Phrase = " relay only if "
 	// SessionMayNot begins a member's refusal of a change that only postroadctl may make.
 	SessionMayNot Phrase = "a session of the web console may not"
 	// Reset ends the warning that apply puts fields back to their defaults.

@@ -163,7 +163,7 @@ func inBrowser(err error) error {
 	}
 	if err != nil && phrase.Unsigned.In(err.Error()) {
 		return status.Error(codes.PermissionDenied, "This organisation needs your signature for this action, and a browser cannot sign. "+
-			"Run `postroadctl console` with your context, and sign in with the link that it prints.")
+			"Run `postroadctl console` under your own name, and sign in with the link that it prints.")
 	}
 	return err
 }

@@ -64,7 +64,7 @@ func (d demo) TestAllowARefusedPrinterInFourClicks(t *testing.T) {
 	k.See("scanner-2 may send from " + printer)
 	k.picture()
 	click("Apply")
-	k.See("The change is applied", "scanner-2", "none since")
+	k.See("The change is applied", "scanner-2", "none; records begin")
 	if clicks > 4 {
 		t.Errorf("it took %d clicks, want at most 4", clicks)
 	}

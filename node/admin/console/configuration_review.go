@@ -17,6 +17,7 @@ import (
 type review struct {
 	Diffs    objectDiffs
 	Warnings []string
+	OnQueued []view.RuleEffect
 	// Effects is nil if the change does not concern routing, or if EffectsUnknown says why not.
 	Effects        *view.Effects
 	EffectsUnknown string
@@ -71,7 +72,7 @@ func (v *review) run(r *request, typed string, change configChange) (done string
 }
 
 func (v *review) findEffects(r *request, changes []*directoryv1.Change) {
-	v.Warnings = append(v.Warnings, view.RuleChanges(changes)...)
+	v.OnQueued = view.RuleEffects(changes)
 	effects, err := client.Effects(r.Context(), r.conn, changes)
 	if err != nil {
 		v.EffectsUnknown = status.Convert(err).Message()

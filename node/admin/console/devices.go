@@ -6,9 +6,11 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/cluster/trust"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
@@ -47,11 +49,12 @@ type refusedDevice struct {
 	*trackingv1.RefusedClient
 	When, Name, Needed string
 	Focus              bool
+	Hides              bool // this reply is the first that hides an address
 }
 
 func deviceTabs() []deviceTab {
 	return []deviceTab{
-		{List: "allowed", Title: "Allowed", Empty: "No device has a name yet. Allow a device, or name one of the unnamed addresses.",
+		{List: "allowed", Title: "Allowed by name", Empty: "No device has a name yet. Allow a device, or name one of the unnamed addresses.",
 			About: "These devices may send to any address without a password. A device with “no mail yet” counts as silent once the records cover 90 days. " +
 				"Needs lists the allowances for old devices, such as old TLS, that the last message needed."},
 		{List: "refused", Title: "Refused", Empty: "No client of your networks was refused in the last seven days.",
@@ -112,8 +115,9 @@ func loadDevices(r *request) (*content, error) {
 	default:
 		p.Table, refused = deviceTable(r, list, pageOf(&p.Pager, view.DevicesIn(found, list)), whole), nil
 	}
+	hiding := slices.IndexFunc(refused, func(c *trackingv1.RefusedClient) bool { return strings.Contains(c.GetReply(), syntax.Hidden) })
 	for i, c := range refused {
-		d := refusedDevice{RefusedClient: c, When: view.Ago(c.GetLastUnix(), r.now), Focus: i == 0}
+		d := refusedDevice{RefusedClient: c, When: view.Ago(c.GetLastUnix(), r.now), Focus: i == 0, Hides: i == hiding}
 		d.Name, d.Needed = view.ProposeDevice(all, c.GetAddress())
 		p.Refused = append(p.Refused, d)
 	}

@@ -3,10 +3,12 @@ package console
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/postroad/postroad/node/cluster/trust"
+	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -39,4 +41,16 @@ func TestDevicesPage(t *testing.T) {
 	r.get(trust.RoleViewer, "/devices").has("may send too: 10.9.0.0/16", "not known")
 	m.Missing = nil
 	newRig(t, newFake().set(trackingv1.DeviceService_ListDevices_FullMethodName, m)).get(trust.RoleViewer, "/devices").has(">no mail yet<").lacks("not known")
+}
+
+func TestAPageThatHidesAnAddressSaysWhyOnce(t *testing.T) {
+	refused := &trackingv1.RefusedClient{Address: "10.7.0.1", Reply: "550 5.7.1 Unable to relay for (hidden)"}
+	r := newRig(t, newFake().
+		set(trackingv1.DeviceService_ListDevices_FullMethodName, &trackingv1.ListDevicesResponse{Refused: []*trackingv1.RefusedClient{refused, refused}}).
+		set(queuev1.QueueService_List_FullMethodName, &queuev1.ListResponse{Queues: []*queuev1.Queue{{Messages: 1, LastError: "451 not as (hidden)"}}}))
+	for _, page := range []string{"/devices", "/queues"} {
+		if n := strings.Count(r.await(trust.RoleOperator, page, "(hidden)").body, "only administrators may see"); n != 1 {
+			t.Errorf("%s explains it %d times", page, n)
+		}
+	}
 }

@@ -45,6 +45,7 @@ type findings struct {
 	Subjects, Searched   bool
 	NoSubjects           bool // the organisation is known to record none
 	Messages             []foundMessage
+	People               []namedPerson
 	Count, Download      string
 	// Older is the setting "before" of the next page, and Reached is the same time in words.
 	Older, Reached string
@@ -85,6 +86,11 @@ func findPage(r *request) (*content, error) {
 	req, err := searchOf(withAddresses(r), r.now)
 	if f.Searched = req != nil; f.Searched {
 		m, err = findMessages(r, req, maxFound)
+		f.People = peopleNamed(r)
+	}
+	// A device or an account may have a person's name, so the name leads on only if the records have nothing under it.
+	if to := onlyPerson(f.People); to != "" && err == nil && len(m.GetMessages()) == 0 && !m.GetLimited() && r.FormValue("before") == "" {
+		return &content{redirect: to}, nil
 	}
 	if status.Code(err) == codes.InvalidArgument {
 		f.Problem, c.status = status.Convert(err).Message(), http.StatusBadRequest

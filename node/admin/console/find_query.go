@@ -23,9 +23,12 @@ import (
 // searchChoice is one option of a list in the search form.
 type searchChoice struct{ Value, Label string }
 
+// today is the period since midnight in the node's time zone.
+const today = "today"
+
 // searchPeriods adds the period in use to the list, because a link from Traffic may name another.
 func searchPeriods(since string) []searchChoice {
-	all := []searchChoice{{"1h", "Last hour"}, {"1d", "Last 24 hours"}, {"7d", "Last 7 days"}, {"30d", "Last 30 days"}}
+	all := []searchChoice{{"1h", "Last hour"}, {today, "Today"}, {"1d", "Last 24 hours"}, {"7d", "Last 7 days"}, {"30d", "Last 30 days"}}
 	if !slices.ContainsFunc(all, func(c searchChoice) bool { return c.Value == since }) {
 		all = append(all, searchChoice{since, "Last " + since})
 	}
@@ -111,7 +114,9 @@ func searchedPeriod(get func(string) string, now time.Time) (from, to int64, err
 			}
 		}
 	}
-	if start.IsZero() {
+	if start.IsZero() && get("since") == today {
+		start = time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, now.Location())
+	} else if start.IsZero() {
 		age, err := syntax.ParseTime(cmp.Or(get("since"), "1d"))
 		if err != nil || age <= 0 {
 			return 0, 0, status.Errorf(codes.InvalidArgument, "%q is not a period. Choose one from the list.", get("since"))

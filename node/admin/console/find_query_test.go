@@ -24,7 +24,8 @@ func TestTheFormBecomesOneSearch(t *testing.T) {
 	now := time.Date(2026, 5, 4, 12, 0, 0, 0, time.FixedZone("CEST", 7200))
 	ago := func(hours time.Duration) int64 { return now.Add(-hours * time.Hour).UnixMicro() }
 	for query, want := range map[string]*trackingv1.SearchRequest{
-		"q=+mfp3+": {Text: "mfp3", SinceUnixUs: ago(24)},
+		"since=today": {SinceUnixUs: ago(12)},
+		"q=+mfp3+":    {Text: "mfp3", SinceUnixUs: ago(24)},
 		"sender=Ada+<ada@a.test>&recipient=b.test&since=1h": {Sender: "ada@a.test", Recipient: "@b.test", SinceUnixUs: ago(1)},
 		"from=2026-05-04T08:00&until=2026-05-04T09:00":      {SinceUnixUs: ago(4), UntilUnixUs: ago(3)},
 		"until=2026-05-04T09:00&since=1h&subject=scan":      {Subject: "scan", SinceUnixUs: ago(4), UntilUnixUs: ago(3)},

@@ -48,7 +48,7 @@ type story struct {
 type storyWait struct {
 	Node, Queue, Target, Recipients, Leaves, Expires, ID string
 	Frozen                                               bool
-	Blocks                                               []*queuev1.Block
+	Reasons                                              []string
 	Details                                              [][]string
 }
 
@@ -167,7 +167,12 @@ func (s *story) addWaits(r *request, req *queuev1.ShowRequest, missing map[strin
 		}
 		msg := o.GetMessage()
 		w := storyWait{ID: msg.GetQueueId(), Node: msg.GetNode(), Queue: msg.GetQueue(), Target: queueTarget{msg.GetNode(), msg.GetQueue(), msg.GetQueueId()}.String(),
-			Recipients: view.Few(msg.GetRecipients()), Frozen: msg.GetHold() != "", Blocks: o.GetBlocks(), Details: view.Outlook(o, r.now).Rows}
+			Recipients: view.Few(msg.GetRecipients()), Frozen: msg.GetHold() != ""}
+		for _, b := range o.GetBlocks() {
+			w.Reasons = append(w.Reasons, reasonOf(b))
+		}
+		// The page says in its own words why the message waits, and until when.
+		w.Details = slices.DeleteFunc(view.Outlook(o, r.now).Rows, func(row []string) bool { return row[0] == "leaves" || row[0] == "waits for" })
 		if o.GetLeavesUnixMs() > r.now.UnixMilli() {
 			w.Leaves = view.When(o.GetLeavesUnixMs(), r.now)
 		}
@@ -177,6 +182,13 @@ func (s *story) addWaits(r *request, req *queuev1.ShowRequest, missing map[strin
 		s.Waits = append(s.Waits, w)
 	}
 	return err
+}
+
+func reasonOf(b *queuev1.Block) string {
+	if b.GetUntilUnixMs() == 0 {
+		return whyItWaits(b.GetText())
+	}
+	return whyItWaits(b.GetText()) + " (until " + time.UnixMilli(b.GetUntilUnixMs()).Format(zonedTime) + ")"
 }
 
 // addHops draws a bar for each stay. The bar of a stay that has not ended reaches until now.

@@ -65,6 +65,7 @@ func addDomain(f *form) error {
 	} else {
 		f.say("No server takes mail from the Internet, so no MX record can point to Postroad. The next page says what to do about DNS.")
 	}
+	f.say("DKIM signatures for the domain need a key, which only an administrator with a shell can create. The next page has the steps.")
 	f.reason, f.done = "Add the domain "+domain, link("/tasks/dns", "domain", domain)
 	return cmp.Or(err, unread)
 }

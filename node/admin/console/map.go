@@ -59,7 +59,9 @@ func loadMap(r *request) (*content, error) {
 		if d.Picture, err = mapPicture(r); err != nil {
 			return nil, err
 		}
-		d.Picture.Summary = withDeferred(d.Picture.Summary, readQueues().Value)
+		waiting := readQueues().Value
+		d.Picture.markFailing(waiting.Failing)
+		d.Picture.Summary = withDeferred(d.Picture.Summary, waiting)
 	}
 	p, m := d.Picture, d.Picture.shown
 	d.Node, d.ServerNames, d.LinkChoices = m.GetNode(), serverNames(m), p.linkChoices()
@@ -80,12 +82,40 @@ func loadMap(r *request) (*content, error) {
 			d.Site, d.Problems = "", append(d.Problems, "The map has no site "+site+". The tables list all sites.")
 		}
 	}
-	d.Connectors, d.Servers = connectorRows(r, m, d.Site), siteServerRows(r, m, d.Site)
+	d.Connectors, d.Servers = connectorRows(r, p, d.Site), siteServerRows(r, m, d.Site)
 	return &content{title: "Map", template: "map", data: d, missing: silence(missing, m.GetMissing())}, nil
 }
 
-// withDeferred qualifies a summary that finds everything up. A connector stays up while the host at
-// its other end answers, even if that host takes no mail.
+// markFailing shows the connectors that link state has as up, but whose next hop takes no mail.
+func (p *picture) markFailing(lastErrors map[string]string) {
+	p.failing = map[string]string{}
+	for _, k := range p.shown.GetConnectors() {
+		if why, fails := lastErrors[k.GetName()]; fails && connectorState(k).Level == good {
+			p.failing[k.GetName()] = why
+		}
+	}
+	if len(p.failing) == 0 {
+		return
+	}
+	active := map[string]bool{}
+	for l := range p.lanes {
+		active[l.Connector] = l.Active
+	}
+	p.Summary, p.Lines = p.summary(), nil
+	p.addLines()
+	for l := range p.lanes {
+		l.Active = active[l.Connector]
+	}
+}
+
+func (p *picture) connectorState(k *topologyv1.Connector) state {
+	if _, fails := p.failing[k.GetName()]; fails {
+		return state{warning, "failing"}
+	}
+	return connectorState(k)
+}
+
+// withDeferred qualifies a summary that finds everything up, because single messages and domains may still be deferred.
 func withDeferred(summary state, w waitingMail) state {
 	if summary.Level != good || w.Retrying == 0 {
 		return summary

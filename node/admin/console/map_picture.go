@@ -32,6 +32,7 @@ type picture struct {
 	// OnlyFrom names this node while the load of the others is not known.
 	OnlyFrom string
 	shown    *topologyv1.ShowResponse
+	failing  map[string]string // the last error of each connector that is up but takes no mail
 }
 
 // An emphasis is the class with which a part of the picture answers a question.
@@ -128,7 +129,8 @@ func newPicture(r *request, m *topologyv1.ShowResponse) (*picture, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &picture{Plan: plan, shown: m, Summary: mapSummary(m)}
+	p := &picture{Plan: plan, shown: m}
+	p.Summary = p.summary()
 	groups := map[string]*topologyv1.Group{}
 	for _, g := range m.GetGroups() {
 		groups[g.GetName()] = g
@@ -164,8 +166,8 @@ func (p *picture) addLines() {
 			if !k.GetUp() || k.GetBeyondPartition() {
 				width = 2 // thick dashes would look like load
 			}
-			drawn.Lanes = append(drawn.Lanes, &lane{Lane: way, State: connectorState(k), Width: math.Round(width*4) / 4, facts: k})
-			drawn.Hint += fmt.Sprintf("%s: %s, %s in 24 hours\n", k.GetName(), connectorState(k).Word, view.Load(k.GetMessages(), k.GetBytes()))
+			drawn.Lanes = append(drawn.Lanes, &lane{Lane: way, State: p.connectorState(k), Width: math.Round(width*4) / 4, facts: k})
+			drawn.Hint += fmt.Sprintf("%s: %s, %s in 24 hours\n", k.GetName(), p.connectorState(k).Word, view.Load(k.GetMessages(), k.GetBytes()))
 		}
 		p.Lines = append(p.Lines, drawn)
 	}
@@ -328,8 +330,9 @@ func serverRows(g *topologyv1.Group, out ...string) (rows []serverRow) {
 	return rows
 }
 
-// mapSummary counts the servers and connectors in each state other than up.
-func mapSummary(m *topologyv1.ShowResponse) state {
+// summary counts the servers and connectors in each state other than up.
+func (p *picture) summary() state {
+	m := p.shown
 	type kind struct {
 		noun string
 		state
@@ -349,7 +352,7 @@ func mapSummary(m *topologyv1.ShowResponse) state {
 	seen := map[string]bool{} // a connector is listed once for each group to which it leads
 	for _, k := range m.GetConnectors() {
 		if !seen[k.GetName()] {
-			count(kind{"connector", connectorState(k)})
+			count(kind{"connector", p.connectorState(k)})
 		}
 		seen[k.GetName()] = true
 	}

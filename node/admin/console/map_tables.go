@@ -40,7 +40,8 @@ func pageOfRows[T any](r *request, setting string, all []T) rowsPage[T] {
 
 type connectorFacts struct {
 	*topologyv1.Connector
-	State state
+	State     state
+	lastError string // of a connector that is failing
 }
 
 // To names the routing group or the address spaces to which the connector leads.
@@ -71,15 +72,15 @@ func (k connectorFacts) Why() string {
 			reasons = append(reasons, b.GetServer()+": "+b.GetReason())
 		}
 	}
-	return cmp.Or(strings.Join(reasons, "; "), k.GetReason())
+	return cmp.Or(strings.Join(reasons, "; "), k.lastError, k.GetReason())
 }
 
 // connectorRows lists the connectors of a site, or of all sites. Those in trouble come first.
-func connectorRows(r *request, m *topologyv1.ShowResponse, site string) rowsPage[connectorFacts] {
+func connectorRows(r *request, p *picture, site string) rowsPage[connectorFacts] {
 	var rows []connectorFacts
-	for _, k := range m.GetConnectors() {
+	for _, k := range p.shown.GetConnectors() {
 		if site == "" || site == k.GetSourceGroup() || site == k.GetTargetGroup() {
-			rows = append(rows, connectorFacts{k, connectorState(k)})
+			rows = append(rows, connectorFacts{k, p.connectorState(k), p.failing[k.GetName()]})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b connectorFacts) int {

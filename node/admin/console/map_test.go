@@ -102,10 +102,9 @@ func TestMapShowsAPartitionAsUnknown(t *testing.T) {
 	r.get(trust.RoleViewer, "/map").has(laneOf("warning ", "oslo-berlin"), laneOf("good ", "paris-berlin")).lacks("server down")
 }
 
-// A smart host that refuses the account still answers, so its connector is up while no mail leaves.
 func TestMapSummaryNamesDeferredMail(t *testing.T) {
 	f := mapFake(threeSiteMap()).set(queuev1.QueueService_List_FullMethodName, &queuev1.ListResponse{Queues: []*queuev1.Queue{
-		{Connector: "internet", Messages: 2, State: queuev1.State_STATE_RETRY},
+		{Connector: "internet", NextHop: "example.net (MX)", Messages: 2, State: queuev1.State_STATE_RETRY},
 		{Connector: "paris-berlin", Messages: 7, State: queuev1.State_STATE_ACTIVE},
 	}})
 	r := newRig(t, f)
@@ -230,5 +229,19 @@ func TestMapShowsMailMovingForAWhile(t *testing.T) {
 		if got := a.observe(m.ShowResponse, start.Add(time.Duration(step.second)*time.Second)); got["paris-berlin"] != step.want || got["berlin-paris"] {
 			t.Errorf("%+v: the active connectors are %v", step, got)
 		}
+	}
+}
+
+func TestTheQuestionWhetherAClientMayRelayGetsAPlainAnswer(t *testing.T) {
+	for want, m := range map[string]*topologyv1.ExplainResponse{
+		"<b>No.</b> The client 10.0.0.7 may not relay to pat@b.test.": {RelayDenied: true, Refusal: "5.7.1"},
+		"<b>No.</b> The client 10.0.0.7 is refused":                   {Refusal: "5.1.1"},
+		"<b>Yes.</b> The client 10.0.0.7 may send to pat@b.test":      {Category: []string{"10.0.0.7 is the device mfp"}},
+		"<b>Not in every case:</b> it needs a sign-in.":               {Category: []string{"it needs a sign-in; the way below is for other clients"}},
+	} {
+		m.Address = "pat@b.test"
+		r := newRig(t, mapFake(threeSiteMap()).set(topologyv1.TopologyService_Explain_FullMethodName, m))
+		r.await(trust.RoleViewer, "/map?address=pat@b.test&client=10.0.0.7", want)
+		r.await(trust.RoleViewer, "/map?address=pat@b.test", "Route from").lacks("Yes.")
 	}
 }

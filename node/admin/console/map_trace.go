@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -19,6 +20,27 @@ type addressTrace struct {
 	*topologyv1.ExplainResponse
 	Listed []tracedRoute
 	More   int // recipients whose routes are only lit
+	// Relay is nil unless the question names a client.
+	Relay *relayAnswer
+}
+
+// relayAnswer says in a word and a sentence whether a client may send to the address.
+type relayAnswer struct{ Level, Word, Text string }
+
+func newRelayAnswer(client string, m *topologyv1.ExplainResponse) *relayAnswer {
+	switch {
+	case m.GetRelayDenied():
+		return &relayAnswer{bad, "No.", fmt.Sprintf("%s may not relay to %s.", client, m.GetAddress())}
+	case m.GetRefusal() != "":
+		return &relayAnswer{bad, "No.", fmt.Sprintf("%s is refused when it sends to %s (%s). The route below says why.", client, m.GetAddress(), m.GetRefusal())}
+	}
+	for _, line := range m.GetCategory() {
+		if phrase.WayForOthers.In(line) || phrase.RelaysOnlyIf.In(line) {
+			limit, _, _ := strings.Cut(line, string(phrase.WayForOthers))
+			return &relayAnswer{warning, "Not in every case:", limit + "."}
+		}
+	}
+	return &relayAnswer{good, "Yes.", fmt.Sprintf("%s may send to %s through %s. The route below shows what becomes of the mail.", client, m.GetAddress(), m.GetNode())}
 }
 
 type tracedRoute struct{ *topologyv1.Route }
@@ -66,6 +88,9 @@ func traceAddress(r *request, p *picture, h *routingHistory) (*addressTrace, err
 		return nil, err
 	}
 	t := &addressTrace{ExplainResponse: m, More: max(0, len(m.GetRoutes())-recipientsListed)}
+	if !h.Past && (req.GetClient() != "" || m.GetRelayDenied()) { // the node does not judge relaying in the past
+		t.Relay = newRelayAnswer(strings.TrimSpace("The client "+req.GetClient()), m)
+	}
 	p.Dimmed = true
 	drawn := map[string]bool{} // the members of a large distribution group share a few routes
 	for i, route := range m.GetRoutes() {

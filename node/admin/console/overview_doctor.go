@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/postroad/postroad/internal/syntax"
@@ -30,6 +31,8 @@ type diagnosis struct {
 	Age      string
 	Asking   bool
 	Absence  string
+	// NoChannel says that doctor has left out its warning because the organisation looks like a demo.
+	NoChannel bool
 
 	failures, warnings int64 // count causes, not their effects
 	faults             []*doctorv1.Finding
@@ -39,6 +42,7 @@ type doctorFinding struct {
 	*doctorv1.Finding
 	Level, Where string
 	Silenced     string
+	Frozen       bool // the finding is about the frozen mail of one queue
 	Effects      []doctorFinding
 }
 
@@ -53,6 +57,9 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
 	links := fmt.Sprint(view.LinkHealthOf(m))
 	ask := func(r *request) (examination, error) {
 		answer, err := doctorv1.NewDoctorServiceClient(r.conn).Examine(r.Context(), &doctorv1.ExamineRequest{AllNodes: true})
+		for _, f := range answer.GetFindings() {
+			rewordFinding(f, r.who.Role)
+		}
 		return examination{answer, links, m.GetDirectoryRevision()}, err
 	}
 	read := latest(r, "doctor", doctorWhenWell, ask)
@@ -86,6 +93,7 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
 	listed := false // whether the last cause is on the page
 	for _, f := range m.GetFindings() {
+		d.NoChannel = d.NoChannel || f.GetCode() == doctor.NoChannel && f.GetText() == doctor.NoChannelInDemo
 		if (f.GetResult() == doctor.Fail || f.GetResult() == doctor.Warn) && !(moved && slices.Contains(ofLinks, cmp.Or(f.GetCausedBy(), f.GetCode()))) {
 			d.faults = append(d.faults, f)
 		}
@@ -114,6 +122,7 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 
 func newDoctorFinding(f *doctorv1.Finding) doctorFinding {
 	out := doctorFinding{Finding: f, Level: warning, Where: f.GetObject(), Silenced: view.Silenced(f)}
+	out.Frozen = f.GetCode() == doctor.MailFrozen && strings.HasPrefix(f.GetObject(), "queue ")
 	if f.GetResult() == doctor.Fail {
 		out.Level = bad
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,18 +24,36 @@ import (
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
-// await asks for a page until it has all the texts, because a live page does not wait for a slow answer.
+// await asks for a page after each answer of the nodes until it has all the texts, because a live page does not wait for a slow answer.
 func (r *rig) await(role trust.Role, target string, texts ...string) reply {
 	r.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(20 * time.Millisecond) {
-		p, whole := r.get(role, target), true
-		for _, text := range texts {
-			whole = whole && strings.Contains(p.body, text)
-		}
-		if whole || time.Now().After(deadline) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), 30*time.Second)
+	defer cancel()
+	for {
+		asked := time.Now()
+		p := r.get(role, target)
+		if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(p.body, text) }) || !r.answeredSince(ctx, asked) {
 			return p.has(texts...)
 		}
 	}
+}
+
+// answeredSince waits until a question of [latest] has an answer that came after a time. It is false if none can come.
+func (r *rig) answeredSince(ctx context.Context, since time.Time) bool {
+	s, answered := r.console.shared, false
+	cases := []reflect.SelectCase{{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(ctx.Done())}}
+	s.mu.Lock()
+	for _, q := range s.inquiries {
+		if answered = answered || !q.last.at.Before(since); q.done != nil {
+			cases = append(cases, reflect.SelectCase{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(q.done)})
+		}
+	}
+	s.mu.Unlock()
+	if !answered && len(cases) > 1 {
+		reflect.Select(cases)
+		answered = true
+	}
+	return answered && ctx.Err() == nil
 }
 
 // ringOfSites has the routing groups site-00, site-01 and so on, each with one server.
@@ -165,4 +185,30 @@ func TestAWarningLeadsTheOverview(t *testing.T) {
 	f := healthyFake(3).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
 		{Code: doctor.SmartHost, Result: doctor.Warn, Text: "The smart host does not answer (connection refused). Mail waits."}}})
 	newRig(t, f).await(trust.RoleViewer, "/", "<h1>Warning: The smart host does not answer.</h1>", `class="verdict warning"`).lacks("All is well")
+}
+
+func TestAConnectorWhoseSmartHostFailsIsNotCalledUp(t *testing.T) {
+	const connector = "site-00-site-01"
+	rigWith := func(hop, waitsFor string) *rig {
+		return newRig(t, healthyFake(3).set(queuev1.QueueService_List_FullMethodName, &queuev1.ListResponse{Queues: []*queuev1.Queue{
+			{Connector: connector, NextHop: hop, WaitingFor: waitsFor, LastError: "connection refused", Messages: 2, State: queuev1.State_STATE_RETRY}}}))
+	}
+	r := rigWith("smtp.provider.example", "retry at 12:00")
+	r.await(trust.RoleViewer, "/", "<h1>Connector "+connector+" cannot hand over its mail.</h1>", `class="verdict warning"`, "<b>2 of 3</b>", "1 failing, mail waits",
+		laneOf("warning ", connector))
+	r.await(trust.RoleViewer, "/map", "1 connector failing", "connection refused", laneOf("warning ", connector)).lacks("connectors are up")
+	rigWith("example.net (MX)", "retry at 12:00").await(trust.RoleViewer, "/", "Nothing is broken").lacks("failing")
+	rigWith("smtp.provider.example", "retry of deferred messages at 12:00").await(trust.RoleViewer, "/", "Nothing is broken").lacks("failing")
+}
+
+func TestTheOverviewSaysWhatEachRoleCanDoWithHeldMail(t *testing.T) {
+	found := doctor.Queues("site-00-1", []doctor.Queue{{Queue: &queuev1.Queue{Id: "q", Messages: 1, State: queuev1.State_STATE_FROZEN,
+		WaitingFor: "the end of rule audit; messages do not expire meanwhile"}}}, nil, ringOfSites(3))[0]
+	r := newRig(t, healthyFake(3).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
+		{Code: found.Code, Result: found.Result, Object: found.Object, Text: found.Text, Cure: found.Cure, Paste: found.Paste},
+		{Code: doctor.NoChannel, Result: doctor.Skip, Text: doctor.NoChannelInDemo}}}))
+	const end = `href="/tasks/end-rule?rule=audit"`
+	r.await(trust.RoleAdmin, "/", "1 message waits because the rule audit holds the mail", "Read the messages", "Show the messages", end).lacks("postroadctl")
+	r.await(trust.RoleOperator, "/", "only an administrator can read them", "Nobody is told").lacks("Look at", end)
+	r.await(trust.RoleViewer, "/", "Ask an operator").lacks("Look at", end)
 }

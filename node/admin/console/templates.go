@@ -8,7 +8,9 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/cluster/trust"
 )
 
 // templates holds one set for each page. Every set has the parts in templates/parts/ too.
@@ -18,7 +20,7 @@ type templates struct {
 }
 
 func loadTemplates(a assets) (t templates, err error) {
-	functions := template.FuncMap{"asset": a.address, "link": link, "state": newState, "heading": heading, "table": plainTable}
+	functions := template.FuncMap{"asset": a.address, "link": link, "state": newState, "heading": heading, "table": plainTable, "endHold": endHoldLink}
 	if t.frame, err = template.New("").Funcs(functions).ParseFS(files, "templates/parts/*.html"); err != nil {
 		return t, err
 	}
@@ -47,6 +49,9 @@ func (t templates) execute(c *content, r *request) (template.HTML, error) {
 	}
 	var b strings.Builder
 	err := set.ExecuteTemplate(&b, c.template+".html", scene{c.title, c.data, c.missing, r.who.Role, r.URL})
+	if page := b.String(); err == nil && strings.Contains(page, syntax.Hidden) && !strings.Contains(page, `class="note why-hidden"`) {
+		err = set.ExecuteTemplate(&b, "why-hidden", !r.who.Role.Includes(trust.RoleAdmin))
+	}
 	return template.HTML(strings.Map(legible, b.String())), err
 }
 

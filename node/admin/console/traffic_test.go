@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -49,30 +50,37 @@ func probedRing(sites int) *probev1.MatrixResponse {
 }
 
 func TestViewersSeeTheProbesThatAnOperatorSent(t *testing.T) {
-	const method, page = probev1.ProbeService_Matrix_FullMethodName, "/traffic/probes"
-	f, arrive := newFake(), make(chan struct{})
-	respond(f, method, func(*probev1.MatrixRequest) (*probev1.MatrixResponse, error) {
-		<-arrive
-		return probedRing(3), nil
+	synctest.Test(t, func(t *testing.T) {
+		const method, page = probev1.ProbeService_Matrix_FullMethodName, "/traffic/probes"
+		f, arrive := newFake(), make(chan struct{})
+		respond(f, method, func(*probev1.MatrixRequest) (*probev1.MatrixResponse, error) {
+			<-arrive
+			return probedRing(3), nil
+		})
+		r := newRig(t, f)
+		r.get(trust.RoleViewer, page).has("There is no result yet").lacks("Send probes")
+		r.post(trust.RoleViewer, page, nil).is(http.StatusForbidden)
+		r.post(trust.RoleOperator, page, nil).is(http.StatusSeeOther)
+		r.post(trust.RoleOperator, page, nil).is(http.StatusSeeOther)
+		r.get(trust.RoleViewer, page).has(`role="status">Probes are on their way`)
+		close(arrive)
+		synctest.Wait()
+		r.get(trust.RoleViewer, page).has("3 ways failed. Probes arrived on 6 of 9 ways.", ">12ms<", `<td class="state warning"`, ">waits<", "Sent by alice").isInert()
+		if n := len(f.asked(method)); n != 1 {
+			t.Errorf("%d tests were started, want 1", n)
+		}
+		f.fail(method, status.Error(codes.Unavailable, "the node is stopping"))
+		r.post(trust.RoleOperator, page, nil)
+		synctest.Wait()
+		r.get(trust.RoleViewer, page).has("could not be sent: the node is stopping")
 	})
-	r := newRig(t, f)
-	r.get(trust.RoleViewer, page).has("There is no result yet").lacks("Send probes")
-	r.post(trust.RoleViewer, page, nil).is(http.StatusForbidden)
-	r.post(trust.RoleOperator, page, nil).is(http.StatusSeeOther)
-	r.post(trust.RoleOperator, page, nil).is(http.StatusSeeOther)
-	r.get(trust.RoleViewer, page).has(`role="status">Probes are on their way`)
-	close(arrive)
-	r.await(trust.RoleViewer, page, "3 ways failed. Probes arrived on 6 of 9 ways.", ">12ms<", `<td class="state warning"`, ">waits<", "Sent by alice").isInert()
-	if n := len(f.asked(method)); n != 1 {
-		t.Errorf("%d tests were started, want 1", n)
-	}
-	f.fail(method, status.Error(codes.Unavailable, "the node is stopping"))
-	r.post(trust.RoleOperator, page, nil)
-	r.await(trust.RoleViewer, page, "could not be sent: the node is stopping")
 }
 
 func TestProbesOfSixtySites(t *testing.T) {
-	r := newRig(t, nodesFake(60).set(probev1.ProbeService_Matrix_FullMethodName, probedRing(60)))
-	r.post(trust.RoleOperator, "/traffic/probes", nil)
-	r.await(trust.RoleViewer, "/traffic/probes", "60 ways failed", "probe-compact", "and 40 more").isInert()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, nodesFake(60).set(probev1.ProbeService_Matrix_FullMethodName, probedRing(60)))
+		r.post(trust.RoleOperator, "/traffic/probes", nil)
+		synctest.Wait()
+		r.get(trust.RoleViewer, "/traffic/probes").has("60 ways failed", "probe-compact", "and 40 more").isInert()
+	})
 }

@@ -11,6 +11,9 @@ const (
 	ChannelFails = "channel"
 )
 
+// NoChannelInDemo is the text with which the check is skipped although there is no channel.
+const NoChannelInDemo = "The node listens on a loopback address, as in a demo."
+
 // NoChannel is not Cheap, or it would raise an alert in each organisation that relies on Prometheus.
 var channelChecks = []Check{
 	{Code: NoChannel, Area: Cluster, Limit: localLimit, Passed: "The organisation has a channel for notices.",
@@ -28,7 +31,7 @@ func HasChannel(conf *directory.Configuration, demo bool) []Finding {
 	case len(conf.Channels()) > 0:
 		return nil
 	case demo:
-		return []Finding{Skipped(NoChannel, "The node listens on a loopback address, as in a demo.")}
+		return []Finding{Skipped(NoChannel, NoChannelInDemo)}
 	}
 	return []Finding{{Code: NoChannel, Result: Warn, Object: "Organization/" + conf.Organization().Name,
 		Text: "Nobody is told when something goes wrong, because there is no Channel.",

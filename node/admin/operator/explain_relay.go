@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
@@ -36,7 +37,7 @@ func (e *entrance) relaying(dir vserver.Directory, env *mail.Envelope, out *topo
 			lines = append(lines, fmt.Sprintf("virtual server %s has relay.authenticatedMayNot, so the client's address decides there; the question does not give it", v.Name))
 		case !certain:
 			accepted = true
-			lines = append(lines, fmt.Sprintf("virtual server %s lets %s relay only if its host name is in relay.domains", v.Name, ip))
+			lines = append(lines, fmt.Sprintf("virtual server %s lets %s%sits host name is in relay.domains", v.Name, ip, phrase.RelaysOnlyIf))
 		case account != "":
 			refusals = append(refusals, fmt.Sprintf("virtual server %s has relay.authenticatedMayNot, and %s is not in its relay.networks or among its devices", v.Name, ip))
 		case v.Spec.GetRelay().GetOnly():
@@ -48,7 +49,7 @@ func (e *entrance) relaying(dir vserver.Directory, env *mail.Envelope, out *topo
 	switch {
 	case accepted:
 		for _, r := range refusals {
-			lines = append(lines, r+"; the way below is for the other virtual servers")
+			lines = append(lines, r+string(phrase.WayForOthers)+"the other virtual servers")
 		}
 		out.Category = append(out.Category, lines...)
 	case refusals != nil:
@@ -57,7 +58,8 @@ func (e *entrance) relaying(dir vserver.Directory, env *mail.Envelope, out *topo
 		out.Category, out.Journals, out.Rewritings = nil, nil, nil // the message is never accepted
 		out.Refusal, out.RelayDenied, out.Routes = refused.GetStatus(), true, []*topologyv1.Route{refused}
 	case account == "":
-		out.Category = append(out.Category, fmt.Sprintf("no virtual server of %s takes mail from %s without a sign-in; the way below is for other clients", e.server, ip))
+		out.Category = append(out.Category,
+			fmt.Sprintf("no virtual server of %s takes mail from %s without a sign-in%sother clients", e.server, ip, phrase.WayForOthers))
 	}
 }
 

@@ -92,7 +92,7 @@ func LastSent(a *trackingv1.Allowed, now time.Time) string {
 	case last != 0:
 		return Ago(last, now)
 	case since != 0:
-		return "none since " + time.Unix(since, 0).In(now.Location()).Format(time.DateOnly)
+		return "none; records begin " + time.Unix(since, 0).In(now.Location()).Format(time.DateOnly)
 	}
 	return "-"
 }

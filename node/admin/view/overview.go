@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/verify"
@@ -50,11 +51,14 @@ type Waiting struct {
 	Files int64 `json:"-"`
 	// AtMost says that Unreachable, Frozen and Retrying may be too high.
 	AtMost bool `json:"-"`
+	// Failing has the last error of each connector whose next hop has failed and is tried again. Link
+	// state may still have such a connector as up.
+	Failing map[string]string `json:"-"`
 }
 
 // WaitingOf sums up a list of queues.
 func WaitingOf(m *queuev1.ListResponse) Waiting {
-	w := Waiting{Known: m != nil, Missing: m.GetMissing()}
+	w := Waiting{Known: m != nil, Missing: m.GetMissing(), Failing: map[string]string{}}
 	byState := map[*int64][]*queuev1.Queue{}
 	for _, q := range m.GetQueues() {
 		w.OldestAgeMs = max(w.OldestAgeMs, q.GetOldestAgeMs())
@@ -68,6 +72,9 @@ func WaitingOf(m *queuev1.ListResponse) Waiting {
 			if q.GetOldestAgeMs() > lateAfter.Milliseconds() {
 				w.Late++
 			}
+			if failsForConnector(q) {
+				w.Failing[q.GetConnector()] = q.GetLastError()
+			}
 		}
 	}
 	for number, queues := range byState {
@@ -77,6 +84,12 @@ func WaitingOf(m *queuev1.ListResponse) Waiting {
 	all := verify.CountMessages(m, m.GetQueues())
 	w.Messages, w.Files = all.Messages+all.Files, all.Files
 	return w
+}
+
+// failsForConnector reports whether the retry of a queue is a trouble of its whole connector. One
+// domain's MX host and single deferred messages say nothing about the connector's other mail.
+func failsForConnector(q *queuev1.Queue) bool {
+	return q.GetConnector() != "" && q.GetMessages() > 0 && !phrase.ByMX.In(q.GetNextHop()) && !phrase.RetryOfMessages.Begins(q.GetWaitingFor())
 }
 
 // Figure is a number, with the console's page that has its details.
@@ -103,7 +116,7 @@ func (o Overview) Figures() []Figure {
 		in.Value, in.Detail = Thousands(t.GetRecipients()), "recipients, "+syntax.RoundSize(t.GetBytes())
 		out.Value, out.Detail = Thousands(t.GetDelivered()+t.GetSent()), fmt.Sprintf("recipients, %s failed", Thousands(t.GetFailed()))
 	}
-	return []Figure{o.Links.NodeFigure(o.Waiting.Missing), o.Links.connectorFigure(), waiting, in, out}
+	return []Figure{o.Links.NodeFigure(o.Waiting.Missing), o.Links.connectorFigure(o.Waiting), waiting, in, out}
 }
 
 // Status writes an overview with doctor's first findings. It fits a terminal of 24 lines of 80

@@ -8,23 +8,36 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// RuleChanges says what changes of mail rules would do to the mail that is already queued. Some of
-// that cannot be undone, so it names the command that lists this mail.
+// RuleEffect is a sentence about queued mail. Match is the filter for that mail if the reader should look at it first.
+type RuleEffect struct{ Text, Match string }
+
+// RuleChanges words the [RuleEffects] for the command line. Some of them cannot be undone, so it
+// names the command that lists their mail.
 func RuleChanges(changes []*directoryv1.Change) (lines []string) {
+	for _, e := range RuleEffects(changes) {
+		if e.Match != "" {
+			e.Text += fmt.Sprintf(" To list that mail, run: postroadctl queue messages --filter '%s'", strings.ReplaceAll(e.Match, "'", `'\''`))
+		}
+		lines = append(lines, e.Text)
+	}
+	return lines
+}
+
+// RuleEffects says what changes of mail rules would do to the mail that is already queued.
+func RuleEffects(changes []*directoryv1.Change) (all []RuleEffect) {
 	for _, ch := range changes {
 		was, is := ch.GetBefore().GetMailRule(), ch.GetAfter().GetMailRule()
 		if ch.GetAction() == directoryv1.Action_ACTION_UNCHANGED {
 			continue
 		}
 		if holds(was) && !holds(is) {
-			lines = append(lines, ChangedObject(ch)+" would release the mail that it holds now. The rules would then apply to that mail again.")
+			all = append(all, RuleEffect{Text: ChangedObject(ch) + " would release the mail that it holds now. The rules would then apply to that mail again."})
 		}
 		if does := onQueued(is); does != "" {
-			lines = append(lines, fmt.Sprintf("%s would also %s. To list that mail, run: postroadctl queue messages --filter '%s'",
-				ChangedObject(ch), does, strings.ReplaceAll(is.GetMatch(), "'", `'\''`)))
+			all = append(all, RuleEffect{ChangedObject(ch) + " would also " + does + ".", is.GetMatch()})
 		}
 	}
-	return lines
+	return all
 }
 
 func holds(r *directoryv1.MailRule) bool {

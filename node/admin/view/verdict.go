@@ -41,6 +41,7 @@ type LinkHealth struct {
 	down, suspect, unknown, refusing, drained []string
 	broken, resting                           []string // connectors that are down, and those that are drained
 	beyond                                    []string // connectors whose state a partition hides
+	up                                        []string // the other connectors
 }
 
 // LinkHealthOf reads the link state of one node.
@@ -68,6 +69,8 @@ func LinkHealthOf(m *topologyv1.ShowResponse) (h LinkHealth) {
 			h.resting = append(h.resting, c.GetName())
 		case !c.GetUp():
 			h.broken = append(h.broken, c.GetName())
+		default:
+			h.up = append(h.up, c.GetName())
 		}
 	}
 	return h
@@ -130,14 +133,24 @@ func (h LinkHealth) NodeFigure(missing map[string]string) Figure {
 	return f
 }
 
-func (h LinkHealth) connectorFigure() Figure {
-	f := Figure{Name: "Connectors", Value: fmt.Sprintf("%d of %d", h.connectors-len(h.broken)-len(h.resting)-len(h.beyond), h.connectors),
-		Level: Good, Detail: "all up", Link: "/map"}
+// failing lists the connectors that are up in link state, but cannot hand over their mail.
+func (h LinkHealth) failing(w Waiting) []string {
+	return slices.DeleteFunc(slices.Clone(h.up), func(name string) bool {
+		_, fails := w.Failing[name]
+		return !fails
+	})
+}
+
+func (h LinkHealth) connectorFigure(w Waiting) Figure {
+	failing := len(h.failing(w))
+	f := Figure{Name: "Connectors", Value: fmt.Sprintf("%d of %d", len(h.up)-failing, h.connectors), Level: Good, Detail: "all up", Link: "/map"}
 	switch {
 	case h.connectors == 0:
 		f.Value, f.Level, f.Detail = "0", "", "none configured"
 	case len(h.broken) > 0:
 		f.Level, f.Detail = Bad, fmt.Sprint(len(h.broken), " down")
+	case failing > 0:
+		f.Level, f.Detail = Warning, fmt.Sprint(failing, " failing, mail waits")
 	case len(h.beyond) > 0:
 		f.Level, f.Detail = Warning, fmt.Sprint(len(h.beyond), " unknown")
 	case len(h.resting) > 0:
@@ -180,7 +193,8 @@ func (o Overview) Verdict() Verdict {
 	if o.QueuesFailed {
 		all = append(all, Remark{Warning, "the queues cannot be read", "/queues"})
 	}
-	troubles := len(all)
+	troubles, failing := len(all), h.failing(w)
+	name(Warning, "/map", failing, "connector", "cannot hand over its mail", "cannot hand over their mail")
 	name(Idle, "/nodes", h.drained, "node", "is drained", "are drained")
 	name(Idle, "/map", h.resting, "connector", "is drained", "are drained")
 	messages(Idle, w.Frozen, "is frozen", "are frozen")
@@ -194,7 +208,7 @@ func (o Overview) Verdict() Verdict {
 		return Verdict{all[0].Level, sentence(all[:said]), all[said:]}
 	case o.Warnings > 0:
 		return Verdict{Good, o.firstWarning(), all}
-	case notes > 0 && o.Complete:
+	case notes > 0 && o.Complete && len(failing) == 0:
 		return Verdict{Good, "Nothing is broken, and " + all[0].Text + ".", all[1:]}
 	case notes > 0:
 		return Verdict{Good, sentence(all[:1]), all[1:]}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -89,7 +90,7 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 		i.retry(head)
 	case head > now:
 		// Only messages that the next hop deferred one by one are left.
-		i.WaitingFor = fmt.Sprintf("retry of deferred messages at %s", TimeText(head))
+		i.WaitingFor = fmt.Sprintf("%s at %s", phrase.RetryOfMessages, TimeText(head))
 		if q.lastErr != "" {
 			i.WaitingFor += ": " + q.lastErr
 		}
