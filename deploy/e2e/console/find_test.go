@@ -125,6 +125,9 @@ func (d demo) TestFindAScanBehindNewerMail(t *testing.T) {
 	s.rows(newer + 1 - 100)
 	s.See("to olav@example.test")
 
+	s.Open("/find?q=Olav&client=hall-mfp")
+	s.rows(1)
+
 	s.Open("/traffic?table=clients")
 	s.Press("127.0.9.11")
 	s.rows(100)
@@ -143,7 +146,7 @@ func (d demo) TestFindARefusedPrinter(t *testing.T) {
 	s := d.searcher(t, viewer)
 	s.finds([]string{"q", "127.0.8.0/24"}, "Refused", "127.0.8.12", "not allowed to relay", "your own administrator")
 	s.Press("May it relay now?")
-	s.See("The client 127.0.8.12 may not relay", "127.0.8.12 may not relay at virtual server paris-1-smtp")
+	s.See("No. The client 127.0.8.12 may not relay", "127.0.8.12 may not relay at virtual server paris-1-smtp")
 	s.picture("route")
 	d.searcher(t, viewer).finds([]string{"q", "=payroll"}, "Sign-in failed", "could not sign in as =payroll")
 	if csv := d.Ctl("track", "find", "=payroll", "--csv").OK(t).Stdout; !strings.Contains(csv, ",'=payroll,") {

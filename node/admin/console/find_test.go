@@ -116,12 +116,13 @@ func TestTheSearchFieldLeadsFromANameToItsMail(t *testing.T) {
 		return &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name},
 			Spec: &directoryv1.Object_Recipient{Recipient: &directoryv1.Recipient{DisplayName: full, Addresses: []string{name + "@example.com"}}}}
 	}
-	f := fakeStory().set(directoryv1.DirectoryService_List_FullMethodName, &directoryv1.ListResponse{Part: &directoryv1.GetResponse{Objects: []*directoryv1.Object{
-		person("ada", "Ada Lovelace"), person("js1", "Jo Smith"), person("js2", "Jo Smith"), person("eve", "Lovelace "+hostile)}}})
+	people := []*directoryv1.Object{person("ada", "Ada Lovelace"), person("js1", "Jo Smith"), person("js2", "Jo Smith"), person("eve", "Lovelace "+hostile)}
+	f := fakeStory().set(directoryv1.DirectoryService_List_FullMethodName, &directoryv1.ListResponse{Part: &directoryv1.GetResponse{Objects: people}})
 	r := newRig(t, f)
 	r.get(trust.RoleViewer, "/find?q=ada").is(http.StatusOK).has(`href="/find/A"`, `href="/find?q=ada%40example.com"`) // her account has sent mail
 	f.set(searchMethod, &trackingv1.SearchResponse{Filtered: true})
-	if to := r.get(trust.RoleViewer, "/find?q=ada+LOVELACE&since=7d").is(http.StatusSeeOther).header.Get("Location"); to != "/find?q=ada%40example.com&since=7d" {
+	to := r.get(trust.RoleViewer, "/find?q=ada+LOVELACE&since=7d").is(http.StatusSeeOther).header.Get("Location")
+	if to != "/find?q=ada%40example.com&since=7d" {
 		t.Errorf("her name leads to %s", to)
 	}
 	r.get(trust.RoleViewer, "/find?q=Jo+Smith").is(http.StatusOK).has("js1@example.com", "js2@example.com").lacks("(ada@")

@@ -40,7 +40,8 @@ func newRelayAnswer(client string, m *topologyv1.ExplainResponse) *relayAnswer {
 			return &relayAnswer{warning, "Not in every case:", limit + "."}
 		}
 	}
-	return &relayAnswer{good, "Yes.", fmt.Sprintf("%s may send to %s through %s. The route below shows what becomes of the mail.", client, m.GetAddress(), m.GetNode())}
+	return &relayAnswer{good, "Yes.",
+		fmt.Sprintf("%s may send to %s through %s. The route below shows what becomes of the mail.", client, m.GetAddress(), m.GetNode())}
 }
 
 type tracedRoute struct{ *topologyv1.Route }
