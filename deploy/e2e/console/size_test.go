@@ -17,28 +17,28 @@ import (
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
 
-// BenchmarkPages follows the console's links in a large organisation, and prints the slowest of five
-// loads of each kind of page.
+// BenchmarkPages follows the console's links in a large organisation, and prints the fastest and the slowest
+// of five loads of each kind of page.
 func BenchmarkPages(b *testing.B) {
 	load := pageLoader(b, largeOrganization(b, 100_000, 5000))
 	links := regexp.MustCompile(`href="(/[^"#]*)`)
 	for b.Loop() {
-		todo := []string{"/", "/find?q=scan@mfp3.local", "/find?q=scanner-4711", "/configuration?kind=Recipient&q=person-4711"}
+		first := []string{"/", "/find?q=scan@mfp3.local", "/find?q=scanner-4711", "/find?q=127.1.3.0/24", "/configuration?kind=Recipient&q=person-4711"}
 		seen := map[string]bool{}
-		for ; len(todo) > 0; todo = todo[1:] {
+		for i, todo := 0, first; len(todo) > 0; i, todo = i+1, todo[1:] {
 			kind := kindOfPage(b, todo[0])
-			if seen[kind] || strings.HasPrefix(kind, "/assets/") {
+			if seen[kind] && i >= len(first) || strings.HasPrefix(kind, "/assets/") {
 				continue
 			}
 			seen[kind] = true
-			var slowest time.Duration
+			var times []time.Duration
 			var page string
 			for range 5 {
 				start := time.Now()
 				page = load(todo[0])
-				slowest = max(slowest, time.Since(start))
+				times = append(times, time.Since(start))
 			}
-			fmt.Printf("%5d ms %5d KiB  %s\n", slowest.Milliseconds(), len(page)>>10, todo[0])
+			fmt.Printf("%5d to %5d ms %5d KiB  %s\n", slices.Min(times).Milliseconds(), slices.Max(times).Milliseconds(), len(page)>>10, todo[0])
 			for _, m := range links.FindAllStringSubmatch(page, -1) {
 				todo = append(todo, html.UnescapeString(m[1]))
 			}
@@ -52,7 +52,7 @@ func kindOfPage(b *testing.B, link string) string {
 	harness.Must(b, err)
 	query := u.Query()
 	path := regexp.MustCompile(`^(/find|/nodes|/configuration/history)/[^/]+`).ReplaceAllString(u.Path, "$1/*")
-	return fmt.Sprint(path, slices.Sorted(maps.Keys(query)), query["kind"], query["q"])
+	return fmt.Sprint(path, slices.Sorted(maps.Keys(query)), query["kind"], query["list"])
 }
 
 // largeOrganization is the demo with further mailboxes, and with devices that have each sent mail.
