@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -42,11 +46,7 @@ socket in localDelivery of the Server. Without a configuration file, mail goes t
 			if err != nil {
 				return err
 			}
-			l, err := listenForNode(socket)
-			if err != nil {
-				return err
-			}
-			return (&hostusers.Agent{Config: c, Store: []string{self, cmd.Name(), "--store"}}).Serve(cmd.Context(), l)
+			return serveLocal(cmd.Context(), hostusers.Agent{Config: c, Store: []string{self, cmd.Name(), "--store"}}, socket)
 		},
 	}
 	cmd.Flags().StringVar(&config, "config", hostusers.ConfigFile, "the file that says where the mail goes; it need not exist")
@@ -54,6 +54,29 @@ socket in localDelivery of the Server. Without a configuration file, mail goes t
 	cmd.Flags().StringVar(&store, "store", "", "add standard input to this mailbox; the command runs itself this way for each delivery")
 	_ = cmd.Flags().MarkHidden("store")
 	return cmd
+}
+
+// serveLocal serves each transport, and then the users. So all sockets are there once that of the users is.
+func serveLocal(ctx context.Context, agent hostusers.Agent, socket string) error {
+	serving, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	var agents sync.WaitGroup
+	for _, name := range append(slices.Sorted(maps.Keys(agent.Config.Transports)), "") {
+		own, path := agent, socket
+		if own.Transport = name; name != "" {
+			path = hostusers.TransportSocket(socket, name)
+		}
+		l, err := listenForNode(path)
+		if err != nil {
+			stop(err)
+			break
+		}
+		agents.Go(func() { stop(own.Serve(serving, l)) })
+	}
+	if agents.Wait(); ctx.Err() != nil {
+		return nil
+	}
+	return context.Cause(serving)
 }
 
 // listenForNode opens a socket that no other user can reach at any moment.

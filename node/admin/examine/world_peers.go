@@ -97,8 +97,11 @@ func (w *world) answersOf(ctx context.Context, h mail.Hop) (answers []doctor.Hos
 		case c.Failed == "":
 			a.Code = ""
 		case h.Kind == mail.HopLMTP:
-			if a.Code = doctor.LMTP; a.Host == "unix:"+hostusers.Socket {
+			if a.Code = doctor.LMTP; strings.HasPrefix(a.Host, "unix:"+hostusers.Socket) {
 				a.Cure = "Run `systemctl enable --now postroad-local` on this host. If the service does not start, `journalctl -u postroad-local` says why."
+				if a.Host != "unix:"+hostusers.Socket {
+					a.Cure += " The service opens this socket only if " + hostusers.ConfigFile + " had the transport when it started."
+				}
 			}
 		case c.Outcome.Status == mail.StatusLoopsToSelf:
 		case c.Failed == deliver.PhaseDNS:

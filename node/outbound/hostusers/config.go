@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -18,6 +20,12 @@ const (
 	Socket     = "/run/postroad-local/lmtp"
 	ConfigFile = "/etc/postroad/local.yaml"
 )
+
+// AppendTo begins a command that only names a maildir or an mbox file for the mail.
+const AppendTo = ">>"
+
+// DefaultMaxMessageSize is far above the size that virtual servers accept by default.
+const DefaultMaxMessageSize = 256 << 20
 
 // Config says where the mail of the host's users goes.
 type Config struct {
@@ -31,6 +39,12 @@ type Config struct {
 	// Aliases are the commands of names that need not be users. They run as nobody. They are kept apart from
 	// Commands, or a user's own command would get nobody's rights whenever the user cannot be found.
 	Aliases map[string]string `json:"aliases,omitempty"`
+	// AliasUsers replace nobody for single Aliases. They are written like the User of a [Transport].
+	AliasUsers map[string]string `json:"aliasUsers,omitempty"`
+	// Transports have a socket each, which [TransportSocket] names.
+	Transports map[string]Transport `json:"transports,omitempty"`
+	// MaxMessageSize bounds the temporary file of a session, in bytes. The default is [DefaultMaxMessageSize].
+	MaxMessageSize int64 `json:"maxMessageSize,omitempty"`
 	// TagSeparators are the characters besides "+" that divide a name from its tag.
 	TagSeparators string `json:"tagSeparators,omitempty"`
 }
@@ -61,6 +75,14 @@ func ReadConfig(path string) (Config, error) {
 	}
 	if !strings.HasPrefix(c.Mailbox, "~/") && (!strings.HasPrefix(c.Mailbox, "/") || !strings.Contains(c.Mailbox, "%u")) {
 		return c, fmt.Errorf("%s: mailbox is %q, must begin with ~/ or be an absolute path with %%u; write /var/mail/%%u or ~/Maildir/", path, c.Mailbox)
+	}
+	if c.MaxMessageSize < 0 {
+		return c, fmt.Errorf("%s: maxMessageSize is %d, must be a number of bytes; remove it for the default", path, c.MaxMessageSize)
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Transports)) {
+		if err := c.Transports[name].check(name); err != nil {
+			return c, fmt.Errorf("%s: transport %q: %w", path, name, err)
+		}
 	}
 	return c, nil
 }

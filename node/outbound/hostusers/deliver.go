@@ -12,7 +12,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -23,36 +22,14 @@ import (
 // timeLimit is shorter than the ten minutes for which a node waits for the reply.
 const timeLimit = 5 * time.Minute
 
-type user struct {
-	name, home, shell string
-	uid, gid          uint32
-}
-
-var errNoUser = errors.New("this host has no user")
-
-// lookUp asks getent, which also knows the users from LDAP.
-func lookUp(name string) (user, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "getent", "passwd", "--", name)
-	out, err := cmd.Output()
-	f := strings.Split(strings.TrimSpace(string(out)), ":")
-	if err != nil && cmd.ProcessState.ExitCode() != 2 { // 2 means that the name was not found
-		return user{}, fmt.Errorf("getent cannot look the user %s up: %w", name, err)
-	} else if len(f) != 7 || f[0] != name { // getent takes a number for a user ID
-		return user{}, fmt.Errorf("%w %s; add the user, or change the Recipient", errNoUser, name)
-	}
-	uid, errUID := strconv.ParseUint(f[2], 10, 32)
-	gid, errGID := strconv.ParseUint(f[3], 10, 32)
-	return user{name, f[5], f[6], uint32(uid), uint32(gid)}, errors.Join(errUID, errGID)
-}
-
 // recipient is an address, and the user with whose rights its mail is delivered.
 type recipient struct {
 	user
 	address   mail.Address
 	name, tag string
-	command   string // empty for a delivery into the mailbox
+	// The mail goes into the user's mailbox unless one of these is set.
+	command, file string
+	transport     *Transport // that has a program
 }
 
 // recipient tries the whole local part, and then the part before each separator, because a user's name may contain one.
@@ -81,7 +58,10 @@ func (c Config) named(name string) (r recipient, err error) {
 		r.command = cmp.Or(c.Commands[r.name], c.Command)
 	}
 	if r.command != "" && r.uid == 0 { // an alias has no user, and as in Postfix no command runs as root
-		r.user, err = lookUp("nobody")
+		r.user, err = lookUpOwner(cmp.Or(c.AliasUsers[r.name], "nobody"))
+	}
+	if file, ok := strings.CutPrefix(r.command, AppendTo); ok {
+		r.command, r.file = "", strings.TrimSpace(file)
 	}
 	return r, err
 }
@@ -91,7 +71,11 @@ var unsafeText = regexp.MustCompile(`[^\w!@%=+:,./-]`)
 
 // environment has the variables that Postfix's local(8) gives a command.
 func (r recipient) environment(sender string) []string {
-	env := []string{"PATH=/usr/bin:/bin", "LANG=C", "HOME=" + r.home, "SHELL=" + r.shell}
+	env := []string{"PATH=/usr/bin:/bin", "LANG=C"}
+	if r.transport != nil { // dovecot-lda would take USER and HOME for those of the recipient
+		return env
+	}
+	env = append(env, "HOME="+r.home, "SHELL="+r.shell)
 	for name, value := range map[string]string{"USER": r.name, "LOGNAME": r.name, "SENDER": sender, "LOCAL": r.address.Local, "EXTENSION": r.tag,
 		"DOMAIN": r.address.Domain, "RECIPIENT": r.address.String()} {
 		env = append(env, name+"="+unsafeText.ReplaceAllString(value, "_"))
@@ -114,25 +98,47 @@ func (c Config) mailbox(u user) (file string, gid uint32) {
 	return file, u.gid
 }
 
+func allLines() []string { return []string{"From", "Return-Path", "Delivered-To"} }
+
+// header has those of the lines that stand before a delivered message.
+func (r recipient) header(lines []string, sender string) (header string) {
+	for i, line := range []string{
+		fmt.Sprintf("From %s  %s\n", strings.ReplaceAll(cmp.Or(sender, "MAILER-DAEMON"), " ", "_"), time.Now().Format(time.ANSIC)),
+		"Return-Path: <" + sender + ">\n", "Delivered-To: " + r.address.String() + "\n",
+	} {
+		if slices.Contains(lines, allLines()[i]) {
+			header += line
+		}
+	}
+	return header
+}
+
 // deliver returns the reply for one recipient.
 func (a *Agent) deliver(r recipient, sender string, content *io.SectionReader) string {
-	if wasDeliveredTo(r.address, io.NewSectionReader(content, 0, content.Size())) {
+	const toCommand = "delivered to a command"
+	args, done, lines := []string{"/bin/sh", "-c", r.command}, toCommand, allLines()
+	if r.transport != nil {
+		var err error
+		if args, err = r.transport.arguments(r, sender); err != nil {
+			return "554 5.1.3 " + oneLine(err.Error())
+		}
+		lines, sender = r.transport.Prepend, cmp.Or(sender, r.transport.NullSender)
+	} else if r.command == "" {
+		if r.file == "" {
+			r.file, r.gid = a.Config.mailbox(r.user)
+		}
+		args, done = append(slices.Clip(a.Store), r.file), "delivered to "+r.file
+	}
+	if slices.Contains(lines, "Delivered-To") && wasDeliveredTo(r.address, io.NewSectionReader(content, 0, content.Size())) {
 		return "554 5.4.6 " + oneLine("mail forwarding loop for "+r.address.String())
 	}
-	args, done := []string{"/bin/sh", "-c", r.command}, "delivered to a command"
-	header := fmt.Sprintf("From %s  %s\nReturn-Path: <%s>\nDelivered-To: %s\n",
-		strings.ReplaceAll(cmp.Or(sender, "MAILER-DAEMON"), " ", "_"), time.Now().Format(time.ANSIC), sender, r.address)
-	if r.command == "" {
-		var mailbox string
-		mailbox, r.gid = a.Config.mailbox(r.user)
-		args, done = append(slices.Clip(a.Store), mailbox), "delivered to "+mailbox
-	}
+	header := r.header(lines, sender)
 	output, err := r.run(args, r.environment(sender), io.MultiReader(strings.NewReader(header), content))
 	if err == nil {
 		return "250 2.0.0 " + oneLine(done)
 	}
 	// 71, 75 and 78 are the temporary codes of sysexits.h. With 126 and above, the command is missing or was killed.
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && r.command != "" && !temporaryStatus.MatchString(output) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && done == toCommand && !temporaryStatus.MatchString(output) {
 		if code := exit.ExitCode(); code > 0 && code < 126 && code != 71 && code != 75 && code != 78 {
 			return "554 5.3.0 " + oneLine(fmt.Sprintf("the delivery command failed (%v): %s", err, output))
 		}

@@ -43,7 +43,11 @@ func TestMboxStaysWhole(t *testing.T) {
 
 func TestBadConfigs(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "local.yaml")
-	for text, want := range map[string]string{"mailbox: /var/mail/all": "with %u", "comand: x": "comand", "command: x": "only root may write"} {
+	for text, want := range map[string]string{"mailbox: /var/mail/all": "with %u", "comand: x": "comand",
+		"transports: {../x: {user: a, program: [b]}}": "its name", "transports: {x: {user: a}}": "either", "transports: {x: {program: [b]}}": "no user",
+		"transports: {x: {user: a, program: [$user]}}": "choose the program", "transports: {x: {user: a, program: [b, $size]}}": "${size}",
+		"transports: {x: {user: a, program: [b], prepend: [To]}}": "prepend", "transports: {x: {user: a, mailboxes: {a@b: c}}}": "absolute",
+		"maxMessageSize: -1": "bytes", "command: x": "only root may write"} {
 		must(t, os.WriteFile(file, []byte(text), 0o600))
 		must(t, os.Chmod(file, map[bool]os.FileMode{true: 0o660, false: 0o640}[text == "command: x"]))
 		if _, err := ReadConfig(file); err == nil || os.Getuid() == 0 && !strings.Contains(err.Error(), want) {

@@ -2,6 +2,7 @@ package hostusers
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/postroad/postroad/node/mail"
 )
@@ -20,6 +22,23 @@ type Agent struct {
 	Config Config
 	// Store is the command line of a program that calls [Store] with a further argument and its standard input.
 	Store []string
+	// Transport names the transport of Config that gets the mail. It is empty for the users and aliases.
+	Transport string
+}
+
+// These limits bound the processes, the memory and the temporary files that a node can make root spend on one socket.
+const (
+	maxSessions   = 100
+	maxRecipients = 1000
+	// A session that waits this long for a command or for a whole message gives its place up.
+	patience = 10 * time.Minute
+)
+
+func (a *Agent) recipient(address string) (recipient, error) {
+	if a.Transport == "" {
+		return a.Config.recipient(address)
+	}
+	return a.Config.Transports[a.Transport].recipient(address)
 }
 
 // Serve answers the node until ctx ends, and then waits for the deliveries that have begun.
@@ -27,18 +46,26 @@ func (a *Agent) Serve(ctx context.Context, l net.Listener) error {
 	var sessions sync.WaitGroup
 	defer sessions.Wait()
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
-	for {
+	for places := make(chan struct{}, maxSessions); ; {
 		conn, err := l.Accept()
 		if ctx.Err() != nil {
 			return nil
 		} else if err != nil {
 			return err
 		}
+		select {
+		case places <- struct{}{}:
+		default:
+			_, _ = io.WriteString(conn, "421 4.3.2 Too many connections\r\n") // a new socket has room for it
+			_ = conn.Close()
+			continue
+		}
 		sessions.Go(func() {
 			defer conn.Close()
+			defer func() { <-places }()
 			// A delivery that has begun still gets its reply, or the node would repeat it.
 			defer context.AfterFunc(ctx, func() { _ = conn.(*net.UnixConn).CloseRead() })()
-			(&session{Agent: a, Conn: textproto.NewConn(conn)}).run()
+			(&session{Agent: a, Conn: textproto.NewConn(conn), socket: conn}).run()
 		})
 	}
 }
@@ -46,6 +73,7 @@ func (a *Agent) Serve(ctx context.Context, l net.Listener) error {
 type session struct {
 	*Agent
 	*textproto.Conn
+	socket     net.Conn
 	sender     string
 	recipients []recipient
 }
@@ -53,8 +81,14 @@ type session struct {
 // pathArgument finds the address in MAIL and RCPT. A quoted local part may contain ">".
 var pathArgument = regexp.MustCompile(`<((?:"(?:[^"\\]|\\.)*")?[^>]*)>`)
 
+// reply also starts the time within which the node must go on.
+func (s *session) reply(text string) error {
+	_ = s.socket.SetDeadline(time.Now().Add(patience)) // it fails only for a closed socket, and so does the write
+	return s.PrintfLine("%s", text)
+}
+
 func (s *session) run() {
-	for reply := "220 localhost Postroad local delivery"; s.PrintfLine("%s", reply) == nil && !strings.HasPrefix(reply, "221"); {
+	for reply := "220 localhost Postroad local delivery"; s.reply(reply) == nil && !strings.HasPrefix(reply, "221"); {
 		raw, err := s.R.ReadSlice('\n') // the buffer limits the length of a command
 		if err != nil {
 			return
@@ -67,8 +101,10 @@ func (s *session) run() {
 			reply = "250-localhost\r\n250-8BITMIME\r\n250-SMTPUTF8\r\n250 ENHANCEDSTATUSCODES"
 		case verb == "MAIL" && path != nil:
 			s.sender, s.recipients = path[1], nil
+		case verb == "RCPT" && len(s.recipients) >= maxRecipients:
+			reply = "452 4.5.3 Too many recipients"
 		case verb == "RCPT" && path != nil:
-			if r, err := s.Config.recipient(path[1]); err != nil {
+			if r, err := s.recipient(path[1]); err != nil {
 				reply = "450 4.1.1 " + oneLine(err.Error()) // the mail waits until somebody adds the user
 			} else {
 				s.recipients = append(s.recipients, r)
@@ -96,18 +132,27 @@ func (s *session) data() (reply string, err error) {
 	}
 	defer file.Close()
 	_ = os.Remove(file.Name()) // the open file keeps its content
-	if err := s.PrintfLine("354 Go ahead"); err != nil {
+	if err := s.reply("354 Go ahead"); err != nil {
 		return "", err
 	}
-	size, err := io.Copy(file, s.DotReader()) // it also turns CRLF into LF
+	content, limit := s.DotReader(), cmp.Or(s.Config.MaxMessageSize, DefaultMaxMessageSize) // the reader also turns CRLF into LF
+	size, err := io.Copy(file, io.LimitReader(content, limit))
+	var excess int64
+	if err == nil && size == limit {
+		excess, err = io.Copy(io.Discard, content)
+	}
 	for i, r := range s.recipients {
 		if err == nil && i > 0 {
-			err = s.PrintfLine("%s", reply)
+			err = s.reply(reply)
 		}
 		if err != nil {
 			return "", err
 		}
-		reply = s.deliver(r, s.sender, io.NewSectionReader(file, 0, size))
+		if excess > 0 { // the node has accepted the message, so it waits for the administrator
+			reply = fmt.Sprintf("452 4.3.4 the message is larger than %d bytes; raise maxMessageSize in %s", limit, ConfigFile)
+		} else {
+			reply = s.deliver(r, s.sender, io.NewSectionReader(file, 0, size))
+		}
 	}
 	return reply, nil
 }
