@@ -38,6 +38,7 @@ func (p *Pipeline) newPickup(folder string) (*pickup.Pickup, error) {
 		Domain:    p.hostDomain,
 		Recipient: p.hostRecipient,
 		User:      p.LocalSenders.User,
+		Scanner:   p.LocalSenders.Scanner,
 		Logger:    p.Logger.Named("pickup"),
 	})
 }
@@ -58,7 +59,7 @@ func (p *Pipeline) Folders() map[string]pickup.Waiting {
 // submitNew is Submit for a file with a message that is new to the organisation.
 func (p *Pipeline) submitNew(ctx context.Context, s *mail.Submission, content io.Reader) error {
 	conf := p.Catalog.Config()
-	filtered := s.Envelope.Local && len(p.Milters(p.Self.GUID)) > 0
+	filtered := (s.Envelope.Local || s.Envelope.Scanned) && len(p.Milters(p.Self.GUID)) > 0
 	if !filtered && !conf.Rewrites().Has(rewrite.Arrival) {
 		return p.submit.Submit(s, content)
 	}
@@ -67,7 +68,9 @@ func (p *Pipeline) submitNew(ctx context.Context, s *mail.Submission, content io
 		return err
 	}
 	defer d.Close()
-	vserver.RewriteNew(conf, p.Self.Name, s.Envelope, d)
+	if !s.Envelope.Scanned { // that mail was rewritten on its first arrival
+		vserver.RewriteNew(conf, p.Self.Name, s.Envelope, d)
+	}
 	if !filtered {
 		return p.submit.Submit(s, d.Reader())
 	}

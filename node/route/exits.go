@@ -11,7 +11,7 @@ import (
 
 // Exit is a way by which this server itself hands mail to another host or to a mailbox store.
 type Exit struct {
-	// Object is the connector, virtual server or server that configures the exit.
+	// Object is the connector, virtual server, server or rule that configures the exit.
 	Object directory.Key
 	// Hop has no Domain.
 	Hop mail.Hop
@@ -19,7 +19,7 @@ type Exit struct {
 	AnyDomain bool
 }
 
-// Exits lists the mailbox store, the way out without a connector, and the SMTP and foreign
+// Exits lists the mailbox store, the way out without a connector, the sockets of redirect rules, and the SMTP and foreign
 // connectors of which this server is a bridgehead. It leaves out connectors that are disabled or
 // take no new mail.
 func (r *Route) Exits() []Exit {
@@ -29,6 +29,12 @@ func (r *Route) Exits() []Exit {
 	if v.table.ToAddress(directory.TypeSMTP, "anywhere.invalid", nil).Kind == routing.Direct {
 		if h := v.direct(dest, ""); h.VirtualServerName != "" {
 			all = append(all, Exit{directory.Key{Kind: directory.KindVirtualServer, Name: h.VirtualServerName}, h, true})
+		}
+	}
+	for _, rule := range v.conf.MailRules() {
+		servers := rule.Spec.GetServers()
+		if to := rule.Spec.GetTo(); strings.HasPrefix(to, "unix:/") && (len(servers) == 0 || slices.Contains(servers, v.self.Name)) {
+			all = append(all, Exit{Object: directory.Key{Kind: directory.KindMailRule, Name: rule.Name}, Hop: r.Via(to, mail.Class{})})
 		}
 	}
 	for i := range v.top.Connectors {

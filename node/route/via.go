@@ -9,7 +9,7 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Via is the hop straight to an SMTP host ("host:port"), as an administrator sends
+// Via is the hop straight to an SMTP host ("host:port") or an LMTP socket ("unix:/path"), as an administrator sends
 // mail around the map. A server of the organisation is met as such: by its
 // certificate, and with what travels between servers, so that it knows where the
 // message has been.
@@ -21,6 +21,8 @@ func (r *Route) Via(host string, class mail.Class) mail.Hop {
 	if s, ok := v.serverAt(host); ok {
 		h.Kind, h.Name, h.Server, h.Hosts = mail.HopNode, s.Name, s.GUID, []string{host}
 		h.Options.MaxConnections = by.perLink
+	} else if strings.HasPrefix(host, "unix:/") {
+		h.Kind, h.Name, h.Hosts = mail.HopLMTP, string(phrase.RedirectedTo)+host, []string{host}
 	} else {
 		h.Kind, h.Name, h.Hosts = mail.HopSmartHost, string(phrase.RedirectedTo)+host, []string{host}
 		h.Options = by.options

@@ -124,8 +124,11 @@ const (
 const ConnectorPrefix = "connector:"
 
 // HostPort gives "host:port" of what somebody wrote: the name or address of an SMTP
-// host, with or without a port.
+// host, with or without a port. The socket of an LMTP server stays as it is.
 func HostPort(text string) (string, error) {
+	if strings.HasPrefix(text, "unix:/") {
+		return text, nil
+	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		host, port = strings.Trim(text, "[]"), "25"
@@ -214,12 +217,15 @@ func (c *checker) ruleSources(f *filter.Filter) {
 // return it would pass for resolved.
 func (c *checker) scansUnresolved(r *directoryv1.MailRule, f *filter.Filter) {
 	scanner := func(o *Object) bool {
-		return o.GetVirtualServer().GetRelay().GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED
+		return o.GetVirtualServer().GetRelay().GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED ||
+			slices.ContainsFunc(o.GetServer().GetLocalSenders(), func(s *directoryv1.LocalSender) bool {
+				return s.GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED
+			})
 	}
 	hashed := func(o *Object) bool {
 		return o.GetServer().GetHashedRecipients() && (len(r.GetServers()) == 0 || slices.Contains(r.GetServers(), o.GetMetadata().GetName()))
 	}
-	if slices.ContainsFunc(c.byKind[KindVirtualServer], scanner) && slices.ContainsFunc(c.byKind[KindServer], hashed) &&
+	if slices.ContainsFunc(slices.Concat(c.byKind[KindVirtualServer], c.byKind[KindServer]), scanner) && slices.ContainsFunc(c.byKind[KindServer], hashed) &&
 		!slices.ContainsFunc(f.Comparisons(), func(is filter.Compare) bool { return is.Field == filter.Destination }) {
 		c.warnf("match",
 			`what a server with hashedRecipients sends to a scanner skips restrictions, forwarding and journal; `+

@@ -3,6 +3,7 @@ package directory
 import (
 	"cmp"
 	"math"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -108,6 +109,11 @@ func (c *checker) server(s *directoryv1.Server) {
 	}
 	c.hashedServer(s)
 	c.localSenders(s.GetLocalSenders())
+	for i, text := range s.GetPublicAddresses() {
+		if _, err := netip.ParseAddr(text); err != nil {
+			c.failf(item("publicAddresses", i), "is %q, must be an IP address; write one like 192.0.2.25", text)
+		}
+	}
 	if d := s.GetSendmailDomain(); d != "" {
 		c.domainName("sendmailDomain", d)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/rewrite"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/catalog"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -58,6 +59,17 @@ func (p *Policy) User(uid string) *pickup.User {
 		}
 		return may, err
 	}}
+}
+
+// Scanner says whether a user of the host is a content filter, and whether it returns only the organisation's own mail.
+func (p *Policy) Scanner(uid string) (is, ours bool) {
+	self, _ := p.Catalog.Config().Server(p.Server)
+	for _, s := range self.Spec.GetLocalSenders() {
+		if s.GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED && (s.GetUser() == uid || s.GetUser() == loginName(uid)) {
+			return true, s.GetScanner() == directoryv1.Scanner_SCANNER_OUTBOUND
+		}
+	}
+	return false, false
 }
 
 // hostAddress is the address of a user of the host.

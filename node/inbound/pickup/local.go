@@ -51,6 +51,23 @@ func isAddressField(name string) bool {
 
 var domains = regexp.MustCompile(`@[A-Za-z0-9.-]+`)
 
+// fromUser marks and completes the mail that a user of the host has left. The mail that a scanner
+// hands back may be a stranger's, so it gets none of a local user's rights.
+func (p *Pickup) fromUser(l *Letter, uid string, anySender bool) error {
+	e := l.Envelope
+	if p.c.Scanner != nil {
+		if is, ours := p.c.Scanner(uid); is {
+			e.Scanned, e.Resolved, e.Trusted = true, true, ours
+			return nil
+		}
+	}
+	e.Local = true
+	if err := p.localize(l); err != nil || p.c.User == nil || anySender {
+		return err
+	}
+	return p.ownAuthors(l, uid)
+}
+
 // localize puts the organisation's domain in the place of this host's own name, in the
 // envelope and in the header.
 func (p *Pickup) localize(l *Letter) error {

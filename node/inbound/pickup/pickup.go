@@ -62,6 +62,9 @@ type Config struct {
 	// User returns the rights of the user with a uid, or nil if any sender is allowed. It is not asked
 	// about root and the node's user. nil: all users may use any sender.
 	User func(uid string) *User
+	// Scanner says whether a user is a content filter that hands mail back, and whether that is only
+	// the organisation's own mail. nil: no user is.
+	Scanner func(uid string) (is, ours bool)
 	// Interval between looks at the folder; default 1s.
 	Interval time.Duration
 	Logger   *zap.Logger
@@ -284,16 +287,10 @@ func (p *Pickup) submit(ctx context.Context, name string, f *os.File, l *Letter)
 		if err := checkVisible(l.Envelope.From, l.Envelope.Recipients); err != nil {
 			return err, nil
 		}
-		if err := p.localize(l); err != nil {
+		// Not what a gateway brings from elsewhere; and what was exported stays what it was.
+		if err := p.fromUser(l, leftBy(name, info), trusted(info)); err != nil {
 			return sort(err)
 		}
-		if p.c.User != nil && !trusted(info) {
-			if err := p.ownAuthors(l, leftBy(name, info)); err != nil {
-				return sort(err)
-			}
-		}
-		// Not what a gateway brings from elsewhere; and what was exported stays what it was.
-		l.Envelope.Local = true
 	}
 	e := l.Envelope
 	e.UserID = leftBy(name, info)

@@ -60,6 +60,7 @@ type dnsSettings struct {
 	servers    []string
 	names      []string // of this host
 	bound      []string // "address:port" of its virtual servers
+	public     []string // addresses that lead here through NAT
 	port       int      // of hosts outside
 	preferIPv4 bool
 	dnssec     bool
@@ -72,6 +73,9 @@ func dnsSettingsOf(conf *directory.Configuration, self directory.Server, by dire
 		servers: o.GetDnsServers(), names: []string{self.Spec.GetFqdn()}, port: cmp.Or(int(o.GetPort()), directory.PortSMTP), preferIPv4: o.GetPreferIpv4(),
 	}
 	s.dnssec, s.trusted = o.GetDane(), o.GetTrustDnsServers()
+	if now, ok := conf.Server(self.Name); ok {
+		s.public = now.Spec.GetPublicAddresses()
+	}
 	for _, v := range conf.VirtualServersOf(self.Name) {
 		if name := v.Spec.GetFqdn(); name != "" {
 			s.names = append(s.names, name)
@@ -82,10 +86,15 @@ func dnsSettingsOf(conf *directory.Configuration, self directory.Server, by dire
 }
 
 // isSelf says whether mail to an address would come back to this node, because one of its
-// virtual servers listens there. own gives the host's addresses, which may change while a
+// virtual servers listens there or behind it. own gives the host's addresses, which may change while a
 // node runs.
 func (s *dnsSettings) isSelf(own func() []netip.Addr) func(netip.Addr) bool {
 	mine, all := make(map[netip.Addr]bool), false
+	for _, text := range s.public {
+		if ip, err := netip.ParseAddr(text); err == nil {
+			mine[ip.Unmap()] = true
+		}
+	}
 	for _, b := range s.bound {
 		host, port, err := net.SplitHostPort(b)
 		if err != nil || port != strconv.Itoa(s.port) {

@@ -3219,8 +3219,13 @@ type Server struct {
 	// Recipient that has an address at the host's own name.
 	// Default: your first mail domain, and mail for root goes to the postmaster. Example: example.test.
 	SendmailDomain string `protobuf:"bytes,380,opt,name=sendmail_domain,json=sendmailDomain,proto3" json:"sendmail_domain,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The IP addresses at which a NAT router or a proxy passes mail on to this server, like Postfix's
+	// proxy_interfaces. The server takes an MX host with such an address for itself, so a backup MX
+	// does not send mail to itself.
+	// Default: none. Example: [192.0.2.25].
+	PublicAddresses []string `protobuf:"bytes,410,rep,name=public_addresses,json=publicAddresses,proto3" json:"public_addresses,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Server) Reset() {
@@ -3379,6 +3384,13 @@ func (x *Server) GetSendmailDomain() string {
 	return ""
 }
 
+func (x *Server) GetPublicAddresses() []string {
+	if x != nil {
+		return x.PublicAddresses
+	}
+	return nil
+}
+
 // The sender addresses that a user of the host may use in addition to the user's own.
 type LocalSender struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3387,7 +3399,11 @@ type LocalSender struct {
 	User string `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	// Addresses, or whole domains written as "@domain". The single entry "*" allows every address.
 	// Required. Example: [shop@example.test].
-	SendAs        []string `protobuf:"bytes,2,rep,name=send_as,json=sendAs,proto3" json:"send_as,omitempty"`
+	SendAs []string `protobuf:"bytes,2,rep,name=send_as,json=sendAs,proto3" json:"send_as,omitempty"`
+	// Marks the user of a content filter that hands mail back with sendmail. All mail of that user is
+	// treated like that of a virtual server with relay.scanner, and keeps its sender addresses.
+	// Default: the user is no scanner. Example: inbound.
+	Scanner       Scanner `protobuf:"varint,411,opt,name=scanner,proto3,enum=postroad.directory.v1.Scanner" json:"scanner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3434,6 +3450,13 @@ func (x *LocalSender) GetSendAs() []string {
 		return x.SendAs
 	}
 	return nil
+}
+
+func (x *LocalSender) GetScanner() Scanner {
+	if x != nil {
+		return x.Scanner
+	}
+	return Scanner_SCANNER_UNSPECIFIED
 }
 
 // Limits on outbound mail for all virtual servers of the server together.
@@ -10880,8 +10903,8 @@ type MailRule struct {
 	// What happens to the matching messages.
 	// Required. Example: hold.
 	Action MailRuleAction `protobuf:"varint,2,opt,name=action,proto3,enum=postroad.directory.v1.MailRuleAction" json:"action,omitempty"`
-	// The destination. For redirect, it is "connector:NAME", a host with an optional port, or a mail
-	// address. For journal, it is a mail address.
+	// The destination. For redirect, it is "connector:NAME", a host with an optional port, the socket
+	// of an LMTP server as "unix:/PATH", or a mail address. For journal, it is a mail address.
 	// Default: none. Example: connector:internet.
 	To string `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	// The reason for the rule. It appears in logs and listings. With the actions bounce and refuse,
@@ -12038,7 +12061,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vmemory_high\x18\x06 \x01(\x05R\n" +
 	"memoryHigh\x12'\n" +
 	"\x0fmessages_medium\x18\a \x01(\x03R\x0emessagesMedium\x12#\n" +
-	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\xf0\x06\n" +
+	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\x9c\a\n" +
 	"\x06Server\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12\x12\n" +
 	"\x04fqdn\x18\x02 \x01(\tR\x04fqdn\x12!\n" +
@@ -12058,10 +12081,12 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\rlocal_milters\x18\xe3\x02 \x03(\v2\x1d.postroad.directory.v1.MilterR\flocalMilters\x12%\n" +
 	"\x0ekeep_dkim_keys\x18\xab\x01 \x01(\bR\fkeepDkimKeys\x12\x18\n" +
 	"\asign_in\x18\xac\x02 \x01(\bR\x06signIn\x12(\n" +
-	"\x0fsendmail_domain\x18\xfc\x02 \x01(\tR\x0esendmailDomain\":\n" +
+	"\x0fsendmail_domain\x18\xfc\x02 \x01(\tR\x0esendmailDomain\x12*\n" +
+	"\x10public_addresses\x18\x9a\x03 \x03(\tR\x0fpublicAddresses\"u\n" +
 	"\vLocalSender\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x17\n" +
-	"\asend_as\x18\x02 \x03(\tR\x06sendAs\"9\n" +
+	"\asend_as\x18\x02 \x03(\tR\x06sendAs\x129\n" +
+	"\ascanner\x18\x9b\x03 \x01(\x0e2\x1e.postroad.directory.v1.ScannerR\ascanner\"9\n" +
 	"\x0eServerOutbound\x12'\n" +
 	"\x0fmax_connections\x18\x01 \x01(\x05R\x0emaxConnections\"C\n" +
 	"\tDrainNote\x12\x0e\n" +
@@ -13114,175 +13139,176 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	44,  // 46: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
 	42,  // 47: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
 	62,  // 48: postroad.directory.v1.Server.local_milters:type_name -> postroad.directory.v1.Milter
-	46,  // 49: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
-	47,  // 50: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	66,  // 51: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	70,  // 52: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	73,  // 53: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	75,  // 54: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	76,  // 55: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	78,  // 56: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
-	5,   // 57: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
-	6,   // 58: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
-	52,  // 59: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
-	53,  // 60: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
-	54,  // 61: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
-	55,  // 62: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
-	56,  // 63: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
-	57,  // 64: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
-	58,  // 65: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
-	60,  // 66: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
-	64,  // 67: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	65,  // 68: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	62,  // 69: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
-	36,  // 70: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	50,  // 71: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
-	51,  // 72: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
-	49,  // 73: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
-	3,   // 74: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	124, // 75: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
-	4,   // 76: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
-	7,   // 77: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
-	7,   // 78: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	124, // 79: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	124, // 80: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
-	8,   // 81: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	124, // 82: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	124, // 83: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
-	59,  // 84: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	124, // 85: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
-	9,   // 86: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
-	61,  // 87: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
-	10,  // 88: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
-	124, // 89: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
-	63,  // 90: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	11,  // 91: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	124, // 92: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	124, // 93: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	124, // 94: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	12,  // 95: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	69,  // 96: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	67,  // 97: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	68,  // 98: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	72,  // 99: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	71,  // 100: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
-	13,  // 101: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	124, // 102: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	124, // 103: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	124, // 104: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	124, // 105: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	124, // 106: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	124, // 107: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	124, // 108: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	124, // 109: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	124, // 110: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	124, // 111: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	124, // 112: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	124, // 113: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	124, // 114: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	124, // 115: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	77,  // 116: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	77,  // 117: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	124, // 118: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	124, // 119: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	124, // 120: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	14,  // 121: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	79,  // 122: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	80,  // 123: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	94,  // 124: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	124, // 125: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	124, // 126: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	124, // 127: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	124, // 128: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	124, // 129: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	124, // 130: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	124, // 131: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	124, // 132: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	124, // 133: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	82,  // 134: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	124, // 135: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	124, // 136: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	124, // 137: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	83,  // 138: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	81,  // 139: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 140: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 141: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 142: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 143: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	84,  // 144: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	85,  // 145: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	17,  // 146: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	87,  // 147: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 148: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	93,  // 149: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	83,  // 150: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	81,  // 151: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 152: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 153: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	14,  // 154: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	94,  // 155: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 156: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 157: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 158: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	84,  // 159: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	85,  // 160: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	92,  // 161: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	62,  // 162: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	21,  // 163: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	91,  // 164: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	20,  // 165: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	89,  // 166: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	90,  // 167: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	22,  // 168: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	94,  // 169: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	124, // 170: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	95,  // 171: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	87,  // 172: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 173: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	47,  // 174: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	83,  // 175: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	81,  // 176: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 177: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 178: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 179: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	84,  // 180: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	85,  // 181: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	62,  // 182: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	16,  // 183: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 184: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	98,  // 185: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	102, // 186: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	104, // 187: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	105, // 188: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	100, // 189: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	101, // 190: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	103, // 191: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	23,  // 192: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	109, // 193: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	24,  // 194: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	25,  // 195: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	27,  // 196: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	26,  // 197: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	115, // 198: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	116, // 199: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	28,  // 200: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	94,  // 201: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	119, // 202: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	124, // 203: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	124, // 204: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	124, // 205: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	121, // 206: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
-	72,  // 207: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	122, // 208: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
-	122, // 209: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
-	122, // 210: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
-	29,  // 211: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
-	109, // 212: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
-	213, // [213:213] is the sub-list for method output_type
-	213, // [213:213] is the sub-list for method input_type
-	213, // [213:213] is the sub-list for extension type_name
-	213, // [213:213] is the sub-list for extension extendee
-	0,   // [0:213] is the sub-list for field type_name
+	13,  // 49: postroad.directory.v1.LocalSender.scanner:type_name -> postroad.directory.v1.Scanner
+	46,  // 50: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
+	47,  // 51: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
+	66,  // 52: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	70,  // 53: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	73,  // 54: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	75,  // 55: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	76,  // 56: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	78,  // 57: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	5,   // 58: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
+	6,   // 59: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
+	52,  // 60: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
+	53,  // 61: postroad.directory.v1.VirtualServer.protocol:type_name -> postroad.directory.v1.ProtocolPolicy
+	54,  // 62: postroad.directory.v1.VirtualServer.sender_policy:type_name -> postroad.directory.v1.SenderPolicy
+	55,  // 63: postroad.directory.v1.VirtualServer.sender_authentication:type_name -> postroad.directory.v1.SenderAuthentication
+	56,  // 64: postroad.directory.v1.VirtualServer.recipient_filter:type_name -> postroad.directory.v1.RecipientFilter
+	57,  // 65: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
+	58,  // 66: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
+	60,  // 67: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
+	64,  // 68: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	65,  // 69: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	62,  // 70: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	36,  // 71: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
+	50,  // 72: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
+	51,  // 73: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
+	49,  // 74: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
+	3,   // 75: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
+	124, // 76: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	4,   // 77: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
+	7,   // 78: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
+	7,   // 79: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
+	124, // 80: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	124, // 81: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	8,   // 82: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
+	124, // 83: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	124, // 84: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	59,  // 85: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
+	124, // 86: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	9,   // 87: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
+	61,  // 88: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
+	10,  // 89: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
+	124, // 90: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
+	63,  // 91: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	11,  // 92: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	124, // 93: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	124, // 94: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	124, // 95: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	12,  // 96: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	69,  // 97: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	67,  // 98: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	68,  // 99: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	72,  // 100: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	71,  // 101: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
+	13,  // 102: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	124, // 103: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	124, // 104: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	124, // 105: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	124, // 106: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	124, // 107: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	124, // 108: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	124, // 109: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	124, // 110: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	124, // 111: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	124, // 112: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	124, // 113: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	124, // 114: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	124, // 115: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	124, // 116: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	77,  // 117: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	77,  // 118: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	124, // 119: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	124, // 120: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	124, // 121: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	14,  // 122: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	79,  // 123: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	80,  // 124: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	94,  // 125: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	124, // 126: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	124, // 127: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	124, // 128: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	124, // 129: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	124, // 130: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	124, // 131: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	124, // 132: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	124, // 133: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	124, // 134: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	82,  // 135: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	124, // 136: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	124, // 137: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	124, // 138: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	83,  // 139: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	81,  // 140: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 141: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 142: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 143: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 144: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	84,  // 145: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	85,  // 146: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	17,  // 147: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	87,  // 148: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 149: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	93,  // 150: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	83,  // 151: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	81,  // 152: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 153: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 154: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	14,  // 155: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	94,  // 156: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 157: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 158: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 159: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	84,  // 160: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	85,  // 161: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	92,  // 162: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	62,  // 163: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	21,  // 164: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	91,  // 165: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	20,  // 166: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	89,  // 167: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	90,  // 168: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	22,  // 169: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	94,  // 170: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	124, // 171: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	95,  // 172: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	87,  // 173: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 174: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	47,  // 175: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	83,  // 176: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	81,  // 177: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 178: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 179: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 180: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	84,  // 181: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	85,  // 182: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	62,  // 183: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	16,  // 184: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 185: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	98,  // 186: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	102, // 187: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	104, // 188: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	105, // 189: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	100, // 190: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	101, // 191: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	103, // 192: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	23,  // 193: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	109, // 194: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	24,  // 195: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	25,  // 196: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	27,  // 197: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	26,  // 198: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	115, // 199: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	116, // 200: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	28,  // 201: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	94,  // 202: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	119, // 203: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	124, // 204: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	124, // 205: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	124, // 206: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	121, // 207: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
+	72,  // 208: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	122, // 209: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
+	122, // 210: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
+	122, // 211: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
+	29,  // 212: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
+	109, // 213: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
+	214, // [214:214] is the sub-list for method output_type
+	214, // [214:214] is the sub-list for method input_type
+	214, // [214:214] is the sub-list for extension type_name
+	214, // [214:214] is the sub-list for extension extendee
+	0,   // [0:214] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
