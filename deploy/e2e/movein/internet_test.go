@@ -43,6 +43,9 @@ world.example.test. MX 10 mx.world.example.test.
 66.113.0.203.bl.example.test. A 127.0.0.2
 spam.example.test.dbl.example.test. A 127.0.1.2
 null.example.test. MX 0 .
+backup.example.test. MX 10 primary.backup.example.test.
+backup.example.test. MX 20 mx.isp.example.test.
+primary.backup.example.test. A 198.51.100.99
 partner.example.test. TXT "v=spf1 ip4:203.0.113.20 -all"
 out.world.example.test. A 203.0.113.20
 20.113.0.203.in-addr.arpa. PTR out.world.example.test.

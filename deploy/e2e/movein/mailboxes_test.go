@@ -48,11 +48,18 @@ func serve(t *testing.T, socket, program string, args ...string) {
 func startLocalDelivery(t *testing.T) {
 	const socket = "/run/postroad-local/lmtp"
 	harness.Has(t, strings.Join(strings.Fields(harness.Ctl(t, "", "doctor", "--check", "lmtp").Stdout), " "), "systemctl enable --now postroad-local")
+	// The package lets every user call sendmail.
+	harness.Command(t, "", "sh", "-ec", "chmod o+x /var/lib/postroad; chmod 3733 /var/lib/postroad/pickup").OK(t)
 	serve(t, socket, "/usr/local/bin/postroad", "local-delivery")
 	harness.Eventually(t, time.Minute, func() error {
 		return harness.Contains(harness.Command(t, "", "stat", "-c", "%U %a", socket).Stdout, "postroad 700")
 	})
 	harness.Ctl(t, "", "doctor", "--check", "lmtp").OK(t)
+}
+
+// giveAliasesToList builds a table of aliases as Mailman does, whose commands Postfix then runs as the user list.
+func giveAliasesToList(t *testing.T) {
+	harness.Command(t, "", "sh", "-ec", "cd /var/lib/lists; /usr/sbin/postalias aliases; chown list aliases.db").OK(t)
 }
 
 func startDovecot(t *testing.T) { serve(t, "/run/dovecot/lmtp", "/usr/sbin/dovecot", "-F") }
@@ -65,7 +72,7 @@ func (p probe) sendmail(t *testing.T, id string, command ...string) reply {
 
 // stored finds the copies of a probe in the mailboxes of the machine. Both servers deliver into the same ones.
 func stored(t *testing.T, id string) (found []delivery) {
-	returnPath := regexp.MustCompile(`(?m)^Return-Path: <(.*)>`)
+	returnPath, arguments := regexp.MustCompile(`(?m)^Return-Path: <(.*)>`), regexp.MustCompile(`(?m)^X-Arguments:.*`)
 	for _, root := range []string{"/var/mail", "/home"} {
 		harness.Must(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() {
@@ -81,7 +88,8 @@ func stored(t *testing.T, id string) (found []delivery) {
 			}
 			for message := range strings.SplitSeq(string(text), "\nFrom ") {
 				if sender := returnPath.FindStringSubmatch(message); sender != nil && strings.Contains(message, "\nX-Probe: "+id+"\n") {
-					found = append(found, delivery{Host: fmt.Sprint(path, " uid=", info.Sys().(*syscall.Stat_t).Uid, " ", info.Mode()), Sender: sender[1]})
+					found = append(found, delivery{Host: fmt.Sprint(path, " uid=", info.Sys().(*syscall.Stat_t).Uid, " ", info.Mode()),
+						Sender: sender[1], Header: arguments.FindString(message)})
 				}
 			}
 			return nil

@@ -106,6 +106,8 @@ func start(t *testing.T, files map[string]string, exitCode int, startPeers func(
 		t.Fatalf("the archive is %v: %v", info, err)
 	}
 	p.postfix, p.old = harness.StartPostfixFrom(t, folder)
+	// A content filter calls sendmail without root's rights, and postdrop then trusts only the instances that are listed here.
+	put(t, "/etc/postfix/main.cf", files["main.cf"]+"\nalternate_config_directories = "+p.postfix.Sendmail()[2]+"\n")
 	initRelay(t)
 	converted := harness.Ctl(t, "", "convert", "postfix", archive, "--server", "relay", "--passwords", "/etc/postroad/passwords")
 	t.Cleanup(func() {

@@ -21,6 +21,7 @@ var peers = map[string]func(t *testing.T){
 	"maildir":   makeSasldb,
 	"procmail":  makeSasldb,
 	"databases": startDatabases,
+	"pipes":     giveAliasesToList,
 }
 
 // TestSites runs each folder of testdata as one site. testdata/README.md describes the files.

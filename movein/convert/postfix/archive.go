@@ -30,11 +30,13 @@ type host struct {
 	ConfigDirectory string `json:"config_directory"`
 	// Values are those of the parameters that Postfix takes from the host unless main.cf sets them.
 	Values map[string]string `json:"values"`
-	// Addresses has the addresses of each host name in inet_interfaces, and under "all" those of all interfaces.
+	// Addresses has the addresses of each host name in inet_interfaces and proxy_interfaces, and under "all" those of all interfaces.
 	Addresses map[string][]netip.Addr `json:"addresses"`
 	Users     []user                  `json:"users"`
 	// Tables has the entries of tables, by "type:name", as the text of a hash table. They replace the table's file.
 	Tables map[string]string `json:"tables,omitempty"`
+	// Owners has the ID of the user who owns each table of aliases, by "type:name".
+	Owners map[string]int `json:"owners,omitempty"`
 	// Logins has the passwords of a sasldb by USER@REALM, for each value of smtpd_sasl_path.
 	Logins   map[string]map[string]string `json:"logins,omitempty"`
 	Defaults map[string]string            `json:"defaults"`

@@ -121,7 +121,7 @@ func (c *collector) addresses() error {
 			c.host.Addresses["all"] = append(c.host.Addresses["all"], network.Addr())
 		}
 	}
-	for _, name := range c.view(nil).list("inet_interfaces") {
+	for _, name := range slices.Concat(c.view(nil).list("inet_interfaces"), c.view(nil).list("proxy_interfaces")) {
 		if _, literal := parseNetwork(name); !literal && name != "all" && name != "loopback-only" && name != "localhost" {
 			found, _ := net.DefaultResolver.LookupNetIP(c.ctx, "ip", name) // the converter reports a name without addresses
 			for _, a := range found {
@@ -211,6 +211,12 @@ func (c *collector) tables() error {
 	_, _ = c.keep("/etc/hosts")
 	values := c.view(nil).get("alias_maps")
 	aliases := tableFile.FindAllString(values, -1)
+	c.host.Owners = map[string]int{}
+	for _, m := range tableFile.FindAllStringSubmatch(values, -1) {
+		if info, err := os.Stat(m[2] + databaseEnding(m[1])); err == nil {
+			c.host.Owners[m[0]] = int(info.Sys().(*syscall.Stat_t).Uid)
+		}
+	}
 	var withKeys []string // `postmap -F` has put the TLS keys themselves into these databases
 	for _, s := range c.source.settings {
 		if s.name == "tls_server_sni_maps" {
@@ -238,9 +244,13 @@ func (c *collector) tables() error {
 // databaseMarks are the entries that postalias adds by itself.
 var databaseMarks = regexp.MustCompile(`(?m)^(@|YP_LAST_MODIFIED|YP_MASTER_NAME):\s.*\n`)
 
+func databaseEnding(kind string) string {
+	return map[string]string{"hash": ".db", "btree": ".db", "lmdb": ".lmdb", "cdb": ".cdb"}[kind]
+}
+
 // isStale says whether the text of a table is lost, or has changed since the database was made that Postfix reads.
 func isStale(kind, name string) bool {
-	ending := map[string]string{"hash": ".db", "btree": ".db", "lmdb": ".lmdb", "cdb": ".cdb"}[kind]
+	ending := databaseEnding(kind)
 	database, err := os.Stat(name + ending)
 	if ending == "" || err != nil {
 		return false

@@ -86,8 +86,8 @@ func (r *routes) addConnector(route *route, mxPort string) {
 		origin += " The name that ends in .invalid is the mailHost of single recipients who take this way."
 	}
 	if route.open {
-		origin += " Any client may send to these domains, because of relay_domains."
-		r.main.converted("relay_domains", "allowRelay of the connectors")
+		origin += " Any client may send to these domains, because of " + r.opener(route.patterns[0]) + "."
+		r.main.converted(r.opener(route.patterns[0]), "allowRelay of the connectors")
 	}
 	route.name = r.Add(name, origin, spec)
 	for _, by := range route.by {
@@ -95,11 +95,19 @@ func (r *routes) addConnector(route *route, mxPort string) {
 	}
 }
 
+// opener is the parameter for which Postfix took mail for a pattern from any client.
+func (r *routes) opener(pattern string) string {
+	if r.classes.of(pattern) == local {
+		return "mydestination"
+	}
+	return "relay_domains"
+}
+
 // convertDepartures converts the generic maps and header checks of each SMTP client, for its connectors.
 func (r *routes) convertDepartures() {
 	var order []*service
 	connectors := map[*service][]condition{}
-	byLMTP := false
+	byLMTP := r.hasPipeFilter()
 	for _, route := range r.list {
 		if route.lmtp != "" {
 			byLMTP = true

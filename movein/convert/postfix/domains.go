@@ -25,6 +25,7 @@ type classes struct {
 	patterns []string
 	class    map[string]class
 	names    []string // myorigin and mydestination
+	adopted  []string // other domains that transport_maps gives to the local program
 }
 
 // parentPattern is the next less specific pattern.

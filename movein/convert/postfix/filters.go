@@ -14,6 +14,7 @@ import (
 // contentFilter is a scanner that Postfix sends queued mail to, with the mail that goes there.
 type contentFilter struct {
 	host, port string
+	lmtp, user string // of a pipe, in place of the host
 	settings   []string
 	mail       condition
 }
@@ -25,13 +26,15 @@ func (l *listener) returns() bool {
 // findFilters reads content_filter of each service, and marks the virtual servers to which the filters return mail.
 func (c *converter) findFilters() {
 	for _, e := range c.entrances() {
-		host, port := e.filterAddress()
-		if host == "" {
+		found := e.filter()
+		if found.host+found.lmtp == "" {
 			continue
 		}
-		i := slices.IndexFunc(c.filters, func(f *contentFilter) bool { return f.host == host && f.port == port })
+		i := slices.IndexFunc(c.filters, func(f *contentFilter) bool {
+			return f.host == found.host && f.port == found.port && f.lmtp == found.lmtp
+		})
 		if i < 0 {
-			i, c.filters = len(c.filters), append(c.filters, &contentFilter{host: host, port: port, mail: never})
+			i, c.filters, found.mail = len(c.filters), append(c.filters, &found), never
 		}
 		f := c.filters[i]
 		if f.mail = or(f.mail, e.mail); !slices.Contains(f.settings, e.label("content_filter")) {
@@ -43,6 +46,10 @@ func (c *converter) findFilters() {
 		kind, into = directoryv1.Scanner_SCANNER_INBOUND, into+"; that mail may be a stranger's, so Postroad's own DKIM keys do not sign it"
 	}
 	for _, f := range c.filters {
+		if server := c.ServerSpec(); f.user != "" {
+			server.LocalSenders = append(slices.DeleteFunc(server.LocalSenders, func(s *directoryv1.LocalSender) bool { return s.User == f.user }),
+				&directoryv1.LocalSender{User: f.user, SendAs: []string{"*"}, Scanner: kind})
+		}
 		for _, l := range f.returnsTo(c.listeners) {
 			l.spec.Relay.Scanner = kind
 			l.Converted(l.service.String(), into)
@@ -97,6 +104,32 @@ func (f *contentFilter) returnsTo(listeners []*listener) []*listener {
 	return likely
 }
 
+// filter is the content filter of a service. It is empty if there is none that a rule can reach.
+func (e entrance) filter() (f contentFilter) {
+	transport, next, _ := strings.Cut(e.get("content_filter"), ":")
+	s := e.source.service(transport, "unix")
+	if s == nil || s.command != "pipe" {
+		f.host, f.port = e.filterAddress()
+		return f
+	}
+	t, lacks := s.pipe(cmp.Or(next, e.main.get("default_filter_nexthop")), true)
+	if f.user, _, _ = strings.Cut(t.User, ":"); lacks != "" {
+		e.reportPipe(s, lacks)
+		e.notPossible("content_filter", "Its pipe is not converted, so this filter sees no mail.", "Change the pipe, or use the filter's milter.")
+	} else if f.user == "nobody" {
+		e.notPossible("content_filter", "Postroad knows returned mail by the filter's user, and other programs run as nobody too. So this filter sees no mail.",
+			"Give the pipe a user of its own in your copy of master.cf, and convert again.")
+	} else {
+		f.lmtp = e.addTransport(s, t)
+		e.Step("The content filter " + s.name + " hands mail back with sendmail, so install the package postroad-mta on " + e.Server() + ".")
+	}
+	return f
+}
+
+func (c *converter) hasPipeFilter() bool {
+	return slices.ContainsFunc(c.filters, func(f *contentFilter) bool { return f.lmtp != "" })
+}
+
 // filterAddress is where the content filter of a service listens. It is empty if there is none that a rule can reach.
 func (e entrance) filterAddress() (host, port string) {
 	const name = "content_filter"
@@ -110,7 +143,7 @@ func (e entrance) filterAddress() (host, port string) {
 	}
 	// Amavis takes SMTP on the port on which it takes LMTP.
 	if s == nil || s.command != "smtp" && (s.command != "lmtp" || !strings.Contains(transport, "amavis")) {
-		e.notPossible(name, "Postroad hands mail to a filter only by SMTP, so this filter sees no mail.",
+		e.notPossible(name, "Postroad hands mail to a filter only by SMTP or through a pipe, so this filter sees no mail.",
 			"Use the filter's milter, such as spamass-milter for SpamAssassin. docs/scanners.md shows how.")
 		return "", ""
 	}
@@ -159,14 +192,22 @@ func (v view) convertFilterTransport(host string) {
 // convertFilters writes the rules that lead to the filters. They come last, because REDIRECT prevails in Postfix.
 func (c *converter) convertFilters() {
 	for _, f := range c.filters {
-		c.rule("content-filter", strings.Join(f.settings, " and "), f.mail, &directoryv1.MailRule{Action: actionRedirect, To: net.JoinHostPort(f.host, f.port)})
+		from, to := strings.Join(f.settings, " and "), net.JoinHostPort(f.host, f.port)
+		into := "which must be running on " + to + "; amavis always learns the client by XFORWARD, and applies its @mynetworks"
+		if f.lmtp != "" {
+			to = f.lmtp
+			into = "which postroad-local runs once for each recipient; all mail that the user " + f.user + " gives to sendmail counts as filtered"
+		}
+		c.rule("content-filter", from, f.mail, &directoryv1.MailRule{Action: actionRedirect, To: to})
 		for _, setting := range f.settings {
-			c.Converted(setting, "a rule that redirects mail to the filter, which must be running on "+net.JoinHostPort(f.host, f.port)+
-				"; amavis always learns the client by XFORWARD, and applies its @mynetworks")
+			c.Converted(setting, "a rule that redirects mail to the filter, "+into)
 		}
 	}
 	c.convertOverrides()
-	untrusted := slices.ContainsFunc(c.listeners, func(l *listener) bool { return l.spec.GetRelay().GetScanner() == directoryv1.Scanner_SCANNER_INBOUND })
+	untrusted := slices.ContainsFunc(c.listeners, func(l *listener) bool { return l.spec.GetRelay().GetScanner() == directoryv1.Scanner_SCANNER_INBOUND }) ||
+		c.hasPipeFilter() && slices.ContainsFunc(c.ServerSpec().LocalSenders, func(s *directoryv1.LocalSender) bool {
+			return s.Scanner == directoryv1.Scanner_SCANNER_INBOUND
+		})
 	bySender := slices.ContainsFunc(c.Items, func(i convert.Item) bool { return len(i.Object.GetSmtpConnector().GetSenders()) > 0 }) ||
 		slices.ContainsFunc(c.rules, func(r rule) bool { return r.spec.Stage == departure && r.spec.Addresses != nil })
 	if untrusted && bySender {

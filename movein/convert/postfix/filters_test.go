@@ -20,7 +20,7 @@ func TestFilters(t *testing.T) {
 		{"only this host does", amavis + "inet_interfaces = 127.0.0.1\ninet_protocols = ipv4\nmynetworks = 127.0.0.0/8\n" + back, "scanner: outbound", ""},
 		{"another port for local programs", amavis + back + "localhost:2525 inet n - y - - smtpd -o content_filter=\n", "relay: {networks: [127.0.0.0/8]}", ""},
 		{"sendmail is not filtered", amavis + back + "pickup unix n - y 60 1 pickup -o content_filter=\n", "-smtp\n  action: redirect", ""},
-		{"a filter behind a pipe", "content_filter = spam\n" + services, "", "content_filter"},
+		{"a filter behind a pipe", "content_filter = spam\n" + services, "unix:/run/postroad-local/lmtp-spam", ""},
 		{"a filter without a host", "content_filter = smtp:\n" + services, "", "content_filter"},
 		{"a filter that requires TLS", "content_filter = smtp:[192.0.2.9]:10024\nsmtp_tls_security_level = encrypt\n" + services, "192.0.2.9:10024",
 			"smtp_tls_security_level, for the content filter"},

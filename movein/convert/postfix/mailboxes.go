@@ -17,7 +17,7 @@ import (
 
 // convertMailboxes chooses the server's store for the mailboxes that Postfix's local program filled.
 func (r *recipients) convertMailboxes() {
-	if len(r.localDomains()) == 0 {
+	if len(r.localDomains()) == 0 && !r.stores["local"] {
 		return
 	}
 	server := r.ServerSpec()
@@ -32,13 +32,16 @@ func (r *recipients) convertMailboxes() {
 			"Let Dovecot serve both kinds of users, and set localDelivery of the Server to its LMTP socket.")
 		return
 	case transport == "":
-		r.configureAgent()
 	default:
-		if address = r.storeAddress(r.source.service(transport, "unix"), next); address == "" {
+		s := r.source.service(transport, "unix")
+		if s != nil && s.command == "pipe" {
+			next = cmp.Or(next, r.host)
+		}
+		if address = r.storeAddress(s, next); address == "" {
 			return // parameters.txt reports it
 		}
 		r.main.converted("mailbox_transport", "localDelivery of the Server, which names each user by the first address of the Recipient")
-		if r.main.get("local_recipient_maps") == "" {
+		if r.main.get("local_recipient_maps") == "" && !r.hasFallback() {
 			r.main.notPossible("local_recipient_maps", "Only the mail store knows its users, so mail is refused for those who are no users of the host.",
 				"Add them with `postroadctl import-recipients`.")
 		}
@@ -56,9 +59,9 @@ func (r *recipients) convertMailboxes() {
 	server.LocalDelivery = &directoryv1.LocalDelivery{Store: &directoryv1.LocalDelivery_Lmtp{Lmtp: &directoryv1.LMTP{Address: address}}}
 }
 
-// configureAgent writes the file of `postroad local-delivery`.
-func (r *recipients) configureAgent() {
-	config := hostusers.Config{Command: r.main.get("mailbox_command"), Commands: r.userCommands, Aliases: r.aliasCommands,
+// usersConfig says where postroad-local puts the mail of the host's users.
+func (r *recipients) usersConfig() hostusers.Config {
+	config := hostusers.Config{Command: r.main.get("mailbox_command"), Commands: r.userCommands, Aliases: r.aliasCommands, AliasUsers: r.aliasUsers,
 		TagSeparators: strings.ReplaceAll(r.main.get("recipient_delimiter"), "+", "")}
 	if home, spool := r.main.get("home_mailbox"), r.main.get("mail_spool_directory"); home != "" {
 		config.Mailbox = "~/" + home
@@ -80,8 +83,25 @@ func (r *recipients) configureAgent() {
 	} else if r.main.changed("mailbox_command_maps") {
 		r.main.notPossible("mailbox_command_maps", "The users of the host are not in Postfix's files.", r.source.missingFile())
 	}
+	return config
+}
+
+// configureAgent writes the file of `postroad local-delivery`.
+func (r *recipients) configureAgent() {
+	var config hostusers.Config
+	if r.fillsMailboxes {
+		config = r.usersConfig()
+	} else if len(r.transports) == 0 {
+		return
+	}
 	step := "Run `systemctl enable --now postroad-local` on " + r.Server() + ", which delivers to the users of that host. " +
 		"Mail waits until the service runs and the user exists there."
+	if config.Transports = r.transports; len(r.transports) > 0 {
+		step += " The host also needs the programs, the mailboxes and the users of the service's transports."
+	}
+	if limit := r.main.number("message_size_limit"); limit == 0 || limit > hostusers.DefaultMaxMessageSize/2 {
+		config.MaxMessageSize = cmp.Or(2*limit, 1<<40) // the header grows on the way
+	}
 	if text, _ := yaml.Marshal(config); string(text) != "{}\n" { // strings cannot fail
 		r.Files[path.Base(hostusers.ConfigFile)] = string(text)
 		step += " The service needs the file " + hostusers.ConfigFile + ", which the converter has written next to the folder of --passwords."
@@ -99,9 +119,8 @@ func (c *converter) storeAddress(s *service, next string) string {
 	case s.command == "lmtp":
 		s.used = true
 		return view{c, s}.lmtpAddress(next)
-	case s.command == "pipe" && dovecotLDA.MatchString(strings.Join(s.arguments, " ")):
-		c.Step("Postroad reaches Dovecot by LMTP, and not by dovecot-lda. Install dovecot-lmtpd, and give protocol lmtp the plugins of protocol lda.")
-		return c.main.lmtpAddress("unix:private/dovecot")
+	case s.command == "pipe":
+		return c.pipeAddress(s, next)
 	}
 	return ""
 }
@@ -131,13 +150,32 @@ func (v view) lmtpAddress(next string) string {
 	return "unix:" + socket
 }
 
+// gatewayName calls a connector after its transport of postroad-local.
+func gatewayName(address string) string {
+	if name, ok := strings.CutPrefix(address, "unix:"+hostusers.TransportSocket(hostusers.Socket, "")); ok {
+		return name
+	}
+	return "lmtp"
+}
+
 // addGateway makes a connector of a route that leads to an LMTP server.
 func (r *routes) addGateway(route *route) {
 	spec := &directoryv1.ForeignConnector{Gateway: &directoryv1.ForeignConnector_Lmtp{Lmtp: &directoryv1.LMTP{Address: route.lmtp}}}
 	for _, p := range route.patterns {
 		spec.AddressSpaces = append(spec.AddressSpaces, &directoryv1.AddressSpace{Pattern: p})
 	}
-	route.name = r.Add("lmtp", "From "+strings.Join(route.by, " and ")+".", spec)
+	route.name = r.Add(gatewayName(route.lmtp), "From "+strings.Join(route.by, " and ")+".", spec)
+	for _, p := range route.patterns {
+		switch {
+		case !route.open:
+		case p[0] == '*' || r.isHostName(p):
+			r.NotPossible(r.main.label(r.opener(p))+", "+p,
+				"Untrusted clients may send only to the Recipients there, because a recipient policy cannot list this name.",
+				"Add those Recipients, or list each subdomain in a RecipientPolicy as shared.")
+		default: // a ForeignConnector has no allowRelay
+			r.router.gatewayDomains[p] = true
+		}
+	}
 	for _, by := range route.by {
 		r.main.converted(by, "connectors")
 	}

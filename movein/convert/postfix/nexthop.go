@@ -49,8 +49,10 @@ type router struct {
 	clients   map[string]*smtpClient // by transport; nil for other transports
 	mailHosts map[string]string      // for the recipients that have a way of their own
 	used      map[*entry]bool        // passwords that some way has
-	verifies  bool                   // some way checks certificates
-	asksMX    bool                   // some way without a login leads to hosts that DNS names
+	// gatewayDomains are relay domains that any client may send to, and whose mail goes on by LMTP.
+	gatewayDomains map[string]bool
+	verifies       bool // some way checks certificates
+	asksMX         bool // some way without a login leads to hosts that DNS names
 }
 
 // smtpClient is the settings of a transport that runs Postfix's smtp program.
@@ -77,6 +79,7 @@ type destination struct {
 	class  class
 	entry  string // of transport_maps; ":" changes nothing
 	domain string
+	single bool // the entry is for one address
 }
 
 func (c *converter) destinationOf(key string) destination {
@@ -92,7 +95,8 @@ func (c *converter) destinationOf(key string) destination {
 		}
 	}
 	if d.class != virtualAlias {
-		_, d.entry = c.router.transports.find(append(keys, "*")...)
+		e, value := c.router.transports.find(append(keys, "*")...)
+		d.entry, d.single = value, e != nil && isAddress(e.key)
 	}
 	return d
 }
@@ -129,14 +133,21 @@ func (c *converter) wayFor(d destination, sender string) (w way, by string) {
 	if d.class == virtualAlias {
 		return way{fate: delivered}, ""
 	}
-	h := c.hopFor(d, sender)
+	return c.wayOver(c.hopFor(d, sender), d, sender)
+}
+
+func (c *converter) wayOver(h hop, d destination, sender string) (w way, by string) {
 	s := c.source.service(h.transport, "unix")
 	command := ""
 	if s != nil {
 		command, s.used = s.command, true
 	}
-	if d.class != relayed && h.by != "sender_dependent_default_transport_maps" { // only an SMTPConnector has allowRelay and senders
-		if address := c.storeAddress(s, h.next); address != "" {
+	if !strings.HasPrefix(h.by, "sender_dependent_") { // only an SMTPConnector has senders
+		address := c.storeAddress(s, h.next)
+		if command == "virtual" {
+			address = view{c, s}.virtualAddress()
+		}
+		if address != "" {
 			return way{lmtp: address}, h.by
 		}
 	}
@@ -149,7 +160,7 @@ func (c *converter) wayFor(d destination, sender string) (w way, by string) {
 		return way{fate: stopped, verdict: verdict{action: actionRefuse, reason: reason(h.next)}}, h.by
 	case command == "discard":
 		return way{fate: stopped, verdict: verdict{action: actionDiscard}}, h.by
-	case d.class == local || d.class == virtualMailbox:
+	case d.class == local || d.class == virtualMailbox || command == "local" && d.single:
 		if command == "lmtp" || command == "pipe" {
 			c.NotPossible(c.main.label(h.by)+", transport "+h.transport, "The mail goes into Postroad's own maildirs instead.",
 				"Set localDelivery of the Server to the LMTP address of your mail store.")

@@ -36,6 +36,15 @@ func (c *converter) entrances() (all []entrance) {
 			all = append(all, entrance{l.view, is(filter.VirtualServer, l.name), l.returns()})
 		}
 	}
+	if c.hasPipeFilter() {
+		byPipe := is(filter.Submitter, "scanner")
+		for _, e := range all {
+			if e.returns {
+				byPipe = and(byPipe, not(e.mail))
+			}
+		}
+		all = append(all, entrance{c.pickup(), byPipe, true})
+	}
 	return append(all, entrance{view: c.pickup(), mail: is(filter.Submitter, "local")})
 }
 

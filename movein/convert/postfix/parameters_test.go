@@ -172,6 +172,16 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 		{"a temporary refusal", "unknown_local_recipient_reject_code = 450", "unknown_local_recipient_reject_code"},
 		{"only TLS 1.3", "smtp_tls_mandatory_protocols = >=TLSv1.3", "smtp_tls_mandatory_protocols"},
 		{"Postfix's words in Received", "header_checks = regexp:{ {/^Received:.*\\(Postfix\\)/ IGNORE} }", "regexp table, line 1"},
+		{"a pipe that needs the client", "default_transport = x\n-- master.cf --\nsmtp inet n - n - - smtpd\n" +
+			"x unix - n n - - pipe user=x argv=/x ${client_address}", "service x in master.cf; "},
+		{"a pipe that changes line ends", "default_transport = x\n-- master.cf --\nsmtp inet n - n - - smtpd\n" +
+			"x unix - n n - - pipe eol=\\r\\n user=x argv=/x", "service x in master.cf; "},
+		{"a filter that runs as nobody", "-- master.cf --\nsmtp unix - - n - - smtp\nsmtp inet n - n - - smtpd -o content_filter=x\n" +
+			"x unix - n n - - pipe user=nobody argv=/x", "content_filter of service smtp"},
+		{"subdomains for a pipe", "relay_domains = a.test\nrelay_transport = x\n-- master.cf --\nsmtp unix - - n - - smtp\nsmtp inet n - n - - smtpd\n" +
+			"x unix - n n - - pipe user=x argv=/x", "relay_domains, *.a.test"},
+		{"a mailbox without an owner", "virtual_mailbox_base = /v\nvirtual_mailbox_domains = a.test\nvirtual_mailbox_maps = inline:{a@a.test=a/}", "inline table"},
+		{"a fallback that only sendmail reaches", "mydestination = localhost\nfallback_transport = smtp:[a.test]", "fallback_transport"},
 		{"no DNS and no smart host", "relayhost =\ndisable_dns_lookups = yes", "disable_dns_lookups"},
 	} {
 		if got := strings.Join(slices.Compact(missing(converted(t, folderOf(t, site+c.source+"\n")))), "; "); !strings.HasPrefix(got, c.missing) || c.missing == "" && got != "" {

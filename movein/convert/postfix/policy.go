@@ -11,7 +11,7 @@ import (
 
 // addPolicy lists the domains in which Postroad has to know the recipients.
 func (r *recipients) addPolicy() {
-	inUse := map[string]bool{}
+	inUse := maps.Clone(r.router.gatewayDomains)
 	for address, a := range r.byAddress {
 		inUse[domainOf(address)] = inUse[domainOf(address)] || len(a.targets) != 1 ||
 			!strings.EqualFold(a.targets[0], address) || !r.acceptsAll(domainOf(address))

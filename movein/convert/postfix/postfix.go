@@ -8,6 +8,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/movein/convert"
+	"github.com/postroad/postroad/node/outbound/hostusers"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -30,6 +31,9 @@ type converter struct {
 	rules       []rule
 	logins      logins
 
+	transports map[string]hostusers.Transport // of postroad-local
+	virtuals   map[*service]string            // the LMTP address of each service that runs virtual(8)
+
 	fillsMailboxes bool // Postfix's local program stores some mail itself
 }
 
@@ -46,6 +50,7 @@ func Convert(path string, target convert.Target) (*convert.Result, error) {
 func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c := &converter{source: s, tables: map[string]*table{}, unconverted: map[*entry]bool{}}
 	c.main, c.logins = view{converter: c}, logins{accounts: map[string]*account{}, senders: map[string][]string{}}
+	c.transports, c.virtuals = map[string]hostusers.Transport{}, map[*service]string{}
 	c.host = strings.ToLower(c.main.get("myhostname"))
 	if c.err == nil && !isDomain(c.host) {
 		return nil, fmt.Errorf("myhostname is %q, which is no host name; write the full name of the Postfix host", c.host)

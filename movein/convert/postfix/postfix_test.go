@@ -181,7 +181,7 @@ func TestSettings(t *testing.T) {
 		{"fingerprint", "smtp_tls_security_level = fingerprint", "tls: verified", "smtp_tls_security_level"},
 		{"client certificate", "relayhost = [example.net]\nsmtp_tls_cert_file = /etc/c.pem", "tls: opportunistic", ""},
 		{"simple patterns", "transport_maps = pcre:{ {/@example\\.org$$/ :[a.example]} {/^x.*y/ :[b.example]} {/./ :[c.example]} }", "addressSpaces: [example.org]", "pcre table, line 2; pcre table, line 3 and all later lines"},
-		{"a pipe", "transport_maps = inline:{fax.example=fax:}\n-- master.cf --\nsmtp unix - - n - - smtp\nfax unix - n n - - pipe argv=/bin/fax -o x", "state: stopped", "transport_maps, fax.example"},
+		{"a pipe without a user", "transport_maps = inline:{fax.example=fax:}\n-- master.cf --\nsmtp unix - - n - - smtp\nfax unix - n n - - pipe argv=/bin/fax -o x", "state: stopped", "service fax in master.cf; transport_maps, fax.example"},
 		{"look-ahead", "sender_canonical_maps = pcre:/etc/postfix/c\n-- c --\n/^a@/ b@example.net\n/^(?!c)/ d@example.net\n/./ e@example.net", "[{pattern: ^a@, to: b@example.net}]", "pcre:/etc/postfix/c, line 2; pcre:/etc/postfix/c, line 3 and all later lines"},
 		{"a file among the targets", "mydestination = localhost\n-- aliases --\nticket: a@example.net, \"|/bin/rt x\", /var/log/x\nroot: Ada <a@example.net>", "root@localhost", "hash:/etc/aliases, line 1"},
 		{"a user's mailbox", "mydestination = $myhostname\n-- aliases --\nroot: ada", "mailbox: {homeServer: relay}", ""},

@@ -48,11 +48,13 @@ func (c *converter) convertRecipients() {
 		}
 	}
 	r.readUnknownUsers()
+	r.readLocalAddresses()
 	r.relayPostmasters()
 	for i := 0; i < len(r.order); i++ { // building adds the targets
 		r.build(r.order[i])
 	}
 	r.convertMailboxes()
+	r.configureAgent()
 	r.addPolicy()
 	r.convertSRS()
 	r.compareDomains()
@@ -211,7 +213,7 @@ func (r *recipients) readKnown(name string, of class) {
 		return
 	}
 	for _, domain := range domains {
-		r.shared[domain] = r.shared[domain] || r.main.get(name) == "" && !r.isDelivered(domain)
+		r.shared[domain] = r.shared[domain] || r.main.get(name) == "" && (!r.isDelivered(domain) || r.isLocal(domain) && r.hasFallback())
 	}
 	for _, spec := range specs {
 		if slices.Contains(r.main.list("alias_maps"), spec) && len(r.localDomains()) > 0 {
@@ -337,7 +339,7 @@ func (r *recipients) build(a *alias) {
 	switch {
 	case self == "":
 		spec.Type = &directoryv1.Recipient_Contact{Contact: &directoryv1.Contact{TargetAddress: others[0]}}
-	case !r.isDelivered(self):
+	case !r.isDelivered(self) || r.fallsBack(self):
 		spec.Type = &directoryv1.Recipient_Contact{Contact: &directoryv1.Contact{TargetAddress: self,
 			CopyTo: others, MailHost: r.router.mailHosts[strings.ToLower(self)]}}
 	default:

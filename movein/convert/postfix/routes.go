@@ -50,7 +50,9 @@ func (c *converter) convertRoutes() {
 		clients:          map[string]*smtpClient{},
 		mailHosts:        map[string]string{},
 		used:             map[*entry]bool{},
+		gatewayDomains:   map[string]bool{},
 	}
+	c.adoptLocalDomains()
 	r := &routes{converter: c, columns: map[string]column{}}
 	r.listKeys()
 	r.fillColumns()
@@ -135,6 +137,10 @@ func (r *routes) literalKeys(t *table, addresses bool) (keys []string) {
 func (r *routes) columnFor(d destination) column {
 	col := column{ways: map[string]way{}, by: map[string]string{}, open: d.class == relayed}
 	col.ways["*"], col.by["*"] = r.wayFor(d, "*")
+	if w := col.ways["*"]; w.fate == delivered && w.transport == "local" && !d.single && r.hasFallback() {
+		col.ways["*"], col.by["*"] = r.fallback() // the users and aliases are recipients, so only other names take a connector
+		return col
+	}
 	for _, sender := range r.senders {
 		if w, by := r.wayFor(d, sender); w != col.wayOf("@"+domainOf(sender)) {
 			col.ways[sender], col.by[sender] = w, by
@@ -181,7 +187,9 @@ func (r *routes) fillColumns() {
 			known[d] = r.columnFor(d)
 		}
 		col := known[d]
-		col.open = col.open && r.isOpenDomain(pattern)
+		// No recipient policy can list one of the host's names, so only its connector can take every address there.
+		col.open = col.open && r.isOpenDomain(pattern) ||
+			d.class == local && r.isHostName(pattern) && col.ways["*"].fate == sent && r.main.get("local_recipient_maps") == ""
 		// A recipient policy wants a connector that names its domain, and so does mail for a server's own name.
 		ownName := pattern == r.host && col.ways["*"].hosts+col.ways["*"].lmtp != ""
 		if _, parent := r.inherited(pattern); parent.open == col.open && maps.Equal(parent.ways, col.ways) &&

@@ -2,6 +2,7 @@ package postfix
 
 import (
 	"cmp"
+	"net/netip"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -50,6 +51,26 @@ func (c *converter) convertSending() {
 		v.converted("smtp_address_preference", "outbound.preferIpv4")
 	}
 	spec.Outbound = orNil(out)
+	c.convertProxyInterfaces()
+}
+
+// convertProxyInterfaces keeps a backup MX behind NAT from sending mail to itself.
+func (c *converter) convertProxyInterfaces() {
+	const name = "proxy_interfaces"
+	for _, written := range c.main.list(name) {
+		addresses := c.source.host.Addresses[written]
+		if address, ok := parseNetwork(written); ok && address.IsSingleIP() {
+			addresses = []netip.Addr{address.Addr()}
+		}
+		for _, a := range addresses {
+			c.ServerSpec().PublicAddresses = append(c.ServerSpec().PublicAddresses, a.String())
+			c.main.converted(name, "publicAddresses of the Server; mail for USER@[ADDRESS] is not local")
+		}
+		if addresses == nil {
+			c.NotPossible(c.main.label(name)+", "+written, "The addresses of this name are unknown. If they are those of an MX host, mail may loop and bounce.",
+				"List them in publicAddresses of the Server.")
+		}
+	}
 }
 
 func (v view) retryClock() *directoryv1.RetryClock {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/node/outbound/hostusers"
 )
 
 // hostNames is what Postfix's local program knows about the names that it gets mail for.
@@ -15,6 +16,7 @@ type hostNames struct {
 	aliases, forwards map[string][]string // the targets of a name
 	// A user's command runs as that user, and the command of an alias as nobody.
 	userCommands, aliasCommands map[string]string
+	aliasUsers                  map[string]string // who take the place of nobody
 }
 
 // isLocal says whether Postfix's local program gets the mail for an address or a domain.
@@ -25,7 +27,7 @@ func (r *recipients) isLocal(key string) bool {
 
 // localDomains are the domains whose mail Postfix's local program gets. myorigin comes first.
 func (r *recipients) localDomains() []string {
-	return slices.DeleteFunc(slices.Clone(r.classes.ownNames()), func(d string) bool { return r.classes.class[d] != local || !r.isLocal(d) })
+	return slices.DeleteFunc(slices.Concat(r.classes.ownNames(), r.classes.adopted), func(d string) bool { return r.classes.class[d] != local || !r.isLocal(d) })
 }
 
 func localPart(address string) string {
@@ -33,7 +35,7 @@ func localPart(address string) string {
 }
 
 func (r *recipients) readAliases() {
-	r.hostNames = hostNames{map[string][]string{}, map[string][]string{}, map[string]string{}, map[string]string{}}
+	r.hostNames = hostNames{map[string][]string{}, map[string][]string{}, map[string]string{}, map[string]string{}, map[string]string{}}
 	domains := r.localDomains()
 	if len(domains) == 0 {
 		if r.main.changed("alias_maps") {
@@ -47,18 +49,32 @@ func (r *recipients) readAliases() {
 			if t.form != indexed || !isAddress(addresses[0]) {
 				r.skip(e, "The alias is a pattern or no valid name, and is left out.", "Add a Recipient, or a rewrite rule for the field recipient.")
 			} else if r.aliases[e.key] == nil {
-				// Postfix runs the commands of another table as the owner of that table.
 				var commands map[string]string
-				if path.Base(t.name) == "aliases" && strings.Contains(t.name, ":/etc/") && !r.main.changed("default_privs") &&
-					(e.key == "root" || !r.isUser(e.key)) && r.runsCommands("alias") {
+				owner := r.aliasUser(t)
+				if owner != "" && (e.key == "root" || !r.isUser(e.key)) && r.runsCommands("alias") {
 					commands = r.aliasCommands
 				}
 				if r.aliases[e.key] = r.localTargets(r.included(e), addresses, commands); r.aliases[e.key] != nil {
 					r.add("alias_maps", addresses, r.aliases[e.key])
 				}
+				if commands[e.key] != "" && owner != "nobody" {
+					r.aliasUsers[e.key] = owner
+				}
 			}
 		}
 	}
+}
+
+// aliasUser is the user who runs the commands of a table of aliases, or empty if that is unknown. Postfix takes the table's owner.
+func (r *recipients) aliasUser(t *table) string {
+	uid, known := r.source.host.Owners[t.name]
+	if uid == 0 && (known || path.Base(t.name) == "aliases" && strings.Contains(t.name, ":/etc/")) {
+		return r.main.peek("default_privs")
+	}
+	if i := slices.IndexFunc(r.source.host.Users, func(u user) bool { return u.UID == uid }); known && i >= 0 {
+		return r.source.host.Users[i].Name
+	}
+	return ""
 }
 
 // runsCommands says whether Postfix gave the commands in an "alias" or a "forward" file to an unrestricted shell.
@@ -81,16 +97,17 @@ func fileTargets(file []byte) string {
 var (
 	includeTarget = regexp.MustCompile(`"?:include:\s*(/[^\s,"]+)"?`)
 	commandTarget = regexp.MustCompile(`(?:^|[\s,])(?:"\|([^"\\]*)"|\|"([^"\\]*)"|\|([^\s,"]+))\s*(?:,|$)`)
+	fileTarget    = regexp.MustCompile(`(?:^|[\s,])"?(/[^\s,"\\]+)"?\s*(?:,|$)`)
 	nullTarget    = regexp.MustCompile(`(?:^|[\s,])"?/dev/null"?\s*(?:,|$)`)
 )
 
-// included gives an alias with the addresses of its :include: lists in their place. A list with commands stays unread.
+// included gives an alias with the addresses of its :include: lists in their place. A list with commands or files stays unread.
 func (r *recipients) included(e *entry) *entry {
 	expanded := *e
 	expanded.value = includeTarget.ReplaceAllStringFunc(e.value, func(target string) string {
 		name := includeTarget.FindStringSubmatch(target)[1]
 		file, err := r.open(name)
-		if err != nil || strings.Contains(string(file), "|") {
+		if err != nil || strings.Contains(string(file), "|") || fileTarget.MatchString(nullTarget.ReplaceAllString(fileTargets(file), ",")) {
 			return target
 		}
 		r.Converted(name, "the members of an alias; later changes of the file have no effect")
@@ -109,6 +126,10 @@ func (r *recipients) localTargets(e *entry, addresses []string, commands map[str
 		}
 	} else if m := commandTarget.FindStringSubmatch(rest.value); m != nil && commands != nil {
 		command, rest.value = m[1]+m[2]+m[3], strings.Replace(rest.value, m[0], ",", 1)
+	} else if m := fileTarget.FindStringSubmatch(rest.value); m != nil && commands != nil && !r.main.changed("allow_mail_to_files") &&
+		!strings.HasSuffix(rest.value[:strings.Index(rest.value, m[0])], ":") { // ":include: /file" is a list that could not be read
+		command, rest.value = hostusers.AppendTo+" "+m[1], strings.Replace(rest.value, m[0], ",", 1)
+		r.Step("If " + m[1] + " is an mbox file, it must belong to the user who delivers there. Otherwise its mail waits.")
 	}
 	name := localPart(addresses[0])
 	if targets = r.targets(&rest, addresses); r.unconverted[&rest] {
@@ -143,7 +164,7 @@ func (r *recipients) pastVirtual(address string) string {
 // readUsers makes recipients of the host's users, and reads their .forward files.
 func (r *recipients) readUsers() {
 	known, users := r.main.get("local_recipient_maps"), r.source.host.Users
-	domains := slices.DeleteFunc(slices.Clone(r.classes.ownNames()), func(d string) bool {
+	domains := slices.DeleteFunc(slices.Concat(r.classes.ownNames(), r.classes.adopted), func(d string) bool {
 		w, _ := r.wayFor(r.destinationOf(d), "*")
 		return r.classes.class[d] != local || w.fate != delivered && (w.fate != sent || known == "")
 	})
@@ -228,7 +249,7 @@ func (r *recipients) throughLocal(a *alias) (targets []string) {
 // readUnknownUsers converts luser_relay into a catch-all address. Mail reaches it only if smtpd accepts every name.
 func (r *recipients) readUnknownUsers() {
 	domains := r.localDomains()
-	if len(domains) == 0 || r.main.get("local_recipient_maps") != "" || r.main.get("mailbox_transport") != "" {
+	if len(domains) == 0 || r.main.get("local_recipient_maps") != "" || r.main.get("mailbox_transport")+r.main.get("fallback_transport") != "" {
 		return
 	}
 	written := r.main.get("luser_relay")
