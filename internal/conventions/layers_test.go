@@ -58,7 +58,7 @@ var rules = []rule{
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/pickup", imports: []string{"node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
-	{pkg: "node/inbound/localsenders", imports: []string{"filter", "node/border/vouch", "node/inbound/pickup", "node/inbound/vserver", "node/mail", "node/mail/rewrite", "store/catalog", "store/directory"}},
+	{pkg: "node/inbound/localsenders", imports: []string{"filter", "node/border/vouch", "node/inbound/pickup", "node/inbound/vserver", "node/mail", "node/mail/rewrite", "proto/postroad/directory/v1", "store/catalog", "store/directory"}},
 	{pkg: "node/inbound/ratelimit"},
 	{pkg: "node/inbound/w3clog"},
 

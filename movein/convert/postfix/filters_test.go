@@ -11,7 +11,7 @@ func TestFilters(t *testing.T) {
 		site     = usual + "mynetworks = 127.0.0.0/8 10.7.0.0/16\nrelayhost = [out.isp.test]\nmydestination =\n"
 		amavis   = "content_filter = amavis:[127.0.0.1]:10024\n"
 		services = "-- master.cf --\nsmtp inet n - y - - smtpd\nsmtp unix - - y - - smtp\ncleanup unix n - y - 0 cleanup\n" +
-			"amavis unix - - y - 2 lmtp\nspam unix - n n - - pipe\n"
+			"amavis unix - - y - 2 lmtp\nspam unix - n n - - pipe user=spamd argv=/usr/bin/spamc\n"
 		back    = services + "localhost:10025 inet n - y - - smtpd -o content_filter= -o receive_override_options=no_header_body_checks\n"
 		aliases = "virtual_alias_maps = inline:{a@isp.test=b@isp.test}\nreceive_override_options = no_address_mappings\n"
 	)
