@@ -2,12 +2,14 @@ package postfix
 
 import (
 	"cmp"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/postroad/postroad/movein/convert"
+	"github.com/postroad/postroad/node/outbound/hostusers"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -126,6 +128,18 @@ func (e entrance) filter() (f contentFilter) {
 	return f
 }
 
+// reportSharedUser finds a program that is no filter, but whose mail would pass for filtered.
+func (c *converter) reportSharedUser(f *contentFilter) {
+	for _, name := range slices.Sorted(maps.Keys(c.transports)) {
+		t, address := c.transports[name], "unix:"+hostusers.TransportSocket(hostusers.Socket, name)
+		if user, _, _ := strings.Cut(t.User, ":"); user == f.user && t.Program != nil &&
+			!slices.ContainsFunc(c.filters, func(other *contentFilter) bool { return other.lmtp == address }) {
+			c.NotPossible(f.settings[0]+", user "+user, "The transport "+name+" has the same user, so aliases do not apply to the mail that its program sends.",
+				"Give the filter a user of its own in your copy of master.cf, and convert again.")
+		}
+	}
+}
+
 func (c *converter) hasPipeFilter() bool {
 	return slices.ContainsFunc(c.filters, func(f *contentFilter) bool { return f.lmtp != "" })
 }
@@ -196,6 +210,7 @@ func (c *converter) convertFilters() {
 		into := "which must be running on " + to + "; amavis always learns the client by XFORWARD, and applies its @mynetworks"
 		if f.lmtp != "" {
 			to = f.lmtp
+			c.reportSharedUser(f)
 			into = "which postroad-local runs once for each recipient; all mail that the user " + f.user + " gives to sendmail counts as filtered"
 		}
 		c.rule("content-filter", from, f.mail, &directoryv1.MailRule{Action: actionRedirect, To: to})

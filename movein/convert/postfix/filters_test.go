@@ -21,6 +21,8 @@ func TestFilters(t *testing.T) {
 		{"another port for local programs", amavis + back + "localhost:2525 inet n - y - - smtpd -o content_filter=\n", "relay: {networks: [127.0.0.0/8]}", ""},
 		{"sendmail is not filtered", amavis + back + "pickup unix n - y 60 1 pickup -o content_filter=\n", "-smtp\n  action: redirect", ""},
 		{"a filter behind a pipe", "content_filter = spam\n" + services, "unix:/run/postroad-local/lmtp-spam", ""},
+		{"a filter whose user also delivers", "content_filter = spam\ndefault_transport = lda\n" + services + "lda unix - n n - - pipe user=spamd argv=/lda\n",
+			"", "content_filter, user spamd"},
 		{"a filter without a host", "content_filter = smtp:\n" + services, "", "content_filter"},
 		{"a filter that requires TLS", "content_filter = smtp:[192.0.2.9]:10024\nsmtp_tls_security_level = encrypt\n" + services, "192.0.2.9:10024",
 			"smtp_tls_security_level, for the content filter"},
