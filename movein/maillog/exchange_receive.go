@@ -11,6 +11,7 @@ import (
 type exchangeReceive struct {
 	r        *reader
 	sessions table[string, *receiveSession]
+	proxied  *proxied
 }
 
 type receiveSession struct {
@@ -19,12 +20,14 @@ type receiveSession struct {
 	asked []command
 	// internal says that the client is another Exchange server, or the front end of this one.
 	internal bool
+	// frontEnd is the ID of the session that the front end has passed on as this one.
+	frontEnd string
 }
 
 type command struct{ verb, argument string }
 
 func newExchangeReceive(r *reader) *exchangeReceive {
-	x := &exchangeReceive{r: r}
+	x := &exchangeReceive{r: r, proxied: newProxied(r.take)}
 	x.sessions.evict = func(*receiveSession) {}
 	return x
 }
@@ -66,12 +69,25 @@ func (x *exchangeReceive) rows(c columns) func(string) bool {
 			x.reply(s, at.of(row), data.of(row))
 			x.sessions.weigh(key, s.weight()+len(s.asked))
 		case "*":
-			if context.of(row) == "authenticated" {
-				s.client.Account, s.client.SignedIn = keep(data.of(row)), true
-				x.r.signedIn(&s.client)
-			}
+			x.remark(key, s, data.of(row), context.of(row))
 		}
 		return true
+	}
+}
+
+// remark looks for the account in a line that is neither a command nor a reply.
+func (x *exchangeReceive) remark(id string, s *receiveSession, data, context string) {
+	account, ok := data, context == "authenticated"
+	if !ok && !s.client.SignedIn {
+		account, ok = proxiedAccount(context)
+	}
+	if !ok {
+		return
+	}
+	s.client.Account, s.client.SignedIn = keep(account), true
+	x.r.signedIn(&s.client)
+	if !s.internal {
+		x.proxied.signedIn(id, s.client)
 	}
 }
 
@@ -95,7 +111,9 @@ func (s *receiveSession) command(line string) {
 		// The front end has let a client sign in, and passes the rest of its session on.
 		ip, _ := attribute(argument, " IP=", " ")
 		hello, _ := attribute(argument, " DOMAIN=", " ")
+		id, _ := attribute(argument, "SID=", " ")
 		if addr := parseAddr(ip); addr.IsValid() {
+			s.frontEnd = keep(id)
 			s.client, s.internal = Client{Addr: addr, Hello: keep(hello), SignedIn: true, Port: 587}, false
 		}
 	case "MAIL", "RCPT", "DATA", "BDAT", "RSET", "NOOP":
@@ -134,6 +152,8 @@ func (x *exchangeReceive) reply(s *receiveSession, at, reply string) {
 		x.r.LeftOut[leftProbe]++
 	case s.internal:
 		x.r.LeftOut[leftInternal]++
+	case s.frontEnd != "":
+		x.proxied.message(s.frontEnd, e)
 	default:
 		x.r.take(&e.Message)
 	}

@@ -257,6 +257,7 @@ func (r *reader) finish() {
 	r.postfix.messages.shrink(0)
 	r.postfix.sessions.shrink(0)
 	r.tracking.messages.shrink(0)
+	r.receive.proxied.waiting.shrink(0)
 	r.iis.waiting.shrink(0)
 }
 
