@@ -162,7 +162,7 @@ func (t *trial) refusal(c *maillog.Client, r *vserver.Refusal) outcome {
 
 // fareLocal treats a message as sendmail and the pickup folder do.
 func (s *server) fareLocal(t *trial, m *maillog.Message, to []string) {
-	org, fqdn := s.cluster.Organization, s.Spec.GetFqdn()
+	org := s.cluster.Organization
 	parse := func(text string) (mail.Address, error) {
 		if !strings.Contains(text, "@") {
 			text += "@localhost"
@@ -176,7 +176,7 @@ func (s *server) fareLocal(t *trial, m *maillog.Message, to []string) {
 			t.stopAll(stopped(maillog.Refused, reasonSyntax, err.Error()))
 			return
 		}
-		env.From.Domain = categorize.HostDomain(org.conf, fqdn, env.From.Domain)
+		env.From.Domain = categorize.HostDomain(org.conf, s.Name, env.From.Domain)
 	}
 	if most := org.conf.Organization().Spec.GetMaxMessageSize(); most > 0 && m.Size > most {
 		t.stopAll(stopped(maillog.Refused, reasonSize, "the message is larger than the organisation allows"))

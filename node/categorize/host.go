@@ -20,10 +20,18 @@ func isHostName(conf *directory.Configuration, fqdn, domain string) bool {
 	})
 }
 
-// HostDomain replaces a name of the host fqdn by a domain of the organisation. A shared domain
-// serves if there is no other, since no next host can do anything with "localhost".
-func HostDomain(conf *directory.Configuration, fqdn, domain string) string {
-	if len(conf.Domains()) == 0 || !isHostName(conf, fqdn, domain) {
+// HostDomain replaces a name of a server's host by its sendmailDomain, or else by a domain of the organisation.
+// A shared domain serves if there is no other, since no next host can do anything with "localhost".
+func HostDomain(conf *directory.Configuration, server, domain string) string {
+	self, _ := conf.Server(server)
+	switch origin := self.Spec.GetSendmailDomain(); {
+	case !isHostName(conf, self.Spec.GetFqdn(), domain):
+		return domain
+	case origin != "" && directory.DomainKey(domain) == directory.DomainKey(self.Spec.GetFqdn()):
+		return domain // recipients may have addresses there
+	case origin != "":
+		return origin
+	case len(conf.Domains()) == 0:
 		return domain
 	}
 	return cmp.Or(conf.FirstDomain(), conf.Domains()[0])
@@ -44,7 +52,7 @@ func HostRecipient(dir Directory, server string, a mail.Address) mail.Address {
 		}
 		return a
 	}
-	if a.Domain = HostDomain(conf, fqdn, a.Domain); a.Local != "root" {
+	if a.Domain = HostDomain(conf, server, a.Domain); a.Local != "root" {
 		return a
 	}
 	if _, found, err := dir.Lookup(a.Key()); found || err != nil {

@@ -44,7 +44,7 @@ func (p *Pipeline) newPickup(folder string) (*pickup.Pickup, error) {
 }
 
 func (p *Pipeline) hostDomain(domain string) string {
-	return categorize.HostDomain(p.Catalog.Config(), p.Self.Spec.GetFqdn(), domain)
+	return categorize.HostDomain(p.Catalog.Config(), p.Self.Name, domain)
 }
 
 func (p *Pipeline) hostRecipient(a mail.Address) mail.Address {

@@ -144,16 +144,25 @@ func HasAddress(r *directoryv1.Recipient, a string) bool {
 	return indexOfAddress(r.GetAddresses(), a) >= 0
 }
 
-// ownDomain warns of mailboxes that take the mail for somebody else's domain.
+// ownDomain warns of mailboxes that take the mail for somebody else's domain, once for each domain.
 func (c *checker) ownDomain(r *directoryv1.Recipient) {
 	for i, a := range r.GetAddresses() {
 		typ, rest := AddressType(a)
 		parsed, err := mail.ParseAddress(rest)
-		if _, ours := c.domains[DomainKey(parsed.Domain)]; typ == TypeSMTP && err == nil && !ours {
+		key := DomainKey(parsed.Domain)
+		if _, ours := c.domains[key]; typ == TypeSMTP && err == nil && !ours && !c.foreignDomains[key] && !c.namesHost(r.GetMailbox().GetHomeServer(), key) {
+			c.foreignDomains[key] = true
 			c.warnf(item("addresses", i), "the domain %s is in no RecipientPolicy, yet mail for this address stays here and never reaches that domain; "+
 				"add the domain to one, or remove the address", parsed.Domain)
 		}
 	}
+}
+
+// namesHost says whether a domain is a name under which the users of a server's host get mail.
+func (c *checker) namesHost(server, domainKey string) bool {
+	s := c.servers[server]
+	label, _, _ := strings.Cut(domainKey, ".")
+	return label == "localhost" || domainKey == DomainKey(s.GetFqdn()) || domainKey == DomainKey(s.GetSendmailDomain())
 }
 
 func (c *checker) members(g *directoryv1.DistributionGroup, find func(string) (*directoryv1.Recipient, bool)) {

@@ -77,6 +77,8 @@ type checker struct {
 	keys    map[Key]bool
 	domains map[string]bool // DomainKey -> shared
 	fqdns   map[string]string
+	// foreignDomains are those of which [checker.ownDomain] has warned.
+	foreignDomains map[string]bool
 
 	// find looks up any recipient of the organisation, those being checked first;
 	// nil where recipients are not at hand and references to them go unchecked.
@@ -96,6 +98,8 @@ func newChecker(config []*Object) *checker {
 		keys:    map[Key]bool{},
 		domains: map[string]bool{},
 		fqdns:   map[string]string{},
+
+		foreignDomains: map[string]bool{},
 	}
 	for _, o := range config {
 		kind, name := KindOf(o), o.GetMetadata().GetName()

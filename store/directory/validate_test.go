@@ -319,10 +319,12 @@ func TestValidateAllows(t *testing.T) {
 
 func TestWarnings(t *testing.T) {
 	for name, c := range map[string]struct{ add, want string }{
-		"one way":         {"kind: RoutingGroup\nname: rome\n---\nkind: RoutingGroupConnector\nname: x\nspec: {sourceGroup: paris, targetGroup: rome}", "no connector leads from rome back to paris"},
-		"unused space":    {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: [example.test]}", "is used only for relay recipients: example.test is ours alone"},
-		"relay, no way":   {"kind: Recipient\nname: x\nspec: {addresses: [x@example.test], contact: {targetAddress: x@example.test}}", "no SMTPConnector has the address space example.test"},
-		"foreign domain":  {"kind: Recipient\nname: x\nspec: {addresses: [x@elsewhere.example], mailbox: {homeServer: oslo-1}}", "the domain elsewhere.example is in no RecipientPolicy"},
+		"one way":        {"kind: RoutingGroup\nname: rome\n---\nkind: RoutingGroupConnector\nname: x\nspec: {sourceGroup: paris, targetGroup: rome}", "no connector leads from rome back to paris"},
+		"unused space":   {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: [example.test]}", "is used only for relay recipients: example.test is ours alone"},
+		"relay, no way":  {"kind: Recipient\nname: x\nspec: {addresses: [x@example.test], contact: {targetAddress: x@example.test}}", "no SMTPConnector has the address space example.test"},
+		"foreign domain": {"kind: Recipient\nname: x\nspec: {addresses: [x@elsewhere.example], mailbox: {homeServer: oslo-1}}", "the domain elsewhere.example is in no RecipientPolicy"},
+		"names of the host": {"kind: Recipient\nname: x\nspec: {addresses: [x@localhost, x@localhost.example.test, x@a.example, y@a.example], " +
+			"mailbox: {homeServer: oslo-1}}", "addresses[2]: the domain a.example is in no RecipientPolicy"},
 		"clear password":  {"kind: VirtualServer\nname: x\nspec: {server: oslo-1, authentication: {basicInClear: true}}", "lets passwords cross the network unencrypted"},
 		"no SCRAM":        {"kind: VirtualServer\nname: x\nspec: {server: oslo-1, authentication: {channelBinding: true, dovecotSocket: /a}}", "channelBinding: is not used"},
 		"no reports":      {"kind: MessageFilter\nname: x\nspec: {blankSenders: true}", "keeps reports from own users too"},

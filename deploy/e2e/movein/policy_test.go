@@ -29,8 +29,8 @@ func startUnits(t *testing.T) {
 		value := func(key string) string {
 			return regexp.MustCompile("(?m)^" + key + "=(.*)").FindStringSubmatch(units)[1]
 		}
-		harness.Start(t, exec.Command("systemd-socket-activate", append([]string{"--listen=" + value("ListenStream"), "--accept", "--inetd",
-			"runuser", "-u", value("User"), "--"}, strings.Fields(value("ExecStart"))...)...))
+		harness.Start(t, exec.Command("systemd-socket-activate", "--listen="+value("ListenStream"), "--accept", "--inetd",
+			"runuser", "-u", value("User"), "--", "sh", "-c", "exec "+value("ExecStart")))
 		harness.Eventually(t, time.Minute, func() error { return exec.Command("chown", value("SocketUser"), value("ListenStream")).Run() })
 	}
 }

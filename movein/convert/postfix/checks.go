@@ -131,6 +131,8 @@ func (r *restrictionReader) locatePolicyService(p *directoryv1.PolicyService, se
 	case kind == "unix":
 		p.Address = "unix:" + r.socketPath(where)
 		r.Converted(setting, "checks; the user postroad must be able to reach "+p.Address)
+	case strings.HasPrefix(where, "127.") || strings.HasPrefix(where, "localhost:") || strings.HasPrefix(where, "[::1]:"):
+		r.Step("The policy service " + p.Address + " must run on " + r.Server() + ", so install it on a new host too. " + untilServiceRuns)
 	}
 }
 

@@ -219,6 +219,9 @@ func (l *listener) certificatesByName() (all []*directoryv1.CertificateFiles) {
 	return all
 }
 
+// snakeOil is the certificate of Debian's default configuration. The node may not read its key.
+const snakeOil = "/etc/ssl/certs/ssl-cert-snakeoil.pem"
+
 // certificate finds the files of the SMTP server or the SMTP client.
 func (v view) certificate(side, into string) (certificate, key string) {
 	into += "; the user postroad must be able to read these files"
@@ -231,7 +234,12 @@ func (v view) certificate(side, into string) (certificate, key string) {
 		return chain[len(chain)-1], chain[0]
 	}
 	for _, kind := range []string{"_tls_", "_tls_ec"} {
-		if certificate, key = v.get(side+kind+"cert_file"), v.get(side+kind+"key_file"); certificate != "" && certificate != "none" {
+		if certificate, key = v.get(side+kind+"cert_file"), v.get(side+kind+"key_file"); side == "smtpd" && certificate == snakeOil {
+			for _, name := range []string{side + kind + "cert_file", side + kind + "key_file"} {
+				v.NotNeeded(v.label(name), "It names the self-signed certificate that Debian makes for each host. The node shows its own instead.")
+			}
+			return "", ""
+		} else if certificate != "" && certificate != "none" {
 			v.convertedIfSet(into, side+kind+"cert_file", side+kind+"key_file")
 			return certificate, cmp.Or(key, certificate)
 		}

@@ -195,6 +195,9 @@ func TestSettings(t *testing.T) {
 			"smtpd_sender_restrictions = check_sender_access inline:{intern@example.test=few}", "{match: sender = intern@example.test, list: sender, action: REJECT}", ""},
 		{"a spawned policy service", "smtpd_recipient_restrictions = check_policy_service unix:private/spf\n-- master.cf --\nsmtp inet n - n - - smtpd\nsmtp unix - - n - - smtp\n" +
 			"spf unix - n n - 0 spawn user=nobody argv=/usr/bin/policyd-spf", "unix:/run/policy-spf.sock", ""},
+		{"a policy service on the host", "smtpd_recipient_restrictions = check_policy_service inet:127.0.0.1:10023", "inet:127.0.0.1:10023 must run on relay", ""},
+		{"Debian's certificate", "smtpd_tls_security_level = encrypt\nsmtpd_tls_cert_file = " + snakeOil + "\nsmtpd_tls_key_file = /etc/ssl/private/ssl-cert-snakeoil.key",
+			"tls: {required: true}", ""},
 		{"answers of a block list", "smtpd_client_restrictions = reject_rbl_client bl.example=127.0.0.[2..3;9]", "codes: [127.0.0.2/31, 127.0.0.9]", ""},
 		{"submission", "smtpd_tls_cert_file = /etc/c.pem\n-- master.cf --\nsmtp unix - - n - - smtp\nsubmission inet n - n - - smtpd\n -o smtpd_tls_security_level=encrypt -o smtpd_sasl_auth_enable=yes\n -o { smtpd_client_restrictions = permit_sasl_authenticated, reject }",
 			"and submitter = stranger", "smtpd_sasl_auth_enable of service submission in master.cf"},

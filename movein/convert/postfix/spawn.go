@@ -27,6 +27,17 @@ StandardInput=socket
 StandardError=journal
 `
 
+const untilServiceRuns = "Until then, the mail that the service checks gets its defaultAction, which is a temporary refusal unless you have set another."
+
+// Debian's package of policyd-spf depends on Postfix, and is removed with it. The program only calls
+// a library from another package, so the unit makes that call itself.
+const (
+	policydSPF        = "/usr/bin/policyd-spf"
+	policydSPFLibrary = `/usr/bin/python3 -Ic "from spf_engine.policyd_spf import main; main()"`
+	installPolicydSPF = "Run `apt install python3-spf-engine` there, even if it is installed, because the package of policyd-spf is removed with Postfix. " +
+		"A new host also needs a copy of /etc/postfix-policyd-spf-python. "
+)
+
 var (
 	notInUnitName = regexp.MustCompile(`[^A-Za-z0-9_]+`)
 	plainArgument = regexp.MustCompile(`^[\w/.,:=@+-]+$`)
@@ -43,9 +54,13 @@ func (c *converter) writeUnits(s *service, setting string) (address string) {
 	if lines, ok := s.unitLines(); ok {
 		c.Files[unit+".socket"], c.Files[unit+"@.service"] = fmt.Sprintf(socketUnit, listen), fmt.Sprintf(serviceUnit, lines)
 		c.Converted(s.String(), "the systemd units "+unit+".socket and "+unit+"@.service")
-		c.Step("Postfix started the policy service " + s.name + ", and systemd must do that on " + c.Server() + ". Install the program there. Copy " +
+		install := "Install the program there. "
+		if strings.Contains(lines, policydSPFLibrary) {
+			install = installPolicydSPF
+		}
+		c.Step("Postfix started the policy service " + s.name + ", and systemd must do that on " + c.Server() + ". " + install + "Copy " +
 			unit + ".socket and " + unit + "@.service, which the converter has written next to the folder of --passwords, to /etc/systemd/system, " +
-			"and run `systemctl enable --now " + unit + ".socket`. Until then, the mail that the service checks gets its defaultAction.")
+			"and run `systemctl enable --now " + unit + ".socket`. " + untilServiceRuns)
 	} else {
 		c.NotPossible(setting, "The service in master.cf lacks user= or argv=, so the mail that it checks gets its defaultAction.",
 			"Write systemd units that listen on "+listen+", as docs/checks.md shows.")
@@ -65,7 +80,11 @@ func (s *service) unitLines() (lines string, ok bool) {
 					command[j] = strconv.Quote(strings.NewReplacer("%", "%%", "$", "$$").Replace(unbrace(argument)))
 				}
 			}
-			return lines + "ExecStart=" + strings.Join(command, " "), lines != "" && program != ""
+			ok = lines != "" && program != ""
+			if program == policydSPF { // DynamicUser makes the package's user if the host lacks it
+				lines, command[0] = lines+"DynamicUser=yes\n", policydSPFLibrary
+			}
+			return lines + "ExecStart=" + strings.Join(command, " "), ok
 		}
 	}
 	return "", false

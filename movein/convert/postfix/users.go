@@ -280,6 +280,8 @@ func (r *recipients) unknownAt(hostNames []string) condition {
 		if tags && r.isFormerName(name) {
 			former = append(former, compare(filter.Recipient, filter.Like, "*+*@"+name))
 			r.main.converted("myhostname", "addresses without tags at "+name+", because the server has another name")
+			r.Step("Check whether anybody uses an address with a tag, such as root+cron@" + name + ". " + r.Server() +
+				" refuses that mail, because it has another host name. `postroadctl replay` lists such mail.")
 		}
 	}
 	if tags {

@@ -81,8 +81,8 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 			f.Text, f.Cure = "The node cannot use its "+sentence(phrase.WithoutCure(c.Err)), "Check the host's clock. "+f.Cure
 		case c.Err != "":
 			f.Code, f.Text = CertUnreadable, "The files cannot be used: "+sentence(c.Err)
-			f.Cure, f.Paste = "Put the certificate, its key and any CA file in place in PEM format, and let the node's user read them. "+
-				"No restart is needed.", ""
+			f.Cure, f.Paste = "Put the certificate, its key and any CA file in place in PEM format, and let the node's user read them "+
+				"and enter their folders. The node reads changed files without a restart.", ""
 			if before, denied := strings.CutSuffix(c.Err, ": "+string(phrase.PermissionDenied)); denied {
 				f.Paste = letRead(user, strings.TrimPrefix(lastClause(before), "open "))
 			}

@@ -219,5 +219,9 @@ func BadConfig(path, user, reason string) Finding {
 
 // letRead returns the command that lets a user read a file, without showing it to everybody.
 func letRead(user, path string) string {
+	if strings.HasPrefix(path, "/etc/ssl/private/") { // Debian opens that folder only to this group, and a process gets its groups when it starts
+		return fmt.Sprintf("groupadd -rf ssl-cert && chgrp ssl-cert /etc/ssl/private %s && chmod g+x /etc/ssl/private && chmod g+r %[1]s && "+
+			"usermod -aG ssl-cert %s && systemctl restart postroad", shellWord(path), shellWord(user))
+	}
 	return fmt.Sprintf(`chgrp "$(id -g %s)" %s && chmod g+r %[2]s`, shellWord(user), shellWord(path))
 }

@@ -80,7 +80,7 @@ func JudgePolicyServices(all []PolicyAnswer) (found []Finding) {
 		return []Finding{Skipped(PolicyService, "The node asks no policy service.")}
 	}
 	for _, s := range all {
-		result, effect := Fail, "Mail is refused"
+		result, effect := Fail, "Mail is not accepted"
 		if s.Optional {
 			result, effect = Warn, "Mail passes unchecked"
 		}
