@@ -15,6 +15,7 @@ import (
 // code that uses that software.
 var foreignReaders = map[string]string{
 	"internal/syntax/stray.go":              "the YAML library",
+	"movein/maillog/exchange_proxy.go":      "the log of Exchange",
 	"movein/maillog/postfix":                "the log of Postfix",
 	"node/border/signin/problem.go":         "the OAuth library, and providers",
 	"node/cluster/gossip/dial.go":           "gRPC",
