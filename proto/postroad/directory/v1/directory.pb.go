@@ -3214,7 +3214,7 @@ type Server struct {
 	// sees their passwords and acts in their names, so it must not be in the perimeter. From the
 	// node's next start, a console without an address in node.yaml listens on the network.
 	SignIn bool `protobuf:"varint,300,opt,name=sign_in,json=signIn,proto3" json:"sign_in,omitempty"`
-	// The domain of a recipient that a program on the host writes without a domain or with
+	// The domain of a sender or recipient that a program on the host writes without a domain or with
 	// "localhost", like Postfix's myorigin. With this setting, mail from sendmail also reaches a
 	// Recipient that has an address at the host's own name.
 	// Default: your first mail domain, and mail for root goes to the postmaster. Example: example.test.
