@@ -276,6 +276,8 @@ func (s *server) route(list []outcome, j journey, t mail.Target) []outcome {
 		return list
 	case rule != nil && rule.Effect != mailrule.Reroute:
 		o = stopped(fates[rule.Effect], reasonRule, "rule "+rule.Name)
+	case hop.Kind == mail.HopLMTP && hop.ByHand && !j.env.Scanned && s.localScanner() != 0:
+		return s.pastProgram(list, j, t, hop.Hosts[0])
 	case hop.Kind == mail.HopNode && j.servers < maxServers:
 		next := s.cluster.server(hop.Server)
 		return next.route(list, j.onTo(next), handedOver(t, next, hop))

@@ -41,6 +41,11 @@ func TestSites(t *testing.T) {
 				p.send(m).contains = expected
 			}
 			p.compareSent()
+			if name == "pipes" { // the hop to a filter behind a pipe is no difference
+				if r := p.replay(p.file); len(r.Differences) > 0 || r.Same == 0 {
+					t.Errorf("the replay of Postfix's own log says %+v", r)
+				}
+			}
 		})
 	}
 }
