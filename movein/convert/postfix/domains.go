@@ -134,6 +134,8 @@ func (c *converter) domainsIn(name string, it item) (domains []string, complete 
 		case mixed != "" && (t.form != indexed || !isDomainEntry(e, used)):
 		case t.form == indexed:
 			domains = append(domains, e.key)
+		case e.pattern.domain() != "" && len(e.within) == 0:
+			domains = append(domains, e.pattern.domain())
 		case name == "relay_domains" && e.pattern.matchesAll() && len(e.within) == 0 && !it.excluded:
 			c.fail(&convert.OpenRelayError{Setting: name, Reason: "matches every domain, so any client may send to any address",
 				Cure: "List your own domains in your copy of main.cf, and convert again"})

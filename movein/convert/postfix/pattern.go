@@ -99,3 +99,21 @@ func template(result string) string {
 		return "${" + strings.Trim(reference, "${}()") + "}"
 	})
 }
+
+// recipientKey is key, but also takes a pattern that allows any tag, as Mailman 3 writes it. A Recipient gets the mail with tags too.
+func (c *converter) recipientKey(p pattern) (key string, ok bool) {
+	if c.main.peek("recipient_delimiter") == "+" {
+		p.text = strings.Replace(p.text, `(\+.*)?@`, "@", 1)
+	}
+	return p.key()
+}
+
+var literalDomain = regexp.MustCompile(`^\^((?:[a-z0-9-]|\\[.-])+)\$$`)
+
+// domain is the only domain that a pattern matches, or empty.
+func (p pattern) domain() string {
+	if m := literalDomain.FindStringSubmatch(p.text); m != nil && !p.negated {
+		return strings.ReplaceAll(m[1], `\`, "")
+	}
+	return ""
+}

@@ -16,6 +16,9 @@ func (r *recipients) addPolicy() {
 		inUse[domainOf(address)] = inUse[domainOf(address)] || len(a.targets) != 1 ||
 			!strings.EqualFold(a.targets[0], address) || !r.acceptsAll(domainOf(address))
 	}
+	for address := range r.router.mailHosts { // the policy lets their tagged addresses take the same way
+		inUse[domainOf(address)] = inUse[domainOf(address)] || r.main.peek("recipient_delimiter") != ""
+	}
 	policy := &directoryv1.RecipientPolicy{}
 	var from []string
 	for _, domain := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.classes.patterns,

@@ -224,7 +224,7 @@ func (r *recipients) readKnown(name string, of class) {
 		}
 		t := r.main.table(name, spec)
 		for _, e := range t.entries {
-			key, literal := e.pattern.key()
+			key, literal := r.recipientKey(e.pattern)
 			switch {
 			case t.form == indexed:
 				r.addKnown(name, e.key, of)

@@ -116,6 +116,9 @@ func (r *routes) literalKeys(t *table, addresses bool) (keys []string) {
 	for i := 0; i < len(t.entries); i++ {
 		e := t.entries[i]
 		key, literal := e.pattern.key()
+		if tagged, ok := r.recipientKey(e.pattern); ok && slices.Contains(r.router.transports, t) && r.isListed(domainOf(tagged)) {
+			key, literal = tagged, true
+		}
 		switch {
 		case t.form == indexed:
 			keys = append(keys, e.key)
@@ -132,6 +135,11 @@ func (r *routes) literalKeys(t *table, addresses bool) (keys []string) {
 		}
 	}
 	return keys
+}
+
+// isListed says whether a recipient policy will list a domain that has Recipients. Only then do their addresses have tags.
+func (r *routes) isListed(domain string) bool {
+	return r.classes.of(domain) != foreign && !r.isHostName(domain)
 }
 
 func (r *routes) columnFor(d destination) column {
