@@ -199,7 +199,12 @@ func (d demo) TestFormsForPeople(t *testing.T) {
 	if left := d.Ctl("queue", "messages", "--all-nodes", "--filter", "account = nora").OK(t).Stdout; strings.Contains(left, "nora@") {
 		t.Errorf("mail is left:\n%s", left)
 	}
-	k.do("Unlock an account", "account", "nora")
+	k.Press("Set a new password")
+	k.review("password", second)
+	k.apply()
+	k.See("Unlock an account")
+	k.review()
+	k.apply()
 	harness.Eventually(t, time.Minute, func() error { return signIn("nora", second) })
 	k.undo("Undo")
 	refusedWith(t, "535", func() error { return signIn("nora", second) })

@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -61,7 +62,7 @@ func (d demo) TestFreezeAndThawByFilter(t *testing.T) {
 		tab.See("This will", count)
 		tab.Fill("[name=reason]", "looks like spam")
 		tab.Press(verb)
-		tab.See("Done:", count)
+		tab.See("You have", strings.TrimPrefix(count, strings.ToLower(verb)))
 	}
 	list("/queues/messages", "node = oslo-1 and state = frozen", "3")
 	list("/queues/messages", "sender = shop@example.net", "2")

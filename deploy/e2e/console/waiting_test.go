@@ -72,7 +72,7 @@ func (d withProvider) judgeHeldMail(t *testing.T) {
 	tab := d.person(t, "admin", "astrid")
 	tab.Open("/queues/messages")
 	tab.Press("Read it")
-	tab.See(`Gesperrt\u202e <b>now</b>`, "x@evil.test", "bank.example <https://evil.test/>", "invoice.zip", "the mail rule suspect")
+	tab.See(`Gesperrt\u202e <b>now</b>`, "x@evil.test", "bank.example <https://evil.test/>", "invoice.zip", "the mail rule suspect", "127.0.0.1")
 	tab.Wait(`!document.querySelector("main img, main script, main a[href*=evil]")`)
 	harness.Shows(t, time.Minute, harness.File(d.Node("edge").Log), "message_content_read", "preview")
 	harness.Has(t, d.Ctl("message", "preview", "<phish@example.net>").OK(t).Stdout, "| Dear customer,", "Not shown: invoice.zip (application/zip, 4 B)")
@@ -89,7 +89,9 @@ func (d withProvider) judgeHeldMail(t *testing.T) {
 	tab.Click("[name=bounce][value=no]")
 	tab.Fill("[name=reason]", "phishing")
 	tab.Press("Delete")
-	tab.See("Done: delete 1 message")
+	tab.See("You have deleted 1 message")
+	tab.Press("Block further mail from bank@example.net")
+	tab.Wait(`document.querySelector("[name=sender]")?.value == "bank@example.net" && document.querySelector("[name=action]").value == "block"`)
 }
 
 func (d withProvider) sendAgain(t *testing.T) {
@@ -102,7 +104,7 @@ func (d withProvider) sendAgain(t *testing.T) {
 	tab.Press("Send again")
 	tab.See("From ann@example.test to pat@partner.test")
 	tab.Press("Resend")
-	tab.See("Done:")
+	tab.See("You have resent 1 message")
 	d.provider.Wait("pat@partner.test", "Pages.")
 	tab.Open("/find/scan@example.test")
 	tab.Wait(`!document.querySelector("[value=resend]")`)

@@ -96,7 +96,8 @@ func setPassword(f *form) error {
 	f.change(o)
 	f.say("%s signs in with the new password. Connections that have signed in with the old one are closed.", name)
 	if o.GetAccount().GetDisabled() {
-		f.say("The account stays locked until you unlock it.")
+		f.say("The account stays locked. You can unlock it on the next page.")
+		f.done = link("/tasks/unlock", "account", name)
 	}
 	f.reason = "Set the password of " + name
 	return nil
@@ -187,9 +188,9 @@ func deleteMailOf(r *request, account, reason string, dryRun bool) (messages int
 
 // lockResult is the data of the page that follows a lock.
 type lockResult struct {
-	Revision      int64
-	Summary, Mail string
-	Remarks       []string
+	Revision               int64
+	Account, Summary, Mail string
+	Remarks                []string
 }
 
 // purgeLocked waits until the nodes know of the lock, because until then they accept more mail from
@@ -203,7 +204,7 @@ func purgeLocked(r *request, account, reason string, revision int64) *content {
 	if !informed {
 		remarks = append(remarks, "Some nodes have not confirmed the lock yet, and may have accepted more mail. Look at the waiting mail again.")
 	}
-	return &content{title: "Account locked", template: "forms_locked", data: lockResult{Revision: revision, Remarks: remarks,
+	return &content{title: "Account locked", template: "forms_locked", data: lockResult{Account: account, Revision: revision, Remarks: remarks,
 		Summary: fmt.Sprintf("%s is locked, and %s deleted.", account, syntax.CountOf(deleted, "waiting message was", "waiting messages were")),
 		Mail:    link("/queues/messages", "filter", equals(filter.Account, account))}}
 }

@@ -17,6 +17,7 @@ const (
 	passwordHelp = "Use at least 12 characters. Postroad stores only a hash, and never shows the password again."
 	// maxMemberChanges bounds the lookups of one form, each of which may read all recipients.
 	maxMemberChanges = 100
+	newGroupLabel    = "Create a new group with this address"
 )
 
 func addPerson(f *form) error {
@@ -124,16 +125,16 @@ func changeGroup(f *form) error {
 	typed := f.ask(field{Name: "group", Label: "Distribution group", Path: "addresses", Required: true, Example: "staff@example.com", Help: "Its name or address."})
 	add := entries(f.ask(field{Name: "add", Label: "Add these members", Path: "group.members", Lines: true, Help: help}))
 	remove := entries(f.ask(field{Name: "remove", Label: "Remove these members", Lines: true, Help: help}))
-	isNew := f.ask(field{Name: "new", Label: "Create a new group with this address", Check: true}) != ""
+	isNew := f.ask(field{Name: "new", Label: newGroupLabel, Check: true}) != ""
 	if len(add)+len(remove) > maxMemberChanges {
 		f.fail("add", "One change takes at most %d names. Divide the list, or use postroadctl.", maxMemberChanges)
 	}
 	if typed == "" || f.Faulty() || isNew && !f.sent {
-		return nil
+		return f.listGroups()
 	}
 	o, err := f.openGroup(typed, isNew)
 	if o == nil {
-		return err
+		return cmp.Or(err, f.listGroups())
 	}
 	name, g := o.GetMetadata().GetName(), o.GetRecipient().GetGroup()
 	f.listMembers(name, g)
@@ -149,6 +150,9 @@ func changeGroup(f *form) error {
 	}
 	f.sayImported(o)
 	f.reason, f.done = "Change the members of "+name, objectLink(directory.KeyOf(o))
+	if isNew {
+		f.reason = "Create the group " + name
+	}
 	return nil
 }
 
@@ -168,6 +172,7 @@ func (f *form) openGroup(typed string, isNew bool) (*directoryv1.Object, error) 
 		o := &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name}, Spec: &directoryv1.Object_Recipient{Recipient: &directoryv1.Recipient{
 			Addresses: []string{address}, Type: &directoryv1.Recipient_Group{Group: &directoryv1.DistributionGroup{}}}}}
 		f.create(o)
+		f.say("A new distribution group is created, with the address %s.", address)
 		return o, nil
 	}
 	o, err := f.openRecipient("group", typed)
@@ -207,6 +212,24 @@ func (f *form) changeMembers(o *directoryv1.Object, add, remove []string) error 
 		}
 	}
 	return nil
+}
+
+// listGroups looks through only one page of recipients, because a node cannot search by type.
+func (f *form) listGroups() error {
+	recipients, err := f.search(directory.KindRecipient, "", largestObjectPage)
+	t := plainTable(view.NewTable("GROUP", "ADDRESS"))
+	for _, o := range recipients {
+		if name := o.GetMetadata().GetName(); o.GetRecipient().GetGroup() != nil && len(t.Rows) < configPageSize {
+			t.Rows = append(t.Rows, row{Cells: []cell{{Text: name, Link: link("/tasks/group", "group", name)}, {Text: directory.PrimaryKey(o.GetRecipient())}}})
+		}
+	}
+	if len(recipients) == largestObjectPage || len(t.Rows) == configPageSize {
+		t.Notes = []string{"This list may be incomplete. You can type the name or address of any other group."}
+	}
+	if len(t.Rows) > 0 {
+		f.Lists = append(f.Lists, formList{"Distribution groups", t})
+	}
+	return err
 }
 
 func (f *form) listMembers(name string, g *directoryv1.DistributionGroup) {
@@ -260,7 +283,9 @@ func (f *form) recipient(at, typed string) (*directoryv1.Object, error) {
 	if len(named) == 1 && len(found) < largestObjectPage { // two people may have one full name
 		return named[0], nil
 	}
-	if len(named) > 1 {
+	if at == "group" && len(named) == 0 {
+		f.fail(at, "No group has the name or address “%s”. Check the spelling, or tick “%s”.", typed, newGroupLabel)
+	} else if len(named) > 1 {
 		f.fail(at, "Several people are called “%s”. Use the address, or one of these names: %s.", typed, someOf(similar))
 	} else if len(similar) > 0 {
 		f.fail(at, "Nobody has the name or address “%s”. Use one of these names if it fits: %s.", typed, someOf(similar))

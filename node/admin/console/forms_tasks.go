@@ -39,6 +39,9 @@ func taskGroups() []taskGroup {
 			{Path: "/tasks/dns", Title: "See the DNS records of a domain", About: "Look up the MX, SPF, DMARC and DKIM records to publish.", ForAll: true},
 			{Path: "/tasks/cost", Title: "Change a cost", About: "Make mail prefer or avoid a connector.", fill: changeCost},
 		}},
+		{"Notices", []task{
+			{Path: "/tasks/channel", Title: "Add a channel", About: "Be told by mail when something goes wrong.", fill: addChannel},
+		}},
 	}
 }
 

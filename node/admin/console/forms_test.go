@@ -152,6 +152,7 @@ func TestFormsPutProblemsAtTheField(t *testing.T) {
 		{"alias", "recipient", "if it fits: ann", []string{"recipient", "berg", "alias", "info"}},
 		{"group", "remove", "imported from corp", []string{"group", "staff", "remove", "lee"}},
 		{"group", "group", "not a distribution group", []string{"group", "ann", "add", "lee"}},
+		{"group", "group", "tick “Create a new group", []string{"group", "sales@example.test", "add", "lee"}},
 		{"password", "account", "LDAP directory corp", []string{"account", "lee", "password", "long enough, really"}},
 		{"lock", "account", "imported from corp", []string{"account", "lee"}},
 		{"sender", "sender", "neither an address nor a domain", []string{"sender", "x or size > 0", "action", "hold"}},
@@ -249,4 +250,21 @@ func TestAnAliasTakesNamesAsPeopleSayThem(t *testing.T) {
 	}
 	call("lee")
 	c.send("/tasks/alias", reply{}, "recipient", "Ann Berg", "alias", "info").is(http.StatusBadRequest).has("Several people are called")
+}
+
+func TestTheGroupFormListsAndCreatesGroups(t *testing.T) {
+	c := newFormsRig(t)
+	c.get(trust.RoleAdmin, "/tasks/group").has(`href="/tasks/group?group=staff"`).lacks("group=ann")
+	c.send("/tasks/group", reply{}, "group", "sales@example.test", "new", "true", "add", "ann").has("A new distribution group is created", "Create the group sales")
+	c.send("/tasks/group", reply{}, "group", "staff", "add", "ann").is(http.StatusOK).lacks("is created")
+}
+
+func TestAChannelForMail(t *testing.T) {
+	c := newFormsRig(t)
+	p := c.send("/tasks/channel", c.get(trust.RoleAdmin, "/tasks/channel"), "to", "a@example.net, b@example.net").is(http.StatusOK)
+	c.send("/tasks/channel", p).is(http.StatusSeeOther)
+	got := c.stored[directory.Key{Kind: directory.KindChannel, Name: "mail"}].GetChannel()
+	if got.GetType() != directoryv1.ChannelType_CHANNEL_TYPE_MAIL || !slices.Equal(got.GetTo(), []string{"a@example.net", "b@example.net"}) {
+		t.Errorf("stored %v", got)
+	}
 }

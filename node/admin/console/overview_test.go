@@ -107,7 +107,7 @@ func (f *fake) hang(t *testing.T, method string) {
 func TestOverviewOfAHealthyOrganisation(t *testing.T) {
 	f := healthyFake(3)
 	r := newRig(t, f)
-	r.await(trust.RoleViewer, "/", "All is well.", "No mail waits.", "12,345", "12,210", "60 min ago", "24 h ago", "Doctor has found nothing wrong.").lacks("Check again")
+	r.await(trust.RoleViewer, "/", "All is well.", "No mail waits.", "12,345", "12,210", "60 min ago", "24 h ago", "The health checks have found nothing wrong.").lacks("Check again")
 	r.get(trust.RoleViewer, "/").is(http.StatusOK)
 	if n := len(f.asked(doctorv1.DoctorService_Examine_FullMethodName)); n != 1 {
 		t.Errorf("doctor was asked %d times for two pictures, want once", n)
@@ -208,7 +208,8 @@ func TestTheOverviewSaysWhatEachRoleCanDoWithHeldMail(t *testing.T) {
 		{Code: found.Code, Result: found.Result, Object: found.Object, Text: found.Text, Cure: found.Cure, Paste: found.Paste},
 		{Code: doctor.NoChannel, Result: doctor.Skip, Text: doctor.NoChannelInDemo}}}))
 	const end = `href="/tasks/end-rule?rule=audit"`
-	r.await(trust.RoleAdmin, "/", "1 message waits because the rule audit holds the mail", "Read the messages", "Show the messages", end).lacks("postroadctl")
+	r.await(trust.RoleAdmin, "/", "1 message waits because the rule audit holds the mail", "Read the messages", "Show the messages", end).
+		has(`href="/tasks/channel"`, "1 warning from the health checks").lacks("postroadctl")
 	r.await(trust.RoleOperator, "/", "only an administrator can read them", "Nobody is told").lacks("Look at", end)
 	r.await(trust.RoleViewer, "/", "Ask an operator").lacks("Look at", end)
 }

@@ -46,6 +46,8 @@ type queueAction struct {
 	Counted, Done    bool
 	Named            []namedMessage
 	Unnamed          int // the number of selected messages that Named lacks
+	// HeldSenders have sent the held mail that is deleted. The form carries them, because the mail is gone afterwards.
+	HeldSenders []string
 
 	action queuev1.Action
 }
@@ -53,7 +55,8 @@ type queueAction struct {
 func readQueueAction(r *request) (*queueAction, error) {
 	a := &queueAction{Verb: r.FormValue("verb"), Of: r.FormValue("of"), Filter: r.FormValue("filter"), Node: r.FormValue("node"), Queue: r.FormValue("queue"),
 		Whole: r.FormValue("scope") == "all", Targets: strings.Join(r.Form["target"], " "),
-		To: strings.TrimSpace(r.FormValue("to")), Reason: strings.TrimSpace(r.FormValue("reason")), Bounce: r.FormValue("bounce")}
+		To: strings.TrimSpace(r.FormValue("to")), Reason: strings.TrimSpace(r.FormValue("reason")), Bounce: r.FormValue("bounce"),
+		HeldSenders: r.PostForm["heldSender"]}
 	a.action = queuev1.Action(queuev1.Action_value["ACTION_"+strings.ToUpper(a.Verb)])
 	if a.action == queuev1.Action_ACTION_UNSPECIFIED || a.Of != "queues" && a.Of != "messages" {
 		return nil, status.Error(codes.InvalidArgument, "The form names no action. Choose one on the page Queues.")
@@ -188,11 +191,18 @@ func (a *queueAction) run(r *request, c *content, dry bool) (*content, error) {
 	case a.action == queuev1.Action_ACTION_RETRY:
 		a.Summary = "Done: " + strings.TrimSpace(view.Retried(req, m)) + "."
 	case verify.Unfinished(m) != nil || len(c.missing) > 0:
-		a.Summary = "Partly done: " + view.Planned(req, m) + "."
+		a.Summary = "The action is only partly done. " + acted(req, m)
 	default:
-		a.Summary = "Done: " + view.Planned(req, m) + "."
+		a.Summary = acted(req, m)
 	}
 	return c, nil
+}
+
+// acted says in a sentence what an action has done.
+func acted(req *queuev1.ActRequest, m *queuev1.ActResponse) string {
+	verb, counts, _ := strings.Cut(view.Planned(req, m), " ")
+	irregular := map[string]string{"freeze": "frozen", "resend": "resent"}
+	return "You have " + cmp.Or(irregular[verb], strings.TrimSuffix(verb, "e")+"ed") + " " + counts + "."
 }
 
 // requests returns one request for a whole list. A selection needs one for each node, and for

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/mail"
@@ -22,6 +23,8 @@ type namedMessage struct {
 	Sender, Recipients, Subject, Accepted, Size, Node, Story string
 	// Target selects the message in the queues in which it was found.
 	Target string
+	// HeldSender is the envelope sender of a held message. It is empty for other mail and for bounces.
+	HeldSender string
 }
 
 // nameMessage joins the entries that one message has in the queues of a node.
@@ -31,9 +34,13 @@ func nameMessage(entries []*queuev1.Message) namedMessage {
 		recipients, targets = append(recipients, e.GetRecipients()...), append(targets, queueTarget{e.GetNode(), e.GetQueue(), e.GetQueueId()}.String())
 	}
 	m := entries[0]
-	return namedMessage{Sender: view.Sender(m.GetSender()), Recipients: view.Some(recipients, ", "), Size: syntax.RoundSize(m.GetSize()),
+	named := namedMessage{Sender: view.Sender(m.GetSender()), Recipients: view.Some(recipients, ", "), Size: syntax.RoundSize(m.GetSize()),
 		Accepted: time.UnixMilli(m.GetReceivedUnixMs()).Format(zonedTime), Node: m.GetNode(),
 		Story: storyAddress(cmp.Or(m.GetOriginId(), m.GetQueueId())), Target: strings.Join(targets, " ")}
+	if m.GetHold() != "" {
+		named.HeldSender = m.GetSender()
+	}
+	return named
 }
 
 // entriesOf returns the waiting and the failed entries of a message on one node.
@@ -56,6 +63,7 @@ func previewOf(r *request, node, id string) (*queuev1.PreviewResponse, error) {
 type heldPage struct {
 	namedMessage
 	Why     string
+	Client  string
 	Preview *queuev1.PreviewResponse
 	// Main has the fields that a mail program shows. It has every copy of them, because a second From is a sign of fraud.
 	Main  []*queuev1.PreviewField
@@ -77,7 +85,8 @@ func heldMessagePage(r *request) (*content, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := heldPage{namedMessage: nameMessage(entries), Preview: m, Notes: view.PreviewNotes(m), Why: entries[0].GetFrozenBy()}
+	p := heldPage{namedMessage: nameMessage(entries), Preview: m, Notes: view.PreviewNotes(m), Why: entries[0].GetFrozenBy(),
+		Client: trackedClient(r, cmp.Or(entries[0].GetOriginId(), id))}
 	if rule, ok := strings.CutPrefix(entries[0].GetHold(), "rule/"); ok {
 		p.Why = "the mail rule " + rule
 	} else if reason := entries[0].GetFrozenReason(); reason != "" {
@@ -96,6 +105,17 @@ func heldMessagePage(r *request) (*content, error) {
 	}
 	p.Parts = plainTable(parts)
 	return &content{title: "Held message", template: "queues_held", data: p}, nil
+}
+
+// trackedClient asks tracking for the client that brought a message, because the queues do not tell.
+func trackedClient(r *request, origin string) string {
+	trace, _ := trackingv1.NewTrackingServiceClient(r.conn).Follow(r.Context(), &trackingv1.FollowRequest{Message: origin}) // the page works without it
+	for _, m := range verify.Summaries(trace.GetEvents(), nil) {
+		if m.GetOriginId() == origin {
+			return m.GetClient()
+		}
+	}
+	return ""
 }
 
 // maxNamed bounds the messages that the question before an action names.
@@ -128,6 +148,9 @@ func (a *queueAction) name(r *request) {
 			}
 		}
 		a.Named = append(a.Named, named)
+		if a.action == queuev1.Action_ACTION_DELETE && named.HeldSender != "" && !slices.Contains(a.HeldSenders, named.HeldSender) {
+			a.HeldSenders = append(a.HeldSenders, named.HeldSender)
+		}
 	}
 	a.Unnamed = len(order) - len(a.Named)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/postroad/postroad/node/cluster/trust"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
+	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
 // fakeQueues has n queues on 60 nodes, with a hostile one on top, and a node that is silent.
@@ -95,12 +96,12 @@ func TestAnActionReachesOnlyItsTargets(t *testing.T) {
 		form, says string
 		want       []string
 	}{
-		{"verb=delete&of=messages&bounce=yes&target=a/q1/M1+a/q2/M2+a/q1/M3", "Done: delete 14 messages for 16 recipients, 0 B on 1 node.",
+		{"verb=delete&of=messages&bounce=yes&target=a/q1/M1+a/q2/M2+a/q1/M3", "You have deleted 14 messages for 16 recipients, 0 B on 1 node.",
 			[]string{`a all=false [q1] [M1 M3] "" bounce=true`, `a all=false [q2] [M2] "" bounce=true`}},
-		{"verb=freeze&of=queues&filter=state=retry&target=a/local+oslo-1/q", "Partly done: freeze 1 queue",
+		{"verb=freeze&of=queues&filter=state=retry&target=a/local+oslo-1/q", "only partly done. You have frozen 1 queue",
 			[]string{`a all=false [local] [] "" bounce=false`, `oslo-1 all=false [q] [] "" bounce=false`}},
-		{"verb=thaw&of=queues&scope=all&filter=state=frozen&target=a/q", "Done: thaw", []string{` all=true [] [] "state=frozen" bounce=false`}},
-		{"verb=freeze&of=messages&scope=all&node=a&queue=q", "Done: freeze", []string{`a all=false [q] [] "" bounce=false`}},
+		{"verb=thaw&of=queues&scope=all&filter=state=frozen&target=a/q", "You have thawed", []string{` all=true [] [] "state=frozen" bounce=false`}},
+		{"verb=freeze&of=messages&scope=all&node=a&queue=q", "You have frozen", []string{`a all=false [q] [] "" bounce=false`}},
 	} {
 		f := fakeQueues(0)
 		form, _ := url.ParseQuery(c.form + "&reason=test")
@@ -135,8 +136,25 @@ func TestFailedMailIsSentAgain(t *testing.T) {
 	r.get(trust.RoleOperator, "/queues/act?verb=delete&of=messages&queue=failed&target=a/failed/M1").has(`id="confirm"`).lacks(`name="bounce"`)
 	form, _ := url.ParseQuery("verb=resend&of=messages&queue=failed&target=a/failed/M1")
 	r.post(trust.RoleViewer, "/queues/act", form).is(http.StatusForbidden)
-	r.post(trust.RoleOperator, "/queues/act", form).is(http.StatusOK).has("Done: resend 7 messages")
+	r.post(trust.RoleOperator, "/queues/act", form).is(http.StatusOK).has("You have resent 7 messages")
 	if got, want := queueActionsOf(f), []string{`a all=false [failed] [M1] "" bounce=false`}; !slices.Equal(got, want) {
 		t.Errorf("the requests are %q, want %q", got, want)
 	}
+}
+
+func TestHeldMailShowsItsClientAndLeadsToABlock(t *testing.T) {
+	held := &queuev1.Message{Node: "a", Queue: "q", QueueId: "B", OriginId: "A", Sender: "x@evil.test", Hold: "rule/odd"}
+	event := func(node, id, peer string, at int64) *trackingv1.Event {
+		return &trackingv1.Event{Kind: trackingv1.EventKind_EVENT_KIND_RECEIVE, Node: node, QueueId: id, OriginId: "A", Peer: peer, TimeUnixUs: at}
+	}
+	r := newRig(t, fakeQueues(0).set(queuev1.QueueService_Show_FullMethodName, &queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{{Message: held}}}).
+		set(queuev1.QueueService_Preview_FullMethodName, &queuev1.PreviewResponse{}).
+		set(trackingv1.TrackingService_Follow_FullMethodName,
+			&trackingv1.FollowResponse{Events: []*trackingv1.Event{event("edge", "A", "192.0.2.7", 1), event("a", "B", "edge", 2)}}))
+	r.get(trust.RoleAdmin, "/queues/held?node=a&id=B").has("<dt>Client</dt><dd>192.0.2.7")
+	const action, block = "verb=delete&of=messages&target=a/q/B", "Block further mail from x@evil.test"
+	r.get(trust.RoleAdmin, "/queues/act?"+action).has(`name="heldSender" value="x@evil.test"`).lacks(block)
+	form, _ := url.ParseQuery(action + "&bounce=no&reason=spam&heldSender=x@evil.test")
+	r.post(trust.RoleAdmin, "/queues/act", form).has(block, "action=block")
+	r.post(trust.RoleOperator, "/queues/act", form).is(http.StatusOK).lacks(block)
 }

@@ -19,6 +19,7 @@ type Effects struct {
 	Ways        Table
 	More        string // how many ways the answer left out
 	Total       string // how much mail took the ways that change
+	Carried     string // the same as Total, in the console's words
 	Loads       Table
 	// AsConfigured has the changes that an outage or a drain hides for now. It is nil without any.
 	AsConfigured *Effects
@@ -81,6 +82,7 @@ func effectsOf(m *topologyv1.WhatIfResponse) Effects {
 		e.More = fmt.Sprintf("and %d more", more)
 	}
 	e.Total = fmt.Sprintf("Load moved, by the last 24 hours: %s.\n", Load(m.GetMessages(), m.GetBytes()))
+	e.Carried = fmt.Sprintf("In the last 24 hours, the routes that change carried %s.", Load(m.GetMessages(), m.GetBytes()))
 	for _, k := range m.GetLoads() {
 		e.Loads.Add(k.GetConnector(), Load(k.GetMessages(), k.GetBytes()), fmt.Sprintf("%+d", k.GetMessagesDelta()), signedSize(k.GetBytesDelta()))
 	}
