@@ -200,14 +200,14 @@ func (d demo) TestFormsForPeople(t *testing.T) {
 		t.Errorf("mail is left:\n%s", left)
 	}
 	k.Press("Set a new password")
-	k.review("password", second)
+	k.review("password", first)
 	k.apply()
 	k.See("Unlock an account")
 	k.review()
 	k.apply()
-	harness.Eventually(t, time.Minute, func() error { return signIn("nora", second) })
+	harness.Eventually(t, time.Minute, func() error { return signIn("nora", first) })
 	k.undo("Undo")
-	refusedWith(t, "535", func() error { return signIn("nora", second) })
+	refusedWith(t, "535", func() error { return signIn("nora", first) })
 
 	written := d.Output() + d.Ctl("directory", "log", "-o", "json").OK(t).Stdout
 	for _, n := range d.Endpoints().Nodes {

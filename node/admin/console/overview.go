@@ -1,7 +1,6 @@
 package console
 
 import (
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -53,13 +52,9 @@ func loadOverview(r *request) (*content, error) {
 	p.Map.markFailing(queues.Value.Failing)
 	p.Doctor, p.Waiting, p.WaitingUnknown = readDoctor(), queues.Value, queues.absence()
 	all := view.Overview{Links: view.LinkHealthOf(links), Waiting: queues.Value.Waiting, QueuesFailed: queues.Err != nil, Hour: hour.Value,
-		Findings: p.Doctor.faults, Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Complete: p.Doctor.Absence == "" && !queues.At.IsZero()}
+		Findings: p.Doctor.faults, Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Complete: p.Doctor.Absence == "" && !queues.At.IsZero(),
+		DoctorName: "the health checks"}
 	p.Verdict, p.Figures = all.Verdict(), all.Figures()
-	for i, remark := range p.Verdict.Remarks { // the page calls doctor's section "Health checks"
-		if count, ok := strings.CutSuffix(remark.Text, " from doctor"); ok {
-			p.Verdict.Remarks[i].Text = count + " from the health checks"
-		}
-	}
 	if p.Verdict.Level == good && (all.Warnings > 0 || len(p.Map.failing) > 0) { // scripts read the level of `status`, so only the page changes it
 		p.Verdict.Level = warning
 	}

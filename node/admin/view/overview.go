@@ -27,6 +27,8 @@ type Overview struct {
 	Findings []*doctorv1.Finding
 	// Complete says that both doctor and the queues have answered, which a word about everything needs.
 	Complete bool
+	// DoctorName replaces "doctor" in the count of warnings, for a page that has another name for it.
+	DoctorName string
 }
 
 const (

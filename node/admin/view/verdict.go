@@ -201,7 +201,8 @@ func (o Overview) Verdict() Verdict {
 	messages(Idle, w.Retrying, "waits for another attempt", "wait for another attempt")
 	count(Idle, "/queues", w.Files, "file waits to be picked up", "files wait to be picked up")
 	notes := len(all) - troubles
-	count(Warning, "#doctor", o.Warnings, "warning from doctor", "warnings from doctor")
+	from := " from " + cmp.Or(o.DoctorName, "doctor")
+	count(Warning, "#doctor", o.Warnings, "warning"+from, "warnings"+from)
 
 	switch said := min(troubles, 2); {
 	case said > 0:
