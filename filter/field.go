@@ -10,7 +10,7 @@ const (
 	Messages Subject = iota + 1
 	Queues
 	Recipients
-	Sessions // SMTP transactions before their content
+	Sessions // SMTP transactions
 )
 
 // String is "messages", "queues", "recipients" or "sessions".
@@ -81,6 +81,8 @@ const (
 
 	Helo
 	ClientName
+	SenderMX
+	MIMEHeader
 
 	fieldCount
 )
@@ -174,6 +176,8 @@ var table = [fieldCount]spec{
 
 	Helo:       {name: "helo", sessions: true},
 	ClientName: {name: "client-name", sessions: true},
+	SenderMX:   {name: "sender-mx", form: formNetwork, sessions: true},
+	MIMEHeader: {name: "mime-header", sessions: true},
 }
 
 func (f Field) spec() spec { return table[f] }

@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+// AnyField stands in place of the name of a header field. Its values are all fields, each written
+// as "Name: value" and not decoded.
+const AnyField = "*"
+
 // HeaderRecord is a [Record] that has the header of its message. For others, comparisons of
 // [Header] are [Unknown].
 type HeaderRecord interface {

@@ -8,10 +8,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/movein/maillog"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // verdict is how one recipient compares. Its kind is empty if nothing differs.
@@ -118,12 +120,14 @@ func (c *comparison) letThrough(o *outcome) (Kind, string) {
 		return LetThrough, o.reason
 	}
 	e, code := c.trial.entrance, groundOf(&o.Result)
-	hasLists := e != nil && len(e.Spec.GetBlockLists().GetLists()) > 0 || e.hasCheck(func(k *directoryv1.Check) bool { return k.GetZone() != "" })
+	hasLists := e != nil && len(e.Spec.GetBlockLists().GetLists()) > 0 || e.hasCheck(asksBlockList)
 	switch {
-	case code == codeNames && e.hasCheck(func(k *directoryv1.Check) bool { return vserver.RefusesWith(k, o.Text) }):
+	case e.hasCheck(func(k *directoryv1.Check) bool { return vserver.RefusesWith(k, o.Text) }):
 		return NotJudged, code
 	case code == codeAccess && e.hasCheck(func(k *directoryv1.Check) bool { return k.GetPolicyService() != nil }):
 		return NotJudged, codePolicy
+	case code == codeAccess && c.trial.server.cluster.dns == nil && e.hasCheck(func(k *directoryv1.Check) bool { return directory.Compares(k, filter.SenderMX) }):
+		return NotJudged, codeNames
 	case code == codeContent && c.trial.server.readsContent(e), code == codeBlockList && hasLists, code == codeTemporary:
 		return NotJudged, code
 	case o.Fate == maillog.Refused && c.message.Client.SignedIn && c.message.Client.Account == "":

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/cluster/topo"
@@ -132,8 +133,18 @@ func (e *entrance) usesNames() bool {
 
 // readsContent says whether something judges the content of the messages that e takes.
 func (s *server) readsContent(e *entrance) bool {
-	return e != nil && (len(e.Spec.GetMilters()) > 0 || e.Spec.GetSenderAuthentication() != nil) || slices.ContainsFunc(s.rules, needsContent)
+	return e != nil && (len(e.Spec.GetMilters()) > 0 || e.Spec.GetSenderAuthentication() != nil) || e.hasCheck(readsParts) ||
+		slices.ContainsFunc(s.rules, needsContent)
 }
+
+func readsParts(k *directoryv1.Check) bool { return directory.Compares(k, filter.MIMEHeader) }
+
+func testsPregreet(k *directoryv1.Check) bool {
+	return slices.Contains(k.GetRefuse(), directoryv1.Defect_DEFECT_PREGREET)
+}
+
+// asksBlockList says whether a check refuses mail for a listing in DNS.
+func asksBlockList(k *directoryv1.Check) bool { return k.GetZone() != "" || len(k.GetZones()) > 0 }
 
 // hasCheck says whether the virtual server has a check of some kind that can refuse mail.
 func (e *entrance) hasCheck(kind func(*directoryv1.Check) bool) bool {
@@ -152,6 +163,8 @@ func (e *entrance) unchecked(dns bool) (list []string) {
 	add(!dns && e.Spec.GetSenderPolicy().GetRefuseNullMx(), "check for a null MX", needsDNS)
 	add(!dns && vserver.ChecksNeedDNS(e.Spec), "checks of names in DNS", needsDNS)
 	add(e.hasCheck(func(k *directoryv1.Check) bool { return k.GetPolicyService() != nil }), "policy services", "they would remember the questions")
+	add(e.hasCheck(readsParts), "checks of attachments", needsContent)
+	add(e.hasCheck(testsPregreet), "pregreet test", "a log does not tell when a client spoke")
 	add(len(e.Spec.GetMilters()) > 0, "milters", needsContent)
 	add(e.Spec.GetSenderAuthentication() != nil, "checks of SPF, DKIM and DMARC", needsContent)
 	add(len(e.Spec.GetRateLimits()) > 0, "rate limits", "try them out with dryRun")

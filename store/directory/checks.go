@@ -2,6 +2,7 @@ package directory
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/postroad/postroad/filter"
@@ -21,6 +22,12 @@ func CheckFilter(k *directoryv1.Check) (*filter.Filter, error) {
 	return filter.Parse(filter.Sessions, k.GetMatch())
 }
 
+// Compares says whether the condition of a check uses a field.
+func Compares(k *directoryv1.Check, field filter.Field) bool {
+	f, _ := CheckFilter(k) // a condition that cannot be read uses nothing
+	return slices.ContainsFunc(f.Comparisons(), func(c filter.Compare) bool { return c.Field == field })
+}
+
 // NeedsZone says whether a defect is looked up in a block list.
 func NeedsZone(d directoryv1.Defect) bool {
 	return d >= directoryv1.Defect_DEFECT_LISTED_CLIENT && d <= directoryv1.Defect_DEFECT_LISTED_RECIPIENT_DOMAIN
@@ -37,12 +44,15 @@ func (c *checker) checks(list []*directoryv1.Check) {
 		at := item("checks", i)
 		if _, err := CheckFilter(k); err != nil {
 			c.failf(at+".match", "%s", err)
+		} else if Compares(k, filter.MIMEHeader) && k.GetStage() != directoryv1.CheckStage_CHECK_STAGE_END {
+			c.failf(at+".stage", "must be end, because mime-header needs the message's content; write stage: end")
 		}
 		kinds := []bool{len(k.GetRefuse()) > 0, k.GetPolicyService() != nil, k.GetAction() != ""}
 		if len(slices.DeleteFunc(kinds, func(set bool) bool { return !set })) != 1 {
 			c.failf(at, "must have exactly one of refuse, policyService and action; write a check for each")
 		}
 		c.defects(at, k)
+		c.zones(at, k)
 		c.action(at+".action", k.GetAction())
 		if p := k.GetPolicyService(); p != nil {
 			c.policyService(at+".policyService", p)
@@ -57,20 +67,55 @@ func (c *checker) defects(at string, k *directoryv1.Check) {
 	if k.GetStage() > directoryv1.CheckStage_CHECK_STAGE_RCPT && slices.ContainsFunc(k.GetRefuse(), OfRecipient) {
 		c.failf(at+".stage", "must be rcpt for a defect of a recipient; remove stage")
 	}
-	switch listed := slices.ContainsFunc(k.GetRefuse(), NeedsZone); {
-	case listed && k.GetZone() == "":
-		c.failf(at+".zone", "is missing; write the domain of the block list")
-	case listed:
-		c.hostname(at+".zone", k.GetZone())
-		c.listAnswers(at+".answers", k.GetAnswers())
-	case k.GetZone() != "" || len(k.GetAnswers()) > 0:
-		c.failf(at+".refuse", "has no defect that uses zone and answers; add one such as listed-sender-domain, or remove them")
+	if len(k.GetSenderDomains()) > 0 && !slices.Contains(k.GetRefuse(), directoryv1.Defect_DEFECT_UNLISTED_SENDER) {
+		c.failf(at+".refuse", "lacks unlisted-sender, and senderDomains applies only to that defect; add it, or remove senderDomains")
+	}
+	for i, domain := range k.GetSenderDomains() {
+		c.hostname(item(at+".senderDomains", i), strings.TrimPrefix(domain, "*."))
 	}
 	if code := k.GetCode(); code != 0 && len(k.GetRefuse()) == 0 {
 		c.failf(at+".refuse", "is missing, and code applies only to its defects; remove code")
 	} else if code != 0 && (code < 400 || code > 599) {
 		c.failf(at+".code", "is %d, must be 400 to 599; write 550 to refuse for good", code)
 	}
+}
+
+func (c *checker) zones(at string, k *directoryv1.Check) {
+	listed := slices.ContainsFunc(k.GetRefuse(), NeedsZone)
+	single := k.GetZone() != "" || len(k.GetAnswers()) > 0
+	switch {
+	case len(k.GetZones()) > 0 && (single || !slices.Equal(k.GetRefuse(), []directoryv1.Defect{directoryv1.Defect_DEFECT_LISTED_CLIENT})):
+		c.failf(at+".zones", "needs refuse: [listed-client], without other defects, zone or answers; write a check of its own")
+	case len(k.GetZones()) > 0:
+		for i, l := range k.GetZones() {
+			c.zone(item(at+".zones", i), l.GetZone(), l.GetAnswers())
+		}
+	case listed || single && k.GetAction() != "":
+		c.zone(at, k.GetZone(), k.GetAnswers())
+	case single:
+		c.failf(at+".refuse", "has no defect that uses zone and answers; add one such as listed-sender-domain, or remove them")
+	}
+	if c.notNegative(at+".threshold", int64(k.GetThreshold())); k.GetThreshold() != 0 && len(k.GetZones()) == 0 {
+		c.failf(at+".zones", "is missing, and threshold applies only to its weights; remove threshold")
+	}
+	if c.replyText(at+".reply", k.GetReply()); k.GetReply() != "" && !listed {
+		c.failf(at+".reply", "applies only to defects such as listed-client; remove it")
+	}
+}
+
+func (c *checker) zone(at, zone string, answers []string) {
+	if zone == "" {
+		c.failf(at+".zone", "is missing; write the domain of the block list")
+		return
+	}
+	c.hostname(at+".zone", zone)
+	answers = slices.Clone(answers)
+	for i, a := range answers {
+		if ParseAnswerPattern(a) != nil {
+			answers[i] = "127.0.0.2" // listAnswers knows no patterns, and names a fault by its index
+		}
+	}
+	c.listAnswers(at+".answers", answers)
 }
 
 func (c *checker) action(field, text string) {

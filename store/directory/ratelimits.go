@@ -30,8 +30,13 @@ func (c *checker) rateLimits(v *directoryv1.VirtualServer) {
 		}
 		c.notNegative(at+".messages", int64(l.GetMessages()))
 		c.notNegative(at+".recipients", int64(l.GetRecipients()))
-		if l.GetMessages() == 0 && l.GetRecipients() == 0 {
-			c.failf(at, "limits nothing; set messages, recipients or both to 1 or more")
+		c.notNegative(at+".connections", int64(l.GetConnections()))
+		if l.GetMessages() == 0 && l.GetRecipients() == 0 && l.GetConnections() == 0 {
+			c.failf(at, "limits nothing; set messages, recipients or connections to 1 or more")
+		}
+		if l.GetConnections() > 0 && (l.GetPer() == directoryv1.RateLimitKey_RATE_LIMIT_KEY_ACCOUNT ||
+			l.GetAction() == directoryv1.RateLimitAction_RATE_LIMIT_ACTION_HOLD) {
+			c.failf(at+".connections", "needs per: client and the action defer, because a new connection has no account and no mail; write a limit of its own")
 		}
 		if p := l.GetPeriod(); p != nil && (p.CheckValid() != nil || p.AsDuration() < time.Second || p.AsDuration() > MaxRatePeriod) {
 			c.failf(at+".period", "is %s, must be 1s to 168h; leave it out for 1h", syntax.FormatTime(p.AsDuration()))

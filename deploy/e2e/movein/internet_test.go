@@ -41,6 +41,11 @@ gate.partner.example.test. MX 10 mx.world.example.test.
 secure.example.test. MX 10 mx.world.example.test.
 world.example.test. MX 10 mx.world.example.test.
 66.113.0.203.bl.example.test. A 127.0.0.2
+67.113.0.203.bl.example.test. A 127.0.0.2
+67.113.0.203.wl.example.test. A 127.0.9.2
+68.113.0.203.bl.example.test. A 127.0.0.3
+inside.example.test. MX 10 mx.inside.example.test.
+mx.inside.example.test. A 192.168.7.7
 spam.example.test.dbl.example.test. A 127.0.1.2
 null.example.test. MX 0 .
 backup.example.test. MX 10 primary.backup.example.test.

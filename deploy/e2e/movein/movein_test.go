@@ -219,19 +219,22 @@ func (p *pair) compare(r *rand.Rand) {
 // settled says whether both servers have tried all mail, and keep only that of the probes that wait.
 func (p *pair) settled() error {
 	var reasons []string
+	held := 0
 	for _, o := range p.sent {
 		if reason := o.options["waits"]; reason != "" {
 			reasons = append(reasons, reason)
+		} else if o.options["held"] != "" {
+			held++
 		}
 	}
-	if n := p.postfix.Queued(); n != len(reasons) || strings.Count(p.postfix.Log(), "status=deferred") < n {
-		return fmt.Errorf("%d messages are in Postfix's queue, not %d", n, len(reasons))
+	if n := p.postfix.Queued(); n != len(reasons)+held || strings.Count(p.postfix.Log(), "status=deferred") < len(reasons) {
+		return fmt.Errorf("%d messages are in Postfix's queue, not %d", n, len(reasons)+held)
 	}
 	if files, _ := filepath.Glob("/var/lib/postroad/pickup/*.eml"); len(files) > 0 {
 		return fmt.Errorf("Postroad has not collected %q", files)
 	}
 	var queued struct{ Messages []json.RawMessage }
-	if p.decode(harness.Ctl(p, "", "queue", "messages", "-o", "json"), &queued); len(queued.Messages) != len(reasons) {
+	if p.decode(harness.Ctl(p, "", "queue", "messages", "-o", "json"), &queued); len(queued.Messages) != len(reasons)+held {
 		return fmt.Errorf("these messages are in Postroad's queue: %s", queued.Messages)
 	}
 	return harness.Contains(harness.Ctl(p, "", "queue", "list", "-o", "json").Stdout, reasons...)

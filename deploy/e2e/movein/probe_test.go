@@ -83,6 +83,12 @@ func (p probe) send(t *testing.T, server, id string) reply {
 
 // commands sends the commands of the option talk.
 func (p probe) commands(c *textproto.Conn) (seen string) {
+	if p.options["early"] != "" {
+		_, _ = c.W.WriteString("NOOP")
+		_ = c.W.Flush()
+		_, _, _ = c.ReadResponse(0)
+		_ = c.PrintfLine("") // the line ends only now, so it gets a reply even if the server has dropped its beginning
+	}
 	_, all, _ := c.ReadResponse(0)
 	if p.options["show"] == "greeting" {
 		return " " + all
@@ -159,8 +165,16 @@ func (p probe) message(id string) string {
 	if lines, _ := strconv.Atoi(p.options["fold"]); lines > 0 {
 		fields = append(fields, "X-Folded:"+strings.TrimPrefix(strings.Repeat("\r\n "+strings.Repeat("x", 900), lines), "\r\n"))
 	}
+	if p.options["nul"] != "" {
+		fields = append(fields, "X-Relayed: a\x00b")
+	}
+	body := ""
+	if name := p.options["attach"]; name != "" {
+		fields = append(fields, "Content-Type: multipart/mixed; boundary=--=_b")
+		body = "----=_b\r\n\r\nhello\r\n----=_b\r\nContent-Disposition: attachment;\r\n filename=\"" + name + "\"\r\n\r\nMZ\r\n----=_b--\r\n"
+	}
 	hops, _ := strconv.Atoi(p.options["hops"])
 	size, _ := strconv.Atoi(p.options["size"])
 	return strings.Repeat("Received: from pc ([10.9.9.9]) by inside.example.test; Mon, 2 Jun 2025 09:10:00 +0000\r\n", hops) +
-		strings.Join(fields, "\r\n") + "\r\n\r\n" + strings.Repeat("text\r\n", 1+size/6)
+		strings.Join(fields, "\r\n") + "\r\n\r\n" + body + strings.Repeat("text\r\n", 1+size/6)
 }

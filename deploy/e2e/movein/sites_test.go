@@ -91,7 +91,7 @@ func parseProbe(t *testing.T, line string) (m probe, expected []string) {
 	m = probe{25, words[0], strings.Trim(words[1], "<>"), words[2], "Scan", map[string]string{}}
 	for _, option := range words[3:] {
 		name, value, _ := strings.Cut(option, "=")
-		if !slices.Contains(strings.Fields("port helo login header without size hops fold tls sni talk show waits any-refusal"), name) {
+		if !slices.Contains(strings.Fields("port helo login header without size hops fold attach nul early held tls sni talk show waits any-refusal"), name) {
 			t.Fatalf("%q has the unknown option %s", line, name)
 		}
 		m.options[name] = cmp.Or(strings.Trim(value, `"`), "yes")

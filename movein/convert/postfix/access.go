@@ -288,6 +288,28 @@ func (r *restrictionReader) clientAccess(t *table, base step) {
 	if doubtful {
 		r.add(base, mayReject)
 	}
+	eachNetwork(entries, func(e *entry, matched clients) { r.result(e, base.narrowed(matched)) })
+}
+
+// senderMXAccess reads a cidr table for the addresses of the sender's MX hosts, in which Postfix allows no OK.
+func (r *restrictionReader) senderMXAccess(t *table, base step) {
+	base.setting = r.label(r.name) + ", " + t.name
+	entries, _ := r.networkEntries(t)
+	eachNetwork(entries, func(e *entry, matched clients) {
+		var each []condition
+		for _, n := range matched.networks() {
+			each = append(each, is(filter.SenderMX, n))
+		}
+		if v, ok := parseVerdict(e.value); ok && each != nil {
+			r.refuse(base, or(each...), v)
+		} else if !ok && !isDunno(e.value) {
+			r.skip(e, "The converter does not carry over this action for MX hosts, so matching mail passes.", "Write a check whose match has sender-mx.")
+		}
+	})
+}
+
+// eachNetwork gives each result of a table the addresses that no earlier entry has taken.
+func eachNetwork(entries []networkEntry, take func(*entry, clients)) {
 	var seen clients
 	for len(entries) > 0 { // neighbours with the same result are one step
 		first := entries[0]
@@ -299,7 +321,7 @@ func (r *restrictionReader) clientAccess(t *table, base step) {
 		if first.negated {
 			matched = clientsOf(netip.PrefixFrom(first.network.Addr(), 0)).minus(matched)
 		}
-		r.result(first.entry, base.narrowed(matched.minus(seen)))
+		take(first.entry, matched.minus(seen))
 		seen = seen.plus(matched)
 	}
 }

@@ -1,6 +1,7 @@
 package postfix
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/postroad/postroad/filter"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -63,16 +65,57 @@ func (r *restrictionReader) addDefect(word, argument string, s step) {
 		s.check.Code = r.count(code, "code of the checks")
 	}
 	if directory.NeedsZone(defect) {
-		zone, answers, _ := strings.Cut(argument, "=")
-		s.check.Zone, s.check.Answers = strings.TrimSuffix(zone, "."), answerCodes(answers)
-		if !isDomain(s.check.Zone) || answers != "" && s.check.Answers == nil {
-			r.NotPossible(s.setting, "The converter cannot read the list's zone or its answers, so the list is not asked.",
-				"Add it to checks of the virtual server.")
+		if !r.readList(argument, s) {
 			return
 		}
+		r.convertListReply(argument, s.check)
 	}
 	r.add(s, inspect)
 }
+
+// addUnlistedSender checks the senders in the domains for which Postfix has a list of addresses.
+func (r *restrictionReader) addUnlistedSender(s step) {
+	s.check = &directoryv1.Check{Refuse: []directoryv1.Defect{directoryv1.Defect_DEFECT_UNLISTED_SENDER}}
+	lists := map[class]string{local: "local_recipient_maps", virtualMailbox: "virtual_mailbox_maps", relayed: "relay_recipient_maps"}
+	known := r.replacedSenders()
+	for _, p := range r.classes.patterns {
+		switch of := r.classes.class[p]; {
+		case of == foreign, lists[of] != "" && r.peekValue(lists[of]) == "":
+			if of != foreign || r.classes.of(parentPattern(p)) != foreign {
+				known = append(known, inDomain(filter.Sender, p))
+			}
+		case p != "*" && (p[0] == '*' || r.isHostName(p)): // no recipient policy can list these
+			s.check.SenderDomains = append(s.check.SenderDomains, p)
+		}
+	}
+	s.when, s.key = and(s.when, not(or(known...))), accessKey{}
+	r.add(s, inspect)
+}
+
+// replacedSenders are the senders that Postfix knows from a table whose entries do not become recipients.
+func (c *converter) replacedSenders() (each []condition) {
+	for _, name := range []string{"sender_canonical_maps", "canonical_maps", "virtual_alias_maps"} {
+		for _, t := range c.main.lookupTables(name) {
+			for _, e := range t.entries {
+				keys := []string{e.key}
+				if t.form == patterns {
+					each, keys = append(each, matching(filter.Sender, e)), nil
+				} else if !strings.Contains(e.key, "@") {
+					keys = inDomains(e.key, c.classes.ownNames())
+				}
+				for _, key := range keys {
+					if name != "virtual_alias_maps" && c.classes.of(domainOf(key)) != foreign {
+						each = append(each, selecting(filter.Sender, &directoryv1.AddressRewrite{Address: key}))
+					}
+				}
+			}
+		}
+	}
+	return each
+}
+
+// onlyRefuses matches the addresses of postgrey and policyd-spf, which neither hold nor redirect mail.
+var onlyRefuses = regexp.MustCompile(`postgrey|spf|:10023$`)
 
 // addPolicyService reads "inet:HOST:PORT" or "unix:PATH", which may stand in braces with options.
 func (r *restrictionReader) addPolicyService(argument string, s step) {
@@ -108,6 +151,10 @@ func (r *restrictionReader) addPolicyService(argument string, s step) {
 	if _, _, ok := directory.MilterAddress(p.Address); !ok {
 		r.NotPossible(s.setting, "The converter cannot read the address, so the service is not asked.", "Add a policyService to checks of the virtual server.")
 		return
+	}
+	if s.trial && !onlyRefuses.MatchString(p.Address) {
+		r.NotPossible(s.setting, "After warn_if_reject, Postfix still obeyed the service's answers HOLD, DISCARD, REDIRECT and BCC. A dry run ignores them.",
+			"If the service gives none of these answers, nothing changes. Otherwise remove dryRun from the check.")
 	}
 	s.check = &directoryv1.Check{PolicyService: p}
 	r.add(s, inspect)

@@ -30,7 +30,11 @@ func (c *converter) features() map[string]bool {
 		})
 	}
 	return map[string]bool{
-		"postscreen":          slices.ContainsFunc(c.source.services, func(s *service) bool { return s.command == "postscreen" && view{c, s}.screens() }),
+		"postscreen": slices.ContainsFunc(c.source.services, func(s *service) bool { return s.command == "postscreen" && view{c, s}.screens() }),
+		"postscreen-lists": slices.ContainsFunc(c.source.services, func(s *service) bool {
+			return s.command == "postscreen" && !strings.EqualFold(view{c, s}.peekValue("postscreen_dnsbl_action"), "ignore")
+		}),
+		"postscreen-dialogue": set("postscreen_bare_newline_enable", "postscreen_non_smtp_command_enable", "postscreen_pipelining_enable"),
 		"qmqpd":               runs("qmqpd", false),
 		"lmtp":                runs("lmtp", true) || named("lmtp:"),
 		"lmtp-tls":            set("lmtp_tls_security_level", "lmtp_use_tls", "lmtp_enforce_tls", "lmtp_tls_policy_maps", "lmtp_tls_per_site", "lmtp_tls_wrappermode"),

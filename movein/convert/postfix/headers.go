@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/node/mail/recode"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -16,6 +17,8 @@ type headerCheck struct {
 	pattern string // empty for any value
 	first   int    // the number of groups before the value
 	blank   bool   // the first group of the value took the blank after the colon
+	// starts are the texts with which a name must begin, if pattern is for whole lines.
+	starts []string
 }
 
 var (
@@ -83,12 +86,6 @@ func (h headerCheck) condition() condition {
 		}
 	}
 	return or(each...)
-}
-
-func (h headerCheck) overlaps(o headerCheck) bool {
-	return slices.ContainsFunc(h.names, func(a string) bool {
-		return slices.ContainsFunc(o.names, func(b string) bool { return strings.EqualFold(a, b) })
-	})
 }
 
 // newLine splits the line that REPLACE or PREPEND writes for a field of the given name.
@@ -163,12 +160,8 @@ func (v view) convertHeaderChecks(name string, stage directoryv1.RewriteStage, m
 		v.convertFields(name, stage, match, func(string) bool { return true })
 		return
 	}
-	v.convertFields(name, stage, match, func(field string) bool { return !isMIMEField(field) })
-	v.convertFields(mime, stage, match, isMIMEField)
-}
-
-func isMIMEField(name string) bool {
-	return slices.Contains(list("mime-version content-type content-transfer-encoding content-disposition content-description content-id"), strings.ToLower(name))
+	v.convertFields(name, stage, match, func(field string) bool { return !recode.IsMIMEField(field) })
+	v.convertFields(mime, stage, match, recode.IsMIMEField)
 }
 
 func (v view) convertFields(name string, stage directoryv1.RewriteStage, match condition, sees func(field string) bool) {
@@ -214,7 +207,10 @@ func (c *headerChecks) missesOwnTrace(h headerCheck) bool {
 		return false
 	}
 	re := regexp.MustCompile("(?i)" + h.pattern) // parseHeaderCheck has compiled it
-	clients := []string{"127.0.0.1"}
+	clients, from := []string{"127.0.0.1"}, "from pc "
+	if h.isLine() {
+		from = "Received: " + from
+	}
 	for _, network := range c.listeners[0].spec.GetRelay().GetNetworks() {
 		address, _, _ := strings.Cut(network, "/")
 		clients = append(clients, address)
@@ -222,7 +218,7 @@ func (c *headerChecks) missesOwnTrace(h headerCheck) bool {
 	for _, ip := range clients {
 		for _, with := range []string{"ESMTP", "ESMTPSA"} {
 			rest := " with " + with + " id 4F2A1 for <ada@example.net>; Mon, 2 Jun 2025 09:10:00 +0000"
-			if re.MatchString("from pc (unknown ["+ip+"]) by "+c.host+" (Postfix)"+rest) && !re.MatchString("from pc (["+ip+"]) by "+c.host+" (node 1a2b)"+rest) {
+			if re.MatchString(from+"(unknown ["+ip+"]) by "+c.host+" (Postfix)"+rest) && !re.MatchString(from+"(["+ip+"]) by "+c.host+" (node 1a2b)"+rest) {
 				return true
 			}
 		}
@@ -236,36 +232,47 @@ func (c *headerChecks) convert(e *entry) {
 	action, text := cutWord(e.value)
 	action = strings.ToUpper(action)
 	h, ok := parseHeaderCheck(e)
+	if ok {
+		h.names = slices.DeleteFunc(h.names, func(name string) bool { return !c.sees(name) })
+	} else {
+		h, ok = parseLineCheck(e)
+	}
 	v, isVerdict := parseVerdict(e.value)
-	passes := isDunno(e.value) || isOK(e.value)
-	h.names = slices.DeleteFunc(h.names, func(name string) bool { return !c.sees(name) })
 	switch {
-	case ok && len(h.names) == 0:
+	case ok && len(h.names) == 0, h.isLine() && !c.sees("Subject") && !h.concernsParts() && !h.mayMatch("MIME-Version"):
 		c.NotNeeded(e.where, "Postfix never showed these fields to "+c.name+", because the fields of MIME have a parameter of their own.")
-	case passes:
+	case isDunno(e.value) || isOK(e.value):
 		c.NotNeeded(e.where, "The entry changes no message. Message tracking can record subjects in place of WARN and INFO.")
 	case !ok:
-		c.skip(e, "The entry is left out, because its pattern does not begin with the name of a header field, or has if or !.",
-			"Write it like /^Subject: .*text/ in your copy of the table, and convert again.")
+		c.skip(e, "The entry is left out, because its pattern has if or !.", "Write it like /^Subject: .*text/ in your copy of the table, and convert again.")
+		return
+	case h.isLine() || h.concernsParts() || c.shadowed(h, action):
+		if !c.convertLine(e, h, action) {
+			action = "DUNNO"
+		}
 	case isEdit(action) && c.missesOwnTrace(h):
 		c.skip(e, "The pattern looks for words that only Postfix writes into its Received field, so Postroad's field still names the client.",
 			"Write a rewrite rule with the stage departure, whose pattern names the client's address.")
 		c.edit(h, action, text)
-	case slices.ContainsFunc(h.names, func(name string) bool { return isMIMEField(name) && !strings.EqualFold(name, "MIME-Version") }):
-		c.skip(e, "Rules do not see the header fields of attachments, so the entry is left out.", "Let a milter such as rspamd check attachments.")
 	case isVerdict && c.stage == arrival:
-		c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: and(c.match, c.unshadowed(h, action))}, h.condition(), nil)
-		if v.action == actionRefuse { // returned mail is never refused
-			v.action, v.temporary = map[bool]directoryv1.MailRuleAction{true: actionHold, false: actionBounce}[v.temporary], false
-			c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: and(c.rechecked(), c.match, c.unshadowed(h, action))}, h.condition(), nil)
-		}
+		c.addVerdict(v, c.unshadowed(h, action), h.condition())
 	case !c.edit(h, action, text):
 		c.skip(e, "The entry is left out, because no rule takes this action in the same way.",
 			"Write a MailRule. It can add a header field, replace the value of one, or remove one.")
 		action = "DUNNO"
 	}
-	if ok {
-		c.earlier = append(c.earlier, earlierCheck{h, action, c.editGuard(h)})
+	guard := always
+	if !h.isLine() {
+		guard = c.editGuard(h)
+	}
+	c.earlier = append(c.earlier, earlierCheck{h, action, guard})
+}
+
+func (c *headerChecks) addVerdict(v verdict, guard, when condition) {
+	c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: and(c.match, guard)}, when, nil)
+	if v.action == actionRefuse { // returned mail is never refused
+		v.action, v.temporary = map[bool]directoryv1.MailRuleAction{true: actionHold, false: actionBounce}[v.temporary], false
+		c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: and(c.rechecked(), c.match, guard)}, when, nil)
 	}
 }
 
@@ -331,9 +338,13 @@ func (c *headerChecks) edit(h headerCheck, action, text string) bool {
 		}
 		return trace
 	})
+	c.addEdits(guard, edits...)
+	return true
+}
+
+func (c *headerChecks) addEdits(guard condition, edits ...*directoryv1.HeaderEdit) {
 	if c.edits[guard] == nil && len(edits) > 0 {
 		c.guards = append(c.guards, guard)
 	}
 	c.edits[guard] = append(c.edits[guard], edits...)
-	return true
 }

@@ -45,17 +45,15 @@ func (c *converter) convertListeners() {
 			if l.service = cmp.Or(behind, s); behind != nil {
 				behind.used = true
 			}
-			if (view{c, s}).screens() {
-				c.NotPossible(s.String(), "Postroad has no postscreen, so its tests of new clients are not made.",
-					"List its DNS block lists in blockLists of the virtual server.")
-			}
 		}
 		if port := l.bind(s); port != "" {
 			l.name = c.Add(cmp.Or(map[string]string{"25": "smtp", "465": "submissions", "587": "submission"}[port], "port-"+port),
 				"From "+s.String()+", with the smtpd settings of main.cf.", l.spec)
 			c.Converted(s.String(), "VirtualServer "+l.name)
 			c.listeners = append(c.listeners, l)
-			l.convert()
+			if l.convert(); s.command == "postscreen" && (view{c, s}).screens() {
+				postscreen{view{c, s}, l}.convert()
+			}
 			l.convertRestrictions(&drafts)
 		}
 	}
@@ -65,14 +63,6 @@ func (c *converter) convertListeners() {
 		c.Add("smtp", "Postfix had no SMTP service. This virtual server is stopped, and only holds the settings for sending.", l.spec)
 		c.listeners = append(c.listeners, l)
 	}
-}
-
-// screens says whether a postscreen does more than log the results of its tests.
-func (v view) screens() bool {
-	return slices.ContainsFunc(list("dnsbl_action greet_action blacklist_action denylist_action bare_newline_enable non_smtp_command_enable "+
-		"pipelining_enable whitelist_interfaces allowlist_interfaces upstream_proxy_protocol"), func(name string) bool {
-		return !slices.Contains([]string{"", "ignore", "no", "static:all"}, strings.ToLower(v.get("postscreen_"+name)))
-	})
 }
 
 const standardServices = `
@@ -296,8 +286,9 @@ func (l *listener) convertLimits() {
 		l.spec.HopCount = min(max(hops, 10), directory.MaxHopCount)
 	}
 	rate := &directoryv1.RateLimit{
-		Messages:   l.count("smtpd_client_message_rate_limit", "rateLimits"),
-		Recipients: l.count("smtpd_client_recipient_rate_limit", "rateLimits"),
+		Messages:    l.count("smtpd_client_message_rate_limit", "rateLimits"),
+		Recipients:  l.count("smtpd_client_recipient_rate_limit", "rateLimits"),
+		Connections: l.count("smtpd_client_connection_rate_limit", "rateLimits"),
 	}
 	if orNil(rate) == nil {
 		return
@@ -344,6 +335,7 @@ func (l *listener) convertProtocol() {
 		l.notPossible("smtpd_forbid_bare_newline_exclusions", "Mail with a bare LF is refused from all clients.",
 			"Give the excluded clients a virtual server of their own, with protocol.lineEnds: repair.")
 	}
+	l.convertNULs(p)
 	if l.get("smtpd_upstream_proxy_protocol") != "" || l.get("postscreen_upstream_proxy_protocol") != "" {
 		l.spec.State = directoryv1.RunState_RUN_STATE_STOPPED // or all clients of a trusted proxy might relay
 	}
@@ -351,4 +343,23 @@ func (l *listener) convertProtocol() {
 	l.spec.OldDevices = &directoryv1.OldDevices{SenderDomain: l.origin, RecipientDomain: l.origin}
 	l.converted("myorigin", "oldDevices.senderDomain and recipientDomain, and the domain of names without one in the tables; "+
 		"sendmail uses your first mail domain instead, unless the Server has sendmailDomain")
+}
+
+// convertNULs converts the only value that these two parameters have in practice.
+func (l *listener) convertNULs(p *directoryv1.ProtocolPolicy) {
+	const reject, strip, nul = "message_reject_characters", "message_strip_characters", `\0`
+	cleanup := l.cleanup()
+	rejects := cleanup.peekValue(reject) == nul
+	if rejects {
+		cleanup.converted(reject, "protocol.nuls, which refuses such SMTP mail by default")
+	}
+	if cleanup.peekValue(strip) == nul && !rejects {
+		p.Nuls = directoryv1.LinePolicy_LINE_POLICY_REPAIR
+		cleanup.converted(strip, "protocol.nuls, for mail that comes by SMTP")
+	}
+}
+
+// cleanup is the service to which the listener hands its mail.
+func (l *listener) cleanup() view {
+	return view{l.converter, l.source.service(l.get("cleanup_service_name"), "unix")}
 }

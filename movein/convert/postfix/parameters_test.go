@@ -167,8 +167,14 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 			"submission inet n - n - - smtpd -o smtpd_client_restrictions=$submission_checks", ""},
 		{"a key in place of its file", "smtpd_use_tls = yes\ntls_server_sni_maps = inline:{a.test=LS0tLS1CRUdJTg}", "inline"},
 		{"two certificates", "smtpd_use_tls = yes\nsmtpd_tls_cert_file = /rsa.pem\nsmtpd_tls_eccert_file = /ec.pem", ""},
-		{"a postscreen that refuses", "postscreen_greet_action = enforce\n-- master.cf --\nsmtp unix - - n - - smtp\n" +
-			"smtp inet n - n - 1 postscreen\nsmtpd pass - - n - - smtpd", "service smtp in master.cf"},
+		{"a postscreen that tests after the greeting", "postscreen_pipelining_enable = yes\n-- master.cf --\nsmtp unix - - n - - smtp\n" +
+			"smtp inet n - n - 1 postscreen\nsmtpd pass - - n - - smtpd", "postscreen_pipelining_enable"},
+		{"a service that may hold mail in a trial", "smtpd_client_restrictions = warn_if_reject check_policy_service inet:127.0.0.1:10040", "smtpd_client_restrictions"},
+		{"an exception among attachments", "mime_header_checks = regexp:{ {/name=.*safe/ DUNNO} {/name=.*exe/ REJECT} }", "regexp table, line 2"},
+		{"an exception for any line", "header_checks = regexp:{ {/friend/ DUNNO} {/^Subject: .*pills/ REJECT} }", "regexp table, line 2"},
+		{"an edit of attachments", "header_checks = regexp:{ {/^Content-D/ IGNORE} }", "regexp table, line 1"},
+		{"other characters than NUL", "message_strip_characters = \\1", "message_strip_characters"},
+		{"no later checks while DNS fails", "smtpd_sender_restrictions = reject_unknown_sender_domain\nunknown_address_tempfail_action = defer", "unknown_address_tempfail_action"},
 		{"a temporary refusal", "unknown_local_recipient_reject_code = 450", "unknown_local_recipient_reject_code"},
 		{"only TLS 1.3", "smtp_tls_mandatory_protocols = >=TLSv1.3", "smtp_tls_mandatory_protocols"},
 		{"Postfix's words in Received", "header_checks = regexp:{ {/^Received:.*\\(Postfix\\)/ IGNORE} }", "regexp table, line 1"},

@@ -3,7 +3,6 @@ package postfix
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -58,6 +57,11 @@ func (l *listener) restrictionLists() (lists []restrictionList) {
 	}
 	if !l.yes("smtpd_relay_before_recipient_restrictions") {
 		lists[3], lists[4] = lists[4], lists[3]
+	}
+	if name := "smtpd_reject_unlisted_sender"; l.yes(name) { // no OK in the sender's list gets around it
+		r := restrictionReader{listener: l, name: name}
+		r.addUnlistedSender(step{setting: l.label(name)})
+		lists = slices.Insert(lists, 3, restrictionList{"unlisted", r.steps})
 	}
 	return lists
 }
@@ -119,6 +123,10 @@ func (r *restrictionReader) refuse(s step, when condition, v verdict) {
 }
 
 func (r *restrictionReader) restriction(word, written, argument string, s step) {
+	if word == "check_sender_mx_access" && strings.HasPrefix(argument, "cidr:") {
+		r.senderMXAccess(r.table(r.name, argument), s)
+		return
+	}
 	switch word {
 	case "permit":
 		r.add(s, permit)
@@ -142,6 +150,11 @@ func (r *restrictionReader) restriction(word, written, argument string, s step) 
 	case "reject_sender_login_mismatch", "reject_authenticated_sender_login_mismatch", "reject_unauthenticated_sender_login_mismatch",
 		"reject_known_sender_login_mismatch":
 		r.loginMismatch(word, s)
+	case "reject_unlisted_sender":
+		s.setting += ", " + word
+		r.addUnlistedSender(s)
+	case "permit_dnswl_client":
+		r.addAllowList(argument, s)
 	case "reject_unlisted_recipient":
 		r.NotNeeded(s.setting+", "+word, "Postroad refuses unknown recipients by default.")
 	case "sleep":
@@ -191,6 +204,12 @@ func (r *restrictionReader) unknown(word, argument string, s step) {
 	switch {
 	case s.trial && strings.HasPrefix(word, "reject_"):
 		r.NotNeeded(s.setting, "After warn_if_reject, the restriction only wrote warnings into the log.")
+	case word == "reject_unverified_recipient":
+		r.NotPossible(s.setting, "Postroad does not ask the next host whether an address exists, so it accepts mail that the host will bounce.",
+			"List the valid addresses in relay_recipient_maps or virtual_mailbox_maps of your copy, or follow an LDAP directory. Then remove the restriction.")
+	case word == "reject_unverified_sender":
+		r.NotPossible(s.setting, "Postroad does not ask the sender's host whether the address exists, so it accepts mail from unknown addresses.",
+			"Write reject_unknown_sender_domain and reject_unlisted_sender in its place, and check SPF as docs/scanners.md shows.")
 	case strings.HasPrefix(word, "permit_"):
 		r.NotPossible(s.setting, "Postroad has no such exception, so the restrictions after it apply to these clients too.",
 			"Add the addresses of such clients to relay.networks, or give them accounts.")
@@ -200,35 +219,4 @@ func (r *restrictionReader) unknown(word, argument string, s step) {
 		r.NotPossible(s.setting, "Postroad does not make this check, so it accepts the mail for your domains that the check refused.", milter)
 		r.add(s, mayReject)
 	}
-}
-
-// answerCodes reads "127.0.0.2" or "127.0.0.[2..4;10]". It is nil for anything else.
-func answerCodes(text string) (codes []string) {
-	start, choices, several := strings.Cut(strings.TrimSuffix(text, "]"), "[")
-	if !several {
-		codes = []string{text}
-	}
-	for _, choice := range split(choices, ";") {
-		first, last, isRange := strings.Cut(choice, "..")
-		if !isRange {
-			last = first
-		}
-		from, errFrom := strconv.ParseUint(first, 10, 8)
-		to, errTo := strconv.ParseUint(last, 10, 8)
-		if errFrom != nil || errTo != nil {
-			return nil
-		}
-		for n := from; n <= to; n++ {
-			codes = append(codes, fmt.Sprint(start, n))
-		}
-	}
-	var set clients
-	for _, code := range codes {
-		address, ok := parseNetwork(code)
-		if !ok || !strings.HasPrefix(code, "127.") {
-			return nil
-		}
-		set = set.plus(clientsOf(address))
-	}
-	return set.networks()
 }

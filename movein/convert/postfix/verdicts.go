@@ -168,12 +168,12 @@ func (w *walk) check(s step, spec *directoryv1.Check) {
 		w.skippable = true
 		return true
 	})
-	spec.DryRun = s.trial && s.effect == inspect // warn_if_reject does not keep a table from holding or discarding mail
+	spec.DryRun = s.trial && (spec.Action == "" || s.verdict.action == actionRefuse) // warn_if_reject softens only refusals
 	guard, alternatives := w.selection(s)
 	for _, when := range alternatives {
 		w.addCheck(s.setting, proto.CloneOf(spec), guard, when)
 	}
-	w.skippable = w.skippable || spec.PolicyService != nil || s.verdict.action == actionDiscard
+	w.skippable = w.skippable || spec.PolicyService != nil || spec.Action == "OK" || s.verdict.action == actionDiscard
 	if !s.trial {
 		w.checked = audience{w.checked.anonymous.plus(met.anonymous), w.checked.signedIn.plus(met.signedIn)}
 	}
@@ -210,11 +210,12 @@ func (w *walk) blockList(s step) bool {
 	exempt := w.all.minus(w.relaying).minus(asked).networks()
 	lists := cmp.Or(w.spec.BlockLists, &directoryv1.BlockLists{ExemptNetworks: exempt})
 	if !slices.Equal(s.check.Refuse, []directoryv1.Defect{directoryv1.Defect_DEFECT_LISTED_CLIENT}) || s.check.Code != 0 || asked.empty() ||
+		slices.ContainsFunc(s.check.Answers, func(a string) bool { return strings.Contains(a, "[") }) ||
 		s.conditional() || len(w.earlier) > 0 || w.skippable || !met.minus(w.checked).equal(met) || !slices.Equal(exempt, lists.ExemptNetworks) ||
 		slices.ContainsFunc(lists.Lists, func(b *directoryv1.BlockList) bool { return strings.EqualFold(b.Zone, s.check.Zone) }) {
 		return false
 	}
-	lists.Lists = append(lists.Lists, &directoryv1.BlockList{Zone: s.check.Zone, Codes: s.check.Answers, DryRun: s.trial})
+	lists.Lists = append(lists.Lists, &directoryv1.BlockList{Zone: s.check.Zone, Codes: s.check.Answers, Reply: s.check.Reply, DryRun: s.trial})
 	w.spec.BlockLists = lists
 	w.Converted(s.setting, "blockLists, which do not apply to clients that may relay")
 	return true

@@ -18,7 +18,10 @@ func (w *world) blockLists(ctx context.Context) []doctor.Finding {
 	for _, v := range w.running() {
 		lists := slices.Clone(v.Spec.GetBlockLists().GetLists())
 		for _, k := range v.Spec.GetChecks() {
-			if slices.Contains(k.GetRefuse(), directoryv1.Defect_DEFECT_LISTED_CLIENT) {
+			for _, l := range k.GetZones() {
+				lists = append(lists, &directoryv1.BlockList{Zone: l.GetZone(), Codes: l.GetAnswers()})
+			}
+			if k.GetZone() != "" && (k.GetAction() != "" || slices.Contains(k.GetRefuse(), directoryv1.Defect_DEFECT_LISTED_CLIENT)) {
 				lists = append(lists, &directoryv1.BlockList{Zone: k.GetZone(), Codes: k.GetAnswers()})
 			}
 		}

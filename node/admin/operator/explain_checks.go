@@ -72,7 +72,7 @@ func checksMet(v directory.VirtualServer, m *askedSession) (lines []string, refu
 			return lines, a
 		}
 		ends := a.Verb == access.OK || a.Verb == access.Discard && !k.GetDryRun()
-		ended[in], mayEnd[in] = ends && verdict == filter.Yes, mayEnd[in] || ends || k.GetPolicyService() != nil
+		ended[in], mayEnd[in] = ends && verdict == filter.Yes, mayEnd[in] || ends || k.GetPolicyService() != nil || k.GetAction() != "" && k.GetZone() != ""
 	}
 	return lines, refusal
 }
@@ -81,6 +81,9 @@ func checksMet(v directory.VirtualServer, m *askedSession) (lines []string, refu
 func (m *askedSession) judge(k *directoryv1.Check) (words string, a access.Action) {
 	if p := k.GetPolicyService(); p != nil {
 		return "asks the policy service " + p.GetAddress(), a
+	}
+	if k.GetAction() != "" && k.GetZone() != "" {
+		return "has the action " + k.GetAction() + " for clients that " + k.GetZone() + " lists", a
 	}
 	if k.GetAction() != "" {
 		a, _ = access.Parse(k.GetAction()) // it was validated

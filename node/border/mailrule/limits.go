@@ -66,6 +66,9 @@ func (l FieldLimits) Exceeded(h header.Fields) (name string, limit int) {
 		if name = strings.ToLower(f.Name()); over(name, len(f)) {
 			return name, limit
 		}
+		if over(filter.AnyField, len(f)) {
+			return filter.AnyField, limit
+		}
 		if over("", len(name)) {
 			return "names", limit
 		}

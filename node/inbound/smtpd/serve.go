@@ -39,7 +39,11 @@ func (c *Conn) serve() {
 	}
 	c.began = beginning{c.forward, c.client}
 	c.observe("", "", 0)
-	c.send(c.greeting())
+	greeting := c.greeting()
+	if s, able := c.server.backend.(Screener); able && greeting.code == 220 && !c.Turned() {
+		s.Screen(c)
+	}
+	c.send(greeting)
 	for !c.closed {
 		if c.unwelcome { // from the beginning, or since XCLIENT
 			c.dismiss()
@@ -54,6 +58,20 @@ func (c *Conn) serve() {
 		c.send(c.handle(cmd))
 	}
 }
+
+// Pause sends a first line of the greeting, and says whether the client then stays silent for a time.
+// Only a [Screener] may call it.
+func (c *Conn) Pause(d time.Duration) (silent bool) {
+	line := []byte("220-" + c.cfg.Hostname + " " + c.cfg.Banner + "\r\n")
+	c.out = append(c.out, line...)
+	c.tap.Replies(line)
+	deadline := time.Now().Add(d)
+	c.early = !c.in.empty() || c.await(deadline) == nil
+	return !c.early && !time.Now().Before(deadline) // a client that has hung up has proved nothing
+}
+
+// Early says whether the client has spoken during [Conn.Pause].
+func (c *Conn) Early() bool { return c.early }
 
 // mustWait says whether a client has to wait for the reply to a command (RFC 2920 section 3.1).
 func (c *Conn) mustWait(verb string) bool {

@@ -69,6 +69,11 @@ type Greeter interface {
 	Greet(c *Conn) error
 }
 
+// Screener is a backend that may test a client with [Conn.Pause] before the first 220.
+type Screener interface {
+	Screen(c *Conn)
+}
+
 // DataReplier is a session that words the 250 after the content. It is asked
 // once, after Data returned nil and before Reset.
 type DataReplier interface {

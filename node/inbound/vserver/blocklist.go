@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory"
 )
 
 const defaultListTimeout = 5 * time.Second
@@ -32,6 +34,19 @@ type blockList struct {
 	codes []netip.Prefix
 	reply string
 	dry   bool
+	// Only the lists of checks have these.
+	patterns []*directory.AnswerPattern
+	weight   int
+}
+
+func newList(zone string, answers []string) blockList {
+	l := blockList{zone: mail.DomainKey(zone), codes: parseNetworks(answers), weight: 1}
+	for _, a := range answers {
+		if p := directory.ParseAnswerPattern(a); p != nil {
+			l.patterns = append(l.patterns, p)
+		}
+	}
+	return l
 }
 
 func newBlockLists(b *directoryv1.BlockLists) blockLists {
@@ -72,8 +87,8 @@ func (l *blockList) question(ip netip.Addr) string {
 
 // means says whether an answer is a listing.
 func (l *blockList) means(answer netip.Addr) bool {
-	if len(l.codes) > 0 {
-		return inNetworks(l.codes, answer)
+	if len(l.codes)+len(l.patterns) > 0 {
+		return inNetworks(l.codes, answer) || slices.ContainsFunc(l.patterns, func(p *directory.AnswerPattern) bool { return p.Has(answer) })
 	}
 	// RFC 5782 section 2.3; lists that refuse to answer say so with 127.255.255.x.
 	b := answer.Unmap().As4()

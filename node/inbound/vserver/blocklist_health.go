@@ -50,11 +50,11 @@ func (l *blockList) discriminates(ctx context.Context, ask ListLookup) error {
 
 // CheckBlockList asks a list for its test points.
 func CheckBlockList(ctx context.Context, ask ListLookup, spec *directoryv1.BlockList) error {
-	l := newBlockLists(&directoryv1.BlockLists{Lists: []*directoryv1.BlockList{spec}}).lists[0]
+	l := newList(spec.GetZone(), spec.GetCodes())
 	if err := l.discriminates(ctx, ask); err != nil {
 		return err
 	}
-	l.codes = nil // The test address need not have the codes that the administrator has chosen.
+	l.codes, l.patterns = nil, nil // The test address need not have the codes that the administrator has chosen.
 	answers, err := ask(ctx, l.question(netip.AddrFrom4([4]byte{127, 0, 0, 2})))
 	switch err = unlessCertain(err); {
 	case err != nil || slices.ContainsFunc(answers, l.means):

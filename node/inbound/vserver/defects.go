@@ -7,9 +7,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
-	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/inbound/smtpd"
@@ -25,7 +25,8 @@ import (
 func needsDNS(d directoryv1.Defect) bool {
 	switch d {
 	case directoryv1.Defect_DEFECT_INVALID_HELO, directoryv1.Defect_DEFECT_NON_FQDN_HELO, directoryv1.Defect_DEFECT_NON_FQDN_SENDER,
-		directoryv1.Defect_DEFECT_NON_FQDN_RECIPIENT, directoryv1.Defect_DEFECT_UNAUTH_PIPELINING, directoryv1.Defect_DEFECT_MULTI_RECIPIENT_BOUNCE:
+		directoryv1.Defect_DEFECT_NON_FQDN_RECIPIENT, directoryv1.Defect_DEFECT_UNAUTH_PIPELINING, directoryv1.Defect_DEFECT_MULTI_RECIPIENT_BOUNCE,
+		directoryv1.Defect_DEFECT_UNLISTED_SENDER, directoryv1.Defect_DEFECT_PREGREET:
 		return false
 	}
 	return true
@@ -116,6 +117,12 @@ func (in *inspection) defect(r *restriction, d directoryv1.Defect) finding {
 		if _, err := s.client.host.name(); s.client.host.reverse == "" {
 			text := fmt.Sprintf("Client host rejected: cannot find your reverse hostname, [%s]", s.client.ip)
 			return refusing(reasonCheck, 450, status(7, 1), text).unsure(err, access.Reject)
+		}
+	case directoryv1.Defect_DEFECT_UNLISTED_SENDER:
+		return in.unlistedSender(r)
+	case directoryv1.Defect_DEFECT_PREGREET:
+		if s.conn.Early() {
+			return refusing(reasonCheck, 550, status(5, 1), "Protocol error: the client has spoken before the end of the greeting")
 		}
 	case directoryv1.Defect_DEFECT_UNAUTH_PIPELINING:
 		if s.conn.Hasty() {
@@ -220,51 +227,52 @@ func (in *inspection) mailRecords(name string) (_ []string, failed error) {
 	return nil, failed
 }
 
-// listed asks a block list. As with blockLists, a list that fails or has every name lists nobody.
-func (in *inspection) listed(r *restriction, d directoryv1.Defect) finding {
-	s, l := in.s, &r.zone
-	p, name := in.listedPart(d)
-	question, discriminates := name+"."+l.zone, l.discriminatesNames
-	if d == directoryv1.Defect_DEFECT_LISTED_CLIENT && s.client.ip.IsValid() {
-		question, discriminates = l.question(s.client.ip), l.discriminates
-	} else if !isHostName(name) || !isHostName(question) {
+// unlistedSender lets through the senders that Postfix takes for granted.
+func (in *inspection) unlistedSender(r *restriction) finding {
+	dir, a := in.s.v.deps.Directory, in.Envelope.From
+	ours, shared := dir.Config().Domain(a.Domain)
+	ours = ours || slices.ContainsFunc(r.senderDomains, func(pattern string) bool { return filter.Glob(pattern, a.Domain) })
+	if !ours || shared || isPostmaster(a) || strings.EqualFold(a.Local, "MAILER-DAEMON") {
 		return finding{}
 	}
-	if s.v.deps.Resolver == nil {
+	if _, bounces, invalid := dir.Config().ReverseSRS(a, time.Now()); bounces && invalid == nil {
 		return finding{}
 	}
-	ctx, cancel := context.WithTimeout(s.conn.Context(), defaultListTimeout)
-	defer cancel()
-	listed, err := l.lists(ctx, s.v.deps.Resolver.Listed, question)
-	if listed {
-		err = discriminates(ctx, s.v.deps.Resolver.Listed)
-	}
+	_, found, err := dir.Config().Find(a, dir.Lookup)
 	if err != nil {
-		s.log.Warn("block_list_failed", zap.String("zone", l.zone), zap.Stringer("address", s.client.ip), zap.Error(err))
+		f := in.sender().refusal(451, status(3, 0), "Temporary lookup failure")
+		f.cause = err
+		return f
+	} else if !found {
+		return in.sender().refusal(550, status(1, 0), "User unknown")
 	}
-	if err != nil || !listed {
-		return finding{}
-	}
-	return refusing(reasonBlockList, 554, status(7, 1), fmt.Sprintf("Service unavailable; %s [%s] blocked using %s", p.class, p.name, l.zone))
+	return finding{}
 }
 
-// listedPart returns the part that a defect is about, and the name to look up.
-func (in *inspection) listedPart(d directoryv1.Defect) (p part, name string) {
-	switch h := in.s.client.host; d {
-	case directoryv1.Defect_DEFECT_LISTED_CLIENT:
-		return part{"Client host", in.s.client.ip.String()}, ""
-	case directoryv1.Defect_DEFECT_LISTED_CLIENT_NAME:
-		name, _ = h.name()
-		return part{"Client host", name}, name
-	case directoryv1.Defect_DEFECT_LISTED_REVERSE_NAME:
-		_, _ = h.name() // it finds the reverse name too
-		return part{"Unverified Client host", h.reverse}, h.reverse
-	case directoryv1.Defect_DEFECT_LISTED_HELO:
-		return in.helo(), mail.DomainKey(in.helo().name)
-	case directoryv1.Defect_DEFECT_LISTED_SENDER_DOMAIN:
-		return in.sender(), mail.DomainKey(in.Envelope.From.Domain)
+// senderMX returns the addresses of the hosts that take mail for the sender. As in Postfix, a lookup that fails finds none.
+func (in *inspection) senderMX() (addresses []string) {
+	const mostHosts = 10
+	domain := mail.DomainKey(in.Envelope.From.Domain)
+	if strings.HasPrefix(domain, "[") {
+		return []string{strings.TrimPrefix(strings.Trim(strings.ToLower(domain), "[]"), "ipv6:")}
+	} else if !isHostName(domain) {
+		return nil
 	}
-	return in.recipient(), mail.DomainKey(in.Recipient.Domain)
+	ctx, cancel := context.WithTimeout(in.s.conn.Context(), 2*hostTimeout)
+	defer cancel()
+	resolver := in.s.v.deps.Resolver
+	hosts, exists, err := resolver.Records(ctx, domain, dns.TypeMX)
+	if err == nil && exists && len(hosts) == 0 {
+		hosts = []string{domain}
+	}
+	for _, host := range hosts[:min(len(hosts), mostHosts)] {
+		if host != "" { // a null MX
+			four, _, _ := resolver.Records(ctx, host, dns.TypeA)
+			six, _, _ := resolver.Records(ctx, host, dns.TypeAAAA)
+			addresses = slices.Concat(addresses, four, six)
+		}
+	}
+	return addresses
 }
 
 // isHostName allows underscores as Postfix does, because many Windows hosts have them.

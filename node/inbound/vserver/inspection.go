@@ -2,8 +2,11 @@ package vserver
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,6 +17,7 @@ import (
 	"github.com/postroad/postroad/node/mail/access"
 	"github.com/postroad/postroad/node/mail/draft"
 	"github.com/postroad/postroad/node/mail/header"
+	"github.com/postroad/postroad/node/mail/recode"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -32,6 +36,11 @@ type inspection struct {
 	dataPassed   bool
 	nameless     bool // a client whose name DNS cannot tell counts as one without a name
 
+	// These are found once, and serve all checks and recipients.
+	listings   map[*restriction]*listing
+	mx         func() []string
+	mimeFields []string
+
 	// The actions for the whole message wait for its content.
 	fields   []header.RawField
 	hold     string
@@ -45,6 +54,7 @@ type inspection struct {
 func (s *session) beginInspection(r *rules, size int64) {
 	if len(r.restrictions) > 0 && !s.client.node && !s.env.Scanned && !s.conn.Turned() {
 		s.inspection = &inspection{Message: mailrule.Message{Envelope: s.env}, s: s, restrictions: r.restrictions, instance: newID(), size: size}
+		s.inspection.mx = sync.OnceValue(s.inspection.senderMX)
 	}
 }
 
@@ -59,6 +69,13 @@ func (in *inspection) Text(f filter.Field) ([]string, bool) {
 	case filter.ClientName:
 		name, err := in.s.client.host.name()
 		return []string{name}, err == nil || in.nameless
+	case filter.SenderMX:
+		if in.s.v.deps.Resolver == nil {
+			return nil, false
+		}
+		return in.mx(), true
+	case filter.MIMEHeader:
+		return in.mimeFields, in.stage == stageEnd
 	case filter.Recipient:
 		return []string{in.Recipient.String()}, true
 	}
@@ -142,6 +159,9 @@ func (in *inspection) findings(r *restriction) (found []finding) {
 	}
 	if r.service != nil {
 		return []finding{in.askPolicy(r)}
+	}
+	if len(r.defects) == 0 && r.zone.zone != "" && r.action.Verb != access.Dunno {
+		return in.ifListed(r)
 	}
 	if len(r.defects) == 0 {
 		return []finding{in.worded(r, r.action, reasonCheck)}
@@ -243,6 +263,14 @@ func (in *inspection) needsContent() bool {
 func (in *inspection) content(sub *mail.Submission, d *draft.Draft) error {
 	s, e := in.s, in.Envelope
 	in.size, e.MessageID = e.SentSize, messageIDOf(d.Header)
+	if slices.ContainsFunc(in.restrictions, func(r restriction) bool { return r.readsParts }) {
+		var err error
+		if in.mimeFields, err = recode.MIMEFields(d.Reader()); errors.As(err, new(*fs.PathError)) {
+			return notHeld(err)
+		} else if err != nil { // or a sender could hide an attachment behind many others
+			return deny(reasonContent, 554, mail.Status{Class: 5, Subject: 6}, "The attachments cannot be checked: %v", err)
+		}
+	}
 	if err := in.run(stageEnd, mail.Address{}); err != nil {
 		return err
 	}

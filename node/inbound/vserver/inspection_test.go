@@ -64,6 +64,22 @@ func TestChecksAtRcpt(t *testing.T) {
 		{"{action: DEFER_IF_PERMIT later}, {action: OK}", helo, from, nil, "450 4.7.1 <bob@example.test>: Recipient address rejected: later"},
 		{"{action: DEFER_IF_REJECT 4.2.0 later}, {action: REJECT}", helo, from, nil, "450 4.2.0"},
 		{"{action: DEFER_IF_REJECT}", helo, from, nil, "250"},
+		{"{refuse: [unlisted-sender]}", helo, "typo@example.test", nil, "550 5.1.0 <typo@example.test>: Sender address rejected: User unknown"},
+		{"{refuse: [unlisted-sender]}", helo, "bob@example.test", nil, "250"},
+		{"{refuse: [unlisted-sender]}", helo, "postmaster@example.test", nil, "250"},
+		{"{refuse: [unlisted-sender]}", helo, "", nil, "250"},
+		{"{refuse: [unlisted-sender]}", helo, from, nil, "250"},
+		{"{refuse: [unlisted-sender], senderDomains: ['*.good.test']}", helo, "a@lab.good.test", nil, "550 5.1.0"},
+		{"{zone: bl.test, answers: ['127.0.[0..9].[1;2]'], action: OK}, {action: REJECT}", helo, from, nil, "250"},
+		{"{zone: bl.test, answers: ['127.0.[1..9].2'], action: OK}, {action: REJECT}", helo, from, nil, "554"},
+		{"{zone: bl.test, action: OK}, {action: REJECT}", helo, from, &zone{silent: true}, "450"},
+		{"{refuse: [listed-client], zones: [{zone: bl.test, weight: 2}, {zone: other.test}], threshold: 2}", helo, from, nil,
+			"554 5.7.1 Service unavailable; Client host [127.0.0.1] blocked using bl.test"},
+		{"{refuse: [listed-client], zones: [{zone: bl.test, weight: 2}, {zone: bl.test, weight: -1}], threshold: 2}", helo, from, nil, "250"},
+		{"{refuse: [listed-client], zones: [{zone: bl.test}]}", helo, from, &zone{silent: true}, "250"},
+		{"{refuse: [listed-client], zone: bl.test, reply: '{address} is listed'}", helo, from, nil, "554 5.7.1 127.0.0.1 is listed"},
+		{"{match: sender-mx = 10.0.0.0/8, action: REJECT}", helo, "a@[10.1.1.1]", nil, "554"},
+		{"{match: sender-mx = 127.0.0.0/8, action: REJECT}", helo, from, &zone{silent: true}, "250"},
 	} {
 		t.Run(c.checks, func(t *testing.T) {
 			if c.dns == nil {
@@ -101,6 +117,56 @@ func TestHastyClientsAndMissingHello(t *testing.T) {
 		p.expect("250")
 		p.expect(want)
 		p.conn.Close()
+	}
+}
+
+func TestPregreet(t *testing.T) {
+	s := newSite(t, ", checks: [{refuse: [pregreet]}]", "")
+	for _, early := range []bool{true, false} {
+		p := s.dial()
+		if early {
+			io.WriteString(p.conn, "NOOP\r\n")
+		}
+		p.expect("220")
+		if early {
+			p.expect("250")
+		}
+		p.say("EHLO good.test", "250")
+		p.say("MAIL FROM:<a@good.test>", "250")
+		p.say("RCPT TO:<bob@example.test>", map[bool]string{true: "550 5.5.1 Protocol error", false: "250"}[early])
+	}
+	p := s.dial() // the client has passed, so it is not tested again
+	io.WriteString(p.conn, "NOOP\r\n")
+	p.expect("220")
+	p.expect("250")
+	p.say("EHLO good.test", "250")
+	p.say("MAIL FROM:<a@good.test>", "250")
+	p.say("RCPT TO:<bob@example.test>", "250")
+}
+
+func TestConnectionRate(t *testing.T) {
+	s := newSite(t, ", rateLimits: [{per: client, connections: 1, dryRun: true}, {per: client, connections: 2}]", "")
+	s.connect()
+	s.connect()
+	s.dial().expect("421 4.7.0 Rate limit exceeded: this client may open 2 connections in 1h")
+}
+
+func TestChecksOfAttachments(t *testing.T) {
+	p := newSite(t, `, checks: [{stage: end, match: 'mime-header =~ "name=.*exe"', action: REJECT}]`, "").connect()
+	p.say("EHLO good.test", "250")
+	const multipart, program = "Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n", "Content-Type: text/plain;\r\n name=a.exe\r\n\r\nMZ"
+	for message, want := range map[string]string{
+		"Subject: name=a.exe\r\n" + multipart + "\r\nname=a.exe": "250",
+		program:             "554 5.7.1",
+		multipart + program: "554 5.7.1",
+		multipart + "Content-Type: message/rfc822\r\n\r\n" + program:              "554 5.7.1",
+		"Content-Type: multipart/mixed; boundary==b; x\r\n\r\n--=b\r\n" + program: "554 5.7.1",
+		strings.Repeat(multipart, 101) + program:                                  "554 5.6.0",
+	} {
+		p.say("MAIL FROM:<a@good.test>", "250")
+		p.say("RCPT TO:<bob@example.test>", "250")
+		p.say("DATA", "354")
+		p.say(message+"\r\n.", want)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/inbound/ratelimit"
+	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -34,6 +35,7 @@ const (
 // rateLimit is one entry of rateLimits.
 type rateLimit struct {
 	ratelimit.Limit
+	connections  int
 	per          int
 	action       string
 	only, except clientsAndAccounts
@@ -51,6 +53,7 @@ func newRateLimits(list []*directoryv1.RateLimit) (all []rateLimit) {
 			l.action = RateHold
 		}
 		l.Max = ratelimit.Amount{Messages: int(spec.GetMessages()), Recipients: int(spec.GetRecipients())}
+		l.connections = int(spec.GetConnections())
 		l.Period, l.Refuses = directory.RatePeriod(spec), l.action == RateDefer
 		all = append(all, l)
 	}
@@ -86,10 +89,12 @@ func (l *rateLimit) covers(s *session) bool {
 type rates struct {
 	meters    [rateKeys]*ratelimit.Meter // apart, so that a flood of clients pushes out no account
 	offenders [rateKeys]offenders
+	// connections counts each connection of a client as one message.
+	connections *ratelimit.Meter
 }
 
 func newRates() *rates {
-	r := &rates{}
+	r := &rates{connections: ratelimit.NewMeter(directory.MaxRatePeriod)}
 	for per := range r.meters {
 		r.meters[per] = ratelimit.NewMeter(directory.MaxRatePeriod)
 	}
@@ -147,6 +152,37 @@ func (s *session) withinRate(r *rules, recipients int) error {
 		}
 	}
 	return nil
+}
+
+// withinConnectionRate counts a new connection, or refuses it.
+func (v *virtual) withinConnectionRate(r *rules, c *smtpd.Conn) (err error) {
+	if !slices.ContainsFunc(r.rateLimits, func(l rateLimit) bool { return l.connections > 0 }) || v.nodes.has(c.ClientIP()) {
+		return nil
+	}
+	s := newSession(v, c)
+	var limits []ratelimit.Limit
+	var actions []string
+	for _, l := range r.rateLimits {
+		if l.Max = (ratelimit.Amount{Messages: l.connections}); l.connections > 0 && l.covers(s) {
+			limits, actions = append(limits, l.Limit), append(actions, l.action)
+		}
+	}
+	name := s.rateName(perClient)
+	if name == "" || limits == nil {
+		return nil
+	}
+	var ticket ratelimit.Ticket
+	for _, e := range v.rates.connections.Reserve(&ticket, name, ratelimit.Amount{Messages: 1}, limits, time.Now()) {
+		l, counts := limits[e.Limit], &trackingv1.TopCounts{}
+		limit := syntax.Count(l.Max.Messages, "connection") + " in " + syntax.FormatTime(l.Period)
+		if l.Refuses {
+			counts.Refused = 1
+			err = deny(reasonRate, 421, mail.Status{Class: 4, Subject: 7}, "Rate limit exceeded: this client may open %s, try again later", limit)
+		}
+		s.exceeded(Offender{VirtualServer: v.name, Per: "client", Name: name, Action: actions[e.Limit], Limit: limit, key: perClient}, counts)
+	}
+	v.rates.connections.Settle(&ticket, true, time.Now())
+	return err
 }
 
 // reserve asks one meter, and returns the limits that are exceeded.

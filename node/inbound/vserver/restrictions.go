@@ -29,6 +29,12 @@ type restriction struct {
 	defects []directoryv1.Defect
 	zone    blockList
 	code    int
+	reply   string
+
+	weighted      blockLists
+	threshold     int
+	senderDomains []string
+	readsParts    bool
 
 	service *policyService
 	action  access.Action
@@ -38,7 +44,9 @@ func newRestrictions(checks []*directoryv1.Check) (all []restriction) {
 	for i, k := range checks {
 		r := restriction{
 			name: fmt.Sprintf("checks[%d]", i), stage: cmp.Or(k.GetStage(), stageRcpt), list: k.GetList(), dry: k.GetDryRun(),
-			defects: k.GetRefuse(), zone: blockList{zone: directory.DomainKey(k.GetZone()), codes: parseNetworks(k.GetAnswers())}, code: int(k.GetCode()),
+			defects: k.GetRefuse(), zone: newList(k.GetZone(), k.GetAnswers()), code: int(k.GetCode()), reply: k.GetReply(),
+			weighted: weightedLists(k.GetZones()), threshold: max(int(k.GetThreshold()), 1),
+			senderDomains: k.GetSenderDomains(), readsParts: directory.Compares(k, filter.MIMEHeader),
 			service: newPolicyService(k.GetPolicyService()),
 		}
 		var err error
@@ -53,12 +61,24 @@ func newRestrictions(checks []*directoryv1.Check) (all []restriction) {
 	return all
 }
 
-// ChecksNeedDNS says whether a check of a virtual server looks for a defect in DNS.
-func ChecksNeedDNS(v *directoryv1.VirtualServer) bool {
-	return slices.ContainsFunc(v.GetChecks(), func(k *directoryv1.Check) bool { return slices.ContainsFunc(k.GetRefuse(), needsDNS) })
+func weightedLists(zones []*directoryv1.WeightedList) blockLists {
+	all := blockLists{timeout: defaultListTimeout}
+	for _, z := range zones {
+		l := newList(z.GetZone(), z.GetAnswers())
+		l.weight = cmp.Or(int(z.GetWeight()), 1)
+		all.lists = append(all.lists, l)
+	}
+	return all
 }
 
-// RefusesWith says whether a reply of Postfix is that of a defect which a check looks up in DNS.
+// ChecksNeedDNS says whether a check of a virtual server asks DNS.
+func ChecksNeedDNS(v *directoryv1.VirtualServer) bool {
+	return slices.ContainsFunc(v.GetChecks(), func(k *directoryv1.Check) bool {
+		return slices.ContainsFunc(k.GetRefuse(), needsDNS) || k.GetZone() != "" || directory.Compares(k, filter.SenderMX)
+	})
+}
+
+// RefusesWith says whether a reply of Postfix is that of a defect which a replay may be unable to see.
 func RefusesWith(k *directoryv1.Check, reply string) bool {
 	words := map[directoryv1.Defect]string{
 		directoryv1.Defect_DEFECT_UNKNOWN_HELO:             "Helo command rejected: Host not found",
@@ -66,6 +86,7 @@ func RefusesWith(k *directoryv1.Check, reply string) bool {
 		directoryv1.Defect_DEFECT_UNKNOWN_RECIPIENT_DOMAIN: "Recipient address rejected: Domain ",
 		directoryv1.Defect_DEFECT_UNKNOWN_CLIENT_NAME:      "cannot find your hostname",
 		directoryv1.Defect_DEFECT_UNKNOWN_REVERSE_NAME:     "cannot find your reverse hostname",
+		directoryv1.Defect_DEFECT_PREGREET:                 "5.5.1 Protocol error",
 	}
 	return slices.ContainsFunc(k.GetRefuse(), func(d directoryv1.Defect) bool { return words[d] != "" && strings.Contains(reply, words[d]) })
 }
@@ -75,6 +96,9 @@ func rehearsable(all []restriction, withDNS bool) []restriction {
 	for i := range all {
 		r := &all[i]
 		r.service = nil
+		if !withDNS && r.action.Verb == access.OK { // the client may be on the allow list
+			r.zone = blockList{}
+		}
 		r.defects = slices.DeleteFunc(slices.Clone(r.defects), func(d directoryv1.Defect) bool { return !withDNS && needsDNS(d) })
 	}
 	return all

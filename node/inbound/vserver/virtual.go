@@ -34,6 +34,7 @@ type virtual struct {
 	nodes    nodeAddresses
 	untold   []filter.Field // that a rehearsal does not know of its client
 	policies policy.Client
+	patient  patientClients
 	// These belong to the node too, and are nil in a rehearsal.
 	rates     *rates
 	passwords *ldap.Passwords
@@ -193,7 +194,9 @@ func (v *virtual) Greet(c *smtpd.Conn) (err error) {
 	case !bySMTP && !r.inClients(c.ClientIP()): // for SMTP, the socket has seen to this
 		err = notListed()
 	case !c.Turned(): // whom this side called may speak
-		err = r.admission.admit(v.clientOf(c))
+		if err = r.admission.admit(v.clientOf(c)); err == nil && bySMTP {
+			err = v.withinConnectionRate(r, c)
+		}
 	}
 	if err != nil {
 		return v.refuse(v.log, "smtp_connection_refused", err, zap.Stringer("client", c.RemoteAddr()))

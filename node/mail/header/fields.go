@@ -129,3 +129,6 @@ func appendLine(text []byte, r *bufio.Reader) ([]byte, error) {
 		}
 	}
 }
+
+// Line is the whole field on one line, as Postfix's header checks see it.
+func (f RawField) Line() string { return f.Name() + ": " + f.Unfolded() }

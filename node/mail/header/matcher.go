@@ -36,6 +36,8 @@ func (m *Matcher) valuesOf(name string) *filter.HeaderValues {
 		for _, f := range m.fields {
 			if name == "" {
 				list = append(list, strings.ToLower(f.Name()))
+			} else if name == filter.AnyField {
+				list = append(list, f.Line())
 			} else if f.Is(name) {
 				list = append(list, Text(f.Unfolded()))
 			}

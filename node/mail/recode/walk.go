@@ -54,6 +54,8 @@ type walker struct {
 	// wrap makes the message that a report returns a message/global: unlike message/rfc822
 	// that may be encoded as a whole (RFC 6532 section 3.7), whatever is in it.
 	wrap bool
+	// lax also enters a multipart whose Content-Type is malformed, as mail programs do.
+	lax bool
 }
 
 // level is a multipart that is open.
@@ -187,6 +189,9 @@ func (w *walker) headerDone() error {
 	}
 	if err != nil {
 		return err
+	}
+	if w.lax && e.kind == leaf {
+		e.guessBoundary()
 	}
 	e.sealed = len(w.stack) > 0 && w.stack[len(w.stack)-1].sealed
 	w.raw, w.message = nil, false

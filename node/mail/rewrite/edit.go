@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/header"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -44,6 +45,8 @@ func newEdit(spec *directoryv1.HeaderEdit, path string, bad *faults) edit {
 	}
 	value := strings.TrimSpace(spec.GetValue())
 	switch {
+	case e.name == filter.AnyField && e.verb == remove && spec.GetPattern() == "":
+		bad.add(path+".pattern", "is missing, so the whole header would be removed; write a pattern such as ^X-Spam-")
 	case e.verb == add && spec.GetPattern() != "":
 		bad.add(path+".pattern", "counts only with replace and remove; to add a field to some messages, write the condition in match")
 	case e.verb == remove && value != "":
@@ -132,6 +135,9 @@ func (e edit) buildsAuthor(h []line) bool {
 
 // matches looks at the value as it is written. Encoded words stay encoded in the captures.
 func (e edit) matches(f header.RawField) (groups []string, ok bool) {
+	if e.name == filter.AnyField && e.verb == remove && e.pattern != nil {
+		return nil, e.pattern.MatchString(header.OneLine(f.Line()))
+	}
 	if is := f.Is(e.name); !is || e.pattern == nil {
 		return nil, is
 	}
