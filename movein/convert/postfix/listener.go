@@ -349,13 +349,13 @@ func (l *listener) convertProtocol() {
 func (l *listener) convertNULs(p *directoryv1.ProtocolPolicy) {
 	const reject, strip, nul = "message_reject_characters", "message_strip_characters", `\0`
 	cleanup := l.cleanup()
-	rejects := cleanup.peekValue(reject) == nul
-	if rejects {
-		cleanup.converted(reject, "protocol.nuls, which refuses such SMTP mail by default")
-	}
-	if cleanup.peekValue(strip) == nul && !rejects {
+	if cleanup.peekValue(strip) == nul && cleanup.peekValue(reject) != nul {
 		p.Nuls = directoryv1.LinePolicy_LINE_POLICY_REPAIR
-		cleanup.converted(strip, "protocol.nuls, for mail that comes by SMTP")
+	}
+	for _, name := range []string{reject, strip} {
+		if value := cleanup.peekValue(name); value == nul || value == "" && cleanup.setting(name) != cleanup.main.setting(name) {
+			cleanup.converted(name, "protocol.nuls, which applies to mail that comes by SMTP, and refuses a NUL by default")
+		}
 	}
 }
 

@@ -186,7 +186,7 @@ func TestSettings(t *testing.T) {
 		{"a file among the targets", "mydestination = localhost\n-- aliases --\nticket: a@example.net, \"|/bin/rt x\", /var/log/x\nroot: Ada <a@example.net>", "root@localhost", "hash:/etc/aliases, line 1"},
 		{"a user's mailbox", "mydestination = $myhostname\n-- aliases --\nroot: ada", "mailbox: {homeServer: relay}", ""},
 		{"a loop of aliases", "virtual_alias_maps = inline:{ {a@x.example=b@x.example c@x.example} {b@x.example=a@x.example d@x.example} }", "submitter = stranger and (recipient = ", "virtual_alias_maps, b@x.example"},
-		{"attachments", "header_checks = regexp:{ {/^Content-Type:.*exe/ REJECT} {/viagra/ REJECT} {/^Subject:.*x/ HOLD} }", "mime-header =~ viagra", ""},
+		{"attachments", "header_checks = regexp:{ {/^Content-Type:.*exe/ REJECT} {/viagra/ REJECT} {/^Subject:.*x/ HOLD} }", `mime-header =~ "viagra"`, ""},
 		{"copies", "always_bcc = archive@example.net\nsender_bcc_maps = inline:{@example.test=boss@example.net}", "match: sender ~ *@example.test", ""},
 		{"rate limit", "smtpd_client_message_rate_limit = 30\nmynetworks = 10.0.0.1", "messages: 30", ""},
 		{"defects in a row", "smtpd_helo_restrictions = permit_mynetworks reject_invalid_hostname\nsmtpd_sender_restrictions = permit_mynetworks reject_unknown_sender_domain",

@@ -124,7 +124,10 @@ func (v view) changed(name string) bool {
 	if v.setting(name) == nil {
 		return false
 	}
-	usual, _ := (&expansion{lookup: v.raw}).expand(v.usual(name))
+	usual := v.usual(name)
+	if !isLiteral(name) {
+		usual, _ = (&expansion{lookup: v.raw}).expand(usual)
+	}
 	return !slices.EqualFunc(list(usual), v.list(name), strings.EqualFold)
 }
 

@@ -123,7 +123,7 @@ func TestHastyClientsAndMissingHello(t *testing.T) {
 func TestPregreet(t *testing.T) {
 	s := newSite(t, ", checks: [{refuse: [pregreet]}]", "")
 	for _, early := range []bool{true, false} {
-		p := s.dial()
+		p := s.open()
 		if early {
 			io.WriteString(p.conn, "NOOP\r\n")
 		}
@@ -135,7 +135,7 @@ func TestPregreet(t *testing.T) {
 		p.say("MAIL FROM:<a@good.test>", "250")
 		p.say("RCPT TO:<bob@example.test>", map[bool]string{true: "550 5.5.1 Protocol error", false: "250"}[early])
 	}
-	p := s.dial() // the client has passed, so it is not tested again
+	p := s.open() // the client has passed, so it is not tested again
 	io.WriteString(p.conn, "NOOP\r\n")
 	p.expect("220")
 	p.expect("250")
@@ -148,7 +148,7 @@ func TestConnectionRate(t *testing.T) {
 	s := newSite(t, ", rateLimits: [{per: client, connections: 1, dryRun: true}, {per: client, connections: 2}]", "")
 	s.connect()
 	s.connect()
-	s.dial().expect("421 4.7.0 Rate limit exceeded: this client may open 2 connections in 1h")
+	s.open().expect("421 4.7.0 Rate limit exceeded: this client may open 2 connections in 1h")
 }
 
 func TestChecksOfAttachments(t *testing.T) {

@@ -215,7 +215,20 @@ func (s *site) connect() *typist {
 	return dial(s.t, s.set.Addresses()[0].Addr.String())
 }
 
+// open leaves the greeting unread.
+func (s *site) open() *typist {
+	s.t.Helper()
+	return open(s.t, s.set.Addresses()[0].Addr.String())
+}
+
 func dial(t testing.TB, address string) *typist {
+	t.Helper()
+	p := open(t, address)
+	p.expect("220 ")
+	return p
+}
+
+func open(t testing.TB, address string) *typist {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
 	if err != nil {
@@ -223,9 +236,7 @@ func dial(t testing.TB, address string) *typist {
 	}
 	t.Cleanup(func() { c.Close() })
 	c.SetDeadline(time.Now().Add(20 * time.Second))
-	p := &typist{t, c, bufio.NewReader(c)}
-	p.expect("220 ")
-	return p
+	return &typist{t, c, bufio.NewReader(c)}
 }
 
 // reply reads one reply; lines are joined by "|".
