@@ -173,7 +173,7 @@ func (c Compare) domain(address string) bool {
 
 // network says whether the filter names a network that has the address.
 func (c Compare) network(address string) bool {
-	if c.Field != Client {
+	if c.Field != Client && c.Field != SenderMX {
 		return false
 	}
 	network, _ := parseNetwork(c.Text)

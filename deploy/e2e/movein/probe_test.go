@@ -83,13 +83,15 @@ func (p probe) send(t *testing.T, server, id string) reply {
 
 // commands sends the commands of the option talk.
 func (p probe) commands(c *textproto.Conn) (seen string) {
-	if p.options["early"] != "" {
-		_, _ = c.W.WriteString("NOOP")
-		_ = c.W.Flush()
-		_, _, _ = c.ReadResponse(0)
-		_ = c.PrintfLine("") // the line ends only now, so it gets a reply even if the server has dropped its beginning
+	all := ""
+	if p.options["early"] == "" {
+		_, all, _ = c.ReadResponse(0)
+	} else { // postscreen does not finish its greeting for such a client
+		err := c.PrintfLine("NOOP")
+		for line := "220"; err == nil && strings.HasPrefix(line, "220"); {
+			line, err = c.ReadLine()
+		}
 	}
-	_, all, _ := c.ReadResponse(0)
 	if p.options["show"] == "greeting" {
 		return " " + all
 	}

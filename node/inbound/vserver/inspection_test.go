@@ -152,7 +152,7 @@ func TestConnectionRate(t *testing.T) {
 }
 
 func TestChecksOfAttachments(t *testing.T) {
-	p := newSite(t, `, checks: [{stage: end, match: 'mime-header =~ "name=.*exe"', action: REJECT}]`, "").connect()
+	p := newSite(t, `, limits: {maxMessageSize: 1MiB}, checks: [{stage: end, match: 'mime-header =~ "name=.*exe"', action: REJECT}]`, "").connect()
 	p.say("EHLO good.test", "250")
 	const multipart, program = "Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n", "Content-Type: text/plain;\r\n name=a.exe\r\n\r\nMZ"
 	for message, want := range map[string]string{
