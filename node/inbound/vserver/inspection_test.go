@@ -152,7 +152,7 @@ func TestConnectionRate(t *testing.T) {
 }
 
 func TestChecksOfAttachments(t *testing.T) {
-	p := newSite(t, `, limits: {maxMessageSize: 1MiB}, checks: [{stage: end, match: 'mime-header =~ "name=.*exe"', action: REJECT}]`, "").connect()
+	p := newSite(t, `, checks: [{stage: end, match: 'mime-header =~ "name=.*exe"', action: REJECT}]`, "").connect()
 	p.say("EHLO good.test", "250")
 	const multipart, program = "Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n", "Content-Type: text/plain;\r\n name=a.exe\r\n\r\nMZ"
 	for message, want := range map[string]string{
@@ -161,7 +161,7 @@ func TestChecksOfAttachments(t *testing.T) {
 		multipart + program: "554 5.7.1",
 		multipart + "Content-Type: message/rfc822\r\n\r\n" + program:              "554 5.7.1",
 		"Content-Type: multipart/mixed; boundary==b; x\r\n\r\n--=b\r\n" + program: "554 5.7.1",
-		strings.Repeat(multipart, 101) + program:                                  "554 5.6.0",
+		strings.Repeat("Content-Type:multipart/a;boundary=b\r\n\r\n--b\r\n", 101): "554 5.6.0",
 	} {
 		p.say("MAIL FROM:<a@good.test>", "250")
 		p.say("RCPT TO:<bob@example.test>", "250")

@@ -561,29 +561,36 @@ const (
 	Defect_DEFECT_LISTED_RECIPIENT_DOMAIN Defect = 16
 	// The message has the null sender and more than one recipient (550 5.5.3).
 	Defect_DEFECT_MULTI_RECIPIENT_BOUNCE Defect = 17
+	// The sender is in one of your domains, but no recipient has that address (550 5.1.0).
+	Defect_DEFECT_UNLISTED_SENDER Defect = 430
+	// The client has spoken before the end of the greeting (550 5.5.1). The test delays a client's first
+	// connection of the day by two seconds.
+	Defect_DEFECT_PREGREET Defect = 431
 )
 
 // Enum value maps for Defect.
 var (
 	Defect_name = map[int32]string{
-		0:  "DEFECT_UNSPECIFIED",
-		1:  "DEFECT_INVALID_HELO",
-		2:  "DEFECT_NON_FQDN_HELO",
-		3:  "DEFECT_UNKNOWN_HELO",
-		4:  "DEFECT_NON_FQDN_SENDER",
-		5:  "DEFECT_NON_FQDN_RECIPIENT",
-		6:  "DEFECT_UNKNOWN_SENDER_DOMAIN",
-		7:  "DEFECT_UNKNOWN_RECIPIENT_DOMAIN",
-		8:  "DEFECT_UNKNOWN_CLIENT_NAME",
-		9:  "DEFECT_UNKNOWN_REVERSE_NAME",
-		10: "DEFECT_UNAUTH_PIPELINING",
-		11: "DEFECT_LISTED_CLIENT",
-		12: "DEFECT_LISTED_CLIENT_NAME",
-		13: "DEFECT_LISTED_REVERSE_NAME",
-		14: "DEFECT_LISTED_HELO",
-		15: "DEFECT_LISTED_SENDER_DOMAIN",
-		16: "DEFECT_LISTED_RECIPIENT_DOMAIN",
-		17: "DEFECT_MULTI_RECIPIENT_BOUNCE",
+		0:   "DEFECT_UNSPECIFIED",
+		1:   "DEFECT_INVALID_HELO",
+		2:   "DEFECT_NON_FQDN_HELO",
+		3:   "DEFECT_UNKNOWN_HELO",
+		4:   "DEFECT_NON_FQDN_SENDER",
+		5:   "DEFECT_NON_FQDN_RECIPIENT",
+		6:   "DEFECT_UNKNOWN_SENDER_DOMAIN",
+		7:   "DEFECT_UNKNOWN_RECIPIENT_DOMAIN",
+		8:   "DEFECT_UNKNOWN_CLIENT_NAME",
+		9:   "DEFECT_UNKNOWN_REVERSE_NAME",
+		10:  "DEFECT_UNAUTH_PIPELINING",
+		11:  "DEFECT_LISTED_CLIENT",
+		12:  "DEFECT_LISTED_CLIENT_NAME",
+		13:  "DEFECT_LISTED_REVERSE_NAME",
+		14:  "DEFECT_LISTED_HELO",
+		15:  "DEFECT_LISTED_SENDER_DOMAIN",
+		16:  "DEFECT_LISTED_RECIPIENT_DOMAIN",
+		17:  "DEFECT_MULTI_RECIPIENT_BOUNCE",
+		430: "DEFECT_UNLISTED_SENDER",
+		431: "DEFECT_PREGREET",
 	}
 	Defect_value = map[string]int32{
 		"DEFECT_UNSPECIFIED":              0,
@@ -604,6 +611,8 @@ var (
 		"DEFECT_LISTED_SENDER_DOMAIN":     15,
 		"DEFECT_LISTED_RECIPIENT_DOMAIN":  16,
 		"DEFECT_MULTI_RECIPIENT_BOUNCE":   17,
+		"DEFECT_UNLISTED_SENDER":          430,
+		"DEFECT_PREGREET":                 431,
 	}
 )
 
@@ -4301,7 +4310,7 @@ type RateLimit struct {
 	// Whose mail is counted together.
 	// Required. Example: account.
 	Per RateLimitKey `protobuf:"varint,1,opt,name=per,proto3,enum=postroad.directory.v1.RateLimitKey" json:"per,omitempty"`
-	// The maximum number of messages within the period. Set messages, recipients or both.
+	// The maximum number of messages within the period. Set at least one of messages, recipients and connections.
 	// Default: no limit. Range: 1 or more. Example: 200.
 	Messages int32 `protobuf:"varint,2,opt,name=messages,proto3" json:"messages,omitempty"`
 	// The maximum number of recipients within the period.
@@ -4320,7 +4329,11 @@ type RateLimit struct {
 	Only []string `protobuf:"bytes,7,rep,name=only,proto3" json:"only,omitempty"`
 	// The IP addresses, networks and accounts to which the limit does not apply.
 	// Default: none. Example: [10.20.8.5, newsletter].
-	Except        []string `protobuf:"bytes,8,rep,name=except,proto3" json:"except,omitempty"`
+	Except []string `protobuf:"bytes,8,rep,name=except,proto3" json:"except,omitempty"`
+	// The maximum number of SMTP connections within the period. Further ones get 421. It requires
+	// per: client, and the action defer.
+	// Default: no limit. Range: 1 or more. Example: 60.
+	Connections   int32 `protobuf:"varint,430,opt,name=connections,proto3" json:"connections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4409,6 +4422,13 @@ func (x *RateLimit) GetExcept() []string {
 		return x.Except
 	}
 	return nil
+}
+
+func (x *RateLimit) GetConnections() int32 {
+	if x != nil {
+		return x.Connections
+	}
+	return 0
 }
 
 // Allows or blocks clients by IP address or host name. Other nodes that deliver mail to this
@@ -5099,16 +5119,18 @@ func (x *BlockList) GetDryRun() bool {
 type Check struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The mail that is checked, as a condition with the fields submitter, client, client-name, account,
-	// helo, sender and recipient.
+	// helo, sender, sender-mx, recipient and mime-header.
 	// Default: all mail, also that of your own users. Example: submitter = stranger.
 	Match string `protobuf:"bytes,1,opt,name=match,proto3" json:"match,omitempty"`
 	// The defects for which mail is refused. They are tested in the order of this list.
 	// Default: none. Example: [invalid-helo, unknown-sender-domain].
 	Refuse []Defect `protobuf:"varint,2,rep,packed,name=refuse,proto3,enum=postroad.directory.v1.Defect" json:"refuse,omitempty"`
 	// The DNS zone of the block list that the defects beginning with "listed" are looked up in.
+	// With action, that action applies only to clients whose IP address is on this list.
 	// Default: none. Example: dbl.example.org.
 	Zone string `protobuf:"bytes,3,opt,name=zone,proto3" json:"zone,omitempty"`
-	// The answers of that list that count as a listing.
+	// The answers of that list that count as a listing: addresses, networks, or Postfix's patterns such
+	// as 127.0.[0..255].[1..3].
 	// Default: 127.0.0.0/8 except 127.255.255.0/24, which lists use to report errors. Range: within
 	// 127.0.0.0/8. Example: [127.0.1.2].
 	Answers []string `protobuf:"bytes,4,rep,name=answers,proto3" json:"answers,omitempty"`
@@ -5129,7 +5151,22 @@ type Check struct {
 	// DEFER, DEFER_IF_PERMIT, DEFER_IF_REJECT, a reply code with a text, HOLD, DISCARD, PREPEND,
 	// REDIRECT, BCC or WARN.
 	// Default: none. Example: "REJECT Only staff may write to this list".
-	Action        string `protobuf:"bytes,10,opt,name=action,proto3" json:"action,omitempty"`
+	Action string `protobuf:"bytes,10,opt,name=action,proto3" json:"action,omitempty"`
+	// Several DNS lists for the defect listed-client, in place of zone. The weights of the lists that
+	// have the client are added, as in Postfix's postscreen.
+	Zones []*WeightedList `protobuf:"bytes,430,rep,name=zones,proto3" json:"zones,omitempty"`
+	// The sum of weights from which a client counts as listed.
+	// Default: 1. Range: 1 or more. Example: 3.
+	Threshold int32 `protobuf:"varint,431,opt,name=threshold,proto3" json:"threshold,omitempty"`
+	// The text of the refusal for the defects beginning with "listed". Set it if a zone contains your
+	// access key. {address} is replaced with the listed address or name, and {zone} with the zone.
+	// Default: Postfix's text, which names the zone. Range: at most 200 ASCII characters. Example:
+	// "{address} is on a block list".
+	Reply string `protobuf:"bytes,432,opt,name=reply,proto3" json:"reply,omitempty"`
+	// The domains in which the defect unlisted-sender is looked for, besides those of your recipient
+	// policies. "*.example.test" stands for all subdomains.
+	// Default: none. Example: [localhost].
+	SenderDomains []string `protobuf:"bytes,433,rep,name=sender_domains,json=senderDomains,proto3" json:"sender_domains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5234,6 +5271,101 @@ func (x *Check) GetAction() string {
 	return ""
 }
 
+func (x *Check) GetZones() []*WeightedList {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
+func (x *Check) GetThreshold() int32 {
+	if x != nil {
+		return x.Threshold
+	}
+	return 0
+}
+
+func (x *Check) GetReply() string {
+	if x != nil {
+		return x.Reply
+	}
+	return ""
+}
+
+func (x *Check) GetSenderDomains() []string {
+	if x != nil {
+		return x.SenderDomains
+	}
+	return nil
+}
+
+// A DNS list that counts for or against a client.
+type WeightedList struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The DNS zone of the list.
+	// Required. Example: bl.example.org.
+	Zone string `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"`
+	// The answers that count as a listing, written as in answers of a check.
+	// Default: 127.0.0.0/8 except 127.255.255.0/24. Example: [127.0.0.2].
+	Answers []string `protobuf:"bytes,2,rep,name=answers,proto3" json:"answers,omitempty"`
+	// The number that a listing adds to the sum. An allow list has a negative weight.
+	// Default: 1. Example: 2.
+	Weight        int32 `protobuf:"varint,3,opt,name=weight,proto3" json:"weight,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WeightedList) Reset() {
+	*x = WeightedList{}
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WeightedList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WeightedList) ProtoMessage() {}
+
+func (x *WeightedList) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WeightedList.ProtoReflect.Descriptor instead.
+func (*WeightedList) Descriptor() ([]byte, []int) {
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *WeightedList) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *WeightedList) GetAnswers() []string {
+	if x != nil {
+		return x.Answers
+	}
+	return nil
+}
+
+func (x *WeightedList) GetWeight() int32 {
+	if x != nil {
+		return x.Weight
+	}
+	return 0
+}
+
 // A program that speaks Postfix's policy delegation protocol, such as postgrey.
 type PolicyService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5257,7 +5389,7 @@ type PolicyService struct {
 
 func (x *PolicyService) Reset() {
 	*x = PolicyService{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5269,7 +5401,7 @@ func (x *PolicyService) String() string {
 func (*PolicyService) ProtoMessage() {}
 
 func (x *PolicyService) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[31]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5282,7 +5414,7 @@ func (x *PolicyService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyService.ProtoReflect.Descriptor instead.
 func (*PolicyService) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{31}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PolicyService) GetAddress() string {
@@ -5333,7 +5465,7 @@ type Milter struct {
 
 func (x *Milter) Reset() {
 	*x = Milter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5345,7 +5477,7 @@ func (x *Milter) String() string {
 func (*Milter) ProtoMessage() {}
 
 func (x *Milter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[32]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5358,7 +5490,7 @@ func (x *Milter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Milter.ProtoReflect.Descriptor instead.
 func (*Milter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{32}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Milter) GetName() string {
@@ -5408,7 +5540,7 @@ type MilterTimeouts struct {
 
 func (x *MilterTimeouts) Reset() {
 	*x = MilterTimeouts{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5420,7 +5552,7 @@ func (x *MilterTimeouts) String() string {
 func (*MilterTimeouts) ProtoMessage() {}
 
 func (x *MilterTimeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[33]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5433,7 +5565,7 @@ func (x *MilterTimeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MilterTimeouts.ProtoReflect.Descriptor instead.
 func (*MilterTimeouts) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{33}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MilterTimeouts) GetConnect() *durationpb.Duration {
@@ -5490,7 +5622,7 @@ type ProtocolLog struct {
 
 func (x *ProtocolLog) Reset() {
 	*x = ProtocolLog{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5502,7 +5634,7 @@ func (x *ProtocolLog) String() string {
 func (*ProtocolLog) ProtoMessage() {}
 
 func (x *ProtocolLog) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[34]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5515,7 +5647,7 @@ func (x *ProtocolLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProtocolLog.ProtoReflect.Descriptor instead.
 func (*ProtocolLog) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{34}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ProtocolLog) GetEnabled() bool {
@@ -5587,7 +5719,7 @@ type DisplayNames struct {
 
 func (x *DisplayNames) Reset() {
 	*x = DisplayNames{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5599,7 +5731,7 @@ func (x *DisplayNames) String() string {
 func (*DisplayNames) ProtoMessage() {}
 
 func (x *DisplayNames) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[35]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5612,7 +5744,7 @@ func (x *DisplayNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisplayNames.ProtoReflect.Descriptor instead.
 func (*DisplayNames) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{35}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DisplayNames) GetFrom() bool {
@@ -5666,7 +5798,7 @@ type ServerTLS struct {
 
 func (x *ServerTLS) Reset() {
 	*x = ServerTLS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5678,7 +5810,7 @@ func (x *ServerTLS) String() string {
 func (*ServerTLS) ProtoMessage() {}
 
 func (x *ServerTLS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[36]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5691,7 +5823,7 @@ func (x *ServerTLS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerTLS.ProtoReflect.Descriptor instead.
 func (*ServerTLS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{36}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ServerTLS) GetCertificateFile() string {
@@ -5772,7 +5904,7 @@ type ACME struct {
 
 func (x *ACME) Reset() {
 	*x = ACME{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5784,7 +5916,7 @@ func (x *ACME) String() string {
 func (*ACME) ProtoMessage() {}
 
 func (x *ACME) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[37]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5797,7 +5929,7 @@ func (x *ACME) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ACME.ProtoReflect.Descriptor instead.
 func (*ACME) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{37}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ACME) GetAgreeToTerms() bool {
@@ -5877,7 +6009,7 @@ type DNSUpdate struct {
 
 func (x *DNSUpdate) Reset() {
 	*x = DNSUpdate{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5889,7 +6021,7 @@ func (x *DNSUpdate) String() string {
 func (*DNSUpdate) ProtoMessage() {}
 
 func (x *DNSUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[38]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5902,7 +6034,7 @@ func (x *DNSUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DNSUpdate.ProtoReflect.Descriptor instead.
 func (*DNSUpdate) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{38}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DNSUpdate) GetTsigKeyFile() string {
@@ -5943,7 +6075,7 @@ type CertificateFiles struct {
 
 func (x *CertificateFiles) Reset() {
 	*x = CertificateFiles{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5955,7 +6087,7 @@ func (x *CertificateFiles) String() string {
 func (*CertificateFiles) ProtoMessage() {}
 
 func (x *CertificateFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[39]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5968,7 +6100,7 @@ func (x *CertificateFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateFiles.ProtoReflect.Descriptor instead.
 func (*CertificateFiles) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{39}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CertificateFiles) GetCertificateFile() string {
@@ -6016,7 +6148,7 @@ type ServerAuthentication struct {
 
 func (x *ServerAuthentication) Reset() {
 	*x = ServerAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6028,7 +6160,7 @@ func (x *ServerAuthentication) String() string {
 func (*ServerAuthentication) ProtoMessage() {}
 
 func (x *ServerAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[40]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6041,7 +6173,7 @@ func (x *ServerAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerAuthentication.ProtoReflect.Descriptor instead.
 func (*ServerAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{40}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ServerAuthentication) GetRequired() bool {
@@ -6122,7 +6254,7 @@ type WindowsAuthentication struct {
 
 func (x *WindowsAuthentication) Reset() {
 	*x = WindowsAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6134,7 +6266,7 @@ func (x *WindowsAuthentication) String() string {
 func (*WindowsAuthentication) ProtoMessage() {}
 
 func (x *WindowsAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[41]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6147,7 +6279,7 @@ func (x *WindowsAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowsAuthentication.ProtoReflect.Descriptor instead.
 func (*WindowsAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{41}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *WindowsAuthentication) GetKeytabFile() string {
@@ -6188,7 +6320,7 @@ type LDAPAuthentication struct {
 
 func (x *LDAPAuthentication) Reset() {
 	*x = LDAPAuthentication{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6200,7 +6332,7 @@ func (x *LDAPAuthentication) String() string {
 func (*LDAPAuthentication) ProtoMessage() {}
 
 func (x *LDAPAuthentication) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[42]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6213,7 +6345,7 @@ func (x *LDAPAuthentication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LDAPAuthentication.ProtoReflect.Descriptor instead.
 func (*LDAPAuthentication) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{42}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *LDAPAuthentication) GetSource() string {
@@ -6262,7 +6394,7 @@ type RelayPolicy struct {
 
 func (x *RelayPolicy) Reset() {
 	*x = RelayPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6274,7 +6406,7 @@ func (x *RelayPolicy) String() string {
 func (*RelayPolicy) ProtoMessage() {}
 
 func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[43]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6287,7 +6419,7 @@ func (x *RelayPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayPolicy.ProtoReflect.Descriptor instead.
 func (*RelayPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{43}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RelayPolicy) GetNetworks() []string {
@@ -6366,7 +6498,7 @@ type Device struct {
 
 func (x *Device) Reset() {
 	*x = Device{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6378,7 +6510,7 @@ func (x *Device) String() string {
 func (*Device) ProtoMessage() {}
 
 func (x *Device) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[44]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6391,7 +6523,7 @@ func (x *Device) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Device.ProtoReflect.Descriptor instead.
 func (*Device) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{44}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Device) GetAddresses() []string {
@@ -6499,7 +6631,7 @@ type InboundLimits struct {
 
 func (x *InboundLimits) Reset() {
 	*x = InboundLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6511,7 +6643,7 @@ func (x *InboundLimits) String() string {
 func (*InboundLimits) ProtoMessage() {}
 
 func (x *InboundLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[45]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6524,7 +6656,7 @@ func (x *InboundLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboundLimits.ProtoReflect.Descriptor instead.
 func (*InboundLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{45}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *InboundLimits) GetMaxMessageSize() int64 {
@@ -6710,7 +6842,7 @@ type RetryClock struct {
 
 func (x *RetryClock) Reset() {
 	*x = RetryClock{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6722,7 +6854,7 @@ func (x *RetryClock) String() string {
 func (*RetryClock) ProtoMessage() {}
 
 func (x *RetryClock) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[46]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6735,7 +6867,7 @@ func (x *RetryClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryClock.ProtoReflect.Descriptor instead.
 func (*RetryClock) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{46}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RetryClock) GetFirst() *durationpb.Duration {
@@ -6830,7 +6962,7 @@ type PriorityTimes struct {
 
 func (x *PriorityTimes) Reset() {
 	*x = PriorityTimes{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6842,7 +6974,7 @@ func (x *PriorityTimes) String() string {
 func (*PriorityTimes) ProtoMessage() {}
 
 func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[47]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6855,7 +6987,7 @@ func (x *PriorityTimes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PriorityTimes.ProtoReflect.Descriptor instead.
 func (*PriorityTimes) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{47}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PriorityTimes) GetDelayNotice() *durationpb.Duration {
@@ -6943,7 +7075,7 @@ type Outbound struct {
 
 func (x *Outbound) Reset() {
 	*x = Outbound{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6955,7 +7087,7 @@ func (x *Outbound) String() string {
 func (*Outbound) ProtoMessage() {}
 
 func (x *Outbound) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[48]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6968,7 +7100,7 @@ func (x *Outbound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outbound.ProtoReflect.Descriptor instead.
 func (*Outbound) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{48}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Outbound) GetMaxConnections() int32 {
@@ -7150,7 +7282,7 @@ type OutboundTimeouts struct {
 
 func (x *OutboundTimeouts) Reset() {
 	*x = OutboundTimeouts{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7162,7 +7294,7 @@ func (x *OutboundTimeouts) String() string {
 func (*OutboundTimeouts) ProtoMessage() {}
 
 func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[49]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7175,7 +7307,7 @@ func (x *OutboundTimeouts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundTimeouts.ProtoReflect.Descriptor instead.
 func (*OutboundTimeouts) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{49}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *OutboundTimeouts) GetConnect() *durationpb.Duration {
@@ -7254,7 +7386,7 @@ type SiteLimits struct {
 
 func (x *SiteLimits) Reset() {
 	*x = SiteLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7266,7 +7398,7 @@ func (x *SiteLimits) String() string {
 func (*SiteLimits) ProtoMessage() {}
 
 func (x *SiteLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[50]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7279,7 +7411,7 @@ func (x *SiteLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteLimits.ProtoReflect.Descriptor instead.
 func (*SiteLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{50}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SiteLimits) GetMx() string {
@@ -7339,7 +7471,7 @@ type Detection struct {
 
 func (x *Detection) Reset() {
 	*x = Detection{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7351,7 +7483,7 @@ func (x *Detection) String() string {
 func (*Detection) ProtoMessage() {}
 
 func (x *Detection) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[51]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7364,7 +7496,7 @@ func (x *Detection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Detection.ProtoReflect.Descriptor instead.
 func (*Detection) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{51}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Detection) GetGlitchRetries() int32 {
@@ -7437,7 +7569,7 @@ type Damping struct {
 
 func (x *Damping) Reset() {
 	*x = Damping{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7449,7 +7581,7 @@ func (x *Damping) String() string {
 func (*Damping) ProtoMessage() {}
 
 func (x *Damping) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[52]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7462,7 +7594,7 @@ func (x *Damping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damping.ProtoReflect.Descriptor instead.
 func (*Damping) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{52}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Damping) GetDisabled() bool {
@@ -7538,7 +7670,7 @@ type Restrictions struct {
 
 func (x *Restrictions) Reset() {
 	*x = Restrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7550,7 +7682,7 @@ func (x *Restrictions) String() string {
 func (*Restrictions) ProtoMessage() {}
 
 func (x *Restrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[53]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7563,7 +7695,7 @@ func (x *Restrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restrictions.ProtoReflect.Descriptor instead.
 func (*Restrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{53}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Restrictions) GetMaxMessageSize() int64 {
@@ -7623,7 +7755,7 @@ type BridgeheadWeight struct {
 
 func (x *BridgeheadWeight) Reset() {
 	*x = BridgeheadWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7635,7 +7767,7 @@ func (x *BridgeheadWeight) String() string {
 func (*BridgeheadWeight) ProtoMessage() {}
 
 func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[54]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7648,7 +7780,7 @@ func (x *BridgeheadWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadWeight.ProtoReflect.Descriptor instead.
 func (*BridgeheadWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{54}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BridgeheadWeight) GetServer() string {
@@ -7681,7 +7813,7 @@ type BridgeheadVirtualServer struct {
 
 func (x *BridgeheadVirtualServer) Reset() {
 	*x = BridgeheadVirtualServer{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7693,7 +7825,7 @@ func (x *BridgeheadVirtualServer) String() string {
 func (*BridgeheadVirtualServer) ProtoMessage() {}
 
 func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[55]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7706,7 +7838,7 @@ func (x *BridgeheadVirtualServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BridgeheadVirtualServer.ProtoReflect.Descriptor instead.
 func (*BridgeheadVirtualServer) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{55}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *BridgeheadVirtualServer) GetServer() string {
@@ -7789,7 +7921,7 @@ type RoutingGroupConnector struct {
 
 func (x *RoutingGroupConnector) Reset() {
 	*x = RoutingGroupConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7801,7 +7933,7 @@ func (x *RoutingGroupConnector) String() string {
 func (*RoutingGroupConnector) ProtoMessage() {}
 
 func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[56]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7814,7 +7946,7 @@ func (x *RoutingGroupConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoutingGroupConnector.ProtoReflect.Descriptor instead.
 func (*RoutingGroupConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{56}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RoutingGroupConnector) GetSourceGroup() string {
@@ -7976,7 +8108,7 @@ type AddressSpace struct {
 
 func (x *AddressSpace) Reset() {
 	*x = AddressSpace{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7988,7 +8120,7 @@ func (x *AddressSpace) String() string {
 func (*AddressSpace) ProtoMessage() {}
 
 func (x *AddressSpace) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[57]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8001,7 +8133,7 @@ func (x *AddressSpace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressSpace.ProtoReflect.Descriptor instead.
 func (*AddressSpace) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{57}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AddressSpace) GetType() string {
@@ -8160,7 +8292,7 @@ type SMTPConnector struct {
 
 func (x *SMTPConnector) Reset() {
 	*x = SMTPConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8172,7 +8304,7 @@ func (x *SMTPConnector) String() string {
 func (*SMTPConnector) ProtoMessage() {}
 
 func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[58]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8185,7 +8317,7 @@ func (x *SMTPConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SMTPConnector.ProtoReflect.Descriptor instead.
 func (*SMTPConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{58}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SMTPConnector) GetRoutingGroup() string {
@@ -8494,7 +8626,7 @@ type ClientCertificate struct {
 
 func (x *ClientCertificate) Reset() {
 	*x = ClientCertificate{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8506,7 +8638,7 @@ func (x *ClientCertificate) String() string {
 func (*ClientCertificate) ProtoMessage() {}
 
 func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[59]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8519,7 +8651,7 @@ func (x *ClientCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientCertificate.ProtoReflect.Descriptor instead.
 func (*ClientCertificate) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{59}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ClientCertificate) GetCertificateFile() string {
@@ -8568,7 +8700,7 @@ type ConnectorLimits struct {
 
 func (x *ConnectorLimits) Reset() {
 	*x = ConnectorLimits{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8580,7 +8712,7 @@ func (x *ConnectorLimits) String() string {
 func (*ConnectorLimits) ProtoMessage() {}
 
 func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[60]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8593,7 +8725,7 @@ func (x *ConnectorLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorLimits.ProtoReflect.Descriptor instead.
 func (*ConnectorLimits) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{60}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ConnectorLimits) GetMaxConnections() int32 {
@@ -8646,7 +8778,7 @@ type SmartHostWeight struct {
 
 func (x *SmartHostWeight) Reset() {
 	*x = SmartHostWeight{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8658,7 +8790,7 @@ func (x *SmartHostWeight) String() string {
 func (*SmartHostWeight) ProtoMessage() {}
 
 func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[61]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8671,7 +8803,7 @@ func (x *SmartHostWeight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmartHostWeight.ProtoReflect.Descriptor instead.
 func (*SmartHostWeight) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{61}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SmartHostWeight) GetHost() string {
@@ -8722,7 +8854,7 @@ type Dequeue struct {
 
 func (x *Dequeue) Reset() {
 	*x = Dequeue{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8734,7 +8866,7 @@ func (x *Dequeue) String() string {
 func (*Dequeue) ProtoMessage() {}
 
 func (x *Dequeue) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[62]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8747,7 +8879,7 @@ func (x *Dequeue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dequeue.ProtoReflect.Descriptor instead.
 func (*Dequeue) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{62}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Dequeue) GetMethod() DequeueMethod {
@@ -8821,7 +8953,7 @@ type ConnectedGroup struct {
 
 func (x *ConnectedGroup) Reset() {
 	*x = ConnectedGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8833,7 +8965,7 @@ func (x *ConnectedGroup) String() string {
 func (*ConnectedGroup) ProtoMessage() {}
 
 func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[63]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8846,7 +8978,7 @@ func (x *ConnectedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectedGroup.ProtoReflect.Descriptor instead.
 func (*ConnectedGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{63}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ConnectedGroup) GetGroup() string {
@@ -8885,7 +9017,7 @@ type OutboundCredentials struct {
 
 func (x *OutboundCredentials) Reset() {
 	*x = OutboundCredentials{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8897,7 +9029,7 @@ func (x *OutboundCredentials) String() string {
 func (*OutboundCredentials) ProtoMessage() {}
 
 func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[64]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8910,7 +9042,7 @@ func (x *OutboundCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutboundCredentials.ProtoReflect.Descriptor instead.
 func (*OutboundCredentials) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{64}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *OutboundCredentials) GetUser() string {
@@ -8977,7 +9109,7 @@ type OAuth struct {
 
 func (x *OAuth) Reset() {
 	*x = OAuth{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8989,7 +9121,7 @@ func (x *OAuth) String() string {
 func (*OAuth) ProtoMessage() {}
 
 func (x *OAuth) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[65]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9002,7 +9134,7 @@ func (x *OAuth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OAuth.ProtoReflect.Descriptor instead.
 func (*OAuth) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{65}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *OAuth) GetTenant() string {
@@ -9129,7 +9261,7 @@ type ForeignConnector struct {
 
 func (x *ForeignConnector) Reset() {
 	*x = ForeignConnector{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9141,7 +9273,7 @@ func (x *ForeignConnector) String() string {
 func (*ForeignConnector) ProtoMessage() {}
 
 func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[66]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9154,7 +9286,7 @@ func (x *ForeignConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForeignConnector.ProtoReflect.Descriptor instead.
 func (*ForeignConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{66}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ForeignConnector) GetRoutingGroup() string {
@@ -9374,7 +9506,7 @@ type RecipientPolicy struct {
 
 func (x *RecipientPolicy) Reset() {
 	*x = RecipientPolicy{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9386,7 +9518,7 @@ func (x *RecipientPolicy) String() string {
 func (*RecipientPolicy) ProtoMessage() {}
 
 func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[67]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9399,7 +9531,7 @@ func (x *RecipientPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientPolicy.ProtoReflect.Descriptor instead.
 func (*RecipientPolicy) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{67}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RecipientPolicy) GetDomains() []*PolicyDomain {
@@ -9473,7 +9605,7 @@ type PolicyDomain struct {
 
 func (x *PolicyDomain) Reset() {
 	*x = PolicyDomain{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9485,7 +9617,7 @@ func (x *PolicyDomain) String() string {
 func (*PolicyDomain) ProtoMessage() {}
 
 func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[68]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9498,7 +9630,7 @@ func (x *PolicyDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyDomain.ProtoReflect.Descriptor instead.
 func (*PolicyDomain) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{68}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *PolicyDomain) GetDomain() string {
@@ -9554,7 +9686,7 @@ type Recipient struct {
 
 func (x *Recipient) Reset() {
 	*x = Recipient{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9566,7 +9698,7 @@ func (x *Recipient) String() string {
 func (*Recipient) ProtoMessage() {}
 
 func (x *Recipient) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[69]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9579,7 +9711,7 @@ func (x *Recipient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recipient.ProtoReflect.Descriptor instead.
 func (*Recipient) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{69}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Recipient) GetAddresses() []string {
@@ -9723,7 +9855,7 @@ type Person struct {
 
 func (x *Person) Reset() {
 	*x = Person{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9735,7 +9867,7 @@ func (x *Person) String() string {
 func (*Person) ProtoMessage() {}
 
 func (x *Person) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[70]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9748,7 +9880,7 @@ func (x *Person) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Person.ProtoReflect.Descriptor instead.
 func (*Person) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{70}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Person) GetGivenName() string {
@@ -9845,7 +9977,7 @@ type RecipientRestrictions struct {
 
 func (x *RecipientRestrictions) Reset() {
 	*x = RecipientRestrictions{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9857,7 +9989,7 @@ func (x *RecipientRestrictions) String() string {
 func (*RecipientRestrictions) ProtoMessage() {}
 
 func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[71]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9870,7 +10002,7 @@ func (x *RecipientRestrictions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipientRestrictions.ProtoReflect.Descriptor instead.
 func (*RecipientRestrictions) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{71}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RecipientRestrictions) GetAuthenticatedSendersOnly() bool {
@@ -9933,7 +10065,7 @@ type Mailbox struct {
 
 func (x *Mailbox) Reset() {
 	*x = Mailbox{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9945,7 +10077,7 @@ func (x *Mailbox) String() string {
 func (*Mailbox) ProtoMessage() {}
 
 func (x *Mailbox) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[72]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9958,7 +10090,7 @@ func (x *Mailbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mailbox.ProtoReflect.Descriptor instead.
 func (*Mailbox) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{72}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Mailbox) GetHomeServer() string {
@@ -10006,7 +10138,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10018,7 +10150,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[73]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10031,7 +10163,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{73}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Quota) GetSize() int64 {
@@ -10070,7 +10202,7 @@ type Contact struct {
 
 func (x *Contact) Reset() {
 	*x = Contact{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10082,7 +10214,7 @@ func (x *Contact) String() string {
 func (*Contact) ProtoMessage() {}
 
 func (x *Contact) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[74]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10095,7 +10227,7 @@ func (x *Contact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contact.ProtoReflect.Descriptor instead.
 func (*Contact) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{74}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Contact) GetTargetAddress() string {
@@ -10142,7 +10274,7 @@ type DistributionGroup struct {
 
 func (x *DistributionGroup) Reset() {
 	*x = DistributionGroup{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10154,7 +10286,7 @@ func (x *DistributionGroup) String() string {
 func (*DistributionGroup) ProtoMessage() {}
 
 func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[75]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10167,7 +10299,7 @@ func (x *DistributionGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DistributionGroup.ProtoReflect.Descriptor instead.
 func (*DistributionGroup) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{75}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DistributionGroup) GetMembers() []string {
@@ -10220,7 +10352,7 @@ type MessageFilter struct {
 
 func (x *MessageFilter) Reset() {
 	*x = MessageFilter{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10232,7 +10364,7 @@ func (x *MessageFilter) String() string {
 func (*MessageFilter) ProtoMessage() {}
 
 func (x *MessageFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[76]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10245,7 +10377,7 @@ func (x *MessageFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFilter.ProtoReflect.Descriptor instead.
 func (*MessageFilter) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{76}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *MessageFilter) GetSenders() []string {
@@ -10298,7 +10430,7 @@ type MessageFormat struct {
 
 func (x *MessageFormat) Reset() {
 	*x = MessageFormat{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10310,7 +10442,7 @@ func (x *MessageFormat) String() string {
 func (*MessageFormat) ProtoMessage() {}
 
 func (x *MessageFormat) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[77]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10323,7 +10455,7 @@ func (x *MessageFormat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageFormat.ProtoReflect.Descriptor instead.
 func (*MessageFormat) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{77}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *MessageFormat) GetDomain() string {
@@ -10385,7 +10517,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10397,7 +10529,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[78]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10410,7 +10542,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{78}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Account) GetPassword() string {
@@ -10485,7 +10617,7 @@ type ScramKeys struct {
 
 func (x *ScramKeys) Reset() {
 	*x = ScramKeys{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10497,7 +10629,7 @@ func (x *ScramKeys) String() string {
 func (*ScramKeys) ProtoMessage() {}
 
 func (x *ScramKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[79]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10510,7 +10642,7 @@ func (x *ScramKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramKeys.ProtoReflect.Descriptor instead.
 func (*ScramKeys) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{79}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ScramKeys) GetSalt() []byte {
@@ -10577,7 +10709,7 @@ type DKIMKey struct {
 
 func (x *DKIMKey) Reset() {
 	*x = DKIMKey{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10589,7 +10721,7 @@ func (x *DKIMKey) String() string {
 func (*DKIMKey) ProtoMessage() {}
 
 func (x *DKIMKey) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[80]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10602,7 +10734,7 @@ func (x *DKIMKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DKIMKey.ProtoReflect.Descriptor instead.
 func (*DKIMKey) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{80}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *DKIMKey) GetDomain() string {
@@ -10683,7 +10815,7 @@ type SRS struct {
 
 func (x *SRS) Reset() {
 	*x = SRS{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10695,7 +10827,7 @@ func (x *SRS) String() string {
 func (*SRS) ProtoMessage() {}
 
 func (x *SRS) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[81]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10708,7 +10840,7 @@ func (x *SRS) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SRS.ProtoReflect.Descriptor instead.
 func (*SRS) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{81}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SRS) GetDomain() string {
@@ -10766,7 +10898,7 @@ type Channel struct {
 
 func (x *Channel) Reset() {
 	*x = Channel{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10778,7 +10910,7 @@ func (x *Channel) String() string {
 func (*Channel) ProtoMessage() {}
 
 func (x *Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[82]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10791,7 +10923,7 @@ func (x *Channel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Channel.ProtoReflect.Descriptor instead.
 func (*Channel) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{82}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Channel) GetType() ChannelType {
@@ -10847,7 +10979,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10859,7 +10991,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[83]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10872,7 +11004,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{83}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Schedule) GetTimeZone() string {
@@ -10947,7 +11079,7 @@ type MailRule struct {
 
 func (x *MailRule) Reset() {
 	*x = MailRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10959,7 +11091,7 @@ func (x *MailRule) String() string {
 func (*MailRule) ProtoMessage() {}
 
 func (x *MailRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[84]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10972,7 +11104,7 @@ func (x *MailRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MailRule.ProtoReflect.Descriptor instead.
 func (*MailRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{84}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *MailRule) GetMatch() string {
@@ -11104,7 +11236,7 @@ type AddressRewrite struct {
 
 func (x *AddressRewrite) Reset() {
 	*x = AddressRewrite{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11116,7 +11248,7 @@ func (x *AddressRewrite) String() string {
 func (*AddressRewrite) ProtoMessage() {}
 
 func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[85]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11129,7 +11261,7 @@ func (x *AddressRewrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressRewrite.ProtoReflect.Descriptor instead.
 func (*AddressRewrite) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{85}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AddressRewrite) GetAddress() string {
@@ -11172,7 +11304,8 @@ type HeaderEdit struct {
 	// The name of the header fields whose value is replaced.
 	// Default: none. Example: Subject.
 	Replace string `protobuf:"bytes,2,opt,name=replace,proto3" json:"replace,omitempty"`
-	// The name of the header fields to remove.
+	// The name of the header fields to remove. With "*", pattern is matched against each whole field,
+	// including its name.
 	// Default: none. Example: X-Originating-IP.
 	Remove string `protobuf:"bytes,3,opt,name=remove,proto3" json:"remove,omitempty"`
 	// A regular expression in RE2 syntax, which ignores letter case. Only header fields whose unfolded
@@ -11188,7 +11321,7 @@ type HeaderEdit struct {
 
 func (x *HeaderEdit) Reset() {
 	*x = HeaderEdit{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11200,7 +11333,7 @@ func (x *HeaderEdit) String() string {
 func (*HeaderEdit) ProtoMessage() {}
 
 func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[86]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11213,7 +11346,7 @@ func (x *HeaderEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeaderEdit.ProtoReflect.Descriptor instead.
 func (*HeaderEdit) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{86}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *HeaderEdit) GetAdd() string {
@@ -11280,7 +11413,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11292,7 +11425,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[87]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11305,7 +11438,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{87}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Webhook) GetUrl() string {
@@ -11415,7 +11548,7 @@ type DirectorySource struct {
 
 func (x *DirectorySource) Reset() {
 	*x = DirectorySource{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11427,7 +11560,7 @@ func (x *DirectorySource) String() string {
 func (*DirectorySource) ProtoMessage() {}
 
 func (x *DirectorySource) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[88]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11440,7 +11573,7 @@ func (x *DirectorySource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectorySource.ProtoReflect.Descriptor instead.
 func (*DirectorySource) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{88}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DirectorySource) GetUrls() []string {
@@ -11587,7 +11720,7 @@ type HomeServerRule struct {
 
 func (x *HomeServerRule) Reset() {
 	*x = HomeServerRule{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11599,7 +11732,7 @@ func (x *HomeServerRule) String() string {
 func (*HomeServerRule) ProtoMessage() {}
 
 func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[89]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11612,7 +11745,7 @@ func (x *HomeServerRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeServerRule.ProtoReflect.Descriptor instead.
 func (*HomeServerRule) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{89}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *HomeServerRule) GetFilter() string {
@@ -11646,7 +11779,7 @@ type SignIn struct {
 
 func (x *SignIn) Reset() {
 	*x = SignIn{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11658,7 +11791,7 @@ func (x *SignIn) String() string {
 func (*SignIn) ProtoMessage() {}
 
 func (x *SignIn) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[90]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11671,7 +11804,7 @@ func (x *SignIn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignIn.ProtoReflect.Descriptor instead.
 func (*SignIn) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{90}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SignIn) GetOidc() *OpenIDProvider {
@@ -11743,7 +11876,7 @@ type OpenIDProvider struct {
 
 func (x *OpenIDProvider) Reset() {
 	*x = OpenIDProvider{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11755,7 +11888,7 @@ func (x *OpenIDProvider) String() string {
 func (*OpenIDProvider) ProtoMessage() {}
 
 func (x *OpenIDProvider) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[91]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11768,7 +11901,7 @@ func (x *OpenIDProvider) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenIDProvider.ProtoReflect.Descriptor instead.
 func (*OpenIDProvider) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{91}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *OpenIDProvider) GetIssuer() string {
@@ -11837,7 +11970,7 @@ type RoleHolders struct {
 
 func (x *RoleHolders) Reset() {
 	*x = RoleHolders{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11849,7 +11982,7 @@ func (x *RoleHolders) String() string {
 func (*RoleHolders) ProtoMessage() {}
 
 func (x *RoleHolders) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[92]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11862,7 +11995,7 @@ func (x *RoleHolders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoleHolders.ProtoReflect.Descriptor instead.
 func (*RoleHolders) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{92}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RoleHolders) GetGroups() []string {
@@ -11899,7 +12032,7 @@ type ConsoleUser struct {
 
 func (x *ConsoleUser) Reset() {
 	*x = ConsoleUser{}
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11911,7 +12044,7 @@ func (x *ConsoleUser) String() string {
 func (*ConsoleUser) ProtoMessage() {}
 
 func (x *ConsoleUser) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_directory_v1_directory_proto_msgTypes[93]
+	mi := &file_postroad_directory_v1_directory_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11924,7 +12057,7 @@ func (x *ConsoleUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleUser.ProtoReflect.Descriptor instead.
 func (*ConsoleUser) Descriptor() ([]byte, []int) {
-	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{93}
+	return file_postroad_directory_v1_directory_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ConsoleUser) GetRole() ConsoleRole {
@@ -12154,7 +12287,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\rsender_domain\x18\x02 \x01(\tR\fsenderDomain\x12&\n" +
 	"\x0fbare_line_feeds\x18\x03 \x01(\bR\rbareLineFeeds\x12*\n" +
 	"\x10recipient_domain\x18\xde\x02 \x01(\tR\x0frecipientDomain\x12$\n" +
-	"\rrequire_hello\x18\xe8\x02 \x01(\bR\frequireHello\"\xb6\x02\n" +
+	"\rrequire_hello\x18\xe8\x02 \x01(\bR\frequireHello\"\xd9\x02\n" +
 	"\tRateLimit\x125\n" +
 	"\x03per\x18\x01 \x01(\x0e2#.postroad.directory.v1.RateLimitKeyR\x03per\x12\x1a\n" +
 	"\bmessages\x18\x02 \x01(\x05R\bmessages\x12\x1e\n" +
@@ -12165,7 +12298,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x06action\x18\x05 \x01(\x0e2&.postroad.directory.v1.RateLimitActionR\x06action\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x12\n" +
 	"\x04only\x18\a \x03(\tR\x04only\x12\x16\n" +
-	"\x06except\x18\b \x03(\tR\x06except\"]\n" +
+	"\x06except\x18\b \x03(\tR\x06except\x12!\n" +
+	"\vconnections\x18\xae\x03 \x01(\x05R\vconnections\"]\n" +
 	"\x11ConnectionControl\x12\x12\n" +
 	"\x04only\x18\x01 \x01(\bR\x04only\x12\x1a\n" +
 	"\bnetworks\x18\x02 \x03(\tR\bnetworks\x12\x18\n" +
@@ -12214,7 +12348,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x14\n" +
 	"\x05codes\x18\x02 \x03(\tR\x05codes\x12\x14\n" +
 	"\x05reply\x18\x03 \x01(\tR\x05reply\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xe1\x02\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xfb\x03\n" +
 	"\x05Check\x12\x14\n" +
 	"\x05match\x18\x01 \x01(\tR\x05match\x125\n" +
 	"\x06refuse\x18\x02 \x03(\x0e2\x1d.postroad.directory.v1.DefectR\x06refuse\x12\x12\n" +
@@ -12226,7 +12360,15 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x04list\x18\b \x01(\tR\x04list\x12\x17\n" +
 	"\adry_run\x18\t \x01(\bR\x06dryRun\x12\x16\n" +
 	"\x06action\x18\n" +
-	" \x01(\tR\x06action\"\x9f\x01\n" +
+	" \x01(\tR\x06action\x12:\n" +
+	"\x05zones\x18\xae\x03 \x03(\v2#.postroad.directory.v1.WeightedListR\x05zones\x12\x1d\n" +
+	"\tthreshold\x18\xaf\x03 \x01(\x05R\tthreshold\x12\x15\n" +
+	"\x05reply\x18\xb0\x03 \x01(\tR\x05reply\x12&\n" +
+	"\x0esender_domains\x18\xb1\x03 \x03(\tR\rsenderDomains\"T\n" +
+	"\fWeightedList\x12\x12\n" +
+	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x18\n" +
+	"\aanswers\x18\x02 \x03(\tR\aanswers\x12\x16\n" +
+	"\x06weight\x18\x03 \x01(\x05R\x06weight\"\x9f\x01\n" +
 	"\rPolicyService\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12%\n" +
@@ -12817,7 +12959,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x1aSENDER_FAILURE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15SENDER_FAILURE_RECORD\x10\x01\x12\x1d\n" +
 	"\x19SENDER_FAILURE_QUARANTINE\x10\x02\x12\x19\n" +
-	"\x15SENDER_FAILURE_REFUSE\x10\x03*\xa6\x04\n" +
+	"\x15SENDER_FAILURE_REFUSE\x10\x03*\xd9\x04\n" +
 	"\x06Defect\x12\x16\n" +
 	"\x12DEFECT_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DEFECT_INVALID_HELO\x10\x01\x12\x18\n" +
@@ -12837,7 +12979,9 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x12DEFECT_LISTED_HELO\x10\x0e\x12\x1f\n" +
 	"\x1bDEFECT_LISTED_SENDER_DOMAIN\x10\x0f\x12\"\n" +
 	"\x1eDEFECT_LISTED_RECIPIENT_DOMAIN\x10\x10\x12!\n" +
-	"\x1dDEFECT_MULTI_RECIPIENT_BOUNCE\x10\x11*j\n" +
+	"\x1dDEFECT_MULTI_RECIPIENT_BOUNCE\x10\x11\x12\x1b\n" +
+	"\x16DEFECT_UNLISTED_SENDER\x10\xae\x03\x12\x14\n" +
+	"\x0fDEFECT_PREGREET\x10\xaf\x03*j\n" +
 	"\n" +
 	"CheckStage\x12\x1b\n" +
 	"\x17CHECK_STAGE_UNSPECIFIED\x10\x00\x12\x14\n" +
@@ -12961,7 +13105,7 @@ func file_postroad_directory_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_directory_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 30)
-var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 94)
+var file_postroad_directory_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 95)
 var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(Security)(0),                   // 0: postroad.directory.v1.Security
 	(SecondCopyMode)(0),             // 1: postroad.directory.v1.SecondCopyMode
@@ -13024,70 +13168,71 @@ var file_postroad_directory_v1_directory_proto_goTypes = []any{
 	(*BlockLists)(nil),              // 58: postroad.directory.v1.BlockLists
 	(*BlockList)(nil),               // 59: postroad.directory.v1.BlockList
 	(*Check)(nil),                   // 60: postroad.directory.v1.Check
-	(*PolicyService)(nil),           // 61: postroad.directory.v1.PolicyService
-	(*Milter)(nil),                  // 62: postroad.directory.v1.Milter
-	(*MilterTimeouts)(nil),          // 63: postroad.directory.v1.MilterTimeouts
-	(*ProtocolLog)(nil),             // 64: postroad.directory.v1.ProtocolLog
-	(*DisplayNames)(nil),            // 65: postroad.directory.v1.DisplayNames
-	(*ServerTLS)(nil),               // 66: postroad.directory.v1.ServerTLS
-	(*ACME)(nil),                    // 67: postroad.directory.v1.ACME
-	(*DNSUpdate)(nil),               // 68: postroad.directory.v1.DNSUpdate
-	(*CertificateFiles)(nil),        // 69: postroad.directory.v1.CertificateFiles
-	(*ServerAuthentication)(nil),    // 70: postroad.directory.v1.ServerAuthentication
-	(*WindowsAuthentication)(nil),   // 71: postroad.directory.v1.WindowsAuthentication
-	(*LDAPAuthentication)(nil),      // 72: postroad.directory.v1.LDAPAuthentication
-	(*RelayPolicy)(nil),             // 73: postroad.directory.v1.RelayPolicy
-	(*Device)(nil),                  // 74: postroad.directory.v1.Device
-	(*InboundLimits)(nil),           // 75: postroad.directory.v1.InboundLimits
-	(*RetryClock)(nil),              // 76: postroad.directory.v1.RetryClock
-	(*PriorityTimes)(nil),           // 77: postroad.directory.v1.PriorityTimes
-	(*Outbound)(nil),                // 78: postroad.directory.v1.Outbound
-	(*OutboundTimeouts)(nil),        // 79: postroad.directory.v1.OutboundTimeouts
-	(*SiteLimits)(nil),              // 80: postroad.directory.v1.SiteLimits
-	(*Detection)(nil),               // 81: postroad.directory.v1.Detection
-	(*Damping)(nil),                 // 82: postroad.directory.v1.Damping
-	(*Restrictions)(nil),            // 83: postroad.directory.v1.Restrictions
-	(*BridgeheadWeight)(nil),        // 84: postroad.directory.v1.BridgeheadWeight
-	(*BridgeheadVirtualServer)(nil), // 85: postroad.directory.v1.BridgeheadVirtualServer
-	(*RoutingGroupConnector)(nil),   // 86: postroad.directory.v1.RoutingGroupConnector
-	(*AddressSpace)(nil),            // 87: postroad.directory.v1.AddressSpace
-	(*SMTPConnector)(nil),           // 88: postroad.directory.v1.SMTPConnector
-	(*ClientCertificate)(nil),       // 89: postroad.directory.v1.ClientCertificate
-	(*ConnectorLimits)(nil),         // 90: postroad.directory.v1.ConnectorLimits
-	(*SmartHostWeight)(nil),         // 91: postroad.directory.v1.SmartHostWeight
-	(*Dequeue)(nil),                 // 92: postroad.directory.v1.Dequeue
-	(*ConnectedGroup)(nil),          // 93: postroad.directory.v1.ConnectedGroup
-	(*OutboundCredentials)(nil),     // 94: postroad.directory.v1.OutboundCredentials
-	(*OAuth)(nil),                   // 95: postroad.directory.v1.OAuth
-	(*ForeignConnector)(nil),        // 96: postroad.directory.v1.ForeignConnector
-	(*RecipientPolicy)(nil),         // 97: postroad.directory.v1.RecipientPolicy
-	(*PolicyDomain)(nil),            // 98: postroad.directory.v1.PolicyDomain
-	(*Recipient)(nil),               // 99: postroad.directory.v1.Recipient
-	(*Person)(nil),                  // 100: postroad.directory.v1.Person
-	(*RecipientRestrictions)(nil),   // 101: postroad.directory.v1.RecipientRestrictions
-	(*Mailbox)(nil),                 // 102: postroad.directory.v1.Mailbox
-	(*Quota)(nil),                   // 103: postroad.directory.v1.Quota
-	(*Contact)(nil),                 // 104: postroad.directory.v1.Contact
-	(*DistributionGroup)(nil),       // 105: postroad.directory.v1.DistributionGroup
-	(*MessageFilter)(nil),           // 106: postroad.directory.v1.MessageFilter
-	(*MessageFormat)(nil),           // 107: postroad.directory.v1.MessageFormat
-	(*Account)(nil),                 // 108: postroad.directory.v1.Account
-	(*ScramKeys)(nil),               // 109: postroad.directory.v1.ScramKeys
-	(*DKIMKey)(nil),                 // 110: postroad.directory.v1.DKIMKey
-	(*SRS)(nil),                     // 111: postroad.directory.v1.SRS
-	(*Channel)(nil),                 // 112: postroad.directory.v1.Channel
-	(*Schedule)(nil),                // 113: postroad.directory.v1.Schedule
-	(*MailRule)(nil),                // 114: postroad.directory.v1.MailRule
-	(*AddressRewrite)(nil),          // 115: postroad.directory.v1.AddressRewrite
-	(*HeaderEdit)(nil),              // 116: postroad.directory.v1.HeaderEdit
-	(*Webhook)(nil),                 // 117: postroad.directory.v1.Webhook
-	(*DirectorySource)(nil),         // 118: postroad.directory.v1.DirectorySource
-	(*HomeServerRule)(nil),          // 119: postroad.directory.v1.HomeServerRule
-	(*SignIn)(nil),                  // 120: postroad.directory.v1.SignIn
-	(*OpenIDProvider)(nil),          // 121: postroad.directory.v1.OpenIDProvider
-	(*RoleHolders)(nil),             // 122: postroad.directory.v1.RoleHolders
-	(*ConsoleUser)(nil),             // 123: postroad.directory.v1.ConsoleUser
-	(*durationpb.Duration)(nil),     // 124: google.protobuf.Duration
+	(*WeightedList)(nil),            // 61: postroad.directory.v1.WeightedList
+	(*PolicyService)(nil),           // 62: postroad.directory.v1.PolicyService
+	(*Milter)(nil),                  // 63: postroad.directory.v1.Milter
+	(*MilterTimeouts)(nil),          // 64: postroad.directory.v1.MilterTimeouts
+	(*ProtocolLog)(nil),             // 65: postroad.directory.v1.ProtocolLog
+	(*DisplayNames)(nil),            // 66: postroad.directory.v1.DisplayNames
+	(*ServerTLS)(nil),               // 67: postroad.directory.v1.ServerTLS
+	(*ACME)(nil),                    // 68: postroad.directory.v1.ACME
+	(*DNSUpdate)(nil),               // 69: postroad.directory.v1.DNSUpdate
+	(*CertificateFiles)(nil),        // 70: postroad.directory.v1.CertificateFiles
+	(*ServerAuthentication)(nil),    // 71: postroad.directory.v1.ServerAuthentication
+	(*WindowsAuthentication)(nil),   // 72: postroad.directory.v1.WindowsAuthentication
+	(*LDAPAuthentication)(nil),      // 73: postroad.directory.v1.LDAPAuthentication
+	(*RelayPolicy)(nil),             // 74: postroad.directory.v1.RelayPolicy
+	(*Device)(nil),                  // 75: postroad.directory.v1.Device
+	(*InboundLimits)(nil),           // 76: postroad.directory.v1.InboundLimits
+	(*RetryClock)(nil),              // 77: postroad.directory.v1.RetryClock
+	(*PriorityTimes)(nil),           // 78: postroad.directory.v1.PriorityTimes
+	(*Outbound)(nil),                // 79: postroad.directory.v1.Outbound
+	(*OutboundTimeouts)(nil),        // 80: postroad.directory.v1.OutboundTimeouts
+	(*SiteLimits)(nil),              // 81: postroad.directory.v1.SiteLimits
+	(*Detection)(nil),               // 82: postroad.directory.v1.Detection
+	(*Damping)(nil),                 // 83: postroad.directory.v1.Damping
+	(*Restrictions)(nil),            // 84: postroad.directory.v1.Restrictions
+	(*BridgeheadWeight)(nil),        // 85: postroad.directory.v1.BridgeheadWeight
+	(*BridgeheadVirtualServer)(nil), // 86: postroad.directory.v1.BridgeheadVirtualServer
+	(*RoutingGroupConnector)(nil),   // 87: postroad.directory.v1.RoutingGroupConnector
+	(*AddressSpace)(nil),            // 88: postroad.directory.v1.AddressSpace
+	(*SMTPConnector)(nil),           // 89: postroad.directory.v1.SMTPConnector
+	(*ClientCertificate)(nil),       // 90: postroad.directory.v1.ClientCertificate
+	(*ConnectorLimits)(nil),         // 91: postroad.directory.v1.ConnectorLimits
+	(*SmartHostWeight)(nil),         // 92: postroad.directory.v1.SmartHostWeight
+	(*Dequeue)(nil),                 // 93: postroad.directory.v1.Dequeue
+	(*ConnectedGroup)(nil),          // 94: postroad.directory.v1.ConnectedGroup
+	(*OutboundCredentials)(nil),     // 95: postroad.directory.v1.OutboundCredentials
+	(*OAuth)(nil),                   // 96: postroad.directory.v1.OAuth
+	(*ForeignConnector)(nil),        // 97: postroad.directory.v1.ForeignConnector
+	(*RecipientPolicy)(nil),         // 98: postroad.directory.v1.RecipientPolicy
+	(*PolicyDomain)(nil),            // 99: postroad.directory.v1.PolicyDomain
+	(*Recipient)(nil),               // 100: postroad.directory.v1.Recipient
+	(*Person)(nil),                  // 101: postroad.directory.v1.Person
+	(*RecipientRestrictions)(nil),   // 102: postroad.directory.v1.RecipientRestrictions
+	(*Mailbox)(nil),                 // 103: postroad.directory.v1.Mailbox
+	(*Quota)(nil),                   // 104: postroad.directory.v1.Quota
+	(*Contact)(nil),                 // 105: postroad.directory.v1.Contact
+	(*DistributionGroup)(nil),       // 106: postroad.directory.v1.DistributionGroup
+	(*MessageFilter)(nil),           // 107: postroad.directory.v1.MessageFilter
+	(*MessageFormat)(nil),           // 108: postroad.directory.v1.MessageFormat
+	(*Account)(nil),                 // 109: postroad.directory.v1.Account
+	(*ScramKeys)(nil),               // 110: postroad.directory.v1.ScramKeys
+	(*DKIMKey)(nil),                 // 111: postroad.directory.v1.DKIMKey
+	(*SRS)(nil),                     // 112: postroad.directory.v1.SRS
+	(*Channel)(nil),                 // 113: postroad.directory.v1.Channel
+	(*Schedule)(nil),                // 114: postroad.directory.v1.Schedule
+	(*MailRule)(nil),                // 115: postroad.directory.v1.MailRule
+	(*AddressRewrite)(nil),          // 116: postroad.directory.v1.AddressRewrite
+	(*HeaderEdit)(nil),              // 117: postroad.directory.v1.HeaderEdit
+	(*Webhook)(nil),                 // 118: postroad.directory.v1.Webhook
+	(*DirectorySource)(nil),         // 119: postroad.directory.v1.DirectorySource
+	(*HomeServerRule)(nil),          // 120: postroad.directory.v1.HomeServerRule
+	(*SignIn)(nil),                  // 121: postroad.directory.v1.SignIn
+	(*OpenIDProvider)(nil),          // 122: postroad.directory.v1.OpenIDProvider
+	(*RoleHolders)(nil),             // 123: postroad.directory.v1.RoleHolders
+	(*ConsoleUser)(nil),             // 124: postroad.directory.v1.ConsoleUser
+	(*durationpb.Duration)(nil),     // 125: google.protobuf.Duration
 }
 var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	31,  // 0: postroad.directory.v1.Metadata.source:type_name -> postroad.directory.v1.Provenance
@@ -13096,41 +13241,41 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	39,  // 3: postroad.directory.v1.Object.routing_group:type_name -> postroad.directory.v1.RoutingGroup
 	41,  // 4: postroad.directory.v1.Object.server:type_name -> postroad.directory.v1.Server
 	48,  // 5: postroad.directory.v1.Object.virtual_server:type_name -> postroad.directory.v1.VirtualServer
-	86,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
-	88,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
-	96,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
-	97,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
-	99,  // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
-	106, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
-	107, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
-	108, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
-	113, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
-	114, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
-	118, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
-	110, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
-	111, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
-	112, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
-	74,  // 20: postroad.directory.v1.Object.device:type_name -> postroad.directory.v1.Device
-	117, // 21: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
-	120, // 22: postroad.directory.v1.Object.sign_in:type_name -> postroad.directory.v1.SignIn
-	123, // 23: postroad.directory.v1.Object.console_user:type_name -> postroad.directory.v1.ConsoleUser
+	87,  // 6: postroad.directory.v1.Object.routing_group_connector:type_name -> postroad.directory.v1.RoutingGroupConnector
+	89,  // 7: postroad.directory.v1.Object.smtp_connector:type_name -> postroad.directory.v1.SMTPConnector
+	97,  // 8: postroad.directory.v1.Object.foreign_connector:type_name -> postroad.directory.v1.ForeignConnector
+	98,  // 9: postroad.directory.v1.Object.recipient_policy:type_name -> postroad.directory.v1.RecipientPolicy
+	100, // 10: postroad.directory.v1.Object.recipient:type_name -> postroad.directory.v1.Recipient
+	107, // 11: postroad.directory.v1.Object.message_filter:type_name -> postroad.directory.v1.MessageFilter
+	108, // 12: postroad.directory.v1.Object.message_format:type_name -> postroad.directory.v1.MessageFormat
+	109, // 13: postroad.directory.v1.Object.account:type_name -> postroad.directory.v1.Account
+	114, // 14: postroad.directory.v1.Object.schedule:type_name -> postroad.directory.v1.Schedule
+	115, // 15: postroad.directory.v1.Object.mail_rule:type_name -> postroad.directory.v1.MailRule
+	119, // 16: postroad.directory.v1.Object.directory_source:type_name -> postroad.directory.v1.DirectorySource
+	111, // 17: postroad.directory.v1.Object.dkim_key:type_name -> postroad.directory.v1.DKIMKey
+	112, // 18: postroad.directory.v1.Object.srs:type_name -> postroad.directory.v1.SRS
+	113, // 19: postroad.directory.v1.Object.channel:type_name -> postroad.directory.v1.Channel
+	75,  // 20: postroad.directory.v1.Object.device:type_name -> postroad.directory.v1.Device
+	118, // 21: postroad.directory.v1.Object.webhook:type_name -> postroad.directory.v1.Webhook
+	121, // 22: postroad.directory.v1.Object.sign_in:type_name -> postroad.directory.v1.SignIn
+	124, // 23: postroad.directory.v1.Object.console_user:type_name -> postroad.directory.v1.ConsoleUser
 	38,  // 24: postroad.directory.v1.Organization.link_state:type_name -> postroad.directory.v1.LinkStateTimings
 	37,  // 25: postroad.directory.v1.Organization.reports:type_name -> postroad.directory.v1.ReportLimits
 	36,  // 26: postroad.directory.v1.Organization.second_copy:type_name -> postroad.directory.v1.SecondCopy
-	124, // 27: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
+	125, // 27: postroad.directory.v1.Organization.probe_interval:type_name -> google.protobuf.Duration
 	35,  // 28: postroad.directory.v1.Organization.tracking:type_name -> postroad.directory.v1.Tracking
 	0,   // 29: postroad.directory.v1.Organization.security:type_name -> postroad.directory.v1.Security
-	124, // 30: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
+	125, // 30: postroad.directory.v1.Organization.certificate_lifetime:type_name -> google.protobuf.Duration
 	34,  // 31: postroad.directory.v1.Organization.failed_mail:type_name -> postroad.directory.v1.FailedMail
-	124, // 32: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
-	124, // 33: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
+	125, // 32: postroad.directory.v1.FailedMail.max_age:type_name -> google.protobuf.Duration
+	125, // 33: postroad.directory.v1.Tracking.max_age:type_name -> google.protobuf.Duration
 	1,   // 34: postroad.directory.v1.SecondCopy.mode:type_name -> postroad.directory.v1.SecondCopyMode
-	124, // 35: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
-	124, // 36: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
-	124, // 37: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
-	124, // 38: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
-	124, // 39: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
-	124, // 40: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
+	125, // 35: postroad.directory.v1.SecondCopy.take_over_after:type_name -> google.protobuf.Duration
+	125, // 36: postroad.directory.v1.LinkStateTimings.keepalive:type_name -> google.protobuf.Duration
+	125, // 37: postroad.directory.v1.LinkStateTimings.suspect_after:type_name -> google.protobuf.Duration
+	125, // 38: postroad.directory.v1.LinkStateTimings.refute_within:type_name -> google.protobuf.Duration
+	125, // 39: postroad.directory.v1.LinkStateTimings.anti_entropy:type_name -> google.protobuf.Duration
+	125, // 40: postroad.directory.v1.LinkStateTimings.diverged_after:type_name -> google.protobuf.Duration
 	36,  // 41: postroad.directory.v1.RoutingGroup.second_copy:type_name -> postroad.directory.v1.SecondCopy
 	45,  // 42: postroad.directory.v1.Server.local_delivery:type_name -> postroad.directory.v1.LocalDelivery
 	2,   // 43: postroad.directory.v1.Server.drain:type_name -> postroad.directory.v1.DrainMode
@@ -13138,16 +13283,16 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	40,  // 45: postroad.directory.v1.Server.back_pressure:type_name -> postroad.directory.v1.BackPressure
 	44,  // 46: postroad.directory.v1.Server.drain_note:type_name -> postroad.directory.v1.DrainNote
 	42,  // 47: postroad.directory.v1.Server.local_senders:type_name -> postroad.directory.v1.LocalSender
-	62,  // 48: postroad.directory.v1.Server.local_milters:type_name -> postroad.directory.v1.Milter
+	63,  // 48: postroad.directory.v1.Server.local_milters:type_name -> postroad.directory.v1.Milter
 	13,  // 49: postroad.directory.v1.LocalSender.scanner:type_name -> postroad.directory.v1.Scanner
 	46,  // 50: postroad.directory.v1.LocalDelivery.maildir:type_name -> postroad.directory.v1.Maildir
 	47,  // 51: postroad.directory.v1.LocalDelivery.lmtp:type_name -> postroad.directory.v1.LMTP
-	66,  // 52: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
-	70,  // 53: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
-	73,  // 54: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
-	75,  // 55: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
-	76,  // 56: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
-	78,  // 57: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
+	67,  // 52: postroad.directory.v1.VirtualServer.tls:type_name -> postroad.directory.v1.ServerTLS
+	71,  // 53: postroad.directory.v1.VirtualServer.authentication:type_name -> postroad.directory.v1.ServerAuthentication
+	74,  // 54: postroad.directory.v1.VirtualServer.relay:type_name -> postroad.directory.v1.RelayPolicy
+	76,  // 55: postroad.directory.v1.VirtualServer.limits:type_name -> postroad.directory.v1.InboundLimits
+	77,  // 56: postroad.directory.v1.VirtualServer.retry:type_name -> postroad.directory.v1.RetryClock
+	79,  // 57: postroad.directory.v1.VirtualServer.outbound:type_name -> postroad.directory.v1.Outbound
 	5,   // 58: postroad.directory.v1.VirtualServer.preset:type_name -> postroad.directory.v1.Preset
 	6,   // 59: postroad.directory.v1.VirtualServer.state:type_name -> postroad.directory.v1.RunState
 	52,  // 60: postroad.directory.v1.VirtualServer.connection_control:type_name -> postroad.directory.v1.ConnectionControl
@@ -13158,157 +13303,158 @@ var file_postroad_directory_v1_directory_proto_depIdxs = []int32{
 	57,  // 65: postroad.directory.v1.VirtualServer.filtering:type_name -> postroad.directory.v1.FilterUse
 	58,  // 66: postroad.directory.v1.VirtualServer.block_lists:type_name -> postroad.directory.v1.BlockLists
 	60,  // 67: postroad.directory.v1.VirtualServer.checks:type_name -> postroad.directory.v1.Check
-	64,  // 68: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
-	65,  // 69: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
-	62,  // 70: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
+	65,  // 68: postroad.directory.v1.VirtualServer.protocol_log:type_name -> postroad.directory.v1.ProtocolLog
+	66,  // 69: postroad.directory.v1.VirtualServer.display_names:type_name -> postroad.directory.v1.DisplayNames
+	63,  // 70: postroad.directory.v1.VirtualServer.milters:type_name -> postroad.directory.v1.Milter
 	36,  // 71: postroad.directory.v1.VirtualServer.second_copy:type_name -> postroad.directory.v1.SecondCopy
 	50,  // 72: postroad.directory.v1.VirtualServer.old_devices:type_name -> postroad.directory.v1.OldDevices
 	51,  // 73: postroad.directory.v1.VirtualServer.rate_limits:type_name -> postroad.directory.v1.RateLimit
 	49,  // 74: postroad.directory.v1.VirtualServer.api:type_name -> postroad.directory.v1.SubmissionAPI
 	3,   // 75: postroad.directory.v1.RateLimit.per:type_name -> postroad.directory.v1.RateLimitKey
-	124, // 76: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
+	125, // 76: postroad.directory.v1.RateLimit.period:type_name -> google.protobuf.Duration
 	4,   // 77: postroad.directory.v1.RateLimit.action:type_name -> postroad.directory.v1.RateLimitAction
 	7,   // 78: postroad.directory.v1.ProtocolPolicy.line_ends:type_name -> postroad.directory.v1.LinePolicy
 	7,   // 79: postroad.directory.v1.ProtocolPolicy.nuls:type_name -> postroad.directory.v1.LinePolicy
-	124, // 80: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
-	124, // 81: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
+	125, // 80: postroad.directory.v1.ProtocolPolicy.max_hold:type_name -> google.protobuf.Duration
+	125, // 81: postroad.directory.v1.ProtocolPolicy.min_deliver_by:type_name -> google.protobuf.Duration
 	8,   // 82: postroad.directory.v1.SenderAuthentication.on_failure:type_name -> postroad.directory.v1.SenderFailure
-	124, // 83: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
-	124, // 84: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
+	125, // 83: postroad.directory.v1.SenderAuthentication.timeout:type_name -> google.protobuf.Duration
+	125, // 84: postroad.directory.v1.RecipientFilter.tarpit:type_name -> google.protobuf.Duration
 	59,  // 85: postroad.directory.v1.BlockLists.lists:type_name -> postroad.directory.v1.BlockList
-	124, // 86: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
+	125, // 86: postroad.directory.v1.BlockLists.timeout:type_name -> google.protobuf.Duration
 	9,   // 87: postroad.directory.v1.Check.refuse:type_name -> postroad.directory.v1.Defect
-	61,  // 88: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
+	62,  // 88: postroad.directory.v1.Check.policy_service:type_name -> postroad.directory.v1.PolicyService
 	10,  // 89: postroad.directory.v1.Check.stage:type_name -> postroad.directory.v1.CheckStage
-	124, // 90: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
-	63,  // 91: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
-	11,  // 92: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
-	124, // 93: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
-	124, // 94: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
-	124, // 95: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
-	12,  // 96: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
-	69,  // 97: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
-	67,  // 98: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
-	68,  // 99: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
-	72,  // 100: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	71,  // 101: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
-	13,  // 102: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
-	124, // 103: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
-	124, // 104: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
-	124, // 105: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
-	124, // 106: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
-	124, // 107: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
-	124, // 108: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
-	124, // 109: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
-	124, // 110: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
-	124, // 111: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
-	124, // 112: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
-	124, // 113: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
-	124, // 114: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
-	124, // 115: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
-	124, // 116: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
-	77,  // 117: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
-	77,  // 118: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
-	124, // 119: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
-	124, // 120: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
-	124, // 121: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
-	14,  // 122: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
-	79,  // 123: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
-	80,  // 124: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
-	94,  // 125: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	124, // 126: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
-	124, // 127: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
-	124, // 128: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
-	124, // 129: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
-	124, // 130: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
-	124, // 131: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
-	124, // 132: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
-	124, // 133: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
-	124, // 134: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
-	82,  // 135: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
-	124, // 136: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
-	124, // 137: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
-	124, // 138: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
-	83,  // 139: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	81,  // 140: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 141: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	2,   // 142: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 143: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 144: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
-	84,  // 145: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	85,  // 146: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	17,  // 147: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
-	87,  // 148: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 149: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
-	93,  // 150: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
-	83,  // 151: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	81,  // 152: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
-	16,  // 153: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 154: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	14,  // 155: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
-	94,  // 156: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	2,   // 157: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 158: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 159: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
-	84,  // 160: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	85,  // 161: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	92,  // 162: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
-	62,  // 163: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
-	21,  // 164: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
-	91,  // 165: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
-	20,  // 166: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
-	89,  // 167: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
-	90,  // 168: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
-	22,  // 169: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
-	94,  // 170: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	124, // 171: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
-	95,  // 172: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
-	87,  // 173: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
-	18,  // 174: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
-	47,  // 175: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
-	83,  // 176: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
-	81,  // 177: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
-	2,   // 178: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
-	44,  // 179: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
-	15,  // 180: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
-	84,  // 181: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
-	85,  // 182: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
-	62,  // 183: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
-	16,  // 184: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
-	19,  // 185: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
-	98,  // 186: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
-	102, // 187: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
-	104, // 188: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
-	105, // 189: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
-	100, // 190: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
-	101, // 191: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
-	103, // 192: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
-	23,  // 193: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
-	109, // 194: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
-	24,  // 195: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
-	25,  // 196: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
-	27,  // 197: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
-	26,  // 198: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
-	115, // 199: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
-	116, // 200: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
-	28,  // 201: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
-	94,  // 202: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
-	119, // 203: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
-	124, // 204: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
-	124, // 205: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
-	124, // 206: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
-	121, // 207: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
-	72,  // 208: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
-	122, // 209: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
-	122, // 210: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
-	122, // 211: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
-	29,  // 212: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
-	109, // 213: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
-	214, // [214:214] is the sub-list for method output_type
-	214, // [214:214] is the sub-list for method input_type
-	214, // [214:214] is the sub-list for extension type_name
-	214, // [214:214] is the sub-list for extension extendee
-	0,   // [0:214] is the sub-list for field type_name
+	61,  // 90: postroad.directory.v1.Check.zones:type_name -> postroad.directory.v1.WeightedList
+	125, // 91: postroad.directory.v1.PolicyService.timeout:type_name -> google.protobuf.Duration
+	64,  // 92: postroad.directory.v1.Milter.timeouts:type_name -> postroad.directory.v1.MilterTimeouts
+	11,  // 93: postroad.directory.v1.Milter.on_failure:type_name -> postroad.directory.v1.MilterFailure
+	125, // 94: postroad.directory.v1.MilterTimeouts.connect:type_name -> google.protobuf.Duration
+	125, // 95: postroad.directory.v1.MilterTimeouts.command:type_name -> google.protobuf.Duration
+	125, // 96: postroad.directory.v1.MilterTimeouts.content:type_name -> google.protobuf.Duration
+	12,  // 97: postroad.directory.v1.ProtocolLog.rotation:type_name -> postroad.directory.v1.LogRotation
+	70,  // 98: postroad.directory.v1.ServerTLS.certificates:type_name -> postroad.directory.v1.CertificateFiles
+	68,  // 99: postroad.directory.v1.ServerTLS.acme:type_name -> postroad.directory.v1.ACME
+	69,  // 100: postroad.directory.v1.ACME.dns_update:type_name -> postroad.directory.v1.DNSUpdate
+	73,  // 101: postroad.directory.v1.ServerAuthentication.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	72,  // 102: postroad.directory.v1.ServerAuthentication.windows:type_name -> postroad.directory.v1.WindowsAuthentication
+	13,  // 103: postroad.directory.v1.RelayPolicy.scanner:type_name -> postroad.directory.v1.Scanner
+	125, // 104: postroad.directory.v1.InboundLimits.timeout:type_name -> google.protobuf.Duration
+	125, // 105: postroad.directory.v1.InboundLimits.auth_failure_window:type_name -> google.protobuf.Duration
+	125, // 106: postroad.directory.v1.InboundLimits.auth_failure_delay:type_name -> google.protobuf.Duration
+	125, // 107: postroad.directory.v1.InboundLimits.message_timeout:type_name -> google.protobuf.Duration
+	125, // 108: postroad.directory.v1.InboundLimits.handshake_timeout:type_name -> google.protobuf.Duration
+	125, // 109: postroad.directory.v1.RetryClock.first:type_name -> google.protobuf.Duration
+	125, // 110: postroad.directory.v1.RetryClock.second:type_name -> google.protobuf.Duration
+	125, // 111: postroad.directory.v1.RetryClock.third:type_name -> google.protobuf.Duration
+	125, // 112: postroad.directory.v1.RetryClock.subsequent:type_name -> google.protobuf.Duration
+	125, // 113: postroad.directory.v1.RetryClock.delay_notice:type_name -> google.protobuf.Duration
+	125, // 114: postroad.directory.v1.RetryClock.expiration:type_name -> google.protobuf.Duration
+	125, // 115: postroad.directory.v1.RetryClock.local_delay_notice:type_name -> google.protobuf.Duration
+	125, // 116: postroad.directory.v1.RetryClock.local_expiration:type_name -> google.protobuf.Duration
+	125, // 117: postroad.directory.v1.RetryClock.stalled_after:type_name -> google.protobuf.Duration
+	78,  // 118: postroad.directory.v1.RetryClock.high_priority:type_name -> postroad.directory.v1.PriorityTimes
+	78,  // 119: postroad.directory.v1.RetryClock.low_priority:type_name -> postroad.directory.v1.PriorityTimes
+	125, // 120: postroad.directory.v1.PriorityTimes.delay_notice:type_name -> google.protobuf.Duration
+	125, // 121: postroad.directory.v1.PriorityTimes.expiration:type_name -> google.protobuf.Duration
+	125, // 122: postroad.directory.v1.Outbound.idle_timeout:type_name -> google.protobuf.Duration
+	14,  // 123: postroad.directory.v1.Outbound.tls:type_name -> postroad.directory.v1.TLSPolicy
+	80,  // 124: postroad.directory.v1.Outbound.timeouts:type_name -> postroad.directory.v1.OutboundTimeouts
+	81,  // 125: postroad.directory.v1.Outbound.sites:type_name -> postroad.directory.v1.SiteLimits
+	95,  // 126: postroad.directory.v1.Outbound.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	125, // 127: postroad.directory.v1.OutboundTimeouts.connect:type_name -> google.protobuf.Duration
+	125, // 128: postroad.directory.v1.OutboundTimeouts.greeting:type_name -> google.protobuf.Duration
+	125, // 129: postroad.directory.v1.OutboundTimeouts.mail:type_name -> google.protobuf.Duration
+	125, // 130: postroad.directory.v1.OutboundTimeouts.recipient:type_name -> google.protobuf.Duration
+	125, // 131: postroad.directory.v1.OutboundTimeouts.data:type_name -> google.protobuf.Duration
+	125, // 132: postroad.directory.v1.OutboundTimeouts.block:type_name -> google.protobuf.Duration
+	125, // 133: postroad.directory.v1.OutboundTimeouts.end:type_name -> google.protobuf.Duration
+	125, // 134: postroad.directory.v1.Detection.glitch_interval:type_name -> google.protobuf.Duration
+	125, // 135: postroad.directory.v1.Detection.probe_interval:type_name -> google.protobuf.Duration
+	83,  // 136: postroad.directory.v1.Detection.damping:type_name -> postroad.directory.v1.Damping
+	125, // 137: postroad.directory.v1.Detection.idle_probe_interval:type_name -> google.protobuf.Duration
+	125, // 138: postroad.directory.v1.Damping.half_life:type_name -> google.protobuf.Duration
+	125, // 139: postroad.directory.v1.Damping.maximum:type_name -> google.protobuf.Duration
+	84,  // 140: postroad.directory.v1.RoutingGroupConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	82,  // 141: postroad.directory.v1.RoutingGroupConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 142: postroad.directory.v1.RoutingGroupConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	2,   // 143: postroad.directory.v1.RoutingGroupConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 144: postroad.directory.v1.RoutingGroupConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 145: postroad.directory.v1.RoutingGroupConnector.spread:type_name -> postroad.directory.v1.Spread
+	85,  // 146: postroad.directory.v1.RoutingGroupConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	86,  // 147: postroad.directory.v1.RoutingGroupConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	17,  // 148: postroad.directory.v1.RoutingGroupConnector.link_state_carrier:type_name -> postroad.directory.v1.LinkStateCarrier
+	88,  // 149: postroad.directory.v1.SMTPConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 150: postroad.directory.v1.SMTPConnector.scope:type_name -> postroad.directory.v1.Scope
+	94,  // 151: postroad.directory.v1.SMTPConnector.connected_groups:type_name -> postroad.directory.v1.ConnectedGroup
+	84,  // 152: postroad.directory.v1.SMTPConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	82,  // 153: postroad.directory.v1.SMTPConnector.detection:type_name -> postroad.directory.v1.Detection
+	16,  // 154: postroad.directory.v1.SMTPConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 155: postroad.directory.v1.SMTPConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	14,  // 156: postroad.directory.v1.SMTPConnector.tls:type_name -> postroad.directory.v1.TLSPolicy
+	95,  // 157: postroad.directory.v1.SMTPConnector.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	2,   // 158: postroad.directory.v1.SMTPConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 159: postroad.directory.v1.SMTPConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 160: postroad.directory.v1.SMTPConnector.spread:type_name -> postroad.directory.v1.Spread
+	85,  // 161: postroad.directory.v1.SMTPConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	86,  // 162: postroad.directory.v1.SMTPConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	93,  // 163: postroad.directory.v1.SMTPConnector.dequeue:type_name -> postroad.directory.v1.Dequeue
+	63,  // 164: postroad.directory.v1.SMTPConnector.milters:type_name -> postroad.directory.v1.Milter
+	21,  // 165: postroad.directory.v1.SMTPConnector.smart_host_order:type_name -> postroad.directory.v1.SmartHostOrder
+	92,  // 166: postroad.directory.v1.SMTPConnector.smart_host_weights:type_name -> postroad.directory.v1.SmartHostWeight
+	20,  // 167: postroad.directory.v1.SMTPConnector.preset:type_name -> postroad.directory.v1.ConnectorPreset
+	90,  // 168: postroad.directory.v1.SMTPConnector.client_certificate:type_name -> postroad.directory.v1.ClientCertificate
+	91,  // 169: postroad.directory.v1.SMTPConnector.limits:type_name -> postroad.directory.v1.ConnectorLimits
+	22,  // 170: postroad.directory.v1.Dequeue.method:type_name -> postroad.directory.v1.DequeueMethod
+	95,  // 171: postroad.directory.v1.Dequeue.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	125, // 172: postroad.directory.v1.Dequeue.interval:type_name -> google.protobuf.Duration
+	96,  // 173: postroad.directory.v1.OutboundCredentials.oauth:type_name -> postroad.directory.v1.OAuth
+	88,  // 174: postroad.directory.v1.ForeignConnector.address_spaces:type_name -> postroad.directory.v1.AddressSpace
+	18,  // 175: postroad.directory.v1.ForeignConnector.scope:type_name -> postroad.directory.v1.Scope
+	47,  // 176: postroad.directory.v1.ForeignConnector.lmtp:type_name -> postroad.directory.v1.LMTP
+	84,  // 177: postroad.directory.v1.ForeignConnector.restrictions:type_name -> postroad.directory.v1.Restrictions
+	82,  // 178: postroad.directory.v1.ForeignConnector.detection:type_name -> postroad.directory.v1.Detection
+	2,   // 179: postroad.directory.v1.ForeignConnector.drain:type_name -> postroad.directory.v1.DrainMode
+	44,  // 180: postroad.directory.v1.ForeignConnector.drain_note:type_name -> postroad.directory.v1.DrainNote
+	15,  // 181: postroad.directory.v1.ForeignConnector.spread:type_name -> postroad.directory.v1.Spread
+	85,  // 182: postroad.directory.v1.ForeignConnector.bridgehead_weights:type_name -> postroad.directory.v1.BridgeheadWeight
+	86,  // 183: postroad.directory.v1.ForeignConnector.bridgehead_virtual_servers:type_name -> postroad.directory.v1.BridgeheadVirtualServer
+	63,  // 184: postroad.directory.v1.ForeignConnector.milters:type_name -> postroad.directory.v1.Milter
+	16,  // 185: postroad.directory.v1.ForeignConnector.on_link_down:type_name -> postroad.directory.v1.OnLinkDown
+	19,  // 186: postroad.directory.v1.ForeignConnector.fallback:type_name -> postroad.directory.v1.Fallback
+	99,  // 187: postroad.directory.v1.RecipientPolicy.domains:type_name -> postroad.directory.v1.PolicyDomain
+	103, // 188: postroad.directory.v1.Recipient.mailbox:type_name -> postroad.directory.v1.Mailbox
+	105, // 189: postroad.directory.v1.Recipient.contact:type_name -> postroad.directory.v1.Contact
+	106, // 190: postroad.directory.v1.Recipient.group:type_name -> postroad.directory.v1.DistributionGroup
+	101, // 191: postroad.directory.v1.Recipient.person:type_name -> postroad.directory.v1.Person
+	102, // 192: postroad.directory.v1.Recipient.restrictions:type_name -> postroad.directory.v1.RecipientRestrictions
+	104, // 193: postroad.directory.v1.Mailbox.quota:type_name -> postroad.directory.v1.Quota
+	23,  // 194: postroad.directory.v1.MessageFilter.action:type_name -> postroad.directory.v1.FilterAction
+	110, // 195: postroad.directory.v1.Account.keys:type_name -> postroad.directory.v1.ScramKeys
+	24,  // 196: postroad.directory.v1.DKIMKey.state:type_name -> postroad.directory.v1.KeyState
+	25,  // 197: postroad.directory.v1.Channel.type:type_name -> postroad.directory.v1.ChannelType
+	27,  // 198: postroad.directory.v1.MailRule.action:type_name -> postroad.directory.v1.MailRuleAction
+	26,  // 199: postroad.directory.v1.MailRule.stage:type_name -> postroad.directory.v1.RewriteStage
+	116, // 200: postroad.directory.v1.MailRule.addresses:type_name -> postroad.directory.v1.AddressRewrite
+	117, // 201: postroad.directory.v1.MailRule.headers:type_name -> postroad.directory.v1.HeaderEdit
+	28,  // 202: postroad.directory.v1.Webhook.events:type_name -> postroad.directory.v1.WebhookEvent
+	95,  // 203: postroad.directory.v1.DirectorySource.credentials:type_name -> postroad.directory.v1.OutboundCredentials
+	120, // 204: postroad.directory.v1.DirectorySource.home_servers:type_name -> postroad.directory.v1.HomeServerRule
+	125, // 205: postroad.directory.v1.DirectorySource.interval:type_name -> google.protobuf.Duration
+	125, // 206: postroad.directory.v1.DirectorySource.full_interval:type_name -> google.protobuf.Duration
+	125, // 207: postroad.directory.v1.DirectorySource.timeout:type_name -> google.protobuf.Duration
+	122, // 208: postroad.directory.v1.SignIn.oidc:type_name -> postroad.directory.v1.OpenIDProvider
+	73,  // 209: postroad.directory.v1.SignIn.ldap:type_name -> postroad.directory.v1.LDAPAuthentication
+	123, // 210: postroad.directory.v1.SignIn.admins:type_name -> postroad.directory.v1.RoleHolders
+	123, // 211: postroad.directory.v1.SignIn.operators:type_name -> postroad.directory.v1.RoleHolders
+	123, // 212: postroad.directory.v1.SignIn.viewers:type_name -> postroad.directory.v1.RoleHolders
+	29,  // 213: postroad.directory.v1.ConsoleUser.role:type_name -> postroad.directory.v1.ConsoleRole
+	110, // 214: postroad.directory.v1.ConsoleUser.keys:type_name -> postroad.directory.v1.ScramKeys
+	215, // [215:215] is the sub-list for method output_type
+	215, // [215:215] is the sub-list for method input_type
+	215, // [215:215] is the sub-list for extension type_name
+	215, // [215:215] is the sub-list for extension extendee
+	0,   // [0:215] is the sub-list for field type_name
 }
 
 func init() { file_postroad_directory_v1_directory_proto_init() }
@@ -13346,12 +13492,12 @@ func file_postroad_directory_v1_directory_proto_init() {
 		(*LocalDelivery_Maildir)(nil),
 		(*LocalDelivery_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[51].OneofWrappers = []any{}
-	file_postroad_directory_v1_directory_proto_msgTypes[66].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[52].OneofWrappers = []any{}
+	file_postroad_directory_v1_directory_proto_msgTypes[67].OneofWrappers = []any{
 		(*ForeignConnector_DropDirectory)(nil),
 		(*ForeignConnector_Lmtp)(nil),
 	}
-	file_postroad_directory_v1_directory_proto_msgTypes[69].OneofWrappers = []any{
+	file_postroad_directory_v1_directory_proto_msgTypes[70].OneofWrappers = []any{
 		(*Recipient_Mailbox)(nil),
 		(*Recipient_Contact)(nil),
 		(*Recipient_Group)(nil),
@@ -13362,7 +13508,7 @@ func file_postroad_directory_v1_directory_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_directory_v1_directory_proto_rawDesc), len(file_postroad_directory_v1_directory_proto_rawDesc)),
 			NumEnums:      30,
-			NumMessages:   94,
+			NumMessages:   95,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
