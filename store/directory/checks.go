@@ -99,7 +99,7 @@ func (c *checker) zones(at string, k *directoryv1.Check) {
 		c.failf(at+".zones", "is missing, and threshold applies only to its weights; remove threshold")
 	}
 	if c.replyText(at+".reply", k.GetReply()); k.GetReply() != "" && !listed {
-		c.failf(at+".reply", "applies only to defects such as listed-client; remove it")
+		c.failf(at+".refuse", "has no defect that uses reply; add one such as listed-client, or remove reply")
 	}
 }
 
