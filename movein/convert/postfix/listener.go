@@ -349,12 +349,16 @@ func (l *listener) convertProtocol() {
 func (l *listener) convertNULs(p *directoryv1.ProtocolPolicy) {
 	const reject, strip, nul = "message_reject_characters", "message_strip_characters", `\0`
 	cleanup := l.cleanup()
-	if cleanup.peekValue(strip) == nul && cleanup.peekValue(reject) != nul {
+	if cleanup.peekValue(reject) != nul {
 		p.Nuls = directoryv1.LinePolicy_LINE_POLICY_REPAIR
+	}
+	if cleanup.peekValue(reject)+cleanup.peekValue(strip) == "" {
+		cleanup.converted(reject, "protocol.nuls; a message with a NUL character is accepted as before, but the character is removed")
+		return
 	}
 	for _, name := range []string{reject, strip} {
 		if value := cleanup.peekValue(name); value == nul || value == "" && cleanup.setting(name) != cleanup.main.setting(name) {
-			cleanup.converted(name, "protocol.nuls, which applies to mail that comes by SMTP, and refuses a NUL by default")
+			cleanup.converted(name, "protocol.nuls, which applies to mail that comes by SMTP")
 		}
 	}
 }

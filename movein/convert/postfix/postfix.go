@@ -76,6 +76,7 @@ func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c.convertFilters()
 	c.addRules()
 	c.accountForRest()
+	c.Step("Read \"What behaves differently afterwards?\" in docs/move-from-postfix.md. Those differences remain after every conversion.")
 	if c.err != nil {
 		return nil, c.err
 	}
