@@ -79,9 +79,10 @@ type Configuration struct {
 	domainNames      []string                   // sorted keys of domains
 	separators       map[string]string          // DomainKey -> of tags, where it is not "+"
 	senderLists      SenderLists
-	accountsFolded   map[string]int // lower-case name -> index
-	principals       map[string]int // foldPrincipal -> index of the account
-	serverDomains    map[string]int // DomainKey of the FQDN -> index
+	accountsFolded   map[string]int  // lower-case name -> index
+	principals       map[string]int  // foldPrincipal -> index of the account
+	serverDomains    map[string]int  // DomainKey of the FQDN -> index
+	formerNames      map[string]bool // of all servers, by DomainKey
 
 	signing map[string]func() []SigningKey // by DomainKey
 
@@ -219,9 +220,12 @@ func (c *Configuration) derive() {
 		}
 	}
 	c.domainNames = slices.Sorted(maps.Keys(c.domains))
-	c.serverDomains = make(map[string]int, len(c.servers.list))
+	c.serverDomains, c.formerNames = make(map[string]int, len(c.servers.list)), map[string]bool{}
 	for i, s := range c.servers.list {
 		c.serverDomains[DomainKey(s.Spec.GetFqdn())] = i
+		for _, name := range s.Spec.GetFormerNames() {
+			c.formerNames[DomainKey(name)] = true
+		}
 	}
 	c.accountsFolded = make(map[string]int, len(c.accounts.list))
 	c.principals = map[string]int{}
@@ -538,12 +542,12 @@ func (c *Configuration) Find(a mail.Address, lookup func(key string) (*Object, b
 	return lookup(CatchAll(a.Domain))
 }
 
-// namesHost says whether a domain is a server's name or a form of localhost. No recipient policy lists such a
-// domain, but the users of a host have addresses there.
+// namesHost says whether a domain is a server's present or former name, or a form of localhost. No recipient policy
+// lists such a domain, but the users of a host have addresses there.
 func (c *Configuration) namesHost(domain string) bool {
 	_, isServer := c.ServerByDomain(domain)
 	first, _, _ := strings.Cut(domain, ".")
-	return isServer || strings.EqualFold(first, "localhost")
+	return isServer || c.formerNames[DomainKey(domain)] || strings.EqualFold(first, "localhost")
 }
 
 // CatchAll is the key of the address that gets what nobody else in a domain does.

@@ -162,7 +162,8 @@ func (c *checker) ownDomain(r *directoryv1.Recipient) {
 func (c *checker) namesHost(server, domainKey string) bool {
 	s := c.servers[server]
 	label, _, _ := strings.Cut(domainKey, ".")
-	return label == "localhost" || domainKey == DomainKey(s.GetFqdn()) || domainKey == DomainKey(s.GetSendmailDomain())
+	return label == "localhost" || domainKey == DomainKey(s.GetFqdn()) || domainKey == DomainKey(s.GetSendmailDomain()) ||
+		slices.ContainsFunc(s.GetFormerNames(), func(name string) bool { return DomainKey(name) == domainKey })
 }
 
 func (c *checker) members(g *directoryv1.DistributionGroup, find func(string) (*directoryv1.Recipient, bool)) {

@@ -92,6 +92,9 @@ func (c *checker) server(s *directoryv1.Server) {
 	c.group("routingGroup", s.GetRoutingGroup())
 	c.serverSignIn(s)
 	c.milters("localMilters", s.GetLocalMilters())
+	for i, name := range s.GetFormerNames() {
+		c.hostname(item("formerNames", i), name)
+	}
 	if s.GetFqdn() == "" {
 		c.failf("fqdn", "is missing; write the fully qualified domain name of the host")
 	} else {

@@ -160,6 +160,9 @@ func (c *checker) sourceSearch(s *directoryv1.DirectorySource) {
 	if f := SourceFilter(s); f != "" {
 		c.ldapFilter("filter", s.GetFilter(), "(&(objectClass=user)(mail=*))")
 	}
+	if s.GetAddressDomain() != "" {
+		c.hostname("addressDomain", s.GetAddressDomain())
+	}
 	if _, err := people.NewMapping(s.GetAttributes()); err != nil {
 		c.failf("attributes", "%v", err)
 	}

@@ -67,7 +67,7 @@ func CheckUsers(ctx context.Context, r Realm, url string, patience time.Duration
 		return err
 	}
 	a.timeout = min(a.timeout, patience)
-	m, err := people.NewMapping(r.Source.GetAttributes())
+	m, err := people.MappingOf(r.Source)
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ type Membership struct {
 // FindMembership looks up an enabled user without a password. It returns those of the groups (distinguished
 // names) that the user is in, and those of the names that mean this user and nobody else.
 func (p *Passwords) FindMembership(ctx context.Context, r Realm, name string, groups, names []string) (found Membership, err error) {
-	m, err := people.NewMapping(r.Source.GetAttributes())
+	m, err := people.MappingOf(r.Source)
 	if err != nil {
 		return found, err
 	}

@@ -126,7 +126,7 @@ func (p *Passwords) find(ctx context.Context, r Realm, name string, then func(_ 
 		return err
 	}
 	a.timeout = min(a.timeout, answerWithin)
-	m, err := people.NewMapping(r.Source.GetAttributes())
+	m, err := people.MappingOf(r.Source)
 	if err != nil {
 		return err
 	}

@@ -54,7 +54,7 @@ type Result struct {
 
 // NewReader does not connect.
 func NewReader(spec *directoryv1.DirectorySource) (*Reader, error) {
-	m, err := people.NewMapping(spec.GetAttributes())
+	m, err := people.MappingOf(spec)
 	if err != nil {
 		return nil, fmt.Errorf("attributes: %w", err)
 	}

@@ -21,7 +21,10 @@ type Record struct {
 }
 
 // Mapping says which attribute means what. It may be used concurrently.
-type Mapping struct{ sources [fieldCount][]source }
+type Mapping struct {
+	sources [fieldCount][]source
+	domain  string // makes addresses of user names
+}
 
 // source is an attribute or a column.
 type source struct {
@@ -63,6 +66,15 @@ func NewMapping(overrides []string) (*Mapping, error) {
 		return nil, errors.New("no attribute is left that makes a recipient; name one for address, addresses or alias")
 	}
 	return m, nil
+}
+
+// MappingOf is the mapping of a DirectorySource.
+func MappingOf(s *directoryv1.DirectorySource) (*Mapping, error) {
+	m, err := NewMapping(s.GetAttributes())
+	if err == nil {
+		m.domain = s.GetAddressDomain()
+	}
+	return m, err
 }
 
 // enabling are the sources of which a recipient has at least one.

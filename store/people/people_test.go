@@ -200,3 +200,17 @@ func FuzzEntry(f *testing.F) {
 		}
 	})
 }
+
+func TestUserNamesBecomeAddresses(t *testing.T) {
+	m, err := MappingOf(&directoryv1.DirectorySource{AddressDomain: "example.test", Attributes: []string{"address=cn", "routingAddress=cn"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := m.Entry(Record{Values: map[string][]string{"cn": {"Ada Byron", "*", "ada@other.test", "a..b", "ada.byron"}}})
+	if got := strings.Join(e.GetRecipient().GetAddresses(), " "); got != "ada.byron@example.test" || e.GetElsewhere().GetTargetAddress() != got {
+		t.Errorf("the entry is %v", e)
+	}
+	if e := m.Entry(Record{Values: map[string][]string{"cn": {"Ada Byron"}}}); e != nil {
+		t.Errorf("a name that makes no address gives %v", e)
+	}
+}

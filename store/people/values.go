@@ -37,12 +37,26 @@ func fold(s string) string {
 func (r *reading) first(f field) (source, string) {
 	for _, s := range r.sources[f] {
 		for _, v := range r.Values[s.key] {
-			if v = clean(v); v != "" {
+			if v = r.value(f, v); v != "" {
 				return s, v
 			}
 		}
 	}
 	return source{}, ""
+}
+
+// localPart matches the local part of an address that needs no quotes.
+var localPart = regexp.MustCompile(`^[^\s.@"(),:;<>\[\]\\]+(\.[^\s.@"(),:;<>\[\]\\]+)*$`)
+
+// value cleans a value, and makes an address of a user name. It is empty for a name that makes no address.
+func (m *Mapping) value(f field, v string) string {
+	if v = clean(v); m.domain == "" || f != address && f != routingAddress {
+		return v
+	}
+	if !localPart.MatchString(v) || v == "*" { // * would be a catch-all
+		return ""
+	}
+	return v + "@" + m.domain
 }
 
 func (r *reading) text(f field) string {
@@ -53,7 +67,7 @@ func (r *reading) text(f field) string {
 func (r *reading) all(f field) (list []string) {
 	for _, s := range r.sources[f] {
 		for _, v := range r.Values[s.key] {
-			if v = clean(v); v != "" {
+			if v = r.value(f, v); v != "" {
 				list = append(list, v)
 			}
 		}

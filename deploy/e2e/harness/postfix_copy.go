@@ -31,12 +31,14 @@ func StartPostfixFrom(t testing.TB, folder string) (p *Postfix, moved map[int]st
 	if !strings.Contains(main, "alias_maps") {
 		main += "alias_maps =\n" // the default is a file of this host
 	}
+	if !strings.Contains(main, "notify_classes") {
+		main += "notify_classes =\n"
+	}
 	p.file("main.cf", main+fmt.Sprintf(`queue_directory = %[1]s/queue
 data_directory = %[1]s/data
 maillog_file = %[1]s/log
 maillog_file_prefixes = %[1]s
 in_flow_delay = 0
-notify_classes =
 `, p.dir))
 	// Each process waits for as long as main.cf or a table seems to be in the middle of being written.
 	for _, file := range must(filepath.Glob(filepath.Join(etc, "*"))) {

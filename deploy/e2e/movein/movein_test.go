@@ -127,10 +127,11 @@ func start(t *testing.T, files map[string]string, exitCode int, startPeers func(
 	if strings.Contains(p.file, "systemctl enable --now postroad-local") {
 		startLocalDelivery(t)
 	}
-	if source := regexp.MustCompile(`(?m)^kind: DirectorySource\nname: (.*)`).FindStringSubmatch(p.file); source != nil {
+	for _, source := range regexp.MustCompile(`(?m)^kind: DirectorySource\nname: (.*)`).FindAllStringSubmatch(p.file, -1) {
+		imported := map[string]string{"people": "ada@corp.example.test", "users": "kim@shop.example.test"}[source[1]]
 		harness.Eventually(t, time.Minute, func() error { return harness.Ctl(t, "", "source", "sync", source[1]).Err() })
 		harness.Eventually(t, time.Minute, func() error {
-			return harness.Contains(harness.Ctl(t, "", "route", "explain", "ada@corp.example.test").Stdout, "contact")
+			return harness.Contains(harness.Ctl(t, "", "route", "explain", imported).Stdout, "contact")
 		})
 	}
 	var servers []struct {

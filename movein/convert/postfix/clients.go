@@ -140,7 +140,8 @@ func (l *addressList) networksIn(it item) (networks []netip.Prefix, complete boo
 		return nil, true
 	case ok && network != network.Masked():
 		l.ended = true
-		l.NotPossible(setting, "Postfix fails at a network that has host bits, so this entry and all later ones matched no client. They are left out.",
+		l.NotPossible(setting, "Postfix fails at a network that has host bits. Where it used this list, a client that no earlier entry matched "+
+			"got a temporary error (451). This entry and all later ones are left out, and those clients now count as not listed.",
 			"Write "+network.Masked().String()+" in your copy of main.cf, and convert again.")
 		return nil, false
 	case ok:

@@ -58,6 +58,7 @@ func (c *converter) features() map[string]bool {
 		"server-auth":         set("smtpd_sasl_auth_enable"),
 		"client-auth":         set("smtp_sasl_auth_enable"),
 		"server-tls":          set("smtpd_tls_security_level", "smtpd_use_tls", "smtpd_enforce_tls", "smtpd_tls_wrappermode"),
+		"required-tls":        slices.ContainsFunc(c.listeners, func(l *listener) bool { return l.spec.GetTls().GetRequired() || l.spec.GetTls().GetImplicit() }),
 		"verified-tls":        c.router.verifies,
 		"notices":             strings.Contains(c.main.get("notify_classes"), "bounce") || strings.Contains(c.main.get("notify_classes"), "delay"),
 		"delay-notices":       strings.Trim(c.main.get("delay_warning_time"), "0smhdw") != "",

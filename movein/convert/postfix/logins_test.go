@@ -8,6 +8,8 @@ import (
 func TestUsersLoginsAndDatabases(t *testing.T) {
 	const local, sasl = "mydestination = localhost\nmyorigin = localhost\n", "smtpd_sasl_auth_enable = yes\n"
 	const relay = "relay_domains = example.test\nrelay_recipient_maps = ldap:/etc/postfix/l.cf\n"
+	const boxes = "virtual_transport = lmtp:[store.test]\nvirtual_mailbox_maps = ldap:/etc/postfix/l.cf\nvirtual_mailbox_domains = "
+	const unlisted = "virtual_mailbox_maps, ldap:/etc/postfix/l.cf"
 	for _, c := range []struct{ name, source, has, missing string }{
 		{"stock names", local, "addresses: [root@localhost]", ""},
 		{"the users that a folder lacks", local, "Before the switch: # - A folder has neither the users", ""},
@@ -35,7 +37,12 @@ func TestUsersLoginsAndDatabases(t *testing.T) {
 			"postmap -q -", "virtual_alias_maps, mysql:/etc/postfix/q.cf"},
 		{"LDAP", relay + "-- l.cf --\nserver_host = ldaps://dc.example.test\nsearch_base = dc=a\nquery_filter = (|(mail=%s)(proxyAddresses=smtp:%s))\n" +
 			"bind_dn = a\nbind_pw = invented", "(|(mail=*)(proxyAddresses=*))", ""},
-		{"LDAP by user name", relay + "-- l.cf --\nsearch_base = dc=a\nquery_filter = (uid=%u)", "", "relay_recipient_maps, ldap:/etc/postfix/l.cf"},
+		{"user names in subdomains too", relay + "-- l.cf --\nsearch_base = dc=a\nquery_filter = (uid=%u)", "", "relay_recipient_maps, ldap:/etc/postfix/l.cf"},
+		{"user names in one domain", boxes + "a.test\n-- l.cf --\nsearch_base = dc=a\nquery_filter = uid=%u", "addressDomain: a.test", ""},
+		{"the default result", boxes + "a.test\n-- l.cf --\nsearch_base = dc=a\nquery_filter = mail=%s", "(&(mail=*)(maildrop=*))", ""},
+		{"user names in two domains", boxes + "a.test b.test\n-- l.cf --\nsearch_base = dc=a\nquery_filter = uid=%u", "", unlisted},
+		{"user names in one of two", boxes + "a.test b.test\n-- l.cf --\nsearch_base = dc=a\nquery_filter = uid=%u\ndomain = b.test", "addressDomain: b.test", ""},
+		{"addresses in one of two", boxes + "a.test b.test\n-- l.cf --\nsearch_base = dc=a\nquery_filter = mail=%s\ndomain = b.test", "", unlisted},
 		{"postsrsd", "virtual_alias_domains = example.test\nsender_canonical_maps = tcp:localhost:10001\nsender_canonical_classes = envelope_sender\n" +
 			"recipient_canonical_maps = tcp:localhost:10002\nrecipient_canonical_classes = envelope_recipient,header_recipient", "kind: SRS", ""},
 	} {

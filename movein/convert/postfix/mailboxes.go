@@ -22,6 +22,10 @@ func (r *recipients) convertMailboxes() {
 	}
 	server := r.ServerSpec()
 	server.SendmailDomain = r.origin
+	if r.classes.of(r.host) != foreign && !strings.EqualFold(server.Fqdn, r.host) && !slices.Contains(server.FormerNames, r.host) {
+		server.FormerNames = append(server.FormerNames, r.host)
+		r.main.converted("myhostname", "formerNames of the Server, so that addresses with a tag still work at that name")
+	}
 	transport, next, _ := strings.Cut(r.main.get("mailbox_transport"), ":")
 	address := "unix:" + hostusers.Socket
 	switch r.fillsMailboxes = r.stores["local"] && transport == ""; {

@@ -38,8 +38,8 @@ func (v view) covers(r row, name string) bool {
 		return ok
 	}
 	words := func() []string {
-		if strings.HasSuffix(name, "_protocols") {
-			return split(strings.ToLower(v.get(name)), ":,"+blanks)
+		if strings.Contains(name, "_tls_") && strings.HasSuffix(name, "_protocols") && allowsModernTLS(v.get(name)) {
+			return []string{"modern"}
 		}
 		return list(strings.ToLower(v.get(name)))
 	}

@@ -177,6 +177,13 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 		{"no later checks while DNS fails", "smtpd_sender_restrictions = reject_unknown_sender_domain\nunknown_address_tempfail_action = defer", "unknown_address_tempfail_action"},
 		{"a temporary refusal", "unknown_local_recipient_reject_code = 450", "unknown_local_recipient_reject_code"},
 		{"only TLS 1.3", "smtp_tls_mandatory_protocols = >=TLSv1.3", "smtp_tls_mandatory_protocols"},
+		{"TLS 1.3 by name", "smtpd_tls_security_level = may\nsmtpd_tls_protocols = TLSv1.3", "smtpd_tls_protocols"},
+		{"both versions by name", "smtpd_tls_security_level = may\nsmtpd_tls_protocols = TLSv1.2:TLSv1.3", ""},
+		{"versions for required TLS", "smtpd_tls_security_level = encrypt\nsmtpd_tls_mandatory_protocols = TLSv1", "smtpd_tls_mandatory_protocols"},
+		{"versions that no service uses", "smtpd_tls_security_level = may\nsmtpd_tls_mandatory_protocols = >=TLSv1.3", ""},
+		{"versions in a policy", "smtp_tls_policy_maps = inline:{{[out.isp.test]=encrypt protocols=>=TLSv1.3}}", "inline table"},
+		{"notices besides bounces", "notify_classes = bounce, policy", "notify_classes, policy"},
+		{"another separator at the host's name", "mydestination = localhost\nrecipient_delimiter = -", "recipient_delimiter"},
 		{"Postfix's words in Received", "header_checks = regexp:{ {/^Received:.*\\(Postfix\\)/ IGNORE} }", "regexp table, line 1"},
 		{"a pipe that needs the client", "default_transport = x\n-- master.cf --\nsmtp inet n - n - - smtpd\n" +
 			"x unix - n n - - pipe user=x argv=/x ${client_address}", "service x in master.cf; "},
@@ -193,6 +200,9 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 		if got := strings.Join(slices.Compact(missing(converted(t, folderOf(t, site+c.source+"\n")))), "; "); !strings.HasPrefix(got, c.missing) || c.missing == "" && got != "" {
 			t.Errorf("%s: %q is missing, expected %q", c.name, got, c.missing)
 		}
+	}
+	if _, err := Convert(folderOf(t, site+"myhostname = /etc/mailname\n"), convert.Target{}); err == nil || !strings.Contains(err.Error(), "does not start") {
+		t.Errorf("a file in myhostname gives %v", err)
 	}
 	joined := folderOf(t, site+"smtpd_tls_security_level = encryptmyhostname = gw.firm.test\n")
 	if _, err := Convert(joined, convert.Target{}); err == nil || !strings.Contains(err.Error(), "must be one of none, may, encrypt") {

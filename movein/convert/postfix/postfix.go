@@ -52,7 +52,10 @@ func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c.main, c.logins = view{converter: c}, logins{accounts: map[string]*account{}, senders: map[string][]string{}}
 	c.transports, c.virtuals = map[string]hostusers.Transport{}, map[*service]string{}
 	c.host = strings.ToLower(c.main.get("myhostname"))
-	if c.err == nil && !isDomain(c.host) {
+	if strings.HasPrefix(c.host, "/") {
+		return nil, fmt.Errorf("myhostname is the file %s, but Debian's Postfix reads only myorigin from a file and does not start with this; "+
+			"write the full name of the Postfix host", c.main.get("myhostname"))
+	} else if c.err == nil && !isDomain(c.host) {
 		return nil, fmt.Errorf("myhostname is %q, which is no host name; write the full name of the Postfix host", c.host)
 	}
 	if c.Result, err = convert.New("Postfix", c.host, target); err != nil {
@@ -70,6 +73,7 @@ func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c.convertCleanups()
 	c.convertRelocated()
 	c.convertCopies()
+	c.convertNotices()
 	c.convertRoutes()
 	c.convertRecipients()
 	c.convertAccounts()

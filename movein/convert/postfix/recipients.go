@@ -266,7 +266,7 @@ func (r *recipients) addKnown(name, key string, of class) {
 // accepts the address, and without a recipient it would give the mail to the organisation's postmaster.
 func (r *recipients) relayPostmasters() {
 	const name = "relay_recipient_maps"
-	imported := slices.ContainsFunc(r.main.list(name), func(spec string) bool { return r.main.directorySource(spec) != nil })
+	imported := slices.ContainsFunc(r.main.list(name), func(spec string) bool { return r.main.directorySource(name, spec) != nil })
 	for _, domain := range r.classes.patterns {
 		address := "postmaster@" + domain
 		switch {

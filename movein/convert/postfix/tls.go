@@ -18,6 +18,28 @@ func (v view) level(name string) string {
 	return level
 }
 
+// tlsVersions are Postfix's names of the versions, the oldest first.
+const tlsVersions = "sslv2 sslv3 tlsv1 tlsv1.1 tlsv1.2 tlsv1.3"
+
+// allowsModernTLS says whether a list of protocols allows TLS 1.2 and 1.3. A plain name excludes all versions that the list does not name.
+func allowsModernTLS(protocols string) bool {
+	versions, named := list(tlsVersions), []string(nil)
+	for _, word := range split(strings.ToLower(protocols), ":,"+blanks) {
+		name := strings.TrimLeft(word, "!<>=")
+		operator, i := strings.TrimSuffix(word, name), slices.Index(versions, name)
+		switch {
+		case i < 0:
+			return false
+		case operator == "":
+			named = append(named, name)
+		case operator == "!" && i < slices.Index(versions, "tlsv1.2"), operator == ">=" && name != "tlsv1.3", operator == "<=" && name == "tlsv1.3":
+		default:
+			return false
+		}
+	}
+	return named == nil || slices.Contains(named, "tlsv1.2") && slices.Contains(named, "tlsv1.3")
+}
+
 // certificateNames are those that the levels verify and secure accept, separated by blanks.
 func (v view) certificateNames(setting, level, attributes string) string {
 	name := "smtp_tls_" + level + "_cert_match"
@@ -41,6 +63,11 @@ func (v view) certificateNames(setting, level, attributes string) string {
 // tlsPolicy reads a security level. A level that Postroad lacks gets the strictest policy, under which mail waits.
 func (v view) tlsPolicy(setting, policy string) (_ directoryv1.TLSPolicy, names string) {
 	level, attributes := cutWord(strings.ToLower(strings.ReplaceAll(policy, ",", " ")))
+	for _, attribute := range list(attributes) {
+		if protocols, ok := strings.CutPrefix(attribute, "protocols="); ok && level != "none" && !allowsModernTLS(protocols) {
+			v.NotPossible(setting, "Postroad uses both TLS 1.2 and TLS 1.3.", "Check that your rules for TLS allow that.")
+		}
+	}
 	switch level {
 	case "", "may":
 		return tlsIfOffered, ""

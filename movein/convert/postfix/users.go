@@ -253,14 +253,9 @@ func (r *recipients) readUnknownUsers() {
 		return
 	}
 	written := r.main.get("luser_relay")
-	if to := r.qualified(written); written != "" && !strings.Contains(written, "$") && isAddress(to) && !slices.ContainsFunc(domains, r.isFormerName) {
+	if to := r.qualified(written); written != "" && !strings.Contains(written, "$") && isAddress(to) {
 		r.add("luser_relay", inDomains("*", domains), []string{r.pastVirtual(to)})
 	}
-}
-
-// isFormerName says whether a domain is the name of the Postfix host, but not that of the server. It then has neither tags nor a catch-all.
-func (r *recipients) isFormerName(domain string) bool {
-	return domain == r.host && !strings.EqualFold(r.ServerSpec().GetFqdn(), domain)
 }
 
 // unknownAt holds for the recipients at one of the host's own names whom no alias takes.
@@ -271,22 +266,21 @@ func (r *recipients) unknownAt(hostNames []string) condition {
 			names[regexp.QuoteMeta(localPart(address))] = true
 		}
 	}
-	var domains, former []condition
-	end, tags := "@", len(r.localDomains()) > 0 && r.main.get("recipient_delimiter") == "+" // the separator of a domain without a policy
+	var domains []condition
+	delimiters := r.main.get("recipient_delimiter")
+	end, tags := "@", len(r.localDomains()) > 0 && strings.Contains(delimiters, "+") // the separator of a domain without a policy
 	for _, name := range hostNames {
 		if r.byAddress["*@"+name] == nil {
 			domains = append(domains, inDomain(filter.Recipient, name))
-		}
-		if tags && r.isFormerName(name) {
-			former = append(former, compare(filter.Recipient, filter.Like, "*+*@"+name))
-			r.main.converted("myhostname", "addresses without tags at "+name+", because the server has another name")
-			r.Step("Check whether anybody uses an address with a tag, such as root+cron@" + name + ". " + r.Server() +
-				" refuses that mail, because it has another host name. `postroadctl replay` lists such mail.")
 		}
 	}
 	if tags {
 		end = "[+@]"
 	}
+	if others := strings.ReplaceAll(delimiters, "+", ""); others != "" && len(hostNames) > 0 {
+		r.main.notPossible("recipient_delimiter", "At the host's own names only + begins a tag, so mail for root"+others[:1]+"cron@"+hostNames[0]+" is refused.",
+			"Give the Recipients those tagged addresses that are in use, and allow them in the rule unknown-recipients. `postroadctl replay` lists them.")
+	}
 	known := compare(filter.Recipient, filter.Regexp, "^("+strings.Join(slices.Sorted(maps.Keys(names)), "|")+")"+end)
-	return or(append(former, and(or(domains...), not(known)))...)
+	return and(or(domains...), not(known))
 }

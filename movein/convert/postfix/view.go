@@ -170,7 +170,7 @@ func (v view) lookupTables(name string) (ts tables) {
 
 // table reads one table of a parameter, and reports the parts that it cannot read.
 func (v view) table(name, spec string) *table {
-	if isPostsrsd(name, spec) || name == "relay_recipient_maps" && v.directorySource(spec) != nil {
+	if isPostsrsd(name, spec) || name == "relay_recipient_maps" && v.directorySource(name, spec) != nil {
 		return &table{name: spec} // it becomes an object of its own
 	}
 	aliases := name == "alias_maps"

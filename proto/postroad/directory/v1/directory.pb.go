@@ -3233,8 +3233,12 @@ type Server struct {
 	// does not send mail to itself.
 	// Default: none. Example: [192.0.2.25].
 	PublicAddresses []string `protobuf:"bytes,410,rep,name=public_addresses,json=publicAddresses,proto3" json:"public_addresses,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The names of hosts that this server has replaced. Plus addresses and catch-all addresses work at
+	// these names as they do at fqdn. The names do not change any route.
+	// Default: none. Example: [old.example.com].
+	FormerNames   []string `protobuf:"bytes,451,rep,name=former_names,json=formerNames,proto3" json:"former_names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Server) Reset() {
@@ -3396,6 +3400,13 @@ func (x *Server) GetSendmailDomain() string {
 func (x *Server) GetPublicAddresses() []string {
 	if x != nil {
 		return x.PublicAddresses
+	}
+	return nil
+}
+
+func (x *Server) GetFormerNames() []string {
+	if x != nil {
+		return x.FormerNames
 	}
 	return nil
 }
@@ -11542,6 +11553,11 @@ type DirectorySource struct {
 	PinnedCertificates []string `protobuf:"bytes,17,rep,name=pinned_certificates,json=pinnedCertificates,proto3" json:"pinned_certificates,omitempty"`
 	// Imports no recipients. The source only serves virtual servers that check passwords against it.
 	PasswordsOnly bool `protobuf:"varint,200,opt,name=passwords_only,json=passwordsOnly,proto3" json:"passwords_only,omitempty"`
+	// The mail domain of an LDAP directory that has user names in place of addresses. With
+	// "address=uid" in attributes, the uid ada becomes ada@DOMAIN. The domain is appended to each value
+	// of the fields address and routingAddress. A value that then is no valid address is ignored.
+	// Default: none. Example: example.com.
+	AddressDomain string `protobuf:"bytes,450,opt,name=address_domain,json=addressDomain,proto3" json:"address_domain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11700,6 +11716,13 @@ func (x *DirectorySource) GetPasswordsOnly() bool {
 		return x.PasswordsOnly
 	}
 	return false
+}
+
+func (x *DirectorySource) GetAddressDomain() string {
+	if x != nil {
+		return x.AddressDomain
+	}
+	return ""
 }
 
 // The rules that choose the home server of an imported mailbox. The first rule whose filter matches
@@ -12194,7 +12217,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\vmemory_high\x18\x06 \x01(\x05R\n" +
 	"memoryHigh\x12'\n" +
 	"\x0fmessages_medium\x18\a \x01(\x03R\x0emessagesMedium\x12#\n" +
-	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\x9c\a\n" +
+	"\rmessages_high\x18\b \x01(\x03R\fmessagesHigh\"\xc0\a\n" +
 	"\x06Server\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12\x12\n" +
 	"\x04fqdn\x18\x02 \x01(\tR\x04fqdn\x12!\n" +
@@ -12215,7 +12238,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x0ekeep_dkim_keys\x18\xab\x01 \x01(\bR\fkeepDkimKeys\x12\x18\n" +
 	"\asign_in\x18\xac\x02 \x01(\bR\x06signIn\x12(\n" +
 	"\x0fsendmail_domain\x18\xfc\x02 \x01(\tR\x0esendmailDomain\x12*\n" +
-	"\x10public_addresses\x18\x9a\x03 \x03(\tR\x0fpublicAddresses\"u\n" +
+	"\x10public_addresses\x18\x9a\x03 \x03(\tR\x0fpublicAddresses\x12\"\n" +
+	"\fformer_names\x18\xc3\x03 \x03(\tR\vformerNames\"u\n" +
 	"\vLocalSender\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x17\n" +
 	"\asend_as\x18\x02 \x03(\tR\x06sendAs\x129\n" +
@@ -12871,7 +12895,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\burl_file\x18\x02 \x01(\tR\aurlFile\x12!\n" +
 	"\fsecret_files\x18\x03 \x03(\tR\vsecretFiles\x12\x16\n" +
 	"\x06filter\x18\x04 \x01(\tR\x06filter\x12;\n" +
-	"\x06events\x18\x05 \x03(\x0e2#.postroad.directory.v1.WebhookEventR\x06events\"\xd5\x05\n" +
+	"\x06events\x18\x05 \x03(\x0e2#.postroad.directory.v1.WebhookEventR\x06events\"\xfd\x05\n" +
 	"\x0fDirectorySource\x12\x12\n" +
 	"\x04urls\x18\x01 \x03(\tR\x04urls\x12\x17\n" +
 	"\aca_file\x18\x02 \x01(\tR\x06caFile\x12\x1c\n" +
@@ -12894,7 +12918,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"maxRemoval\x12\x16\n" +
 	"\x06paused\x18\x10 \x01(\bR\x06paused\x12/\n" +
 	"\x13pinned_certificates\x18\x11 \x03(\tR\x12pinnedCertificates\x12&\n" +
-	"\x0epasswords_only\x18\xc8\x01 \x01(\bR\rpasswordsOnly\"@\n" +
+	"\x0epasswords_only\x18\xc8\x01 \x01(\bR\rpasswordsOnly\x12&\n" +
+	"\x0eaddress_domain\x18\xc2\x03 \x01(\tR\raddressDomain\"@\n" +
 	"\x0eHomeServerRule\x12\x16\n" +
 	"\x06filter\x18\x01 \x01(\tR\x06filter\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\"\xbe\x02\n" +
