@@ -15,6 +15,8 @@ import (
 type Webhooks interface {
 	// Active reports whether there is any webhook. It must be fast.
 	Active() bool
+	// Wants reports whether any webhook subscribes to a type of events. It must be fast.
+	Wants(mail.DeliveryEventType) bool
 	// Notes returns a note for each webhook that selects the event by its record.
 	Notes(mail.DeliveryEvent, filter.Record) []spool.Note
 	// Written is called with notes that are in the spool. It must not block.
@@ -36,6 +38,9 @@ func (c *Config) written(notes []spool.Note) {
 
 // notes returns the notes for one event of some targets. The caller has asked heard.
 func (c *Config) notes(typ mail.DeliveryEventType, env *mail.Envelope, o mail.Outcome, round int64, targets ...mail.Target) (notes []spool.Note) {
+	if !c.Webhooks.Wants(typ) {
+		return nil
+	}
 	if o.At.IsZero() {
 		o.At = c.Now()
 	}
@@ -79,7 +84,7 @@ func (c *Config) outcomeNotes(d *delivery, p part, outcomes []mail.Outcome, hop 
 // A keeper that inherits a plan cannot repeat them, because its recipients are no longer those that the client gave.
 func (c *Config) acceptedNotes(env *mail.Envelope) []spool.Note {
 	first := env.ID == env.Origin || env.TakenOver && !env.Inherited.HasPlan()
-	if !first || env.Arrival() == 0 {
+	if !first || env.Arrival() == 0 || !c.Webhooks.Wants(mail.DeliveryAccepted) {
 		return nil
 	}
 	return c.notes(mail.DeliveryAccepted, env, mail.Outcome{At: env.Created}, 0, unresolved(env.Recipients)...)

@@ -16,12 +16,15 @@ import (
 // fakeWebhooks keeps the events whose notes were written.
 type fakeWebhooks struct {
 	off     bool
+	only    mail.DeliveryEventType // empty: all types
 	mu      sync.Mutex
 	written []string
 	senders []string // that a filter sees of the last event
 }
 
 func (w *fakeWebhooks) Active() bool { return !w.off }
+
+func (w *fakeWebhooks) Wants(typ mail.DeliveryEventType) bool { return w.only == "" || w.only == typ }
 
 func (w *fakeWebhooks) Notes(e mail.DeliveryEvent, r filter.Record) []spool.Note {
 	w.mu.Lock()
@@ -138,7 +141,12 @@ func TestOnlyTheFirstNodeTellsOfAnAcceptance(t *testing.T) {
 }
 
 func TestNoAllocationsWithoutAWebhook(t *testing.T) {
-	c, env := &Config{Webhooks: &fakeWebhooks{off: true}}, envelope(1, "b@x")
+	t.Run("none", func(t *testing.T) { noAllocations(t, &fakeWebhooks{off: true}) })
+	t.Run("for other events", func(t *testing.T) { noAllocations(t, &fakeWebhooks{only: mail.DeliveryHeld}) })
+}
+
+func noAllocations(t *testing.T, w Webhooks) {
+	c, env := &Config{Webhooks: w}, envelope(1, "b@x")
 	d, outcomes, p, o := &delivery{}, []mail.Outcome{delivered}, &Plan{Failed: make([]Failure, 1)}, &Action{Verb: VerbDelete}
 	d.Envelope, d.Targets = env, make([]mail.Target, 1)
 	if n := testing.AllocsPerRun(100, func() {

@@ -66,17 +66,42 @@ func signed(keys [][]byte, id string, at time.Time, body []byte) http.Header {
 	}
 }
 
-// request makes one attempt. It reads the files each time, so that a change needs no restart.
-func (c *Config) request(ctx context.Context, spec *directoryv1.Webhook, id string, body []byte) error {
-	to, err := readURL(spec)
+// rereadAfter is how long the content of a webhook's files is used. A change therefore needs no restart, and a busy webhook does
+// not read its files for each event.
+const rereadAfter = time.Second
+
+// receiver is the address and the keys of a webhook, as its files had them at one time.
+type receiver struct {
+	url  *url.URL
+	keys [][]byte
+	read time.Time
+}
+
+// receiver reads the files, unless that has succeeded a moment ago.
+func (w *settings) receiver() (*receiver, error) {
+	if r := w.lastRead.Load(); r != nil && time.Since(r.read) < rereadAfter {
+		return r, nil
+	}
+	to, err := readURL(w.Spec)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := readKeys(w.Spec.GetSecretFiles())
+	if len(keys) == 0 {
+		return nil, err
+	}
+	r := &receiver{to, keys, time.Now()}
+	w.lastRead.Store(r)
+	return r, nil
+}
+
+// request makes one attempt.
+func (c *Config) request(ctx context.Context, w *settings, id string, body []byte) error {
+	r, err := w.receiver()
 	if err != nil {
 		return err
 	}
-	keys, err := readKeys(spec.GetSecretFiles())
-	if len(keys) == 0 {
-		return err
-	}
-	return c.Post(ctx, to, signed(keys, id, time.Now(), body), body)
+	return c.Post(ctx, r.url, signed(r.keys, id, time.Now(), body), body)
 }
 
 // failureOf returns an error in the form that has a cure, or nil.

@@ -31,6 +31,8 @@ type settings struct {
 	filter  *filter.Filter
 	invalid error // why the filter cannot be read; the webhook then selects nothing
 	types   []mail.DeliveryEventType
+
+	lastRead atomic.Pointer[receiver]
 }
 
 // sender sends the events of one webhook.
@@ -84,7 +86,7 @@ func (s *sender) configure(w directory.Webhook) {
 		return
 	}
 	f, err := directory.WebhookFilter(w.Spec)
-	s.settings.Store(&settings{w, f, err, directory.WebhookEvents(w.Spec)})
+	s.settings.Store(&settings{Webhook: w, filter: f, invalid: err, types: directory.WebhookEvents(w.Spec)})
 	s.retryNow()
 }
 
@@ -131,7 +133,7 @@ func (s *sender) run(ctx context.Context) {
 		e, ok, wait := s.backlog.next(time.Now())
 		s.mu.Unlock()
 		if ok {
-			running.Go(func() { s.attempt(ctx, e) })
+			running.Go(func() { s.work(ctx, e) })
 		} else {
 			pace.Doze(ctx, wait, s.wake)
 		}
@@ -140,14 +142,25 @@ func (s *sender) run(ctx context.Context) {
 	s.save()
 }
 
+// work sends e, and then further events while some are due. A goroutine for each event would cost a hand-over and a new stack.
+func (s *sender) work(ctx context.Context, e entry) {
+	for ok := true; ok && ctx.Err() == nil; {
+		s.attempt(ctx, e)
+		s.mu.Lock()
+		if e, ok, _ = s.backlog.next(time.Now()); len(s.backlog.open) < parallel {
+			pace.Wake(s.wake)
+		}
+		s.mu.Unlock()
+	}
+}
+
 func (s *sender) attempt(ctx context.Context, e entry) {
-	defer pace.Wake(s.wake)
 	body, err := s.c.Spool.Note(s.prefix + string(e.key[:]))
 	var why *post.Error
 	if err != nil { // the status makes it a fault of this event, so the others go on
 		why = &post.Error{Status: -1, Text: "an event cannot be read: " + err.Error(), Cure: "restart the node, which repairs its spool"}
 	} else if body != nil { // the spool skips the notes of an outcome whose message has left meanwhile
-		why = failureOf(s.c.request(ctx, s.settings.Load().Spec, e.key.id(), body))
+		why = failureOf(s.c.request(ctx, s.settings.Load(), e.key.id(), body))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

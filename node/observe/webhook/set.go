@@ -102,6 +102,11 @@ func (s *Set) Configure(conf *directory.Configuration) {
 // Active reports whether there is any webhook.
 func (s *Set) Active() bool { return len(s.all()) > 0 }
 
+// Wants reports whether any webhook subscribes to a type of events.
+func (s *Set) Wants(typ mail.DeliveryEventType) bool {
+	return slices.ContainsFunc(s.all(), func(h *sender) bool { return slices.Contains(h.settings.Load().types, typ) })
+}
+
 // Notes returns a note for each webhook that selects an event. The caller writes them to the spool, and then calls Written.
 func (s *Set) Notes(e mail.DeliveryEvent, r filter.Record) (notes []spool.Note) {
 	var key eventKey
@@ -236,7 +241,8 @@ func (s *Set) Test(ctx context.Context, name string) (results []*channelv1.Chann
 			continue
 		}
 		r := &channelv1.ChannelResult{Channel: directory.KindWebhook + "/" + name, Type: "events", Node: s.c.Server, AttemptedUnixMs: time.Now().UnixMilli()}
-		if why := failureOf(s.c.request(ctx, w.Spec, "evt_test_"+rand.Text(), encode("webhook.test", time.Now(), data{Server: s.c.Server}))); why != nil {
+		w.lastRead.Store(nil) // the administrator may just have changed a file
+		if why := failureOf(s.c.request(ctx, w, "evt_test_"+rand.Text(), encode("webhook.test", time.Now(), data{Server: s.c.Server}))); why != nil {
 			r.Outcome, r.Reason, r.Cure = channelv1.Outcome_OUTCOME_FAILED, why.Text, why.Cure
 		} else {
 			r.Outcome = channelv1.Outcome_OUTCOME_ACCEPTED

@@ -319,6 +319,27 @@ func TestEventsWaitForAMissingSecret(t *testing.T) {
 	})
 }
 
+func TestSecretsAreReadAgainAfterASecondAndForATest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t)
+		g.start(0, "a")
+		g.emit("first", 1)
+		g.after(0, 1, 1)
+		g.must(os.Remove(g.secret))
+		g.emit("soon", 1)
+		g.after(2*saveEvery, 2, 0)
+		g.emit("late", 1)
+		g.after(0, 2, 1)
+
+		g.must(os.WriteFile(g.secret, []byte(secretOf('a')), 0o600))
+		g.after(firstRetry, 3, 1)
+		g.must(os.Remove(g.secret))
+		if r := g.Test(t.Context(), "a"); !strings.Contains(r[0].GetReason(), "does not exist") {
+			t.Errorf("the test has used the old secret: %v", r)
+		}
+	})
+}
+
 func TestEachSecretOfARotationVerifies(t *testing.T) {
 	dir, body := t.TempDir(), []byte(`{}`)
 	files := []string{filepath.Join(dir, "a"), filepath.Join(dir, "missing"), filepath.Join(dir, "b")}
