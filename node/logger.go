@@ -34,20 +34,23 @@ func (c LogConfig) check() error {
 }
 
 // forgiving drops lines that cannot be written. A buffer keeps its first error,
-// so a disk that was full for a moment would silence the log for good; and what
-// cannot be synced (a pipe, a terminal, the journal's socket) is no reason for a
-// clean stop to fail. What strangers wrote is text to whoever reads the log in a terminal:
+// so a disk that was full for a moment would silence the log for good. What strangers wrote is text to whoever reads the log in a terminal:
 // the escapes are those of JSON.
-type forgiving struct{ to zapcore.WriteSyncer }
+type forgiving struct{ to io.Writer }
 
 func (f forgiving) Write(line []byte) (int, error) {
 	_, _ = f.to.Write(mail.Visible(line))
 	return len(line), nil
 }
 
-func (f forgiving) Sync() error {
-	_ = f.to.Sync()
-	return nil
+// Sync does nothing. The buffer calls it after each flush, and ten syncs a second would compete with those of the spool.
+func (forgiving) Sync() error { return nil }
+
+// flushAndSync puts warnings and the last lines on the disk. A pipe, a terminal and the journal's socket cannot be synced, which is no error.
+func flushAndSync(flush func() error) error {
+	err := flush()
+	_ = os.Stderr.Sync()
+	return err
 }
 
 // terse writes errors in one line: zap would add the stack traces that some carry, those
@@ -93,9 +96,9 @@ func newLogger(c LogConfig, given *zap.Logger) (log *zap.Logger, live *livelog.L
 	}
 	core = zapcore.RegisterHooks(core, func(e zapcore.Entry) error {
 		if e.Level >= zapcore.WarnLevel {
-			return out.Sync()
+			return flushAndSync(out.Sync)
 		}
 		return nil
 	})
-	return zap.New(live.Levels.Gate(core)), live, out.Stop, nil
+	return zap.New(live.Levels.Gate(core)), live, func() error { return flushAndSync(out.Stop) }, nil
 }

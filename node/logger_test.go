@@ -62,7 +62,7 @@ func TestErrorsAreOneLine(t *testing.T) {
 	}
 }
 
-// full is a disk that takes nothing at first, and can never be synced.
+// full is a disk that takes nothing at first.
 type full struct {
 	strings.Builder
 	is bool
@@ -76,8 +76,6 @@ func (f *full) Write(b []byte) (int, error) {
 	}
 	return f.Builder.Write(b)
 }
-
-func (f *full) Sync() error { return errors.New("invalid argument") }
 
 func TestLogSurvivesAFullDisk(t *testing.T) {
 	disk := &full{is: true}
@@ -104,7 +102,7 @@ func TestLogSurvivesAFullDisk(t *testing.T) {
 func TestLinesDoNotActOnTheirReader(t *testing.T) {
 	var out bytes.Buffer
 	line := "{\"sender\":\"a\u202egpj.exe\u009b2J\"}\n"
-	if n, err := (forgiving{zapcore.AddSync(&out)}).Write([]byte(line)); n != len(line) || err != nil {
+	if n, err := (forgiving{&out}).Write([]byte(line)); n != len(line) || err != nil {
 		t.Errorf("%d, %v", n, err)
 	}
 	if want := `{"sender":"a\u202egpj.exe\u009b2J"}` + "\n"; out.String() != want {
