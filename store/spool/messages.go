@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"math/bits"
 	"slices"
 	"sync"
 )
@@ -74,18 +75,14 @@ func (h *shard) remember(id ID, m *message) {
 
 // lockAll locks the shards whose bits are in set, in ascending order to avoid deadlock.
 func (ms *messages) lockAll(set uint64) {
-	for i := range ms.shards {
-		if set&(1<<i) != 0 {
-			ms.shards[i].Lock()
-		}
+	for ; set != 0; set &= set - 1 {
+		ms.shards[bits.TrailingZeros64(set)].Lock()
 	}
 }
 
 func (ms *messages) unlockAll(set uint64) {
-	for i := range ms.shards {
-		if set&(1<<i) != 0 {
-			ms.shards[i].Unlock()
-		}
+	for ; set != 0; set &= set - 1 {
+		ms.shards[bits.TrailingZeros64(set)].Unlock()
 	}
 }
 

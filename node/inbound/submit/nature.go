@@ -58,11 +58,11 @@ func (n nature) whole() nature {
 	return n
 }
 
-// isASCII looks at eight octets at a time.
+// isASCII looks at 32 octets at a time.
 func isASCII(b []byte) bool {
 	const high = 0x8080808080808080
-	for ; len(b) >= 8; b = b[8:] {
-		if binary.NativeEndian.Uint64(b)&high != 0 {
+	for e := binary.NativeEndian; len(b) >= 32; b = b[32:] {
+		if (e.Uint64(b)|e.Uint64(b[8:])|e.Uint64(b[16:])|e.Uint64(b[24:]))&high != 0 {
 			return false
 		}
 	}

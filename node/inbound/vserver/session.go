@@ -171,7 +171,11 @@ func (s *session) maySend(r *rules, sender mail.Address) (*messageFilter, error)
 		return nil, nil
 	}
 	conf := s.v.deps.Directory.Config()
-	filter, err := r.filters.match(s.v.deps.Directory, sender, s.v.bindingAt(s.conn.LocalAddr()))
+	var binding string
+	if len(r.filters.unfiltered) > 0 {
+		binding = s.v.bindingAt(s.conn.LocalAddr())
+	}
+	filter, err := r.filters.match(s.v.deps.Directory, sender, binding)
 	if err != nil {
 		return nil, directoryDown(err)
 	}
@@ -463,7 +467,7 @@ func (s *session) DataReply() (smtp.EnhancedCode, string) {
 	if id == "" {
 		id = s.env.ID.String() + "@" + s.rules().fqdn
 	}
-	text := fmt.Sprintf("<%s> [InternalId=%s] Queued mail for delivery", id, s.env.ID)
+	text := "<" + id + "> [InternalId=" + s.env.ID.String() + "] Queued mail for delivery"
 	if s.lowered {
 		// RFC 6710 section 9: the code for another priority than was asked for, and which.
 		return smtp.EnhancedCode{2, 3, 6}, fmt.Sprintf("%d is the new priority. %s", s.env.MTPriority, text)

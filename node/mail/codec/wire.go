@@ -44,7 +44,7 @@ func id16[T ~[16]byte](v T) []byte {
 	if v == (T{}) {
 		return nil
 	}
-	return v[:]
+	return append([]byte(nil), v[:]...) // a slice of v itself would put v on the heap, even if it is zero
 }
 
 // parse16 reads what id16 writes.
