@@ -46,8 +46,8 @@ func (e *panicError) Error() string {
 }
 
 func crashed(err error) bool {
-	var p *panicError
-	return errors.As(err, &p)
+	_, is := errors.AsType[*panicError](err)
+	return is
 }
 
 // caught turns a panic into an error. It must be deferred directly.

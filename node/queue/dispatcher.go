@@ -116,7 +116,8 @@ func (d *dispatcher) release() {
 			}
 		case schedule.EffectAbandon:
 			if f := d.connections[e.Conn]; f != nil {
-				d.wg.Go(func() { f.conclude(schedule.Ending{Err: e.Reason}) })
+				reason := e.Reason // a closure over e would put every effect on the heap
+				d.wg.Go(func() { f.conclude(schedule.Ending{Err: reason}) })
 			}
 		case schedule.EffectWake, schedule.EffectHangUp:
 			if f := d.connections[e.Conn]; f != nil {
