@@ -26,6 +26,10 @@ type Load struct {
 	User, Password string
 	// Accepted, if it has room for all messages, gets the time of each one's 250.
 	Accepted []time.Time
+	// Client is the address that the connections come from; nil: any.
+	Client net.Addr
+	// Background messages have no number, so the sink does not wait for them.
+	Background bool
 }
 
 // idHeader carries the message's number to the sink.
@@ -63,7 +67,7 @@ func (l Load) Send() ([]time.Duration, error) {
 }
 
 func (l Load) session(body string, began time.Time, next *atomic.Int64) ([]time.Duration, error) {
-	conn, err := net.Dial("tcp", l.Target)
+	conn, err := (&net.Dialer{LocalAddr: l.Client}).Dial("tcp", l.Target)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +116,9 @@ func (l Load) session(body string, began time.Time, next *atomic.Int64) ([]time.
 				return took, err
 			}
 		}
-		fmt.Fprintf(w, "%s%d\r\n", idHeader, n)
+		if !l.Background {
+			fmt.Fprintf(w, "%s%d\r\n", idHeader, n)
+		}
 		w.WriteString(body)
 		w.WriteString(".\r\n")
 		w.Flush()

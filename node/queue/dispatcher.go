@@ -13,6 +13,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -186,6 +187,9 @@ func (d *dispatcher) fill(e schedule.Effect) {
 		if t, err := schedule.DecodeTag(q.Tag, false); err == nil {
 			ref = schedule.RefOf(ref.ID, ref.Due, t, ref.Tag)
 		}
+		if e.Clients {
+			ref.Client = d.c.clientOf(q.ID)
+		}
 		refs = append(refs, ref)
 	}
 	d.do(func(now int64) {
@@ -193,6 +197,19 @@ func (d *dispatcher) fill(e schedule.Effect) {
 			d.sched.Filled(e.Queue, refs, len(list) < e.Limit, now)
 		}
 	})
+}
+
+// clientOf reads the client of a stored message. An unreadable message takes its turn and is quarantined then.
+func (c *Config) clientOf(id spool.ID) schedule.Client {
+	st, err := c.Store.Load(id)
+	if err != nil {
+		return schedule.NoClient
+	}
+	env, err := codec.DecodeEnvelope(st.Envelope)
+	if err != nil {
+		return schedule.NoClient
+	}
+	return schedule.ClientOf(env)
 }
 
 const fillRetry = 10 * time.Second

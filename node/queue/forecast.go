@@ -20,6 +20,9 @@ type Forecast struct {
 	// Ahead counts the messages before it in its queue. If AheadOpen is set, there are more.
 	Ahead     int
 	AheadOpen bool
+	// Clients is set on a limited connector. It counts the clients that take turns at the next hop, the message's own included.
+	// Ahead then counts only the messages of that client.
+	Clients int
 	// Beside counts the messages in memory of other queues with the same next hop.
 	Beside      int
 	Connections int
@@ -39,7 +42,7 @@ type Tried struct {
 	codec.Attempt
 }
 
-// maxAhead limits how many messages are counted ahead of one on disk.
+// maxAhead limits how many messages are read ahead of one on disk.
 const maxAhead = 20_000
 
 // Forecast returns a forecast for each queue that a message is in, and none if the message is not in the spool.
@@ -93,6 +96,7 @@ func (rd *reader) Forecast(id mail.ID, node string, destination func(schedule.In
 // forecastEntry fills in the forecast of one entry.
 func (rd *reader) forecastEntry(rec *record, queue string, o *Forecast) error {
 	ref := schedule.RefOf(rec.id, rec.entry.Due, rec.tag, rec.entry.Tag)
+	ref.Client = schedule.ClientOf(rec.env)
 	var p schedule.Forecast
 	known := false
 	rd.dispatcher.do(func(now int64) { p, known = rd.dispatcher.sched.Forecast(queue, ref, rec.tag.Note, now) })
@@ -100,7 +104,7 @@ func (rd *reader) forecastEntry(rec *record, queue string, o *Forecast) error {
 		return nil // the queue was emptied meanwhile
 	}
 	o.Leaves, o.InFlight, o.Blocks, o.Beside, o.Connections = mail.TimeOf(p.Leaves), p.InFlight, p.Blocks, p.Beside, p.Connections
-	o.NextAttempt = o.Leaves
+	o.NextAttempt, o.Clients = o.Leaves, p.Clients
 	if o.Ahead = p.Ahead; !p.InMemory {
 		if err := rd.countAhead(queue, ref, o); err != nil {
 			return err
@@ -143,17 +147,20 @@ func (r *record) wantsDelay() bool {
 // countAhead counts the entries before one that is only on disk.
 func (rd *reader) countAhead(queue string, ref schedule.Ref, o *Forecast) error {
 	o.Ahead = 0
+	read := 0
 	for e, err := range entries(rd.c.Store, queue) {
 		switch {
 		case err != nil:
 			return err
 		case (schedule.Position{Due: e.Due, ID: mail.ID(e.ID)}).Compare(ref.Position()) >= 0:
 			return nil
-		case o.Ahead == maxAhead:
+		case read == maxAhead:
 			o.AheadOpen = true
 			return nil
 		}
-		o.Ahead++
+		if read++; o.Clients == 0 || rd.c.clientOf(e.ID) == ref.Client {
+			o.Ahead++
+		}
 	}
 	return nil
 }

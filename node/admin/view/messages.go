@@ -87,11 +87,7 @@ func Outlook(o *queuev1.Outlook, now time.Time) Table {
 		line("waits for", "%s: %s%s", b.GetKind(), b.GetText(), until)
 	}
 	if m.GetKind() != "" && o.GetClass() != "" {
-		more := ""
-		if o.GetAheadOpen() {
-			more = " or more"
-		}
-		line("before it", "%s%s of its queue; %d of other queues want the same next hop", syntax.Count(o.GetAhead(), "message"), more, o.GetBeside())
+		line("before it", "%s", ahead(o))
 		line("attempts", "%d; after the next failure it waits %s", m.GetAttempts(), syntax.RoundAge(o.GetRetryAfterMs()))
 	}
 	for _, a := range o.GetAttempts() {
@@ -114,6 +110,25 @@ func Outlook(o *queuev1.Outlook, now time.Time) Table {
 		line("expires", "%s%s", timeAndDistance(o.GetExpiresUnixMs(), now), still)
 	}
 	return t
+}
+
+// ahead says which mail goes before a message.
+func ahead(o *queuev1.Outlook) string {
+	count := syntax.Count(o.GetAhead(), "message")
+	if o.GetAheadOpen() {
+		count += " or more"
+	}
+	if o.GetClients() == 0 {
+		return fmt.Sprintf("%s of its queue; %d of other queues want the same next hop", count, o.GetBeside())
+	}
+	text := count + " of the same client in its queue"
+	if o.GetBeside() > 0 {
+		text += ", and any older mail of that client in other queues"
+	}
+	if others := o.GetClients() - 1; others > 0 {
+		text += "; the client takes turns with " + syntax.Count(others, "other client")
+	}
+	return text
 }
 
 // leaves is the answer to "when will it leave?".

@@ -196,7 +196,7 @@ func (s *Scheduler) setAccounts(now int64) {
 		st := s.accountByKey(terms.Key)
 		if st == nil {
 			st = &site{account: &account{began: now, counts: &s.counts, others: map[mail.GUID]*peerUsage{}}}
-			st.timer = timer{index: -1, site: st}
+			st.timer, st.limit.choosers = timer{index: -1, site: st}, newChoosers()
 		}
 		st.name, st.account.Account = terms.Name, terms
 		for _, g := range terms.Connectors {
@@ -260,6 +260,8 @@ func (s *Scheduler) Admit(id ConnID, recipients int, now int64) int {
 		use := Use{Messages: 1, Recipients: n}
 		a.flying, c.flying = a.flying.plus(use), c.flying.plus(use)
 		s.counts.add(&a.Account, use, Use{}, now)
+	} else {
+		c.account.limit.choosers.owed = c.link
 	}
 	if a.hindrance(now) != unhindered {
 		s.pause(c.account, now)

@@ -30,7 +30,7 @@ func (s *Scheduler) Act(name string, ref Ref, o Action, now int64) Receipt {
 	if e.state != waiting {
 		return ActionPending
 	}
-	e.withdraw()
+	s.withdraw(e)
 	s.startAction(e)
 	s.refresh(q, now)
 	return ActionStarted
@@ -89,6 +89,7 @@ func (s *Scheduler) startAction(e *entry) bool {
 // Learn supplies the stored form of an entry that got an action before it was read from disk.
 func (m *entries) Learn(name string, ref Ref) {
 	if e := m.queues.inFlight(name, ref.ID); e != nil {
+		ref.Client = e.Client
 		e.Ref, e.queue.oldest = ref, -1
 	}
 }
@@ -104,11 +105,13 @@ func (s *Scheduler) Moved(from, to string, next Ref, rest *Ref, now int64) {
 			}
 		}
 		e.queue.leave(e.Ref)
+		next.Client = e.Client
 		if rest == nil {
 			e.actions = nil
 			s.drop(e)
 		} else {
 			e.Ref = *rest
+			e.Client = next.Client
 			s.admit(e, now)
 		}
 		s.refresh(e.queue, now)
@@ -135,7 +138,7 @@ func (s *Scheduler) release(q *queue, now int64) (ends int64) {
 	}
 	for !s.closed && q.window.len() > 0 && q.window.front().at <= due {
 		e := q.window.front()
-		e.withdraw()
+		s.withdraw(e)
 		s.effect(Effect{Kind: EffectRelease, Queue: q.name, Ref: e.Ref, Hop: q.hop})
 	}
 	return 0

@@ -93,7 +93,7 @@ func (p *policies) setLines() {
 	p.lines = make(map[mail.GUID]*throttle, len(p.senders.Bandwidths))
 	for g, bandwidth := range p.senders.Bandwidths {
 		if p.lines[g] = before[g]; p.lines[g] == nil {
-			p.lines[g] = &throttle{}
+			p.lines[g] = &throttle{limit: connLimit{choosers: newChoosers()}}
 		}
 		p.lines[g].set(bandwidth, 0)
 	}

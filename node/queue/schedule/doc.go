@@ -24,6 +24,8 @@
 //   - An account is a set of limits at a mail provider. An alarm is raised when the provider refuses our account, and the
 //     refused mail is then deferred with a longer lifetime instead of bounced. The code for alarms calls that mail "held",
 //     although it is not frozen.
+//   - A client is the sign-in or the host that handed a message to the organisation. On a connector with an account or a
+//     bandwidth, the clients take turns. A lane is one client's mail in one queue, and a rota is the order of a link's clients.
 //
 // # Memory
 //
@@ -31,7 +33,8 @@
 // fewer when all queues together approach the limit for entries in memory, [Limits].Held. Every entry up to the queue's cursor
 // is in memory. Entries beyond the cursor are only on disk, and queue.more is set if there are any. A fill reads more when the
 // window runs low. The caller announces a new entry with Reserve before writing it to the spool, and confirms it with Commit
-// afterwards, so that a concurrent fill cannot load it twice.
+// afterwards, so that a concurrent fill cannot load it twice. On a limited link the window has the first entries of each
+// lane instead; see lane.go.
 //
 // # Retries
 //
@@ -49,7 +52,8 @@
 // Scheduler embeds its parts. A method that needs only one part belongs to that part, and the methods of Scheduler itself
 // are the events that change several.
 //
-//   - entries has the queues and their entries: entry.go, queue.go, take.go, action.go. key.go and tag*.go are the stored formats.
+//   - entries has the queues and their entries: entry.go, queue.go, take.go, action.go; lane.go and rota.go for the turns of
+//     clients. key.go and tag*.go are the stored formats.
 //   - connections has the links, connections and limits: connection.go, limits.go, link.go, opening.go, trigger.go.
 //   - policies has the retry policies, sites, accounts and alarms: policy.go, recheck.go; site.go, slowdown.go, bandwidth.go;
 //     account.go, usage.go, count.go; alarm*.go, streak.go, sparing.go, handover.go, exit_hold.go.

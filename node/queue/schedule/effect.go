@@ -56,12 +56,14 @@ type Effect struct {
 	Site    *SiteInfo
 	Alarm   *Alarm
 
-	Queue  string
-	After  Position
-	Limit  int
-	Fill   uint64 // see Stale
-	Ref    Ref
-	Action Action
+	Queue string
+	After Position
+	Limit int
+	Fill  uint64 // see Stale
+	// Clients asks a fill for the Client of each entry.
+	Clients bool
+	Ref     Ref
+	Action  Action
 	// For an overdue entry, Delay is why it is late, Begun is when it began to age, and End is when it expires (Unix ms).
 	Delay      DelayReason
 	Begun, End int64

@@ -54,6 +54,8 @@ func (w *window) len() int { return len(w.items) - w.head }
 
 func (w *window) front() *entry { return w.items[w.head] }
 
+func (w *window) back() *entry { return w.items[len(w.items)-1] }
+
 func (w *window) all() []*entry { return w.items[w.head:] }
 
 func (w *window) push(e *entry) {
@@ -87,7 +89,9 @@ func (w *window) pop() *entry {
 }
 
 func (w *window) remove(e *entry) {
-	if i, ok := slices.BinarySearchFunc(w.all(), e, compareEntries); ok {
+	if w.len() > 0 && w.front() == e {
+		w.pop()
+	} else if i, ok := slices.BinarySearchFunc(w.all(), e, compareEntries); ok {
 		w.items = slices.Delete(w.items, w.head+i, w.head+i+1)
 	}
 }
@@ -99,6 +103,8 @@ type entries struct {
 	limits Limits // only the limits of the whole node are used
 	held   int
 	least  int // leastWindow; smaller in tests
+	// laneCount is the number of lanes in all queues.
+	laneCount int
 	// multi has the entries of messages that are in several queues, so that one
 	// transaction can carry all recipients behind one link.
 	multi map[mail.ID][]*entry
@@ -121,6 +127,9 @@ type Ref struct {
 	Exempt   bool // no rule may hold it
 	Released bool // see [Tag]
 	Excused  bool // see [Tag]
+
+	// Client is not stored. It comes from the envelope, which a fill reads only for a limited link.
+	Client Client
 
 	// From is the index in the plan at which an attempt continues if it needs several transactions. It is not stored,
 	// because the targets before it were deferred and may safely be tried again.
@@ -218,6 +227,12 @@ func (s *Scheduler) admit(e *entry, now int64) {
 	if s.startAction(e) {
 		return
 	}
+	if q.lanes != nil {
+		if !s.sortIn(e, now) {
+			s.drop(e)
+		}
+		return
+	}
 	if !q.more && q.window.len() >= s.room() {
 		// The window is full: the rest stays on disk.
 		q.more, q.cursor = true, q.lastPosition()
@@ -249,7 +264,7 @@ func (s *Scheduler) place(e *entry, at, now int64) {
 	e.state, e.at = waiting, at
 	e.begin(now)
 	s.keep(e)
-	q.window.push(e)
+	s.enterWindow(e)
 	if q.inRing {
 		q.link.backlog++
 	}
@@ -311,9 +326,21 @@ func (m *entries) drop(e *entry) {
 	m.multi[e.ID] = list
 }
 
+func (m *entries) enterWindow(e *entry) {
+	if e.queue.window.push(e); e.queue.lanes != nil {
+		m.enterLane(e)
+	}
+}
+
+func (m *entries) leaveWindow(e *entry) {
+	if e.queue.window.remove(e); e.queue.lanes != nil {
+		m.leaveLane(e)
+	}
+}
+
 // withdraw takes an entry out of the window and marks it as in flight.
-func (e *entry) withdraw() {
-	e.queue.window.remove(e)
+func (m *entries) withdraw(e *entry) {
+	m.leaveWindow(e)
 	if e.queue.inRing {
 		e.queue.link.backlog--
 	}
@@ -334,6 +361,14 @@ func (q *queue) retryNow(now int64) {
 // reset moves an entry within the window to another time.
 func (e *entry) reset(at int64) {
 	e.queue.window.remove(e)
-	e.at = at
+	if ls := e.queue.lanes; ls == nil {
+		e.at = at
+	} else {
+		ln := ls.of[e.Client]
+		ln.waiting.remove(e)
+		e.at = at
+		ln.waiting.push(e)
+		ln.takePlace()
+	}
 	e.queue.window.push(e)
 }

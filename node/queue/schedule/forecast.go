@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/postroad/postroad/node/mail"
 )
@@ -38,7 +39,8 @@ type Forecast struct {
 	Leaves      int64 // Unix ms; 0: not known
 	InFlight    bool
 	InMemory    bool
-	Ahead       int // entries in memory that are before it in its queue
+	Ahead       int // entries in memory that are before it in its queue; only its client's, if Clients is set
+	Clients     int // clients that take turns on its link, its own included; 0 if the link is not limited
 	Beside      int // entries in memory in the other queues of its link
 	Connections int
 	Retry       RetryPolicy // for its hop
@@ -58,16 +60,14 @@ func (s *Scheduler) Forecast(name string, ref Ref, note *Note, now int64) (p For
 		p.InMemory, p.InFlight = true, e.state == inFlight
 		if e.state == waiting {
 			at = e.at
-			for _, o := range q.window.all() {
-				if o == e {
-					break
-				}
-				p.Ahead++
-			}
+			p.Ahead = slices.Index(e.line().all(), e)
 		}
 	}
 	l := q.link
 	p.Connections, p.Retry = len(l.conns), s.policyOf(q)
+	if q.lanes != nil {
+		p.Clients = 1 + l.rotas[rank(q.key.Class.Priority)].others(ref.Client, now)
+	}
 	s.forecastEnd(q, ref, note, now, &p)
 	for o := range l.queues {
 		// Queues that are unreachable, deferred or frozen do not compete for connections.
@@ -78,6 +78,14 @@ func (s *Scheduler) Forecast(name string, ref Ref, note *Note, now int64) (p For
 	s.blocks(q, note, &p)
 	s.forecastWaits(q, ref, at, now, &p)
 	return p, true
+}
+
+// line returns the entries among which a waiting entry keeps its order.
+func (e *entry) line() *window {
+	if ls := e.queue.lanes; ls != nil {
+		return &ls.of[e.Client].waiting
+	}
+	return &e.queue.window
 }
 
 // forecastEnd fills in p.End and p.Notice.

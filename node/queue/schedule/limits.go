@@ -20,6 +20,9 @@ import (
 // turn is how long (ms) a link may keep its only connection while links without one are waiting. It counts from the first message.
 const turn = int64(10 * time.Second / time.Millisecond)
 
+// shortTurn replaces turn for the limit of a connector, because another client may be waiting.
+const shortTurn = int64(2 * time.Second / time.Millisecond)
+
 // connLimit is one connection limit, with its current use and the links that wait for it.
 type connLimit struct {
 	max      int // 0: none
@@ -31,9 +34,18 @@ type connLimit struct {
 	unserved int
 	waitList waitList
 	paused   bool // set while a site waits between two messages; the limit then counts as full
+	// choosers is set for the limits of connectors, where clients take turns.
+	choosers *choosers
 }
 
 func (b *connLimit) full() bool { return b.paused || b.max > 0 && b.open >= b.max }
+
+func (b *connLimit) turn() int64 {
+	if b.choosers != nil {
+		return shortTurn
+	}
+	return turn
+}
 
 // over reports whether more connections are open than a lowered limit allows.
 func (b *connLimit) over() bool { return b.max > 0 && b.open-b.yielding > b.max }
@@ -205,6 +217,8 @@ func (s *Scheduler) serveWaitLists(in []*connLimit, now int64) {
 		if next == nil {
 			break
 		}
+		fewest := next.open
+		next = next.waitsAt.nextLink(next, func(l *link) bool { return l.open == fewest }, now)
 		s.leaveOneList(next)
 		s.connect(next, now)
 		if next.waitsAt == nil {
@@ -274,7 +288,7 @@ func (cs *connections) removeConn(c *conn) {
 func (cs *connections) mustYield(c *conn, resting bool, now int64) bool {
 	l := c.link
 	for _, b := range c.countedIn {
-		if b.over() || b.wanted() && (resting || l.overShare(b) || l.open-l.leaving <= 1 && now-c.began >= turn) {
+		if b.over() || b.wanted() && (resting || l.overShare(b) || l.open-l.leaving <= 1 && now-c.began >= b.turn()) {
 			c.yield()
 			return true
 		}

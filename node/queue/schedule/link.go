@@ -17,6 +17,7 @@ type link struct {
 	// rings hold the queues that have mail due, one ring for each priority. The queues of a ring take turns. backlog is the
 	// number of waiting entries in these queues.
 	rings        [3]ring
+	rotas        [3]rota // on a limited link they decide in place of the rings; see rota.go
 	turn         int
 	problemTurns int // how often the next entry was one that had failed before; see problemShare
 	backlog      int

@@ -16,6 +16,7 @@ type queue struct {
 
 	refs   map[mail.ID]*entry // all entries in memory, whatever their state
 	window window             // the entries that are waiting
+	lanes  *lanes             // the same entries by client; nil unless the link is limited
 	cursor Position
 	more   bool // there are entries on disk beyond the cursor
 	// filling is set while an EffectFill is unanswered. addedBehind lists the entries that were queued beyond the cursor meanwhile.
@@ -62,6 +63,7 @@ func (s *Scheduler) AddQueue(key Key, hop mail.Hop, onDisk bool, now int64) {
 	s.matchPattern(q)
 	q.link = s.link(q)
 	q.link.queues[q] = struct{}{}
+	s.arrange(q)
 	if onDisk {
 		s.refresh(q, now)
 	}
@@ -174,7 +176,7 @@ func (s *Scheduler) reportOverdue(q *queue, now int64) {
 		}
 	}
 	for _, e := range due {
-		e.withdraw()
+		s.withdraw(e)
 		kind := EffectDelay
 		end := s.end(e)
 		if now >= end {
@@ -190,18 +192,13 @@ func (s *Scheduler) refresh(q *queue, now int64) {
 	if s.queues[q.name] != q {
 		return
 	}
+	s.arrange(q)
 	if _, kept := s.frozenQueues[q.name]; len(q.refs) == 0 && !q.more && !q.filling && !kept {
 		s.remove(q, now)
 		return
 	}
-	if s.needsFill(q, now) {
-		q.filling = true
-		q.fillNo++
-		limit := s.stride(q)
-		s.effect(Effect{Kind: EffectFill, Queue: q.name, After: q.cursor, Limit: limit, Fill: q.fillNo})
-		if q.stride = 0; q.link.serving(now) {
-			q.stride = 2 * limit
-		}
+	if q.more && !q.filling && !s.closed {
+		s.startFill(q, now)
 	}
 	ends := s.release(q, now)
 	alarm := q.deadline
@@ -222,6 +219,32 @@ func (s *Scheduler) refresh(q *queue, now int64) {
 	}
 	s.timers.set(&q.timer, alarm)
 	s.connect(q.link, now)
+}
+
+// startFill emits an EffectFill if the queue needs one.
+func (s *Scheduler) startFill(q *queue, now int64) {
+	after, limit := q.cursor, 0
+	if q.lanes != nil {
+		after, limit = s.nextPage(q, now)
+		q.lanes.after = after
+	} else if s.needsFill(q, now) {
+		limit = s.stride(q)
+	}
+	if limit == 0 {
+		return
+	}
+	q.filling = true
+	q.fillNo++
+	s.effect(Effect{Kind: EffectFill, Queue: q.name, After: after, Limit: limit, Fill: q.fillNo, Clients: q.lanes != nil})
+	if q.stride = 0; q.link.serving(now) {
+		q.stride = 2 * limit
+	}
+}
+
+// cancelFill makes the answer to a running fill stale.
+func (q *queue) cancelFill() {
+	q.filling, q.addedBehind, q.goneBehind = false, nil, nil
+	q.fillNo++
 }
 
 // since is when the oldest entry in memory was created, Unix ms; 0: there is none.
@@ -264,6 +287,11 @@ func (s *Scheduler) Filled(name string, refs []Ref, end bool, now int64) {
 	}
 	late, left := q.addedBehind, q.goneBehind
 	q.filling, q.addedBehind, q.goneBehind = false, nil, nil
+	if q.lanes != nil {
+		s.fillLanes(q, refs, end, left, now)
+		s.refresh(q, now)
+		return
+	}
 	if len(refs) > 0 {
 		q.cursor = refs[len(refs)-1].Position()
 	}
@@ -321,7 +349,7 @@ func (m *entries) FillFailed(name string, now, wait int64) {
 // needsFill reports whether a queue should be filled from disk. A queue whose link is not sending needs only its oldest
 // entries, to notice when they expire. At most two windows are read in search of entries that are due early.
 func (s *Scheduler) needsFill(q *queue, now int64) bool {
-	if !q.more || q.filling || s.closed || len(q.refs) >= 2*s.limits.Window {
+	if len(q.refs) >= 2*s.limits.Window {
 		return false
 	}
 	return q.window.len() == 0 || q.link.serving(now) && (q.window.len() < s.stride(q)/2 || q.early && q.window.front().at > now)

@@ -20,6 +20,11 @@ func TestSchedulerProperties(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"":        func(*rapid.T) { w.check() },
 			"reserve": func(*rapid.T) { w.reserve() },
+			"batch": func(*rapid.T) {
+				for range 8 {
+					w.reserve()
+				}
+			},
 			"confirm": func(*rapid.T) { w.confirm() },
 			"fill":    func(*rapid.T) { w.fill() },
 			"take":    func(*rapid.T) { w.take() },

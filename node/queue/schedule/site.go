@@ -212,6 +212,7 @@ func (s *Scheduler) resume(st *site, now int64) {
 		if next == nil {
 			break
 		}
+		next = b.nextLink(next, func(l *link) bool { return len(l.idle) > 0 }, now)
 		s.leaveWaitList(next)
 		s.connect(next, now)
 	}

@@ -55,7 +55,7 @@ func (w *internet) mail(domain string, n int) (queue string) {
 		id := mail.ID{byte(w.queued >> 16), byte(w.queued >> 8), byte(w.queued)}
 		w.AddQueue(key, w.hop, false, w.now)
 		w.Reserve(key.Name(), id)
-		w.Commit(key.Name(), Ref{ID: id, Due: w.now, Created: w.now}, w.now)
+		w.Commit(key.Name(), Ref{ID: id, Due: w.now, Created: w.now, Client: NoClient}, w.now)
 	}
 	return key.Name()
 }

@@ -1,6 +1,8 @@
 package schedule
 
 import (
+	"cmp"
+
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -43,7 +45,7 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	for _, o := range s.multi[e.ID] {
 		// The transaction tells the next node whether the message was thawed, so other recipients need their own transaction.
 		if o.state == waiting && o.queue.link == l && o.at <= now && o.Exempt == e.Exempt {
-			o.withdraw()
+			s.withdraw(o)
 			o.conn = id
 			taken = append(taken, Taken{o.queue.name, o.Ref})
 		}
@@ -69,10 +71,11 @@ func (s *Scheduler) choose(l *link, now int64) *entry {
 	first := turns[l.turn%len(turns)]
 	l.turn++
 	for i := -1; i < len(l.rings); i++ {
-		r := &l.rings[max(i, 0)]
+		priority := i
 		if i < 0 {
-			r = &l.rings[first]
+			priority = first
 		}
+		r := &l.rings[priority]
 		q := r.first
 		for ; q != nil && (q.window.len() == 0 || q.window.front().at > now); q = r.first {
 			s.refresh(q, now) // this takes the queue out of the ring
@@ -80,24 +83,31 @@ func (s *Scheduler) choose(l *link, now int64) *entry {
 		if q == nil {
 			continue
 		}
-		e := q.window.front()
-		if e.tried() {
-			if l.problemTurns++; l.problemTurns%problemShare != 0 {
-				if fresh := r.fresh(now); fresh != nil {
-					e = fresh
-				}
-			}
-		}
-		if q := e.queue; e == q.window.front() {
-			q.window.pop()
+		var e *entry
+		if q.lanes == nil {
+			e = l.freshFirst(q.window.front(), r, now)
 		} else {
-			q.window.remove(e)
+			sh := l.rotas[priority].upNext(now)
+			e, sh.rota.served = l.freshFirst(sh.front(), sh, now), true
+			e.queue.enterRing() // its timer may not have fired yet
 		}
+		s.leaveWindow(e)
 		r.remove(e.queue)
 		r.add(e.queue)
 		return e
 	}
 	return nil
+}
+
+// freshFirst returns the entry that is next, or a fresh one in its place; see problemShare.
+func (l *link) freshFirst(next *entry, among interface{ fresh(now int64) *entry }, now int64) *entry {
+	if !next.tried() {
+		return next
+	}
+	if l.problemTurns++; l.problemTurns%problemShare == 0 {
+		return next
+	}
+	return cmp.Or(among.fresh(now), next)
 }
 
 // fresh finds an entry that is due and has not failed yet: in the first queue, or
@@ -159,6 +169,7 @@ func (s *Scheduler) Requeued(name string, ref Ref, why string, now int64) {
 	if ref.Attempts > e.Attempts {
 		drops = 0
 	}
+	ref.Client = e.Client
 	e.Ref, e.broken = ref, drops
 	s.admit(e, now)
 	s.refresh(e.queue, now)
@@ -178,6 +189,9 @@ func (s *Scheduler) Return(name string, id mail.ID, broke bool, now int64) bool 
 	}
 	if !s.startAction(e) {
 		s.place(e, s.ready(e.queue, e.Ref, now), now)
+	}
+	if !broke {
+		e.keepTurn()
 	}
 	s.refresh(e.queue, now)
 	return true

@@ -194,17 +194,20 @@ func (s *Scheduler) watchQueue(q *queue, committing bool, now int64) []Stall {
 
 // rebuild drops the waiting entries of a queue and reads them from disk again. Entries in flight or being written are kept.
 func (s *Scheduler) rebuild(q *queue, now int64) {
+	s.unload(q)
+	s.refresh(q, now)
+}
+
+func (s *Scheduler) unload(q *queue) {
 	s.leaveRing(q)
+	s.closeLanes(q)
 	for _, e := range q.refs {
 		if e.state == waiting {
 			s.drop(e)
 		}
 	}
-	q.window, q.addedBehind, q.goneBehind = window{}, nil, nil
-	q.cursor, q.more, q.filling = Position{}, true, false
-	q.fillNo++
-	q.deadline = 0
-	s.refresh(q, now)
+	q.window, q.cursor, q.more, q.deadline = window{}, Position{}, true, 0
+	q.cancelFill()
 }
 
 // Stale reports whether a newer EffectFill has replaced this one.

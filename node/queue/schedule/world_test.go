@@ -40,6 +40,7 @@ type world struct {
 	frozen   map[string]bool
 	outbound bool
 	like     bool
+	hadLanes bool // a window may be longer, because it had lanes
 	ending   bool // nobody freezes any more
 	rule     bool // the rule that holds is in force
 	// copies counts the entries that were made, but for those that came of
@@ -59,12 +60,35 @@ func newWorld(t *rapid.T) *world {
 		idle: map[ConnID]bool{}, owner: map[string]ConnID{}, gone: map[string]bool{}, next: map[string]int64{}, hurried: map[string]bool{},
 		asked: map[string]bool{}, frozen: map[string]bool{}, given: map[*worldOrder]int{},
 	}
-	w.s = NewScheduler(alone(Limits{Window: 4, Connections: 5, PerLink: 3, PerConnection: 1, Held: rapid.SampledFrom([]int{8, 16, 1000}).Draw(t, "held")}, testPolicy))
+	all := alone(Limits{Window: 4, Connections: 5, PerLink: 3, PerConnection: 1, Held: rapid.SampledFrom([]int{8, 16, 1000}).Draw(t, "held")}, testPolicy)
+	if rapid.Bool().Draw(t, "limited") {
+		all.Bandwidths = map[mail.GUID]int64{worldConnector: 1 << 20}
+	}
+	w.s = NewScheduler(all)
 	w.s.least = rapid.IntRange(1, 4).Draw(t, "least")
 	for d := range destinations {
-		w.hops[d] = mail.Hop{Kind: mail.HopMX, Domain: "link" + strconv.Itoa(d%2)}
+		w.hops[d] = worldHop(d % 2)
 	}
 	return w
+}
+
+var worldConnector = mail.GUID{0xc}
+
+// worldHop is one of three next hops. The first two lie behind a connector that may be limited.
+func worldHop(n int) mail.Hop {
+	h := mail.Hop{Kind: mail.HopMX, Domain: "link" + strconv.Itoa(n)}
+	if n < 2 {
+		h.Connector = worldConnector
+	}
+	return h
+}
+
+// worldClient gives three messages in four to one client, so that its lanes overflow.
+func worldClient(id mail.ID) Client {
+	if id[14]%4 != 0 {
+		return 2
+	}
+	return Client(3 + id[14]/4%3)
 }
 
 func keyFor(d int) Key {
@@ -158,7 +182,7 @@ func (w *world) reserve() {
 		if !w.s.Reserve(k.Name(), id) {
 			w.t.Fatalf("the reservation of a new message was refused")
 		}
-		ref := Ref{ID: id, Due: w.now, Created: w.now, Multi: len(dests) > 1}
+		ref := Ref{ID: id, Due: w.now, Created: w.now, Multi: len(dests) > 1, Client: worldClient(id)}
 		w.reserved[k.Name()] = append(w.reserved[k.Name()], ref)
 		w.copies++
 	}
@@ -200,6 +224,9 @@ func (w *world) confirm() {
 func (w *world) read(e Effect) (refs []Ref, end bool) {
 	for _, r := range w.disk[e.Queue] {
 		if r.Position().Compare(e.After) > 0 {
+			if r.Client = 0; e.Clients {
+				r.Client = worldClient(r.ID)
+			}
 			refs = append(refs, r)
 		}
 	}
@@ -397,11 +424,13 @@ func (w *world) reroute() {
 	case 1:
 		w.hops[d] = mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"branch"}, Options: mail.HopOptions{Remote: true}}
 	default:
-		w.hops[d] = mail.Hop{Kind: mail.HopMX, Domain: "link" + strconv.Itoa(rapid.IntRange(0, 2).Draw(w.t, "link"))}
+		w.hops[d] = worldHop(rapid.IntRange(0, 2).Draw(w.t, "link"))
 	}
 	before := map[string][]mail.ID{}
 	for name, q := range w.s.queues {
-		before[name] = order(q)
+		if q.lanes == nil || !q.more { // otherwise it is read again if it loses its lanes
+			before[name] = order(q)
+		}
 	}
 	w.forgetClocks()
 	w.s.Reroute(w.hopOf, w.now)
@@ -428,7 +457,7 @@ func (w *world) ask() {
 
 // doubt has the map say that the host of one link, or of none, is gone.
 func (w *world) doubt() {
-	gone := mail.Hop{Kind: mail.HopMX, Domain: "link" + strconv.Itoa(rapid.IntRange(0, 3).Draw(w.t, "gone"))}.Key()
+	gone := worldHop(rapid.IntRange(0, 3).Draw(w.t, "gone")).Key()
 	w.s.Doubt(func(h mail.Hop) string {
 		if h.Key() == gone {
 			return "gone"
@@ -717,7 +746,7 @@ func (w *world) check() {
 		}
 		for id, ref := range entries {
 			e := q.refs[id]
-			if e == nil && (!q.more || ref.Position().Compare(q.cursor) <= 0) {
+			if e == nil && !willBeRead(q, ref.Position(), worldClient(id)) {
 				w.t.Fatalf("entry %s of %s is on disk, not in memory, and will not be read", id, name)
 			}
 		}
@@ -733,7 +762,7 @@ func (w *world) check() {
 		if got := q.since(); got != oldest {
 			w.t.Fatalf("queue %s is said to be waiting since %d, not %d", name, got, oldest)
 		}
-		if q.window.len() > 2*w.s.limits.Window+len(w.flight)+8 {
+		if w.checkLanes(q); q.lanes == nil && !w.hadLanes && q.window.len() > 2*w.s.limits.Window+len(w.flight)+8 {
 			w.t.Fatalf("window of %s has %d entries", name, q.window.len())
 		}
 		if !slices.IsSortedFunc(q.window.all(), compareEntries) {
@@ -758,10 +787,39 @@ func (w *world) check() {
 	}
 }
 
+func willBeRead(q *queue, p Position, c Client) bool {
+	if q.lanes == nil {
+		return q.more && p.Compare(q.cursor) > 0
+	}
+	within := func(s stretch) bool { return s.covers(p) && p.Compare(s.last) <= 0 }
+	return q.more && (within(q.lanes.unsorted) || q.lanes.of[c] != nil && within(q.lanes.of[c].onDisk))
+}
+
+// checkLanes sees that the lanes have exactly the entries of the window, and stand in the rota of the queue's link.
+func (w *world) checkLanes(q *queue) {
+	if (q.lanes != nil) != q.link.limited() {
+		w.t.Fatalf("queue %s: its link is limited: %v, but its lanes are %v", q.name, q.link.limited(), q.lanes)
+	}
+	if q.lanes == nil {
+		return
+	}
+	w.hadLanes = true
+	var all []*entry
+	for c, ln := range q.lanes.of {
+		all = append(all, ln.waiting.all()...)
+		if ln.waiting.len() > 0 && ln.share != q.link.rotas[rank(q.key.Class.Priority)].of[c] || (ln.share == nil) != (ln.waiting.len() == 0) {
+			w.t.Fatalf("a lane of %s with %d entries has the share %v", q.name, ln.waiting.len(), ln.share)
+		}
+	}
+	if slices.SortFunc(all, compareEntries); !slices.Equal(all, q.window.all()) {
+		w.t.Fatalf("the lanes of %s have %d entries, and its window has %d", q.name, len(all), q.window.len())
+	}
+}
+
 // finish lets everything through and sees that nothing stays behind.
 func (w *world) finish() {
 	for d := range destinations {
-		w.hops[d] = mail.Hop{Kind: mail.HopMX, Domain: "end" + strconv.Itoa(d%2)}
+		w.hops[d] = mail.Hop{Kind: mail.HopMX, Domain: "end" + strconv.Itoa(d%2), Connector: w.hops[d].Connector}
 	}
 	w.forgetClocks()
 	w.confirm()
@@ -839,7 +897,7 @@ func (w *world) finish() {
 	for w.s.Next() != 0 {
 		w.advance(max(0, w.s.Next()-w.now))
 	}
-	if len(w.s.links) > 0 || len(w.s.multi) > 0 || len(w.s.timers) > 0 {
-		w.t.Fatalf("left over: %d links, %d messages, %d timers", len(w.s.links), len(w.s.multi), len(w.s.timers))
+	if len(w.s.links) > 0 || len(w.s.multi) > 0 || len(w.s.timers) > 0 || w.s.laneCount != 0 {
+		w.t.Fatalf("left over: %d links, %d messages, %d timers, %d lanes", len(w.s.links), len(w.s.multi), len(w.s.timers), w.s.laneCount)
 	}
 }

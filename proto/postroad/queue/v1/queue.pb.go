@@ -2965,12 +2965,14 @@ type Outlook struct {
 	InFlight bool `protobuf:"varint,3,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
 	// The obstacles, strongest first. Without any, the message only waits for its turn.
 	Blocks []*Block `protobuf:"bytes,4,rep,name=blocks,proto3" json:"blocks,omitempty"`
-	// The number of messages in the same queue that go first.
+	// The number of messages in the same queue that go first. If clients is set, only those of the same client count.
 	Ahead int64 `protobuf:"varint,5,opt,name=ahead,proto3" json:"ahead,omitempty"`
 	// True if there are more such messages than ahead says.
 	AheadOpen bool `protobuf:"varint,6,opt,name=ahead_open,json=aheadOpen,proto3" json:"ahead_open,omitempty"`
 	// The number of messages in memory that wait for the same next hop in other queues.
 	Beside int64 `protobuf:"varint,7,opt,name=beside,proto3" json:"beside,omitempty"`
+	// The number of clients that take turns at the next hop, the message's own included. It is 0 unless the connector is limited.
+	Clients int32 `protobuf:"varint,460,opt,name=clients,proto3" json:"clients,omitempty"`
 	// The number of open connections to the next hop.
 	Connections int32 `protobuf:"varint,8,opt,name=connections,proto3" json:"connections,omitempty"`
 	// The time when the message is given up, in milliseconds since 1970. With 0, that never happens.
@@ -3073,6 +3075,13 @@ func (x *Outlook) GetAheadOpen() bool {
 func (x *Outlook) GetBeside() int64 {
 	if x != nil {
 		return x.Beside
+	}
+	return 0
+}
+
+func (x *Outlook) GetClients() int32 {
+	if x != nil {
+		return x.Clients
 	}
 	return 0
 }
@@ -4170,7 +4179,7 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"Attachment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\"\x9c\x05\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"\xb7\x05\n" +
 	"\aOutlook\x124\n" +
 	"\amessage\x18\x01 \x01(\v2\x1a.postroad.queue.v1.MessageR\amessage\x12$\n" +
 	"\x0eleaves_unix_ms\x18\x02 \x01(\x03R\fleavesUnixMs\x12\x1b\n" +
@@ -4179,7 +4188,8 @@ const file_postroad_queue_v1_queue_proto_rawDesc = "" +
 	"\x05ahead\x18\x05 \x01(\x03R\x05ahead\x12\x1d\n" +
 	"\n" +
 	"ahead_open\x18\x06 \x01(\bR\taheadOpen\x12\x16\n" +
-	"\x06beside\x18\a \x01(\x03R\x06beside\x12 \n" +
+	"\x06beside\x18\a \x01(\x03R\x06beside\x12\x19\n" +
+	"\aclients\x18\xcc\x03 \x01(\x05R\aclients\x12 \n" +
 	"\vconnections\x18\b \x01(\x05R\vconnections\x12&\n" +
 	"\x0fexpires_unix_ms\x18\t \x01(\x03R\rexpiresUnixMs\x12/\n" +
 	"\x14delay_notice_unix_ms\x18\n" +

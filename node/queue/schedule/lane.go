@@ -1,0 +1,272 @@
+package schedule
+
+import (
+	"math"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// On a limited link, the next message of every client must be in memory, however much mail of others lies before it on disk.
+// The window of a queue is therefore divided into lanes, one for each client, and a lane holds only its client's first entries.
+//
+// The spool does not sort by client, so the fills read through the whole queue once. They leave most entries on disk, and
+// each lane remembers the stretch of the queue in which its own lie. Every entry that is not in memory lies either in the
+// stretch of its lane, or in the stretch that has not been sorted into lanes yet.
+
+const (
+	// leastDepth is how many entries a lane may always hold. It is refilled when half are left.
+	leastDepth = 4
+	// heldPerLane sets the number of lanes in all queues to a fraction of [Limits].Held.
+	heldPerLane = leastDepth + 1
+)
+
+// stretch is a part of a queue on disk that may have entries which are not in memory.
+type stretch struct {
+	open        bool
+	after, last Position
+	// If raced is set, an entry was left on disk during a fill, which may have missed it. The first such entry is at racedAt.
+	raced   bool
+	racedAt Position
+}
+
+func (s *stretch) covers(p Position) bool { return s.open && p.Compare(s.after) > 0 }
+
+// add extends the stretch to an entry that stays on disk.
+func (s *stretch) add(p Position, filling bool) {
+	if !s.open || p.Compare(s.last) > 0 {
+		s.last = p
+	}
+	if !s.covers(p) {
+		s.open, s.after = true, p.previous()
+	}
+	if filling && (!s.raced || p.Compare(s.racedAt) < 0) {
+		s.raced, s.racedAt = true, p
+	}
+}
+
+// read shortens the stretch by a page that lies after one position and ends at another, unless that would leave a gap.
+func (s *stretch) read(after, last Position) {
+	if s.raced && s.racedAt.Compare(last) <= 0 {
+		last = s.racedAt.previous()
+	}
+	if s.raced = false; s.covers(last) && s.after.Compare(after) >= 0 {
+		s.after, s.open = last, last.Compare(s.last) < 0
+	}
+}
+
+// previous returns the greatest position before p.
+func (p Position) previous() Position {
+	for i := len(p.ID) - 1; i >= 0; i-- {
+		if p.ID[i]--; p.ID[i] != math.MaxUint8 {
+			return p
+		}
+	}
+	p.Due--
+	return p
+}
+
+// endOfQueue lies behind every entry.
+func endOfQueue() Position { return Position{Due: math.MaxInt64} }
+
+// lane is the mail of one client in one queue.
+type lane struct {
+	client  Client
+	queue   *queue
+	waiting window
+	onDisk  stretch
+	stride  int  // size of its last fill, while it is hungry
+	listed  bool // it is in lanes.hungry
+	// share is nil while the lane has no waiting entry. index is its place in the share's heap.
+	share *share
+	index int
+}
+
+// lanes divides a queue by client. While a queue has lanes, its cursor stays at the start.
+type lanes struct {
+	link     *link // the link in whose rotas the lanes stand
+	of       map[Client]*lane
+	unsorted stretch
+	hungry   []*lane  // lanes that may need a fill, in turn
+	after    Position // where the running fill began
+}
+
+// arrange gives a queue lanes if its link is limited, and removes them if not.
+func (s *Scheduler) arrange(q *queue) {
+	ls, limited := q.lanes, q.link.limited()
+	if ls == nil && !limited || ls != nil && limited && ls.link == q.link {
+		return
+	}
+	switch {
+	case ls == nil:
+		s.openLanes(q)
+	case limited:
+		q.leaveRotas()
+		ls.link = q.link
+		for _, e := range q.window.all() {
+			ls.of[e.Client].takePlace()
+		}
+	case q.more:
+		s.unload(q) // the entries in memory are not the first of the queue, as a window without lanes requires
+	default:
+		s.closeLanes(q)
+	}
+}
+
+// openLanes sorts the window into lanes. If a client is unknown or mail is on disk, the queue is read from its start.
+func (m *entries) openLanes(q *queue) {
+	q.lanes = &lanes{link: q.link, of: map[Client]*lane{}}
+	for _, e := range q.window.all() {
+		m.enterLane(e)
+		q.more = q.more || e.Client == 0
+	}
+	q.lanes.unsorted = stretch{open: q.more, last: endOfQueue()}
+	q.cursor, q.early = Position{}, false
+	q.cancelFill()
+}
+
+func (m *entries) closeLanes(q *queue) {
+	if q.lanes != nil {
+		q.leaveRotas()
+		m.laneCount -= len(q.lanes.of)
+		q.lanes = nil
+	}
+}
+
+func (q *queue) leaveRotas() {
+	for _, e := range q.window.all() {
+		q.lanes.of[e.Client].leavePlace()
+	}
+}
+
+// enterLane adds a waiting entry to the lane of its client.
+func (m *entries) enterLane(e *entry) {
+	ls := e.queue.lanes
+	ln := ls.of[e.Client]
+	if ln == nil {
+		ln = &lane{client: e.Client, queue: e.queue}
+		ls.of[e.Client] = ln
+		m.laneCount++
+	}
+	ln.waiting.push(e)
+	ln.takePlace()
+}
+
+// leaveLane takes an entry out of its lane, and removes the lane if its client has no more mail in the queue.
+func (m *entries) leaveLane(e *entry) {
+	ln := e.queue.lanes.of[e.Client]
+	if ln.waiting.remove(e); ln.waiting.len() == 0 {
+		ln.leavePlace()
+	} else {
+		ln.takePlace()
+	}
+	m.review(ln)
+}
+
+// review removes a lane that has no mail, and lists one that needs a fill.
+func (m *entries) review(ln *lane) {
+	switch ls := ln.queue.lanes; {
+	case ln.waiting.len() == 0 && !ln.onDisk.open:
+		delete(ls.of, ln.client)
+		m.laneCount--
+	case !ln.listed && m.hungry(ln):
+		ln.listed, ls.hungry = true, append(ls.hungry, ln)
+	}
+}
+
+// depth is how many entries each lane of a queue may hold.
+func (m *entries) depth(q *queue) int { return max(m.room()/max(len(q.lanes.of), 1), leastDepth) }
+
+func (m *entries) hungry(ln *lane) bool {
+	return ln.onDisk.open && ln.waiting.len() <= m.depth(ln.queue)/2
+}
+
+// mayOpenLane reports whether a queue has room for the lane of an entry with that due time. Lanes of deferred mail must not
+// keep out mail that is due.
+func (m *entries) mayOpenLane(q *queue, due, now int64) bool {
+	return m.laneCount < m.limits.Held/heldPerLane || len(q.lanes.of) < m.least || q.window.len() == 0 || due <= now && q.window.front().at > now
+}
+
+// sortIn puts an entry that is on disk into its lane, or records in which stretch it stays. It reports whether the entry is in memory.
+func (s *Scheduler) sortIn(e *entry, now int64) bool {
+	q, p := e.queue, e.Position()
+	ln, stays := q.lanes.of[e.Client], &q.lanes.unsorted
+	switch {
+	case e.Client == 0 || stays.covers(p) || ln == nil && !s.mayOpenLane(q, e.Due, now):
+	case ln != nil && (ln.onDisk.covers(p) || ln.waiting.len() >= s.depth(q) && p.Compare(ln.waiting.back().Position()) > 0):
+		stays = &ln.onDisk
+	default:
+		s.place(e, s.ready(q, e.Ref, now), now)
+		s.trim(q.lanes.of[e.Client])
+		return true
+	}
+	stays.add(p, q.filling)
+	q.more = true
+	return false
+}
+
+// trim forgets the last entry of a lane that holds too many. A postponed entry stays, because only memory has its time.
+func (m *entries) trim(ln *lane) {
+	q, e := ln.queue, ln.waiting.back()
+	if ln.waiting.len() <= m.depth(q) || e.quietUntil != 0 {
+		return
+	}
+	ln.onDisk.add(e.Position(), q.filling)
+	q.more = true
+	m.withdraw(e)
+	m.drop(e)
+}
+
+// nextPage returns what a queue with lanes should read next. Hungry lanes and the unsorted stretch alternate.
+func (s *Scheduler) nextPage(q *queue, now int64) (after Position, limit int) {
+	ls, most := q.lanes, max(s.limits.Window/2, 1)
+	for len(ls.hungry) > 0 && !s.hungry(ls.hungry[0]) {
+		ls.hungry[0].listed, ls.hungry[0].stride = false, 0
+		ls.hungry = ls.hungry[1:]
+	}
+	sorts := ls.unsorted.open && (q.window.len() == 0 || q.link.serving(now)) && s.mayOpenLane(q, ls.unsorted.after.Due, now)
+	switch {
+	case sorts && (len(ls.hungry) == 0 || q.fillNo%2 == 0):
+		return ls.unsorted.after, min(max(q.stride, s.least), most)
+	case len(ls.hungry) == 0:
+		return after, 0
+	}
+	// The page grows while the lane stays hungry, because its entries may lie far apart.
+	ln := ls.hungry[0]
+	ls.hungry, ln.stride = append(ls.hungry[1:], ln), min(max(2*ln.stride, s.depth(q)), most)
+	return ln.onDisk.after, ln.stride
+}
+
+// fillLanes sorts a page into the lanes. changed has the entries that were rewritten or removed while the page was read.
+func (s *Scheduler) fillLanes(q *queue, refs []Ref, end bool, changed map[mail.ID]int64, now int64) {
+	ls, last := q.lanes, endOfQueue()
+	if !end {
+		last = refs[len(refs)-1].Position()
+	}
+	ls.unsorted.read(ls.after, last)
+	for _, ln := range ls.of {
+		ln.onDisk.read(ls.after, last)
+	}
+	for _, r := range refs {
+		if _, outdated := changed[r.ID]; outdated {
+			continue
+		}
+		switch e := q.refs[r.ID]; {
+		case e == nil:
+			s.sortIn(&entry{Ref: r, queue: q}, now)
+		case e.state == reserved:
+			e.onDisk = &r // see Abandon
+		case e.Client == 0 && e.state == waiting:
+			s.leaveLane(e)
+			e.Client = r.Client
+			s.enterLane(e)
+		case e.Client == 0:
+			e.Client = r.Client
+		}
+	}
+	q.more = ls.unsorted.open
+	for _, ln := range ls.of {
+		if q.more = q.more || ln.onDisk.open; !ln.onDisk.open {
+			s.review(ln)
+		}
+	}
+}

@@ -1,0 +1,262 @@
+package schedule
+
+import (
+	"cmp"
+	"container/heap"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// On a limited connector the clients take turns, one message each, so that a long batch does not delay the mail of others.
+// Each link has a rota of clients for each priority. In its turn a client sends its oldest message, whatever the queue.
+// Where several links wait for the same limit, the clients also take turns to choose the link that goes next.
+
+// Client identifies the account or the host that handed a message to the organisation. Zero means that it is not known yet.
+type Client uint64
+
+// NoClient stands for the client of a message whose envelope cannot be read.
+const NoClient Client = 1
+
+// ClientOf returns the client of a message: its account, or else the address from which it entered the organisation. All
+// reports count as one client, and so does all other mail that did not come over the network.
+func ClientOf(env *mail.Envelope) Client {
+	kind, name := 'h', env.Source().Client
+	if env.System {
+		kind, name = 's', ""
+	} else if env.Account != "" {
+		kind, name = 'a', env.Account
+	}
+	const offset, prime = 14695981039346656037, 1099511628211 // FNV-1a, written out because hash/fnv would allocate
+	h := (offset ^ Client(kind)) * prime
+	for i := range len(name) {
+		h = (h ^ Client(name[i])) * prime
+	}
+	return max(h, NoClient+1)
+}
+
+// limited reports whether the link's connector has limits or a bandwidth.
+func (l *link) limited() bool { return l.account != nil || l.line != nil }
+
+// share is the mail of one client in a rota. It is a heap of the client's lanes, and the lane with the oldest entry is first.
+type share struct {
+	client     Client
+	rota       *rota
+	lanes      []*lane
+	prev, next *share
+}
+
+func (sh *share) Len() int { return len(sh.lanes) }
+
+func (sh *share) Less(i, j int) bool {
+	return older(sh.lanes[i].waiting.front(), sh.lanes[j].waiting.front())
+}
+
+func (sh *share) Swap(i, j int) {
+	sh.lanes[i], sh.lanes[j] = sh.lanes[j], sh.lanes[i]
+	sh.lanes[i].index, sh.lanes[j].index = i, j
+}
+
+// Push implements heap.Interface; use takePlace.
+func (sh *share) Push(x any) {
+	ln := x.(*lane)
+	ln.share, ln.index, sh.lanes = sh, len(sh.lanes), append(sh.lanes, ln)
+}
+
+// Pop implements heap.Interface; use leavePlace.
+func (sh *share) Pop() any {
+	last := len(sh.lanes) - 1
+	ln := sh.lanes[last]
+	ln.share, sh.lanes[last], sh.lanes = nil, nil, sh.lanes[:last]
+	return ln
+}
+
+func (sh *share) front() *entry { return sh.lanes[0].waiting.front() }
+
+// older orders the entries of different queues.
+func older(a, b *entry) bool {
+	c := compareEntries(a, b)
+	return c < 0 || c == 0 && a.queue.name < b.queue.name
+}
+
+// fresh returns the client's oldest entry that is due and has not failed yet, or nil. See problemShare.
+func (sh *share) fresh(now int64) (found *entry) {
+	looks := problemLooks
+	for _, ln := range sh.lanes[:min(problemLooks, len(sh.lanes))] {
+		for _, e := range ln.waiting.all()[:min(problemSearch, ln.waiting.len())] {
+			if looks--; looks < 0 || e.at > now || found != nil && older(found, e) {
+				break
+			}
+			if !e.tried() {
+				found = e
+			}
+		}
+	}
+	return found
+}
+
+// rota is a circular list of the clients that have waiting mail.
+type rota struct {
+	of    map[Client]*share
+	first *share
+	// served says that first has had its turn. It moves to the end only at the next turn, so clients that come meanwhile go before it.
+	served bool
+	jumped int // how often in a row another client was moved before first
+}
+
+// takePlace must follow each change of a lane's first entry. A new client joins the end of the rota.
+func (ln *lane) takePlace() {
+	if ln.share != nil {
+		heap.Fix(ln.share, ln.index)
+		return
+	}
+	r := &ln.queue.lanes.link.rotas[rank(ln.queue.key.Class.Priority)]
+	sh := r.of[ln.client]
+	if sh == nil {
+		if r.of == nil {
+			r.of = map[Client]*share{}
+		}
+		sh = &share{client: ln.client, rota: r}
+		r.of[ln.client] = sh
+		r.append(sh)
+	}
+	heap.Push(sh, ln)
+}
+
+func (ln *lane) leavePlace() {
+	if sh := ln.share; sh != nil {
+		if heap.Remove(sh, ln.index); len(sh.lanes) == 0 {
+			sh.rota.unlink(sh)
+			delete(sh.rota.of, sh.client)
+		}
+	}
+}
+
+func (r *rota) append(sh *share) {
+	if r.first == nil {
+		sh.prev, sh.next, r.first = sh, sh, sh
+		return
+	}
+	sh.prev, sh.next = r.first.prev, r.first
+	sh.prev.next, sh.next.prev = sh, sh
+}
+
+func (r *rota) unlink(sh *share) {
+	sh.prev.next, sh.next.prev = sh.next, sh.prev
+	if r.first == sh {
+		r.first, r.served = sh.next, false
+	}
+	if r.first == sh {
+		r.first = nil
+	}
+}
+
+// upNext returns the client whose turn is next. Some client must have mail due.
+func (r *rota) upNext(now int64) *share {
+	if r.served {
+		r.first, r.served = r.first.next, false
+	}
+	for r.first.front().at > now {
+		r.first = r.first.next
+	}
+	return r.first
+}
+
+// others counts the clients with mail due, apart from one.
+func (r *rota) others(than Client, now int64) (n int) {
+	for client, sh := range r.of {
+		if client != than && sh.front().at <= now {
+			n++
+		}
+	}
+	return n
+}
+
+// putFirst gives the next turn to a client.
+func (r *rota) putFirst(sh *share) {
+	if r.served {
+		r.first, r.served = r.first.next, false
+	}
+	r.unlink(sh)
+	r.append(sh)
+	r.first = sh
+}
+
+// keepTurn gives the next turn to the client of an entry that was taken and could not be sent.
+func (e *entry) keepTurn() {
+	if ls := e.queue.lanes; ls != nil && e.state == waiting {
+		sh := ls.of[e.Client].share
+		sh.rota.putFirst(sh)
+	}
+}
+
+// mostJumps is how often in a row the choice of a link may overrule the link's own rota. The client that is passed over may
+// be using all its choices for other links.
+const mostJumps = 16
+
+// choosers is the order in which clients choose among the links that wait for a limit of a connector.
+type choosers struct {
+	round uint64
+	of    map[Client]chooser
+	// owed is a link whose message did not fit a limit on recipients. It goes next, or smaller messages would use up the room forever.
+	owed *link
+}
+
+// chooser has the rounds in which a client last chose or began to wait, and in which it was last seen waiting.
+type chooser struct{ since, seen uint64 }
+
+// nextLink returns the link that gets the next slot or message of a limit, among the waiting links that are eligible.
+// Without turns that is the link plain. With turns, the client that has waited longest chooses the link with its oldest message.
+func (b *connLimit) nextLink(plain *link, eligible func(*link) bool, now int64) *link {
+	c := b.choosers
+	if c == nil {
+		return plain
+	}
+	owed := c.owed
+	if c.owed = nil; owed != nil && owed.waitsAt == b {
+		return owed
+	}
+	if len(b.waitList) == 1 {
+		return plain
+	}
+	sh := c.choose(b.waitList, eligible, now)
+	if sh == nil {
+		return plain
+	}
+	if r := sh.rota; r.upNext(now) == sh || r.jumped == mostJumps {
+		r.jumped = 0
+	} else {
+		r.jumped++
+		r.putFirst(sh)
+	}
+	return sh.front().queue.link
+}
+
+func (c *choosers) choose(links []*link, eligible func(*link) bool, now int64) (best *share) {
+	c.round += 2 // a client that chooses ranks behind those that are new in the same round
+	var since uint64
+	for _, l := range links {
+		for i := range l.rotas {
+			for client, sh := range l.rotas[i].of {
+				if sh.front().at > now {
+					continue
+				}
+				mine := cmp.Or(c.of[client].since, c.round)
+				c.of[client] = chooser{mine, c.round}
+				if eligible(l) && (best == nil || mine < since || mine == since && older(sh.front(), best.front())) {
+					best, since = sh, mine
+				}
+			}
+		}
+	}
+	for client, known := range c.of {
+		if known.seen != c.round {
+			delete(c.of, client)
+		}
+	}
+	if best != nil {
+		c.of[best.client] = chooser{c.round + 1, c.round}
+	}
+	return best
+}
+
+func newChoosers() *choosers { return &choosers{of: map[Client]chooser{}} }

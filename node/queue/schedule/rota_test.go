@@ -1,0 +1,397 @@
+package schedule
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/postroad/postroad/node/mail"
+)
+
+// limitedConnector is a scheduler with one limited connector, its disk and its connections, in virtual time.
+type limitedConnector struct {
+	t     rapid.TB
+	terms Senders
+	mx    bool // each domain is a next hop of its own
+	s     *Scheduler
+	now   int64
+	n     uint64
+
+	disk       map[string][]Ref
+	recipients map[Client]int // of each message of a client; the default is 1
+	busy       map[ConnID]transfer
+	sent       func(queue string, r Ref)
+	read       int // entries that fills have read
+	mostHeld   int
+}
+
+type transfer struct {
+	Taken
+	recipients int
+	ends       int64
+}
+
+const transferTime = 300
+
+// kindsOfLimit has each limit of a connector. A message takes one turn of two seconds at most, until the day's limit is reached.
+func kindsOfLimit() map[string]Senders {
+	account := func(a Account) Senders {
+		a.Key, a.Connectors = "account", []mail.GUID{worldConnector}
+		return Senders{Accounts: []Account{a}}
+	}
+	return map[string]Senders{
+		"minute":      account(Account{MessagesPerMinute: 30}),
+		"connections": account(Account{Connections: 1}),
+		"messages":    account(Account{MessagesPerDay: 50}),
+		"recipients":  account(Account{RecipientsPerDay: 50}),
+		"bandwidth":   {Bandwidths: map[mail.GUID]int64{worldConnector: 50 << 10}},
+	}
+}
+
+func newLimitedConnector(t rapid.TB, terms Senders, mx bool, limits Limits) *limitedConnector {
+	terms.Default = Terms{Limits: limits, Retry: RetryPolicy{Expiration: 1000 * 24 * time.Hour}}
+	c := &limitedConnector{t: t, terms: terms, mx: mx, now: 1_000_000, disk: map[string][]Ref{}, sent: func(string, Ref) {}}
+	c.restart()
+	return c
+}
+
+// restart forgets all but the disk and the counts of the account.
+func (c *limitedConnector) restart() {
+	for _, id := range slices.Sorted(maps.Keys(c.busy)) {
+		c.land(id)
+	}
+	var m Memory
+	if c.s != nil {
+		m = c.s.Memory(c.now)
+	}
+	c.s, c.busy = NewScheduler(c.terms), map[ConnID]transfer{}
+	c.s.Remember(m, c.now)
+	c.s.Start(c.now)
+	for _, name := range slices.Sorted(maps.Keys(c.disk)) {
+		k, _ := ParseName(name)
+		c.s.AddQueue(k, c.hop(k), true, c.now)
+	}
+	c.perform()
+}
+
+func (c *limitedConnector) hop(k Key) mail.Hop {
+	if c.mx {
+		return mail.Hop{Kind: mail.HopMX, Domain: k.Destination.Domain, Connector: worldConnector}
+	}
+	return mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"provider"}, Connector: worldConnector}
+}
+
+// add queues a message, but performs no effect.
+func (c *limitedConnector) add(client Client, domain int) Ref {
+	c.n++
+	k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d" + strconv.Itoa(domain)}, mail.Class{}, nil)
+	r, name := Ref{Due: c.now, Created: c.now, Client: client}, k.Name()
+	binary.BigEndian.PutUint64(r.ID[8:], c.n)
+	c.s.AddQueue(k, c.hop(k), false, c.now)
+	c.s.Reserve(name, r.ID)
+	c.disk[name] = append(c.disk[name], r)
+	c.s.Commit(name, r, c.now)
+	return r
+}
+
+func (c *limitedConnector) find(queue string, p Position) (int, bool) {
+	return slices.BinarySearchFunc(c.disk[queue], p, func(r Ref, p Position) int { return r.Position().Compare(p) })
+}
+
+// perform carries out all effects. The disk is faster than the network, so fills come first.
+func (c *limitedConnector) perform() {
+	var later []Effect
+	for {
+		c.mostHeld = max(c.mostHeld, c.s.held)
+		if effects := c.s.Effects(); len(effects) > 0 {
+			for _, e := range effects {
+				if e.Kind == EffectFill {
+					c.fill(e)
+				} else {
+					later = append(later, e)
+				}
+			}
+			continue
+		}
+		if len(later) == 0 {
+			return
+		}
+		switch e := later[0]; e.Kind {
+		case EffectDial, EffectWake:
+			c.take(e.Conn)
+		case EffectHangUp:
+			c.s.Closed(e.Conn, Ending{}, c.now)
+		}
+		later = later[1:]
+	}
+}
+
+func (c *limitedConnector) fill(e Effect) {
+	from, found := c.find(e.Queue, e.After)
+	if found {
+		from++
+	}
+	page := c.disk[e.Queue][from:]
+	page = slices.Clone(page[:min(e.Limit, len(page))])
+	if c.read += len(page); !c.s.Stale(e) {
+		c.s.Filled(e.Queue, page, len(page) < e.Limit, c.now)
+	}
+}
+
+func (c *limitedConnector) take(id ConnID) {
+	if taken := c.s.Take(id, c.now); taken != nil {
+		tr := transfer{taken[0], max(c.recipients[taken[0].Ref.Client], 1), c.now + transferTime}
+		if !c.s.Limited(id) || c.s.Admit(id, tr.recipients, c.now) > 0 {
+			if c.s.Paced(id) {
+				_, at := c.s.Pace(id, 5<<10, c.now)
+				tr.ends = at + transferTime
+			}
+			c.busy[id] = tr
+			c.sent(tr.Queue, tr.Ref)
+			return
+		}
+		c.s.Return(tr.Queue, tr.Ref.ID, false, c.now)
+	}
+	switch c.s.Idle(id, c.now) {
+	case RestAgain:
+		c.take(id)
+	case RestClose:
+		c.s.Closed(id, Ending{}, c.now)
+	}
+}
+
+func (c *limitedConnector) land(id ConnID) {
+	tr := c.busy[id]
+	delete(c.busy, id)
+	i, found := c.find(tr.Queue, tr.Ref.Position())
+	if !found {
+		c.t.Fatalf("%s was sent twice", tr.Ref.ID)
+	}
+	c.disk[tr.Queue] = slices.Delete(c.disk[tr.Queue], i, i+1)
+	if c.s.Limited(id) {
+		c.s.Spent(id, tr.recipients, tr.recipients, c.now)
+	}
+	c.s.Worked(id, c.now)
+	c.s.Gone(tr.Queue, tr.Ref.ID, c.now)
+}
+
+// run lets time pass, but stops early when done says so.
+func (c *limitedConnector) run(ms int64, done func() bool) {
+	c.perform()
+	for until := c.now + ms; c.now < until && (done == nil || !done()); {
+		next := until
+		if at := c.s.Next(); at != 0 {
+			next = min(next, at)
+		}
+		for _, tr := range c.busy {
+			next = min(next, tr.ends)
+		}
+		c.now = max(c.now, next)
+		c.s.Tick(c.now)
+		c.perform()
+		for _, id := range slices.Sorted(maps.Keys(c.busy)) {
+			if c.busy[id].ends <= c.now {
+				c.land(id)
+				c.perform()
+				c.take(id)
+				c.perform()
+			}
+		}
+	}
+}
+
+// wait queues a message and returns how long it waits (ms), and how many others are sent meanwhile.
+func (c *limitedConnector) wait(client Client, domain int, meanwhile func()) (ms int64, others int) {
+	alarm, began, left := c.add(client, domain), c.now, false
+	c.sent = func(_ string, r Ref) {
+		if r.ID == alarm.ID {
+			left, ms = true, c.now-began
+		} else if !left {
+			others++
+		}
+	}
+	meanwhile()
+	if c.run(30*day, func() bool { return left }); !left {
+		c.t.Fatalf("the message never left")
+	}
+	return ms, others
+}
+
+// turnOracle knows all waiting mail, and judges each message that leaves.
+type turnOracle struct {
+	t       rapid.TB
+	waiting map[Client][]Ref
+	// passed has, for each waiting client, the other clients that have sent since it came or last sent.
+	passed map[Client]map[Client]bool
+}
+
+func (o *turnOracle) sent(_ string, r Ref) {
+	if own := o.waiting[r.Client]; len(own) == 0 || own[0].ID != r.ID {
+		o.t.Fatalf("client %d sends %s, which is not the oldest of its %d messages", r.Client, r.ID, len(own))
+	}
+	o.waiting[r.Client] = o.waiting[r.Client][1:]
+	delete(o.passed, r.Client)
+	for other, list := range o.waiting {
+		if other == r.Client || len(list) == 0 {
+			continue
+		}
+		if o.passed[other][r.Client] {
+			o.t.Fatalf("client %d sends twice while client %d waits", r.Client, other)
+		}
+		if o.passed[other] == nil {
+			o.passed[other] = map[Client]bool{}
+		}
+		o.passed[other][r.Client] = true
+	}
+}
+
+func TestClientsTakeTurnsAndKeepTheirOrder(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		kind := rapid.SampledFrom(slices.Sorted(maps.Keys(kindsOfLimit()))).Draw(t, "limit")
+		c := newLimitedConnector(t, kindsOfLimit()[kind], false, Limits{Window: rapid.SampledFrom([]int{4, 16, 1000}).Draw(t, "window")})
+		o := &turnOracle{t, map[Client][]Ref{}, map[Client]map[Client]bool{}}
+		c.sent = o.sent
+		t.Repeat(map[string]func(*rapid.T){
+			"mail": func(t *rapid.T) {
+				client, domains := Client(rapid.IntRange(2, 7).Draw(t, "client")), rapid.IntRange(1, 4).Draw(t, "domains")
+				for i := range rapid.SampledFrom([]int{1, 1, 3, 40}).Draw(t, "messages") {
+					o.waiting[client] = append(o.waiting[client], c.add(client, (i+int(client))%domains))
+				}
+				c.perform()
+			},
+			"time": func(t *rapid.T) { c.run(rapid.SampledFrom([]int64{1, 700, 5000, 30_000, day}).Draw(t, "ms"), nil) },
+			"restart": func(*rapid.T) {
+				clear(o.passed) // a restart begins a new round
+				c.restart()
+			},
+		})
+		c.run(900*day, func() bool { return len(c.s.queues) == 0 })
+		for client, list := range o.waiting {
+			if len(list) > 0 {
+				t.Fatalf("%d messages of client %d never leave", len(list), client)
+			}
+		}
+	})
+}
+
+func TestAnAlarmPassesTheScans(t *testing.T) {
+	const scanner, monitor = 2, 3
+	for kind, terms := range kindsOfLimit() {
+		for _, mx := range []bool{false, true} {
+			for _, to := range []struct{ scans, alarm int }{{1, 0}, {1, 1}, {400, 399}, {400, 400}} {
+				for _, restart := range []bool{false, true} {
+					c := newLimitedConnector(t, terms, mx, Limits{Window: 50, Connections: 20})
+					for i := range 2000 {
+						c.add(scanner, i%to.scans)
+					}
+					c.run(2500, nil)
+					ms, others := c.wait(monitor, to.alarm, func() {
+						if restart {
+							c.restart()
+						}
+					})
+					// A daily limit that is used up lets nothing pass. When it has room again, the alarm is among the first.
+					if daily := kind == "messages" || kind == "recipients"; ms >= 10_000 && !(daily && others <= 2) {
+						t.Errorf("limit %s, MX %v, domains %v, restart %v: the alarm waits %d ms, behind %d scans", kind, mx, to, restart, ms, others)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestTurnsNeedLittleMemory(t *testing.T) {
+	const waiting = 100_000
+	for _, row := range []struct{ clients, mostHeld int }{{1, 1100}, {3000, 20_000}} {
+		c := newLimitedConnector(t, kindsOfLimit()["minute"], false, Limits{})
+		for i := range waiting {
+			c.add(Client(3+i%row.clients), 0)
+		}
+		for _, meanwhile := range []func(){func() {}, c.restart} {
+			c.read = 0
+			if _, others := c.wait(2, 0, meanwhile); others > row.clients {
+				t.Errorf("%d clients send %d messages before the alarm", row.clients, others)
+			}
+			if c.mostHeld > row.mostHeld || c.read > 2*waiting {
+				t.Errorf("%d clients: %d entries were in memory, and %d were read", row.clients, c.mostHeld, c.read)
+			}
+		}
+	}
+}
+
+// Clients for which no lane is free wait on disk in the order of their arrival.
+func TestMoreClientsThanLanes(t *testing.T) {
+	const held = 500
+	c := newLimitedConnector(t, kindsOfLimit()["connections"], false, Limits{Held: held})
+	for i := range 6000 {
+		c.add(Client(3+i%2000), 0)
+	}
+	last := map[Client]mail.ID{}
+	c.sent = func(_ string, r Ref) {
+		if r.ID.Compare(last[r.Client]) <= 0 {
+			t.Fatalf("client %d sends %s after %s", r.Client, r.ID, last[r.Client])
+		}
+		last[r.Client] = r.ID
+	}
+	if c.run(day, nil); len(c.s.queues) > 0 || c.mostHeld > held {
+		t.Errorf("%d queues are left, and %d entries were in memory", len(c.s.queues), c.mostHeld)
+	}
+}
+
+func TestManyRecipientsDoNotStarve(t *testing.T) {
+	const scanner, list = 2, 3
+	for _, mx := range []bool{false, true} {
+		c := newLimitedConnector(t, kindsOfLimit()["recipients"], mx, Limits{})
+		c.recipients = map[Client]int{list: 40}
+		for range 48 { // room will come back one recipient at a time
+			c.add(scanner, 0)
+			c.run(day/50, nil)
+		}
+		for range 1000 {
+			c.add(scanner, 0)
+		}
+		if ms, others := c.wait(list, 1, func() {}); others > 3 {
+			t.Errorf("MX %v: the message waits %d ms, behind %d others", mx, ms, others)
+		}
+	}
+}
+
+func TestALimitThatIsAddedAppliesToWaitingMail(t *testing.T) {
+	c := newLimitedConnector(t, Senders{}, false, Limits{Window: 50, PerLink: 1})
+	for range 2000 {
+		c.add(2, 0)
+	}
+	_, others := c.wait(3, 0, func() {
+		c.terms.Accounts = kindsOfLimit()["minute"].Accounts
+		c.s.SetSenders(c.terms, c.now)
+	})
+	if others > 1 {
+		t.Errorf("the alarm waits behind %d scans", others)
+	}
+}
+
+func TestWhoIsOneClient(t *testing.T) {
+	node := mail.GUID{1}
+	groups := [][]mail.Envelope{
+		{{ClientHost: "192.0.2.1"}, {FromNode: node, ClientHost: "192.0.2.9", Entry: mail.Source{Client: "192.0.2.1"}}},
+		{{ClientHost: "192.0.2.2"}},
+		{{ClientHost: "192.0.2.1", Account: "ann"}, {ClientHost: "192.0.2.2", Account: "ann"}, {FromNode: node, Account: "ann"}},
+		{{Account: "192.0.2.1"}},
+		{{System: true}, {System: true, Account: "ann"}},
+		{{Local: true}, {Local: true, FromNode: node, ClientHost: "192.0.2.9"}},
+	}
+	for i, group := range groups {
+		for j, others := range groups {
+			for _, env := range group {
+				if same := ClientOf(&env) == ClientOf(&others[0]); same != (i == j) {
+					t.Errorf("groups %d and %d are one client: %v", i, j, same)
+				}
+			}
+		}
+	}
+}
