@@ -137,6 +137,7 @@ func (f fakeQueue) Show(ctx context.Context, r *queuev1.ShowRequest) (*queuev1.S
 		o.Attempts = []*queuev1.LastAttempt{{Recipient: "olav@example.net", Attempts: 2, AtUnixMs: now - 60_000, Status: "4.2.1", Text: "450 4.2.1 later", Remote: "mx.example.net"}}
 	case "ready":
 		o.LeavesUnixMs, o.DelayNotified, o.DelayNoticeUnixMs, o.Connections = now-1000, false, now+3_600_000, 2
+		o.Clients = 3
 	case "frozen":
 		o.Message.Hold, o.Message.State, o.AheadOpen = "hand", "frozen", true
 		o.Blocks = []*queuev1.Block{{Kind: "frozen message", Text: "frozen by ada: look at it; `message thaw` lets it go"}}

@@ -33,7 +33,7 @@ func BenchmarkAlarm(b *testing.B) {
 				time.Sleep(3 * time.Second) // the scans reach the bridgehead, and the first have left
 				if r.restart {
 					c.Kill("s0")
-					c.StartNode("s0")
+					harness.AwaitPort(b, c.Node("s0").SMTP) // `postroad up` starts it again
 				}
 				sink.Reset(1)
 				began := time.Now()

@@ -223,14 +223,16 @@ func (b *connLimit) nextLink(plain *link, eligible func(*link) bool, now int64) 
 		return plain
 	}
 	if r := sh.rota; r.upNext(now) == sh || r.jumped == mostJumps {
-		r.jumped = 0
+		sh, r.jumped = r.first, 0
 	} else {
 		r.jumped++
 		r.putFirst(sh)
 	}
+	c.of[sh.client] = chooser{c.round + 1, c.round}
 	return sh.front().queue.link
 }
 
+// choose returns the share with the oldest message of the client that has waited longest, and forgets clients that wait no more.
 func (c *choosers) choose(links []*link, eligible func(*link) bool, now int64) (best *share) {
 	c.round += 2 // a client that chooses ranks behind those that are new in the same round
 	var since uint64
@@ -252,9 +254,6 @@ func (c *choosers) choose(links []*link, eligible func(*link) bool, now int64) (
 		if known.seen != c.round {
 			delete(c.of, client)
 		}
-	}
-	if best != nil {
-		c.of[best.client] = chooser{c.round + 1, c.round}
 	}
 	return best
 }

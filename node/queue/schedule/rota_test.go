@@ -87,7 +87,7 @@ func (c *limitedConnector) hop(k Key) mail.Hop {
 }
 
 // add queues a message, but performs no effect.
-func (c *limitedConnector) add(client Client, domain int) Ref {
+func (c *limitedConnector) add(client Client, domain int) Taken {
 	c.n++
 	k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d" + strconv.Itoa(domain)}, mail.Class{}, nil)
 	r, name := Ref{Due: c.now, Created: c.now, Client: client}, k.Name()
@@ -96,7 +96,7 @@ func (c *limitedConnector) add(client Client, domain int) Ref {
 	c.s.Reserve(name, r.ID)
 	c.disk[name] = append(c.disk[name], r)
 	c.s.Commit(name, r, c.now)
-	return r
+	return Taken{name, r}
 }
 
 func (c *limitedConnector) find(queue string, p Position) (int, bool) {
@@ -207,7 +207,7 @@ func (c *limitedConnector) run(ms int64, done func() bool) {
 
 // wait queues a message and returns how long it waits (ms), and how many others are sent meanwhile.
 func (c *limitedConnector) wait(client Client, domain int, meanwhile func()) (ms int64, others int) {
-	alarm, began, left := c.add(client, domain), c.now, false
+	alarm, began, left := c.add(client, domain).Ref, c.now, false
 	c.sent = func(_ string, r Ref) {
 		if r.ID == alarm.ID {
 			left, ms = true, c.now-began
@@ -225,36 +225,44 @@ func (c *limitedConnector) wait(client Client, domain int, meanwhile func()) (ms
 // turnOracle knows all waiting mail, and judges each message that leaves.
 type turnOracle struct {
 	t       rapid.TB
-	waiting map[Client][]Ref
-	// passed has, for each waiting client, the other clients that have sent since it came or last sent.
-	passed map[Client]map[Client]bool
+	waiting map[Client][]Taken
+	mx      bool
+	// passed counts, for each waiting client, the messages of each other client since it came or last sent.
+	passed map[Client]map[Client]int
 }
 
-func (o *turnOracle) sent(_ string, r Ref) {
-	if own := o.waiting[r.Client]; len(own) == 0 || own[0].ID != r.ID {
+func (o *turnOracle) sent(queue string, r Ref) {
+	own := o.waiting[r.Client]
+	i := slices.IndexFunc(own, func(t Taken) bool { return !o.mx || t.Queue == queue }) // the order holds for each next hop
+	if i < 0 || own[i].Ref.ID != r.ID {
 		o.t.Fatalf("client %d sends %s, which is not the oldest of its %d messages", r.Client, r.ID, len(own))
 	}
-	o.waiting[r.Client] = o.waiting[r.Client][1:]
+	o.waiting[r.Client] = slices.Delete(own, i, i+1)
+	most := 1
+	if o.mx {
+		most = 2 // a link's own rota may overrule the choice of the link
+	}
 	delete(o.passed, r.Client)
 	for other, list := range o.waiting {
 		if other == r.Client || len(list) == 0 {
 			continue
 		}
-		if o.passed[other][r.Client] {
-			o.t.Fatalf("client %d sends twice while client %d waits", r.Client, other)
+		if o.passed[other][r.Client] == most {
+			o.t.Fatalf("client %d sends %d messages while client %d waits", r.Client, most+1, other)
 		}
 		if o.passed[other] == nil {
-			o.passed[other] = map[Client]bool{}
+			o.passed[other] = map[Client]int{}
 		}
-		o.passed[other][r.Client] = true
+		o.passed[other][r.Client]++
 	}
 }
 
 func TestClientsTakeTurnsAndKeepTheirOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		kind := rapid.SampledFrom(slices.Sorted(maps.Keys(kindsOfLimit()))).Draw(t, "limit")
-		c := newLimitedConnector(t, kindsOfLimit()[kind], false, Limits{Window: rapid.SampledFrom([]int{4, 16, 1000}).Draw(t, "window")})
-		o := &turnOracle{t, map[Client][]Ref{}, map[Client]map[Client]bool{}}
+		mx := kind == "minute" && rapid.Bool().Draw(t, "mx") // under other limits a link sends several messages in its turn
+		c := newLimitedConnector(t, kindsOfLimit()[kind], mx, Limits{Window: rapid.SampledFrom([]int{4, 16, 1000}).Draw(t, "window")})
+		o := &turnOracle{t, map[Client][]Taken{}, mx, map[Client]map[Client]int{}}
 		c.sent = o.sent
 		t.Repeat(map[string]func(*rapid.T){
 			"mail": func(t *rapid.T) {

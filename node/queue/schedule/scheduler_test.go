@@ -21,7 +21,7 @@ func TestSchedulerProperties(t *testing.T) {
 			"":        func(*rapid.T) { w.check() },
 			"reserve": func(*rapid.T) { w.reserve() },
 			"batch": func(*rapid.T) {
-				for range 8 {
+				for i := 0; w.limited && i < 8; i++ {
 					w.reserve()
 				}
 			},

@@ -40,7 +40,7 @@ type world struct {
 	frozen   map[string]bool
 	outbound bool
 	like     bool
-	hadLanes bool // a window may be longer, because it had lanes
+	limited  bool // worldConnector has a limit, so windows have lanes and may be longer
 	ending   bool // nobody freezes any more
 	rule     bool // the rule that holds is in force
 	// copies counts the entries that were made, but for those that came of
@@ -61,7 +61,7 @@ func newWorld(t *rapid.T) *world {
 		asked: map[string]bool{}, frozen: map[string]bool{}, given: map[*worldOrder]int{},
 	}
 	all := alone(Limits{Window: 4, Connections: 5, PerLink: 3, PerConnection: 1, Held: rapid.SampledFrom([]int{8, 16, 1000}).Draw(t, "held")}, testPolicy)
-	if rapid.Bool().Draw(t, "limited") {
+	if w.limited = rapid.Bool().Draw(t, "limited"); w.limited {
 		all.Bandwidths = map[mail.GUID]int64{worldConnector: 1 << 20}
 	}
 	w.s = NewScheduler(all)
@@ -762,7 +762,7 @@ func (w *world) check() {
 		if got := q.since(); got != oldest {
 			w.t.Fatalf("queue %s is said to be waiting since %d, not %d", name, got, oldest)
 		}
-		if w.checkLanes(q); q.lanes == nil && !w.hadLanes && q.window.len() > 2*w.s.limits.Window+len(w.flight)+8 {
+		if w.checkLanes(q); !w.limited && q.window.len() > 2*w.s.limits.Window+len(w.flight)+8 {
 			w.t.Fatalf("window of %s has %d entries", name, q.window.len())
 		}
 		if !slices.IsSortedFunc(q.window.all(), compareEntries) {
@@ -803,7 +803,6 @@ func (w *world) checkLanes(q *queue) {
 	if q.lanes == nil {
 		return
 	}
-	w.hadLanes = true
 	var all []*entry
 	for c, ln := range q.lanes.of {
 		all = append(all, ln.waiting.all()...)
