@@ -113,11 +113,12 @@ type entries struct {
 // Ref stands for one entry of the spool: one message in one queue.
 type Ref struct {
 	ID       mail.ID
-	Due      int64 // its sort key on disk, Unix ms
-	Created  int64 // its age counts from here, Unix ms
-	Attempts int   // made so far
-	Notified bool  // the delay notice was sent
-	Multi    bool  // the message is in other queues too
+	Due      int64  // its sort key on disk, Unix ms
+	Created  int64  // its age counts from here, Unix ms
+	Attempts int    // made so far
+	Notified bool   // the delay notice was sent
+	Multi    bool   // the message is in other queues too
+	Client   Client // not stored; it comes from the envelope, which a fill reads only for a limited link
 	Tag      []byte
 	Failed   int64 // see [Tag]
 
@@ -127,9 +128,6 @@ type Ref struct {
 	Exempt   bool // no rule may hold it
 	Released bool // see [Tag]
 	Excused  bool // see [Tag]
-
-	// Client is not stored. It comes from the envelope, which a fill reads only for a limited link.
-	Client Client
 
 	// From is the index in the plan at which an attempt continues if it needs several transactions. It is not stored,
 	// because the targets before it were deferred and may safely be tried again.

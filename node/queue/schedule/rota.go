@@ -12,7 +12,8 @@ import (
 // Where several links wait for the same limit, the clients also take turns to choose the link that goes next.
 
 // Client identifies the account or the host that handed a message to the organisation. Zero means that it is not known yet.
-type Client uint64
+// It is a hash, and two clients with the same hash share their turns.
+type Client uint32
 
 // NoClient stands for the client of a message whose envelope cannot be read.
 const NoClient Client = 1
@@ -26,7 +27,7 @@ func ClientOf(env *mail.Envelope) Client {
 	} else if env.Account != "" {
 		kind, name = 'a', env.Account
 	}
-	const offset, prime = 14695981039346656037, 1099511628211 // FNV-1a, written out because hash/fnv would allocate
+	const offset, prime = 2166136261, 16777619 // FNV-1a, written out because hash/fnv would allocate
 	h := (offset ^ Client(kind)) * prime
 	for i := range len(name) {
 		h = (h ^ Client(name[i])) * prime
