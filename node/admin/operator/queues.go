@@ -267,7 +267,7 @@ func (qs *mailQueues) outlook(o *queue.Forecast) *queuev1.Outlook {
 	m := &queuev1.Outlook{
 		Message: qs.message(&o.Message), LeavesUnixMs: mail.Millis(o.Leaves), InFlight: o.InFlight, Ahead: int64(o.Ahead), AheadOpen: o.AheadOpen,
 		Clients: int32(o.Clients),
-		Beside: int64(o.Beside), Connections: int32(o.Connections), ExpiresUnixMs: mail.Millis(o.Expires), DelayNoticeUnixMs: mail.Millis(o.Notice),
+		Beside:  int64(o.Beside), Connections: int32(o.Connections), ExpiresUnixMs: mail.Millis(o.Expires), DelayNoticeUnixMs: mail.Millis(o.Notice),
 		DelayNotified: o.Notified, DeliverByUnixMs: mail.Millis(o.DeliverBy), RetryAfterMs: o.RetryAfter.Milliseconds(), Class: o.Class,
 	}
 	m.SecondCopyOn, m.SecondCopyWanted = qs.keeperOf(o.Message.ID)
