@@ -40,6 +40,8 @@ type inspection struct {
 	listings   map[*restriction]*listing
 	mx         func() []string
 	mimeFields []string
+	partsRead  bool
+	unreadable error // why the parts could not be read
 
 	// The actions for the whole message wait for its content.
 	fields   []header.RawField
@@ -75,7 +77,7 @@ func (in *inspection) Text(f filter.Field) ([]string, bool) {
 		}
 		return in.mx(), true
 	case filter.MIMEHeader:
-		return in.mimeFields, in.stage == stageEnd
+		return in.mimeFields, in.partsRead
 	case filter.Recipient:
 		return []string{in.Recipient.String()}, true
 	}
@@ -95,10 +97,15 @@ func (in *inspection) run(stage directoryv1.CheckStage, to mail.Address) error {
 	return d
 }
 
-func (in *inspection) refusal(stage directoryv1.CheckStage, to mail.Address) *denial {
+// enter begins a stage. After RCPT, the checks know the recipient only if the message has no other.
+func (in *inspection) enter(stage directoryv1.CheckStage, to mail.Address) {
 	if in.stage, in.Recipient = stage, to; stage != stageRcpt && len(in.Envelope.Recipients) == 1 {
 		in.Recipient = in.Envelope.Recipients[0].Address
 	}
+}
+
+func (in *inspection) refusal(stage directoryv1.CheckStage, to mail.Address) *denial {
+	in.enter(stage, to)
 	var permitted []string // the lists that have ended
 	var ifPermitted *denial
 	ifRefused := map[string]*denial{} // by list
@@ -149,6 +156,9 @@ func (in *inspection) findings(r *restriction) (found []finding) {
 		case filter.No:
 			return nil
 		case filter.Unknown:
+			if r.readsParts && in.unreadable != nil { // or a sender could hide an attachment behind many others
+				return []finding{refusing(reasonContent, 554, mail.Status{Class: 5, Subject: 6}, "The attachments cannot be checked: "+in.unreadable.Error())}
+			}
 			if _, err := in.s.client.host.name(); err != nil {
 				return in.withoutName(r, err)
 			}
@@ -263,12 +273,11 @@ func (in *inspection) needsContent() bool {
 func (in *inspection) content(sub *mail.Submission, d *draft.Draft) error {
 	s, e := in.s, in.Envelope
 	in.size, e.MessageID = e.SentSize, messageIDOf(d.Header)
-	if slices.ContainsFunc(in.restrictions, func(r restriction) bool { return r.readsParts }) {
-		var err error
-		if in.mimeFields, err = recode.MIMEFields(d.Reader()); errors.As(err, new(*fs.PathError)) {
-			return notHeld(err)
-		} else if err != nil { // or a sender could hide an attachment behind many others
-			return deny(reasonContent, 554, mail.Status{Class: 5, Subject: 6}, "The attachments cannot be checked: %v", err)
+	in.enter(stageEnd, mail.Address{})
+	if slices.ContainsFunc(in.restrictions, func(r restriction) bool { return r.readsParts && r.match.Judge(in) != filter.No }) {
+		in.mimeFields, in.unreadable = recode.MIMEFields(d.Reader())
+		if in.partsRead = in.unreadable == nil; errors.As(in.unreadable, new(*fs.PathError)) {
+			return notHeld(in.unreadable)
 		}
 	}
 	if err := in.run(stageEnd, mail.Address{}); err != nil {

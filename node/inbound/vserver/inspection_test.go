@@ -170,6 +170,25 @@ func TestChecksOfAttachments(t *testing.T) {
 	}
 }
 
+func TestUnreadablePartsAreRefusedOnlyByACheckThatApplies(t *testing.T) {
+	const programs = `{stage: end, action: REJECT, match: 'mime-header =~ "name=.*exe"`
+	for checks, want := range map[string]string{
+		programs + " and recipient = bob@example.test'}": "554 5.6.0",
+		programs + " and submitter = user'}":             "250",
+		programs + "', dryRun: true}":                    "250",
+		"{stage: end, action: OK}, " + programs + "'}":   "250",
+	} {
+		t.Run(checks, func(t *testing.T) {
+			p := newSite(t, ", checks: ["+checks+"]", "").connect()
+			p.say("EHLO good.test", "250")
+			p.say("MAIL FROM:<a@good.test>", "250")
+			p.say("RCPT TO:<bob@example.test>", "250")
+			p.say("DATA", "354")
+			p.say(strings.Repeat("Content-Type:multipart/a;boundary=b\r\n\r\n--b\r\n", 101)+"\r\n.", want)
+		})
+	}
+}
+
 // policyServer answers with the action that the local part of the sender names, and passes on the requests.
 func policyServer(t *testing.T, actions map[string]string) (address string, requests chan map[string]string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
