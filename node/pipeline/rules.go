@@ -66,8 +66,12 @@ func (o *Rules) applyRules(conf *directory.Configuration, to *queue.Runner) {
 	}
 }
 
-// Way reads the destination of a redirection: auto, a connector or a host.
+// Way reads the destination of a redirection: auto, a connector or a host. Only the configuration may name a
+// socket, because an order can come from another node, and a socket of postroad-local runs a program.
 func (o *Rules) Way(to string) (queue.RouteOverride, error) {
+	if directory.IsSocket(to) {
+		return queue.RouteOverride{}, fmt.Errorf("to: %s is a socket, which only a MailRule or a connector may name; create one of these", to)
+	}
 	route, err := mailrule.ParseRoute(o.config(), to, o.isSelf)
 	return queue.RouteOverride(route), err
 }

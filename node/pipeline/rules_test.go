@@ -65,6 +65,12 @@ func TestRulesOfTheDirectory(t *testing.T) {
 	}
 }
 
+func TestAnOrderCannotNameASocket(t *testing.T) {
+	if way, err := newPipeline(t).Rules.Way("unix:/run/postroad-local/lmtp"); err == nil {
+		t.Errorf("the mail may go to %+v", way)
+	}
+}
+
 // A filter means what `queue messages` shows: the message as a whole, and of its
 // recipients those that it names.
 func TestMatcher(t *testing.T) {

@@ -33,7 +33,7 @@ func (r *Route) Exits() []Exit {
 	}
 	for _, rule := range v.conf.MailRules() {
 		servers := rule.Spec.GetServers()
-		if to := rule.Spec.GetTo(); strings.HasPrefix(to, "unix:/") && (len(servers) == 0 || slices.Contains(servers, v.self.Name)) {
+		if to := rule.Spec.GetTo(); directory.IsSocket(to) && (len(servers) == 0 || slices.Contains(servers, v.self.Name)) {
 			all = append(all, Exit{Object: directory.Key{Kind: directory.KindMailRule, Name: rule.Name}, Hop: r.Via(to, mail.Class{})})
 		}
 	}

@@ -21,7 +21,7 @@ func (r *Route) Via(host string, class mail.Class) mail.Hop {
 	if s, ok := v.serverAt(host); ok {
 		h.Kind, h.Name, h.Server, h.Hosts = mail.HopNode, s.Name, s.GUID, []string{host}
 		h.Options.MaxConnections = by.perLink
-	} else if strings.HasPrefix(host, "unix:/") {
+	} else if directory.IsSocket(host) {
 		h.Kind, h.Name, h.Hosts = mail.HopLMTP, string(phrase.RedirectedTo)+host, []string{host}
 	} else {
 		h.Kind, h.Name, h.Hosts = mail.HopSmartHost, string(phrase.RedirectedTo)+host, []string{host}

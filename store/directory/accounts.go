@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"errors"
+	"slices"
 
 	"github.com/xdg-go/scram"
 
@@ -93,6 +94,13 @@ func (c *checker) sendAs(field string, list []string) {
 	if len(list) != 1 || list[0] != AnySender {
 		c.addressesOrDomains(field, list)
 	}
+}
+
+// HasLocalScanner says whether a content filter on a server's host hands mail back with sendmail.
+func HasLocalScanner(server *directoryv1.Server) bool {
+	return slices.ContainsFunc(server.GetLocalSenders(), func(s *directoryv1.LocalSender) bool {
+		return s.GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED
+	})
 }
 
 func (c *checker) localSenders(list []*directoryv1.LocalSender) {

@@ -123,10 +123,13 @@ const (
 // ConnectorPrefix begins the name of a connector where a host may stand too.
 const ConnectorPrefix = "connector:"
 
+// IsSocket says whether an address is that of a Unix socket.
+func IsSocket(address string) bool { return strings.HasPrefix(address, "unix:/") }
+
 // HostPort gives "host:port" of what somebody wrote: the name or address of an SMTP
 // host, with or without a port. The socket of an LMTP server stays as it is.
 func HostPort(text string) (string, error) {
-	if strings.HasPrefix(text, "unix:/") {
+	if IsSocket(text) {
 		return text, nil
 	}
 	host, port, err := net.SplitHostPort(text)
@@ -182,7 +185,7 @@ func (c *checker) mailRule(r *directoryv1.MailRule) {
 	case journals(r):
 		c.journalRule(r, f)
 	case redirects && r.GetTo() == "":
-		c.failf("to", "is missing; write connector:NAME, host:port or a mail address, or another action")
+		c.failf("to", "is missing; write connector:NAME, host:port, unix:/PATH or a mail address, or another action")
 	case !redirects && r.GetTo() != "":
 		c.failf("to", "counts only with action redirect or journal; write that, or leave it out")
 	case RedirectsToAddress(r):
@@ -217,10 +220,7 @@ func (c *checker) ruleSources(f *filter.Filter) {
 // return it would pass for resolved.
 func (c *checker) scansUnresolved(r *directoryv1.MailRule, f *filter.Filter) {
 	scanner := func(o *Object) bool {
-		return o.GetVirtualServer().GetRelay().GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED ||
-			slices.ContainsFunc(o.GetServer().GetLocalSenders(), func(s *directoryv1.LocalSender) bool {
-				return s.GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED
-			})
+		return o.GetVirtualServer().GetRelay().GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED || HasLocalScanner(o.GetServer())
 	}
 	hashed := func(o *Object) bool {
 		return o.GetServer().GetHashedRecipients() && (len(r.GetServers()) == 0 || slices.Contains(r.GetServers(), o.GetMetadata().GetName()))

@@ -2,8 +2,8 @@ package judge
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protopath"
@@ -15,7 +15,7 @@ import (
 )
 
 // exposure says how a change could send the content of a server's file to a host of the author's
-// choice. It is empty if the change cannot.
+// choice, or give mail to a program behind a server's socket. It is empty if the change cannot.
 func exposure(ch directory.Change) string {
 	if ch.After == nil || ch.Key().Kind == directory.KindRecipient {
 		return ""
@@ -32,8 +32,10 @@ func exposure(ch directory.Change) string {
 	return ""
 }
 
-// filesOf returns each setting of an object that names a file, as "passwordFile: PATH". It goes by
-// the names of the fields, so that it also covers settings that are added later.
+var fileField = regexp.MustCompile(`_(files?|socket)$`)
+
+// filesOf returns each setting of an object that names a file or a socket, as "passwordFile: PATH". It goes by
+// the names of the fields and the form of the values, so that it also covers settings that are added later.
 func filesOf(o *directory.Object) (files []string) {
 	_ = protorange.Range(o.ProtoReflect(), func(v protopath.Values) error {
 		last := v.Index(-1)
@@ -41,7 +43,8 @@ func filesOf(o *directory.Object) (files []string) {
 		if last.Step.Kind() == protopath.ListIndexStep {
 			field = v.Index(-2).Step.FieldDescriptor()
 		}
-		if path, ok := last.Value.Interface().(string); ok && field != nil && strings.HasSuffix(strings.TrimSuffix(string(field.Name()), "s"), "_file") {
+		path, ok := last.Value.Interface().(string)
+		if ok && field != nil && (directory.IsSocket(path) || fileField.MatchString(string(field.Name()))) {
 			files = append(files, field.JSONName()+": "+path)
 		}
 		return nil
