@@ -97,6 +97,10 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		c.Organization = objs[0]
 	}
 	c.Servers, _, _, _ = d.s.cfg.Catalog.Objects(directory.KindServer, "") // without them, their checks find nothing
+	for _, kind := range []string{directory.KindVirtualServer, directory.KindMailRule} {
+		objs, _, _, _ := d.s.cfg.Catalog.Objects(kind, "")
+		c.Filters = append(c.Filters, objs...)
+	}
 	var beside sync.WaitGroup
 	beside.Go(func() { c.Members = d.s.members(ctx)() })
 	beside.Go(func() { c.Paths = d.s.peers.pathsToHosts(ctx, d.s.cfg.Node.Topology()) })

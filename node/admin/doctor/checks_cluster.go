@@ -74,6 +74,9 @@ var clusterChecks = []Check{
 	{Code: StrictIgnored, Area: Cluster, Limit: LongestLimit, Passed: "All nodes and members of etcd enforce `security: strict`.",
 		Explanation: "The organisation is strict, but a node or a member of etcd runs a version that ignores the setting. " +
 			"An etcd that is not `postroad etcd` always ignores it."},
+	{Code: FilterIgnored, Area: Cluster, Limit: LongestLimit, Passed: "No node is too old for its mail filters.",
+		Explanation: "A node of 0.4.0 or older ignores `checks` of a virtual server, a redirect rule that names a socket, and `scanner` in " +
+			"`localSenders`. Its mail passes without these filters."},
 	{Code: EtcdUnreachable, Area: Cluster, Limit: localLimit, Cheap: true,
 		Causes: []string{EtcdDown, CertExpired, CertWithdrawn}, Passed: "The nodes are connected to etcd.",
 		Explanation: "A node has not heard from etcd for 15 seconds. It goes on with its own copy of the configuration and receives no " +

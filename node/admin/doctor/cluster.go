@@ -37,6 +37,8 @@ type ClusterFacts struct {
 	Validated      []verify.Check
 	// Servers are the objects of that kind.
 	Servers []*directoryv1.Object
+	// Filters are the objects that may filter mail: all virtual servers and mail rules.
+	Filters []*directoryv1.Object
 	// Organization is nil while the asked node has no configuration.
 	Organization *directoryv1.Object
 }
@@ -45,13 +47,13 @@ type ClusterFacts struct {
 func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	var names []string
 	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.network(), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.backups(now), c.validated(),
-		c.singlePoints(), c.renamed())
+		c.singlePoints(), c.renamed(), c.ignoredFilters())
 	for _, s := range c.Nodes {
 		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
 	codes := []string{ClockWrong, CertExpired, CertExpiring, EtcdDown, EtcdForeignMember, EtcdMemberDown, EtcdNoSpareVote,
 		NetworkPartition, PathMTU, NodeSilent, NodeUnchecked, NoIssuer, NotStrict, StrictIgnored, ValidateOther, SingleExit, SingleHub}
-	codes = append(codes, NoRecoveryKey, BackupOverdue, BackupsOnOneDisk, BackupCopyFails, RenameLeft)
+	codes = append(codes, NoRecoveryKey, BackupOverdue, BackupsOnOneDisk, BackupCopyFails, RenameLeft, FilterIgnored)
 	for _, v := range validations {
 		codes = append(codes, v.code)
 	}

@@ -29,3 +29,15 @@ func TestBlockListTestPoints(t *testing.T) {
 		})
 	}
 }
+
+func TestListsOfChecksAreTested(t *testing.T) {
+	for check, want := range map[string]string{
+		"{refuse: [listed-client], zones: [{zone: bl.test, answers: ['127.0.[1..9].2']}]}": "",
+		"{refuse: [listed-client], zones: [{zone: bl.test}, {zone: typo.test}]}":           "WARN block-list",
+		"{zone: typo.test, action: OK}":                                                    "WARN block-list",
+	} {
+		t.Run(check, func(t *testing.T) {
+			newWorldRig(t, withSettings("checks: ["+check+"]"), internetZone+"2.0.0.127.bl.test. A 127.0.0.2\n", "192.0.2.1").expect(want, doctor.BlockList)
+		})
+	}
+}

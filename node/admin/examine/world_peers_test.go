@@ -150,6 +150,7 @@ func TestPeersThatDoNotAnswer(t *testing.T) {
 		{"milter that may fail", withSettings("milters: [{address: '" + dead + "', onFailure: accept}]"), "WARN milter"},
 		{"LMTP", store("{lmtp: {address: '" + dead + "'}}"), "FAIL lmtp"},
 		{"LMTP that works", store("{lmtp: {address: '" + live + "'}}"), ""},
+		{"filter", internetHost + "---\n{kind: MailRule, name: scan, spec: {match: size > 1, action: redirect, to: 'unix:" + file + ".sock'}}", "FAIL lmtp"},
 		{"maildir below a file", store("{maildir: {root: " + file + "/mail}}"), "FAIL mail-folder"},
 		{"maildir that will be made", store("{maildir: {root: " + file + "s/mail}}"), ""},
 		{"drop directory", internetHost + "---\n{kind: ForeignConnector, name: fax, spec: {routingGroup: paris, addressSpaces: ['FAX:*'], dropDirectory: " + file + "}}", "FAIL mail-folder"},
