@@ -122,12 +122,14 @@ func (c *comparison) letThrough(o *outcome) (Kind, string) {
 	e, code := c.trial.entrance, groundOf(&o.Result)
 	hasLists := e != nil && len(e.Spec.GetBlockLists().GetLists()) > 0 || e.hasCheck(asksBlockList)
 	switch {
-	case e.hasCheck(func(k *directoryv1.Check) bool { return vserver.RefusesWith(k, o.Text) }):
+	case code == codePregreet && e.hasCheck(testsPregreet):
+		return NotJudged, codePregreet
+	case code == codeNames && e.hasCheck(func(k *directoryv1.Check) bool { return vserver.RefusesWith(k, o.Text) }):
 		return NotJudged, code
 	case code == codeAccess && e.hasCheck(func(k *directoryv1.Check) bool { return k.GetPolicyService() != nil }):
 		return NotJudged, codePolicy
 	case code == codeAccess && c.trial.server.cluster.dns == nil && e.hasCheck(func(k *directoryv1.Check) bool { return directory.Compares(k, filter.SenderMX) }):
-		return NotJudged, codeNames
+		return NotJudged, codeSenderMX
 	case code == codeContent && c.trial.server.readsContent(e), code == codeBlockList && hasLists, code == codeTemporary:
 		return NotJudged, code
 	case o.Fate == maillog.Refused && c.message.Client.SignedIn && c.message.Client.Account == "":
@@ -151,6 +153,8 @@ func groundOf(r *maillog.Result) string {
 		return "relay"
 	case has("blocked using", " is listed ", "block list", "dnsbl", "spamhaus"):
 		return codeBlockList
+	case has("550 5.5.1 protocol error"): // of postscreen
+		return codePregreet
 	case has("user unknown", "unknown user", " 5.1.1 ", " 5.1.10 "):
 		return reasonUnknown
 	case has("domain not found", "cannot find your", "host not found", "helo command rejected",

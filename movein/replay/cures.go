@@ -156,6 +156,8 @@ func (f *finding) whyLetThrough() (why, cure string) {
 		return "because of a block list", "Add the list to blockLists.lists of {vs}."
 	case codeContent:
 		return "by a milter or because of its content", "Add the milter to milters of {vs}, or write a MailRule that tests the header field."
+	case codePregreet:
+		return "because the client failed a test of postscreen", "Add the defect pregreet to checks of {vs}, as docs/checks.md shows, or accept this mail."
 	case codeNames:
 		return "because of a check of host names or addresses",
 			"Add the defect to checks of {vs}, as docs/checks.md shows, or accept this mail."
@@ -232,6 +234,12 @@ func (f *finding) whyOpen() (text, cure string) {
 	case codeNames:
 		return "A name was not in DNS at that time. Postroad makes the same check, but DNS may have changed or was not asked.",
 			"Nothing is needed if checks of {vs} apply to these clients."
+	case codePregreet:
+		return "The client spoke before the greeting, or broke the protocol in another way. A log does not tell what Postroad's test would find.",
+			"Nothing is needed if the check for pregreet of {vs} applies to these clients."
+	case codeSenderMX:
+		return "An access table refused the mail, perhaps for the sender's MX hosts, and DNS was not asked.",
+			"Add --dns, on a host that can reach the DNS servers."
 	case codePolicy:
 		return "A policy service or an access table refused the mail, and a replay asks no policy service.",
 			"Compare the example's reply with the rules of your policy services."

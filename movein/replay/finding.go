@@ -23,6 +23,8 @@ const (
 	codeContent   = "content"
 	codeNames     = "name_check"
 	codePolicy    = "policy_service"
+	codePregreet  = "pregreet"
+	codeSenderMX  = "sender_mx"
 	codeQueue     = "not_delivered"
 	codeTemporary = "temporary"
 

@@ -78,7 +78,7 @@ func ChecksNeedDNS(v *directoryv1.VirtualServer) bool {
 	})
 }
 
-// RefusesWith says whether a reply of Postfix is that of a defect which a replay may be unable to see.
+// RefusesWith says whether a reply of Postfix is that of a defect which a check looks up in DNS.
 func RefusesWith(k *directoryv1.Check, reply string) bool {
 	words := map[directoryv1.Defect]string{
 		directoryv1.Defect_DEFECT_UNKNOWN_HELO:             "Helo command rejected: Host not found",
@@ -86,7 +86,6 @@ func RefusesWith(k *directoryv1.Check, reply string) bool {
 		directoryv1.Defect_DEFECT_UNKNOWN_RECIPIENT_DOMAIN: "Recipient address rejected: Domain ",
 		directoryv1.Defect_DEFECT_UNKNOWN_CLIENT_NAME:      "cannot find your hostname",
 		directoryv1.Defect_DEFECT_UNKNOWN_REVERSE_NAME:     "cannot find your reverse hostname",
-		directoryv1.Defect_DEFECT_PREGREET:                 "5.5.1 Protocol error",
 	}
 	return slices.ContainsFunc(k.GetRefuse(), func(d directoryv1.Defect) bool { return words[d] != "" && strings.Contains(reply, words[d]) })
 }
