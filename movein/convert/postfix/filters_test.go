@@ -42,3 +42,12 @@ func TestFilters(t *testing.T) {
 		}
 	}
 }
+
+func TestNullSenderOfAFilter(t *testing.T) {
+	for option, want := range map[string]string{"-f ${sender}": "", "-f${sender}": "MAILER-DAEMON"} {
+		s := &service{arguments: strings.Fields("user=spamd argv=/filter " + option + " ${recipient}")}
+		if got, lacks := s.pipe("", true); got.NullSender != want || lacks != "" {
+			t.Errorf("%s: the null sender is %q, want %q; lacks %q", option, got.NullSender, want, lacks)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -43,9 +44,12 @@ func (c *converter) reportPipe(s *service, lacks string) {
 		"Change that in your copy of master.cf, and convert again.")
 }
 
+var joinedSender = regexp.MustCompile(`^-\w+\$\{?sender\}?$`)
+
 // pipe reads the attributes of pipe(8). It also names the first one that postroad-local lacks.
 func (s *service) pipe(next string, filter bool) (t hostusers.Transport, lacks string) {
-	if !filter { // a filter hands a bounce back, and that must keep its null sender
+	// A filter hands a bounce back, and that must keep its null sender. But an empty -f${sender} would swallow the next argument.
+	if !filter || slices.ContainsFunc(s.arguments, joinedSender.MatchString) {
 		t.NullSender = "MAILER-DAEMON"
 	}
 	for i, word := range s.arguments {
