@@ -101,6 +101,9 @@ func (c *formsRig) send(target string, p reply, pairs ...string) reply {
 			form.Set(m[1]+m[3], html.UnescapeString(m[2]+m[4]))
 		}
 	}
+	for _, m := range regexp.MustCompile(`<select name="([^"]*)"[^\n]*?<option value="([^"]*)" selected`).FindAllStringSubmatch(p.body, -1) {
+		form.Set(m[1], html.UnescapeString(m[2]))
+	}
 	for pair := range slices.Chunk(pairs, 2) {
 		form.Set(pair[0], pair[1])
 	}
@@ -206,6 +209,30 @@ func TestSettingsKeepTheChangesOfOthers(t *testing.T) {
 	c.send(target, c.send(target, p).is(http.StatusConflict)).is(http.StatusSeeOther)
 	if got := c.stored[key].GetRoutingGroupConnector(); got.GetCost() != 13 || !got.GetDisabled() {
 		t.Errorf("stored %v", got)
+	}
+}
+
+func TestSettingsKeepTheFieldsThatStayUntouched(t *testing.T) {
+	for _, c := range []struct{ kind, spec, field string }{
+		{"Server", "publicAddresses: [192.0.2.25], formerNames: [old.test], localSenders: [{user: spamd, sendAs: ['*'], scanner: inbound}]", "fqdn"},
+		{"VirtualServer", "rateLimits: [{per: client, connections: 9}], checks: [{refuse: [listed-client], zones: [{zone: a.test, weight: -2}]}]", "fqdn"},
+		{"MailRule", "match: size > 1, action: redirect, to: 'unix:/run/scan'", "reason"},
+	} {
+		object := func(more string) *directoryv1.Object {
+			objs, err := document.DecodeYAML(strings.NewReader(fmt.Sprintf("{kind: %s, name: x, spec: {%s%s}}", c.kind, c.spec, more)), "test")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return objs[0]
+		}
+		r, key, target := newFormsRig(t), directory.Key{Kind: c.kind, Name: "x"}, link("/tasks/settings", "kind", c.kind, "name", "x")
+		r.stored[key] = object("")
+		reviewed := r.send(target, r.get(trust.RoleAdmin, target).is(http.StatusOK), "set."+c.field, "new.test").is(http.StatusOK)
+		r.send(target, reviewed).is(http.StatusSeeOther)
+		got, want := r.stored[key], object(", "+c.field+": new.test")
+		if want.Metadata = got.GetMetadata(); !proto.Equal(got, want) {
+			t.Errorf("stored %v, want %v", got, want)
+		}
 	}
 }
 

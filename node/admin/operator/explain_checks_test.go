@@ -51,3 +51,24 @@ func TestExplainJudgesDefectsThatNeedNoDNS(t *testing.T) {
 		}
 	}
 }
+
+// A check that needs DNS, the dialogue or the content is named, and settles nothing.
+func TestExplainLeavesOpenWhatItCannotSee(t *testing.T) {
+	op := withObjects(t, `
+{kind: SMTPConnector, name: inside, spec: {routingGroup: paris, addressSpaces: [firm.test], smartHosts: [inside.test], allowRelay: true}}
+{kind: MailRule, name: scan, spec: {match: recipient = ada@firm.test, action: redirect, to: "unix:/run/scan"}}
+{kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], checks: [`+
+		`{refuse: [pregreet, unlisted-sender]}, {refuse: [listed-client], zones: [{zone: bl.test}]}, {match: sender-mx = 10.0.0.0/8, action: REJECT}, `+
+		`{zone: allow.test, action: OK}, {action: REJECT}, {stage: end, match: mime-header ~ *.exe, action: REJECT}]}}`)
+	m, err := op.Explain(&topologyv1.ExplainRequest{Address: "ada@firm.test", Sender: "a@partner.test", Client: "192.0.2.1", VirtualServer: "gate"})
+	if err != nil || m.GetRefusal() != "" {
+		t.Fatalf("refusal %q, error %v", m.GetRefusal(), err)
+	}
+	text := strings.Join(strings.Fields(view.Route(m)), " ")
+	for _, want := range []string{"will test for pregreet, unlisted-sender", "will test for listed-client", "REJECT, if sender-mx",
+		"OK for clients that allow.test lists", "REJECT, if mime-header", "rule scan redirects it to unix:/run/scan"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing:\n%s", want, text)
+		}
+	}
+}
