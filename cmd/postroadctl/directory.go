@@ -71,7 +71,7 @@ change has cut off your own access.`,
 				resp, err = c.apply(c.cmd.Context(), req, label)
 			}
 			if err != nil {
-				return refused(err)
+				return unfinished(err, dryRun)
 			}
 			if done, err := c.message(c.out, resp); done {
 				return err

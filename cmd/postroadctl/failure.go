@@ -80,6 +80,15 @@ func refused(err error) error {
 	return err
 }
 
+// unfinished is [refused] for apply, which may have written objects before the node fell silent.
+func unfinished(err error, dryRun bool) error {
+	if status.Code(err) != codes.DeadlineExceeded || dryRun {
+		return refused(err)
+	}
+	return &failure{errors.New("no answer in time, so the objects may have been written, all or some of them; " +
+		"applying the same files again is safe, and --timeout gives the node longer"), exitUnavailable}
+}
+
 const unreachable = "the node cannot be reached: "
 
 // plain removes gRPC's frame from the reason why a node was not reached.

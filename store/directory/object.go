@@ -60,6 +60,9 @@ func IsKind(kind string) bool { return slices.Contains(Kinds(), kind) }
 
 // KindOf names the kind of the object's spec; "" without a spec.
 func KindOf(o *Object) string {
+	if o.GetRecipient() != nil {
+		return KindRecipient // without reflection, because there may be a million
+	}
 	fd := o.ProtoReflect().WhichOneof(specOneof())
 	if fd == nil {
 		return ""

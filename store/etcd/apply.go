@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -65,11 +66,15 @@ func (d *Directory) apply(ctx context.Context, req request, dryRun bool, r *reco
 		if dryRun {
 			return p.changes, p.revision, p.warnings, d.judgeDryRun(p)
 		}
+		earlier := r.done
 		revision, err := d.carryOut(ctx, r, p, commit)
 		if errors.Is(err, errLostRace) {
 			continue
 		}
-		return p.with(r.done), revision, p.warnings, err
+		if err != nil && len(r.done) > 0 {
+			err = fmt.Errorf("%w; a part of the objects was written, so apply the same again to complete the change", err)
+		}
+		return p.with(earlier), revision, p.warnings, err
 	}
 	return nil, 0, nil, fmt.Errorf("%w: gave up after %d attempts", directory.ErrConflict, maxAttempts)
 }
@@ -172,21 +177,18 @@ func (d *Directory) run(ctx context.Context, t *transaction) (int64, error) {
 	if t.record != nil {
 		t.record.write(t)
 	}
-	resp, err := d.send(ctx, t)
+	revision, err := d.sendPatiently(ctx, t)
 	if err != nil {
 		return 0, err
 	}
-	if !resp.Succeeded {
-		return 0, errLostRace
-	}
 	for _, i := range t.changes {
-		t.plan.changes[i] = t.plan.changes[i].At(resp.Header.Revision)
+		t.plan.changes[i] = t.plan.changes[i].At(revision)
 	}
 	if t.record != nil {
-		t.record.written(t)
+		t.record.written(t, revision)
 	}
-	t.written(resp.Header.Revision)
-	return resp.Header.Revision, nil
+	t.written(revision)
+	return revision, nil
 }
 
 // commitSplit orders the changes so that what is named is there in time, and an address changes
@@ -212,6 +214,8 @@ func (d *Directory) commitSplit(ctx context.Context, p *plan) (revision int64, e
 		}
 		*step = append(*step, i)
 	}
+	// Neighbouring keys are cheaper to insert, in etcd and in every catalog.
+	p.sortByName(alone)
 	moves := d.atOnce
 	if p.divisible {
 		moves = d.inPairs
@@ -232,6 +236,15 @@ func (d *Directory) commitSplit(ctx context.Context, p *plan) (revision int64, e
 		revision = max(revision, r)
 	}
 	return revision, nil
+}
+
+// sortByName sorts indexes of changes by the names of their objects.
+func (p *plan) sortByName(indexes []int) {
+	names := make([]string, len(p.changes))
+	for _, i := range indexes {
+		names[i] = p.changes[i].Key().Name
+	}
+	slices.SortFunc(indexes, func(a, b int) int { return strings.Compare(names[a], names[b]) })
 }
 
 // inPairs makes changes in one transaction for each set that passes addresses among itself,

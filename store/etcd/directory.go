@@ -161,9 +161,13 @@ func (d *Directory) LastContact() time.Time {
 
 func (d *Directory) touched() { d.contact.Store(time.Now().UnixNano()) }
 
-// txn runs one transaction with the request timeout.
+// txn runs one transaction with the request timeout. A large one gets more time.
 func (d *Directory) txn(ctx context.Context, cmps []clientv3.Cmp, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, d.requestTimeout)
+	timeout := d.requestTimeout
+	if len(ops) > manyOps {
+		timeout *= patience
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cmps, ops, ticket := d.withTicket(cmps, ops)
 	resp, err := d.client.Txn(ctx).If(cmps...).Then(ops...).Commit()
@@ -281,17 +285,24 @@ func (d *Directory) objectPages(ctx context.Context, prefix string, revision int
 	})
 }
 
-// pages reads a range in key order at one revision (0: the newest) and calls fn
+// pages is pagesBetween for the keys with a prefix.
+func (d *Directory) pages(ctx context.Context, prefix string, revision int64,
+	fn func(kvs []*mvccpb.KeyValue, revision int64, last bool) error,
+) (int64, error) {
+	return d.pagesBetween(ctx, prefix, clientv3.GetPrefixRangeEnd(prefix), revision, fn)
+}
+
+// pagesBetween reads a range in key order at one revision (0: the newest) and calls fn
 // for each page, at least once; last marks the final one.
 //
 // etcd counts all keys up to a request's end, whatever its limit, so pages of an open
 // range cost quadratic time. Beyond the first page the keys alone are read in much larger
 // steps, and tell where each page ends.
-func (d *Directory) pages(ctx context.Context, prefix string, revision int64,
+func (d *Directory) pagesBetween(ctx context.Context, from, to string, revision int64,
 	fn func(kvs []*mvccpb.KeyValue, revision int64, last bool) error,
 ) (int64, error) {
-	end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
-	resp, err := d.get(ctx, prefix, end, clientv3.WithLimit(pageSize), clientv3.WithRev(revision))
+	end := clientv3.WithRange(to)
+	resp, err := d.get(ctx, from, end, clientv3.WithLimit(pageSize), clientv3.WithRev(revision))
 	if err != nil {
 		return 0, err
 	}
@@ -321,6 +332,9 @@ func (d *Directory) pages(ctx context.Context, prefix string, revision int64,
 
 // getAll reads single keys at a revision, those that exist.
 func (d *Directory) getAll(ctx context.Context, keys map[string]bool, revision int64) (map[string]*mvccpb.KeyValue, error) {
+	if found, err := d.getByRange(ctx, keys, revision); found != nil || err != nil {
+		return found, err
+	}
 	found := make(map[string]*mvccpb.KeyValue, len(keys))
 	for chunk := range slices.Chunk(slices.Sorted(maps.Keys(keys)), protocol.BatchOps) {
 		ops := make([]clientv3.Op, len(chunk))
@@ -338,6 +352,33 @@ func (d *Directory) getAll(ctx context.Context, keys map[string]bool, revision i
 		}
 	}
 	return found, nil
+}
+
+// getByRange reads the range in which many keys lie, because etcd spends more on asking for a single
+// key than on one more key of a range. It returns nil if the keys are few, or a small part of the range.
+func (d *Directory) getByRange(ctx context.Context, keys map[string]bool, revision int64) (map[string]*mvccpb.KeyValue, error) {
+	if len(keys) <= pageSize {
+		return nil, nil
+	}
+	var from, to string
+	for k := range keys {
+		from, to = min(cmp.Or(from, k), k), max(to, k)
+	}
+	to += "\x00"
+	resp, err := d.get(ctx, from, clientv3.WithRange(to), clientv3.WithCountOnly(), clientv3.WithRev(revision))
+	if err != nil || resp.Count > 2*int64(len(keys)) {
+		return nil, err
+	}
+	found := map[string]*mvccpb.KeyValue{}
+	_, err = d.pagesBetween(ctx, from, to, revision, func(kvs []*mvccpb.KeyValue, _ int64, _ bool) error {
+		for _, kv := range kvs {
+			if keys[string(kv.Key)] {
+				found[string(kv.Key)] = kv
+			}
+		}
+		return nil
+	})
+	return found, err
 }
 
 // firstKV returns the first key that read number i of a transaction has found, or nil.

@@ -35,6 +35,7 @@ type record struct {
 	forget  string             // all entries before this id go
 	done    []directory.Change // by the transactions so far; a lost race may follow
 	within  time.Duration      // the change is undone unless it is confirmed; 0: it stays
+	latest  int64              // revision at which the entry was last written
 	settles int64              // revision of the unconfirmed change that this one undoes
 }
 
@@ -189,8 +190,8 @@ func (r *record) write(t *transaction) {
 }
 
 // written notes what a transaction has done; the next ones need not write all of it again.
-func (r *record) written(t *transaction) {
-	r.undo, r.forget, r.settles = "", "", 0
+func (r *record) written(t *transaction, revision int64) {
+	r.undo, r.forget, r.settles, r.latest = "", "", 0, revision
 	for _, i := range t.changes {
 		r.done = append(r.done, t.plan.changes[i])
 	}

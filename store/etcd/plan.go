@@ -277,6 +277,9 @@ func (p *plan) isChanged() bool {
 // with gives the changes, and those of an attempt that was made in several transactions and
 // lost the race after the first: done, they are missing or look unchanged.
 func (p *plan) with(done []directory.Change) []directory.Change {
+	if len(done) == 0 {
+		return p.changes
+	}
 	index := make(map[directory.Key]int, len(p.changes))
 	for i, ch := range p.changes {
 		index[ch.Key()] = i

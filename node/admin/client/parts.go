@@ -69,7 +69,12 @@ func exchange[Q, A any, T proto.Message](ctx context.Context, timeout time.Durat
 	for part := range directory.Parts(list) {
 		messages = append(messages, any(wrap(part)).(proto.Message))
 	}
-	return inParts(announce(ctx, messages...), timeout, func(ctx context.Context, again func()) error {
+	// Encoding a million objects for the signature takes seconds, which must not count as the node's silence.
+	ctx = announce(ctx, messages...)
+	if _, err := announced(ctx); err != nil {
+		return err
+	}
+	return inParts(ctx, timeout, func(ctx context.Context, again func()) error {
 		s, err := open(ctx)
 		if err != nil {
 			return err

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -25,7 +26,15 @@ type requestKey struct{}
 
 // announce tells the signer all messages of a request. The permit precedes them on the wire.
 func announce(ctx context.Context, messages ...proto.Message) context.Context {
-	return context.WithValue(ctx, requestKey{}, messages)
+	return context.WithValue(ctx, requestKey{}, sync.OnceValues(func() (trust.Content, error) { return trust.ContentOf(messages...) }))
+}
+
+// announced describes the announced request, or else an empty one. Only the first call encodes the messages.
+func announced(ctx context.Context) (trust.Content, error) {
+	if content, ok := ctx.Value(requestKey{}).(func() (trust.Content, error)); ok {
+		return content()
+	}
+	return trust.ContentOf()
 }
 
 func announceUnary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
@@ -67,12 +76,11 @@ func (s signer) sign(ctx context.Context, node trust.Name, method string) ([]byt
 	if rights, _ := trust.RightsOf(method); !rights.WritesDirectory {
 		return s.by.Delegate(node, method, time.Now())
 	}
-	messages, _ := ctx.Value(requestKey{}).([]proto.Message)
-	permit, err := trust.PermitFor(node, method, messages...)
+	content, err := announced(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return s.by.Sign(permit, time.Now())
+	return s.by.Sign(content.Permit(node, method), time.Now())
 }
 
 func (s signer) RequireTransportSecurity() bool { return s.node == "" }

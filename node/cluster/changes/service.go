@@ -66,12 +66,16 @@ func (s *Service) Change(stream grpc.BidiStreamingServer[changev1.ChangeRequest,
 	if err == nil {
 		o, err = s.serve(ctx, asks, p)
 	}
-	done()
-	beating.Wait()
 	if err != nil {
 		o = failure(err)
 	}
-	return sendChunks(o, func(chunk []byte) error { return stream.Send(&changev1.ChangeResponse{Chunk: chunk}) })
+	// The beats go on while the outcome is encoded, which takes seconds for a million objects.
+	quiet := sync.OnceFunc(func() { done(); beating.Wait() })
+	defer quiet()
+	return sendChunks(o, func(chunk []byte) error {
+		quiet()
+		return stream.Send(&changev1.ChangeResponse{Chunk: chunk})
+	})
 }
 
 // serve makes the change on a directory that asks the judge before each commit.

@@ -124,6 +124,15 @@ const (
 	maxRequest   = 8 << 20
 )
 
+const (
+	// entriesInMemory is how many applied transactions a member keeps for a member that lags. One that
+	// lags more gets a copy of the database. etcd's own 5,000 are gigabytes after a large apply.
+	entriesInMemory = 500
+	// slowRequest is the time from which etcd logs a request with all its keys, while later writes wait.
+	// A transaction with thousands of keys often takes longer than etcd's own 100 ms.
+	slowRequest = time.Second
+)
+
 // Start starts etcd and returns when it answers; one of several waits for a majority
 // until ctx ends, and takes its place in an etcd that runs if its own folder is empty. It
 // refuses a busy port or a damaged folder with an error that says so.
@@ -277,6 +286,7 @@ func (c Config) server() (*embed.Config, string, error) {
 	}
 	cfg.MaxTxnOps = protocol.MaxTxnOps
 	cfg.MaxRequestBytes = maxRequest
+	cfg.SnapshotCatchUpEntries, cfg.WarningApplyDuration = entriesInMemory, slowRequest
 	// A node that was away for a day follows from where it was.
 	cfg.AutoCompactionMode = embed.CompactorModePeriodic
 	cfg.AutoCompactionRetention = "24h"

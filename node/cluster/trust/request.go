@@ -33,16 +33,34 @@ func (c *Call) Add(m proto.Message) (err error) {
 
 // PermitFor returns a permit for exactly the request that consists of these messages.
 func PermitFor(node Name, method string, messages ...proto.Message) (Permit, error) {
-	p, call := Permit{Node: node.String(), Method: method, Nonce: rand.Text()}, Call{}
+	c, err := ContentOf(messages...)
+	return c.Permit(node, method), err
+}
+
+// Content is the part of a permit that describes the request.
+type Content struct {
+	digest []byte
+	dryRun bool
+}
+
+// ContentOf describes the request that consists of these messages.
+func ContentOf(messages ...proto.Message) (c Content, err error) {
+	sum, call := sha256.New(), Call{}
 	for _, m := range messages {
+		call.Request = call.Request[:0]
 		if err := call.Add(m); err != nil {
-			return p, err
+			return c, err
 		}
-		p.DryRun = p.DryRun || isDryRun(m)
+		sum.Write(call.Request)
+		c.dryRun = c.dryRun || isDryRun(m)
 	}
-	sum := sha256.Sum256(call.Request)
-	p.Digest = sum[:]
-	return p, nil
+	c.digest = sum.Sum(nil)
+	return c, nil
+}
+
+// Permit returns a permit for one call with this content.
+func (c Content) Permit(node Name, method string) Permit {
+	return Permit{Node: node.String(), Method: method, Nonce: rand.Text(), Digest: c.digest, DryRun: c.dryRun}
 }
 
 func isDryRun(m proto.Message) bool {

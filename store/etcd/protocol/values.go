@@ -19,9 +19,11 @@ const MaxUndo = 256 << 10
 
 // Marshal gives what is stored: the revision is etcd's business.
 func Marshal(o *directoryv1.Object) (string, error) {
-	c := proto.CloneOf(o)
-	c.Metadata.Revision = 0
-	b, err := directory.Marshal(c)
+	if o.GetMetadata().GetRevision() != 0 {
+		o = proto.CloneOf(o)
+		o.Metadata.Revision = 0
+	}
+	b, err := directory.Marshal(o)
 	return string(b), err
 }
 
