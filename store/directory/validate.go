@@ -177,7 +177,7 @@ func each[S any](c *checker, kind string, spec func(*Object) S, rule func(S)) {
 func (c *checker) identities(all []*Object) {
 	names := make(map[Key]string, len(all)) // by folded name
 	c.names = names
-	guids := map[string]Key{}
+	guids := make(map[string]Key, len(all))
 	for _, o := range all {
 		c.at = KeyOf(o)
 		c.metadata(o)

@@ -22,7 +22,7 @@ type plan struct {
 	changes     []directory.Change
 	recipients  map[string]*directoryv1.Object // before: those to be changed, groups, members
 	guards      map[string]*mvccpb.KeyValue    // address and GUID guards that exist
-	claims      map[string]string              // address guards that the changes want, by whom
+	claims      map[string]string              // guards that a changed object had, by who has them afterwards
 	warnings    []directory.Problem
 	record      *record
 	whole       bool  // recipients are all there are
@@ -69,7 +69,7 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 		return nil, err
 	}
 	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
-	p.files = filesOf(author.Apply, req)
+	p.files, p.changes = filesOf(author.Apply, req), slices.Grow(p.changes, len(want))
 	for i, o := range want {
 		// Before the first change, a revision is that of another directory. The revisions of files are checked by field.
 		if o.GetMetadata().GetRevision() != 0 && (p.identity == "" || p.file(i) != nil) {
@@ -143,9 +143,9 @@ func (d *Directory) complete(ctx context.Context, p *plan, written []*directoryv
 	for _, ch := range p.changes {
 		if ch.After != nil {
 			after = append(after, ch.After)
-			p.claim(ch.After)
 		}
 	}
+	p.noteClaims()
 	if p.guards, err = d.getAll(ctx, p.guardKeys(after, written), p.revision); err != nil {
 		return err
 	}
@@ -153,6 +153,35 @@ func (d *Directory) complete(ctx context.Context, p *plan, written []*directoryv
 		return err
 	}
 	return d.validate(ctx, p)
+}
+
+// noteClaims finds out who gets the addresses and GUIDs that changed objects had. Only these can
+// change hands, so new objects alone need no memory for it.
+func (p *plan) noteClaims() {
+	had := map[string]bool{}
+	for _, ch := range p.changes {
+		if ch.Before != nil && ch.Before != ch.After {
+			p.eachGuard(ch.Before, func(guard, _ string) { had[guard] = true })
+		}
+	}
+	for _, ch := range p.changes {
+		if ch.After != nil && len(had) > 0 {
+			p.eachGuard(ch.After, func(guard, holder string) {
+				if had[guard] {
+					p.claims[guard] = holder
+				}
+			})
+		}
+	}
+}
+
+// eachGuard calls fn with the key and the value of the guards of an object's GUID and addresses.
+func (p *plan) eachGuard(o *directoryv1.Object, fn func(guard, holder string)) {
+	key := directory.KeyOf(o)
+	fn(p.keys.GUID(o.GetMetadata().GetGuid()), key.String())
+	for _, a := range o.GetRecipient().GetAddresses() {
+		fn(p.keys.Address(a), key.Name)
+	}
 }
 
 func (d *Directory) readAllRecipients(ctx context.Context, p *plan) error {
@@ -180,7 +209,7 @@ func (p *plan) current(key directory.Key) *directoryv1.Object {
 // groups are among them all groups, for loops, and the members, and when
 // configuration is among them those that connectors name.
 func (d *Directory) readRecipients(ctx context.Context, p *plan, want []*directoryv1.Object) error {
-	names := map[string]bool{}
+	names := make(map[string]bool, len(want))
 	grouping, configuring := false, false
 	for _, o := range want {
 		d.addNamed(names, o)
@@ -227,7 +256,7 @@ func (d *Directory) addNamed(names map[string]bool, o *directoryv1.Object) {
 }
 
 func (p *plan) guardKeys(want, written []*directoryv1.Object) map[string]bool {
-	keys := map[string]bool{}
+	keys := make(map[string]bool, len(want))
 	var config map[directory.Key]*directoryv1.Object // as it will be, if it changes
 	for _, o := range want {
 		if key := directory.KeyOf(o); key.Kind != directory.KindRecipient {

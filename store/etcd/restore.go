@@ -132,27 +132,18 @@ func (d *Directory) planRestore(ctx context.Context, want []*directoryv1.Object)
 		if ch.Action != directoryv1.Action_ACTION_UNCHANGED {
 			p.changes = append(p.changes, ch)
 			changed = append(changed, ch.After)
-			p.claim(ch.After)
 		}
 	}
 	if err := directory.Invalid(directory.Validate(after)); err != nil {
 		return nil, err
 	}
 	p.removeOthers(kept)
+	p.noteClaims()
 	slices.SortStableFunc(p.changes, func(a, b directory.Change) int { return cmp.Compare(restoreOrder(a), restoreOrder(b)) })
 	if p.identity != "" {
 		p.guards, err = d.getAll(ctx, p.guardKeys(changed, changed), p.revision)
 	}
 	return p, err
-}
-
-// claim notes whose the guards of an object will be.
-func (p *plan) claim(o *directoryv1.Object) {
-	key := directory.KeyOf(o)
-	p.claims[p.keys.GUID(o.GetMetadata().GetGuid())] = key.String()
-	for _, a := range o.GetRecipient().GetAddresses() {
-		p.claims[p.keys.Address(a)] = key.Name
-	}
 }
 
 // removeOthers adds the deletion of all objects but those that are kept.

@@ -128,9 +128,9 @@ const (
 	// entriesInMemory is how many applied transactions a member keeps for a member that lags. One that
 	// lags more gets a copy of the database. etcd's own 5,000 are gigabytes after a large apply.
 	entriesInMemory = 500
-	// slowRequest is the time from which etcd logs a request with all its keys, while later writes wait.
-	// A transaction with thousands of keys often takes longer than etcd's own 100 ms.
-	slowRequest = time.Second
+	// slowRequest is the time from which etcd logs a request with all its keys, before it answers. For
+	// thousands of keys that takes nearly as long as to write them, so only a request that is too late anyway is logged.
+	slowRequest = 5 * time.Second
 )
 
 // Start starts etcd and returns when it answers; one of several waits for a majority
