@@ -16,7 +16,7 @@ import (
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
 
-var mailboxes = flag.Int("mailboxes", 20_000, "the smaller size of BenchmarkApply; 100000 needs about 6 GiB of memory")
+var mailboxes = flag.Int("mailboxes", 20_000, "the smaller size of BenchmarkApply; 100000 needs about 10 GiB of memory")
 
 const withMailboxes = `
 {kind: RoutingGroup, name: here}

@@ -20,6 +20,8 @@
 // So two people who add mailboxes do not disturb each other, no writer reads a
 // million recipients to add one, and still no interleaving breaks a rule.
 //
+// A large transaction that times out is sent again. Its comparisons let at most one copy succeed.
+//
 // # Log
 //
 // A change writes its entry of the log in its own transaction, one of several transactions in
