@@ -39,14 +39,14 @@ func (l *link) forcedAndDrained(now int64) bool {
 }
 
 // keepForced extends the forced opening of a link whose connection c ended without an error but left mail behind. That happens
-// if c was only a DNS lookup, or was subject to a site's limits (c.site) or a connector's bandwidth limit (c.line). It reports
-// whether it extended the opening.
+// if c was only a DNS lookup, or was subject to the limits of a site, an account or a connector's bandwidth. It reports whether
+// it extended the opening.
 func (l *link) keepForced(c *conn, end Ending, now int64) bool {
-	if l.forcedUntil == 0 || l.backlog == 0 || end.Err != "" || !c.lookup && c.site == nil && c.line == nil {
+	if l.forcedUntil == 0 || l.backlog == 0 || end.Err != "" || !c.lookup && c.site == nil && c.account == nil && c.line == nil {
 		return false
 	}
-	if l.paused() {
-		now = l.site.messages.free()
+	if st := l.pausedBy(); st != nil {
+		now = max(now, st.messages.free())
 	}
 	l.forcedUntil = now + forcedFor
 	return true
