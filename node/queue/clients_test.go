@@ -1,7 +1,10 @@
 package queue
 
 import (
+	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,6 +52,70 @@ func TestClientsTakeTurnsAfterARestart(t *testing.T) {
 		}
 		if want := []string{"scans@example.net", "first@example.net", "scans@example.net", "second@example.net"}; !slices.Equal(got, want) {
 			t.Errorf("the provider gets %v, want %v", got, want)
+		}
+	})
+}
+
+// Much of this mail is only on disk when the actions and the changes of the limit meet it.
+func TestActionsOnMailThatTakesTurns(t *testing.T) {
+	const messages = 1200
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig()
+		hop := mail.Hop{Kind: mail.HopSmartHost, Name: "out", Hosts: []string{"out"}, Connector: mail.GUID{0xc}, ConnectorName: "out"}
+		accounts := []schedule.Account{{Key: "account", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 30}}
+		limits := schedule.Limits{Window: 40}
+		g.router.set("SMTP:x", hop)
+		g.start(func(c *Config) { c.Accounts, c.Limits = accounts, limits })
+		defer g.stop()
+		var frozen, deleted, redirected []mail.ID
+		want := map[string]int{}
+		for n := 1; n <= messages; n++ {
+			to := "r" + strconv.Itoa(n) + "@x"
+			env := envelope(n, to)
+			env.ClientHost = "192.0.2." + strconv.Itoa(n%7)
+			g.store.accept(env)
+			g.Enqueue(env.ID, env)
+			pass(time.Millisecond)
+			switch want[to] = 1; {
+			case n < 10: // these may have left already
+			case n%10 == 0:
+				frozen = append(frozen, env.ID)
+			case n%10 == 1:
+				deleted = append(deleted, env.ID)
+				delete(want, to)
+			case n%10 == 2:
+				redirected = append(redirected, env.ID)
+			}
+		}
+		act := func(ids []mail.ID, o Action) {
+			if tally := g.act(t, Selection{IDs: ids}, o); tally.Messages != len(ids) {
+				t.Errorf("%v changes %d of %d messages", o.Verb, tally.Messages, len(ids))
+			}
+			pass(time.Second)
+		}
+		act(frozen, Action{Verb: VerbFreeze, Hold: schedule.HoldByHand})
+		act(deleted, Action{Verb: VerbDelete})
+		act(redirected, Action{Verb: VerbRedirect, To: RouteOverride{Host: "other:25"}})
+		act(frozen, Action{Verb: VerbThaw})
+		var listed int64
+		for _, q := range g.List() {
+			listed += q.Messages
+		}
+		if stored := g.store.len(); listed != int64(stored) {
+			t.Errorf("the queues list %d messages, and the spool has %d", listed, stored)
+		}
+		senders := alone(limits, testPolicy)
+		senders.Accounts = accounts
+		pass(10 * time.Minute)
+		g.SetSenders(schedule.Senders{Default: senders.Default})
+		g.SetSenders(senders)
+		pass(time.Hour)
+		got := map[string]int{}
+		for _, line := range g.agent.got() {
+			got[line[strings.LastIndexByte(line, ' ')+1:]]++
+		}
+		if !maps.Equal(got, want) || g.store.len() > 0 {
+			t.Errorf("%d messages reach %d recipients, want %d; %d are left", len(g.agent.got()), len(got), len(want), g.store.len())
 		}
 	})
 }

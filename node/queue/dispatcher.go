@@ -205,6 +205,10 @@ func (c *Config) clientOf(id spool.ID) schedule.Client {
 	if err != nil {
 		return schedule.NoClient
 	}
+	return storedClient(st)
+}
+
+func storedClient(st spool.Stored) schedule.Client {
 	env, err := codec.DecodeEnvelope(st.Envelope)
 	if err != nil {
 		return schedule.NoClient

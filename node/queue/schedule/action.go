@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -89,7 +90,7 @@ func (s *Scheduler) startAction(e *entry) bool {
 // Learn supplies the stored form of an entry that got an action before it was read from disk.
 func (m *entries) Learn(name string, ref Ref) {
 	if e := m.queues.inFlight(name, ref.ID); e != nil {
-		ref.Client = e.Client
+		ref.Client = cmp.Or(ref.Client, e.Client)
 		e.Ref, e.queue.oldest = ref, -1
 	}
 }

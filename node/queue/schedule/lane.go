@@ -173,8 +173,14 @@ func (m *entries) review(ln *lane) {
 	}
 }
 
-// depth is how many entries each lane of a queue may hold.
+// depth is how many entries each lane of a queue may hold, even if the window is full.
 func (m *entries) depth(q *queue) int { return max(m.room()/max(len(q.lanes.of), 1), leastDepth) }
+
+// excess is how many entries a lane has too many, or minus the number that still fit. Any lane may use the free room of the
+// window, because only entries in memory get their delay notices on time.
+func (m *entries) excess(ln *lane) int {
+	return min(ln.waiting.len()-m.depth(ln.queue), ln.queue.window.len()-m.room())
+}
 
 func (m *entries) hungry(ln *lane) bool {
 	return ln.onDisk.open && ln.waiting.len() <= m.depth(ln.queue)/2
@@ -192,7 +198,7 @@ func (s *Scheduler) sortIn(e *entry, now int64) bool {
 	ln, stays := q.lanes.of[e.Client], &q.lanes.unsorted
 	switch {
 	case e.Client == 0 || stays.covers(p) || ln == nil && !s.mayOpenLane(q, e.Due, now):
-	case ln != nil && (ln.onDisk.covers(p) || ln.waiting.len() >= s.depth(q) && p.Compare(ln.waiting.back().Position()) > 0):
+	case ln != nil && (ln.onDisk.covers(p) || s.excess(ln) >= 0 && p.Compare(ln.waiting.back().Position()) > 0):
 		stays = &ln.onDisk
 	default:
 		s.place(e, s.ready(q, e.Ref, now), now)
@@ -207,7 +213,7 @@ func (s *Scheduler) sortIn(e *entry, now int64) bool {
 // trim forgets the last entry of a lane that holds too many. A postponed entry stays, because only memory has its time.
 func (m *entries) trim(ln *lane) {
 	q, e := ln.queue, ln.waiting.back()
-	if ln.waiting.len() <= m.depth(q) || e.quietUntil != 0 {
+	if m.excess(ln) <= 0 || e.quietUntil != 0 {
 		return
 	}
 	ln.onDisk.add(e.Position(), q.filling)
@@ -216,14 +222,15 @@ func (m *entries) trim(ln *lane) {
 	m.drop(e)
 }
 
-// nextPage returns what a queue with lanes should read next. Hungry lanes and the unsorted stretch alternate.
+// nextPage returns what a queue with lanes should read next. Hungry lanes and the unsorted stretch alternate. The unsorted
+// stretch is read even while the link cannot send, because it keeps all newer mail out of memory.
 func (s *Scheduler) nextPage(q *queue, now int64) (after Position, limit int) {
 	ls, most := q.lanes, max(s.limits.Window/2, 1)
 	for len(ls.hungry) > 0 && !s.hungry(ls.hungry[0]) {
 		ls.hungry[0].listed, ls.hungry[0].stride = false, 0
 		ls.hungry = ls.hungry[1:]
 	}
-	sorts := ls.unsorted.open && (q.window.len() == 0 || q.link.serving(now)) && s.mayOpenLane(q, ls.unsorted.after.Due, now)
+	sorts := ls.unsorted.open && s.mayOpenLane(q, ls.unsorted.after.Due, now)
 	switch {
 	case sorts && (len(ls.hungry) == 0 || q.fillNo%2 == 0):
 		return ls.unsorted.after, min(max(q.stride, s.least), most)

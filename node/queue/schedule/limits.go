@@ -217,8 +217,10 @@ func (s *Scheduler) serveWaitLists(in []*connLimit, now int64) {
 		if next == nil {
 			break
 		}
-		fewest := next.open
-		next = next.waitsAt.nextLink(next, func(l *link) bool { return l.open == fewest }, now)
+		// A link that another limit stops only moves to that limit's list. No client spends its turn, or a search, on it.
+		if fewest := next.open; s.fullLimit(next) == nil {
+			next = next.waitsAt.nextLink(next, func(l *link) bool { return l.open == fewest && s.fullLimit(l) == nil }, now)
+		}
 		s.leaveOneList(next)
 		s.connect(next, now)
 		if next.waitsAt == nil {

@@ -18,6 +18,7 @@ type limitedConnector struct {
 	t     rapid.TB
 	terms Senders
 	mx    bool // each domain is a next hop of its own
+	shut  bool // the smart host has to ask for its mail, and never does
 	s     *Scheduler
 	now   int64
 	n     uint64
@@ -26,6 +27,7 @@ type limitedConnector struct {
 	recipients map[Client]int // of each message of a client; the default is 1
 	busy       map[ConnID]transfer
 	sent       func(queue string, r Ref)
+	noticed    func(r Ref)
 	read       int // entries that fills have read
 	mostHeld   int
 }
@@ -83,7 +85,7 @@ func (c *limitedConnector) hop(k Key) mail.Hop {
 	if c.mx {
 		return mail.Hop{Kind: mail.HopMX, Domain: k.Destination.Domain, Connector: worldConnector}
 	}
-	return mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"provider"}, Connector: worldConnector}
+	return mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"provider"}, Connector: worldConnector, Options: mail.HopOptions{Remote: c.shut}}
 }
 
 // add queues a message, but performs no effect.
@@ -126,6 +128,11 @@ func (c *limitedConnector) perform() {
 			c.take(e.Conn)
 		case EffectHangUp:
 			c.s.Closed(e.Conn, Ending{}, c.now)
+		case EffectDelay:
+			i, _ := c.find(e.Queue, e.Ref.Position())
+			c.disk[e.Queue][i].Notified = true
+			c.noticed(e.Ref)
+			c.s.Requeued(e.Queue, c.disk[e.Queue][i], "", c.now)
 		}
 		later = later[1:]
 	}
@@ -380,6 +387,63 @@ func TestALimitThatIsAddedAppliesToWaitingMail(t *testing.T) {
 	})
 	if others > 1 {
 		t.Errorf("the alarm waits behind %d scans", others)
+	}
+}
+
+// Only entries in memory get their delay notices on time, so a queue that fits its window must stay there whole.
+func TestTurnsDoNotHoldBackDelayNotices(t *testing.T) {
+	const clients, batch, notice = 100, 50, 4 * time.Hour
+	for _, restart := range []bool{false, true} {
+		c := newLimitedConnector(t, kindsOfLimit()["minute"], false, Limits{})
+		c.shut, c.terms.Default.Retry.DelayNotice = true, notice
+		c.restart()
+		for i := range clients + batch {
+			c.add(Client(2+min(i, clients)), 0)
+			c.run(minute, nil)
+		}
+		if restart {
+			c.restart()
+		}
+		onTime := 0
+		c.noticed = func(r Ref) {
+			if c.now == r.Created+notice.Milliseconds() {
+				onTime++
+			}
+		}
+		if c.run(day, nil); onTime != clients+batch {
+			t.Errorf("restart %v: %d of %d delay notices are on time", restart, onTime, clients+batch)
+		}
+	}
+}
+
+// Each choice looks at all waiting links, so a choice for each link that another limit stops would take quadratic time.
+func TestClientsChooseOnlyLinksThatCanConnect(t *testing.T) {
+	c := newLimitedConnector(t, kindsOfLimit()["minute"], true, Limits{Connections: 1})
+	for i := range 500 {
+		c.add(Client(2+i%3), i)
+	}
+	// The first message never ends, so it keeps the only connection of the virtual server while the account has room again.
+	c.s.Tick(c.now + minute)
+	if choices := c.s.accounts[0].limit.choosers.round / 2; choices > 0 {
+		t.Errorf("the clients choose %d times, although no link can connect", choices)
+	}
+}
+
+// `queue retry ID` opens a shut connector until its mail has left, although the limits make its connections close in between.
+func TestRetryEmptiesALimitedQueue(t *testing.T) {
+	for _, bandwidths := range []map[mail.GUID]int64{nil, kindsOfLimit()["bandwidth"].Bandwidths} {
+		terms := kindsOfLimit()["minute"]
+		terms.Accounts[0].MessagesPerMinute, terms.Bandwidths = 2, bandwidths
+		c := newLimitedConnector(t, terms, false, Limits{})
+		c.shut = true
+		var queue string
+		for range 10 {
+			queue = c.add(2, 0).Queue
+		}
+		c.s.Retry([]string{queue}, false, c.now)
+		if c.run(day, nil); len(c.disk[queue]) > 0 {
+			t.Errorf("bandwidths %v: %d messages are left", bandwidths, len(c.disk[queue]))
+		}
 	}
 }
 

@@ -35,6 +35,7 @@ func TestSchedulerProperties(t *testing.T) {
 			"fail":    func(*rapid.T) { w.close(true) },
 			"rebuild": func(*rapid.T) { w.rebuild() },
 			"reroute": func(*rapid.T) { w.reroute() },
+			"limit":   func(*rapid.T) { w.limit() },
 			"doubt":   func(*rapid.T) { w.doubt() },
 			"retry": func(*rapid.T) {
 				w.forgetClocks()

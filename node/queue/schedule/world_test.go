@@ -40,7 +40,7 @@ type world struct {
 	frozen   map[string]bool
 	outbound bool
 	like     bool
-	limited  bool // worldConnector has a limit, so windows have lanes and may be longer
+	limited  bool // worldConnector has or had a limit, so windows may be longer
 	ending   bool // nobody freezes any more
 	rule     bool // the rule that holds is in force
 	// copies counts the entries that were made, but for those that came of
@@ -61,10 +61,8 @@ func newWorld(t *rapid.T) *world {
 		asked: map[string]bool{}, frozen: map[string]bool{}, given: map[*worldOrder]int{},
 	}
 	all := alone(Limits{Window: 4, Connections: 5, PerLink: 3, PerConnection: 1, Held: rapid.SampledFrom([]int{8, 16, 1000}).Draw(t, "held")}, testPolicy)
-	if w.limited = rapid.Bool().Draw(t, "limited"); w.limited {
-		all.Bandwidths = map[mail.GUID]int64{worldConnector: 1 << 20}
-	}
 	w.s = NewScheduler(all)
+	w.limit()
 	w.s.least = rapid.IntRange(1, 4).Draw(t, "least")
 	for d := range destinations {
 		w.hops[d] = worldHop(d % 2)
@@ -73,6 +71,20 @@ func newWorld(t *rapid.T) *world {
 }
 
 var worldConnector = mail.GUID{0xc}
+
+// limit gives worldConnector a bandwidth, an account, both or neither.
+func (w *world) limit() {
+	all := w.s.senders
+	all.Bandwidths, all.Accounts = nil, nil
+	if rapid.IntRange(0, 2).Draw(w.t, "bandwidth") == 0 {
+		all.Bandwidths, w.limited = map[mail.GUID]int64{worldConnector: 1 << 20}, true
+	}
+	if rapid.IntRange(0, 2).Draw(w.t, "account") == 0 {
+		all.Accounts, w.limited = []Account{{Key: "account", Connectors: []mail.GUID{worldConnector}, Connections: 2, MessagesPerMinute: 30}}, true
+	}
+	w.s.SetSenders(all, w.now)
+	w.effects()
+}
 
 // worldHop is one of three next hops. The first two lie behind a connector that may be limited.
 func worldHop(n int) mail.Hop {
@@ -319,7 +331,7 @@ func (w *world) end(t Taken) {
 	delete(w.owner, name)
 	switch rapid.IntRange(0, 3).Draw(w.t, "ending") {
 	case 0:
-		if w.s.Return(t.Queue, t.Ref.ID, true, w.now) {
+		if w.s.Return(t.Queue, t.Ref.ID, rapid.Bool().Draw(w.t, "broke"), w.now) {
 			break
 		}
 		w.requeue(t)
@@ -806,6 +818,9 @@ func (w *world) checkLanes(q *queue) {
 	var all []*entry
 	for c, ln := range q.lanes.of {
 		all = append(all, ln.waiting.all()...)
+		if ln.waiting.len() == 0 && !ln.listed {
+			w.t.Fatalf("an empty lane of %s waits for no fill", q.name)
+		}
 		if ln.waiting.len() > 0 && ln.share != q.link.rotas[rank(q.key.Class.Priority)].of[c] || (ln.share == nil) != (ln.waiting.len() == 0) {
 			w.t.Fatalf("a lane of %s with %d entries has the share %v", q.name, ln.waiting.len(), ln.share)
 		}
