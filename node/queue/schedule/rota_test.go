@@ -96,7 +96,8 @@ func (c *limitedConnector) add(client Client, domain int) Taken {
 	binary.BigEndian.PutUint64(r.ID[8:], c.n)
 	c.s.AddQueue(k, c.hop(k), false, c.now)
 	c.s.Reserve(name, r.ID)
-	c.disk[name] = append(c.disk[name], r)
+	i, _ := c.find(name, r.Position())
+	c.disk[name] = slices.Insert(c.disk[name], i, r)
 	c.s.Commit(name, r, c.now)
 	return Taken{name, r}
 }
@@ -443,6 +444,26 @@ func TestRetryEmptiesALimitedQueue(t *testing.T) {
 		c.s.Retry([]string{queue}, false, c.now)
 		if c.run(day, nil); len(c.disk[queue]) > 0 {
 			t.Errorf("bandwidths %v: %d messages are left", bandwidths, len(c.disk[queue]))
+		}
+	}
+}
+
+func TestTurnsAfterAClockStep(t *testing.T) {
+	for _, by := range []int64{-day, day} {
+		c := newLimitedConnector(t, kindsOfLimit()["minute"], false, Limits{Window: 16})
+		c.now += day
+		for range 2 {
+			for i := range 100 {
+				c.add(Client(2+i%3), 0)
+			}
+			c.now += by / 2
+			c.s.ClockStep(by/2, c.now)
+		}
+		if _, others := c.wait(9, 0, func() {}); others > 3 {
+			t.Errorf("step of %d ms: the alarm waits behind %d messages", by, others)
+		}
+		if c.run(10*minute, nil); len(c.s.queues) > 0 {
+			t.Errorf("step of %d ms: mail is left", by)
 		}
 	}
 }
