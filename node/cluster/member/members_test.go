@@ -132,6 +132,26 @@ func TestMembers(t *testing.T) {
 	await("a up;b refuses;d refuses;")
 }
 
+// The others have forgotten the transactions that the member has missed, so it needs a copy of the database.
+func TestMemberFarBehindCatchesUp(t *testing.T) {
+	running, start := three(t)
+	running["c"].Stop()
+	delete(running, "c")
+	c := openRaw(t, running["a"].Endpoints(), nil)
+	for i := range 2 * entriesInMemory {
+		eventually(t, "etcd takes a change", func() bool {
+			_, err := c.Put(t.Context(), "changes", fmt.Sprint(i))
+			return err == nil
+		})
+	}
+	harness.Must(t, start("c", "a", "b", "c"))
+	late := openRaw(t, running["c"].Endpoints(), nil)
+	eventually(t, "the member has the last change", func() bool {
+		resp, err := late.Get(t.Context(), "changes", clientv3.WithSerializable())
+		return err == nil && len(resp.Kvs) == 1 && string(resp.Kvs[0].Value) == fmt.Sprint(2*entriesInMemory-1)
+	})
+}
+
 // Changes fill the database up to more than its quota, and go on: the history makes
 // room. What is too much by itself is refused, and the way out is a larger quota.
 func TestSpaceIsKept(t *testing.T) {
