@@ -43,7 +43,7 @@ func (f forgiving) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Sync does nothing. The buffer calls it after each flush, and ten syncs a second would compete with those of the spool.
+// Sync does nothing: flushAndSync syncs the log itself.
 func (forgiving) Sync() error { return nil }
 
 // flushAndSync puts warnings and the last lines on the disk. A pipe, a terminal and the journal's socket cannot be synced, which is no error.
@@ -89,7 +89,7 @@ func newLogger(c LogConfig, given *zap.Logger) (log *zap.Logger, live *livelog.L
 		kept := live.Levels.Gate(live.Core(json, io.Discard))
 		return given.WithOptions(zap.WrapCore(func(own zapcore.Core) zapcore.Core { return zapcore.NewTee(own, kept) })), live, func() error { return nil }, nil
 	}
-	out := &zapcore.BufferedWriteSyncer{WS: zapcore.Lock(forgiving{os.Stderr}), FlushInterval: logFlush}
+	out := newLogBuffer(forgiving{os.Stderr})
 	core := live.Core(journald.ForStderr(json), out)
 	if c.Format == "console" {
 		core = zapcore.NewTee(zapcore.NewCore(journald.ForStderr(terse{zapcore.NewConsoleEncoder(format)}), out, zapcore.DebugLevel), live.Core(json, io.Discard))
@@ -100,5 +100,5 @@ func newLogger(c LogConfig, given *zap.Logger) (log *zap.Logger, live *livelog.L
 		}
 		return nil
 	})
-	return zap.New(live.Levels.Gate(core)), live, func() error { return flushAndSync(out.Stop) }, nil
+	return zap.New(live.Levels.Gate(core)), live, func() error { return flushAndSync(out.Sync) }, nil
 }

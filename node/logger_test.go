@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -79,7 +81,7 @@ func (f *full) Write(b []byte) (int, error) {
 
 func TestLogSurvivesAFullDisk(t *testing.T) {
 	disk := &full{is: true}
-	out := &zapcore.BufferedWriteSyncer{WS: forgiving{disk}, FlushInterval: logFlush}
+	out := newLogBuffer(forgiving{disk})
 	write := func(line string) {
 		if _, err := out.Write([]byte(line)); err != nil {
 			t.Error(err)
@@ -91,12 +93,37 @@ func TestLogSurvivesAFullDisk(t *testing.T) {
 	write("lost\n")
 	disk.is = false
 	write("kept\n")
-	if err := out.Stop(); err != nil {
+	if err := out.Sync(); err != nil {
 		t.Errorf("a clean stop fails: %v", err)
 	}
 	if disk.String() != "kept\n" {
 		t.Errorf("the log has %q", disk.String())
 	}
+}
+
+// calls is a log that notes what is done to it.
+type calls chan string
+
+func (c calls) Write(b []byte) (int, error) { c <- string(b); return len(b), nil }
+func (c calls) Sync() error                 { c <- "sync"; return nil }
+
+func TestLogIsTouchedOnlyWhenLinesWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := make(calls, 1000)
+		out := newLogBuffer(log)
+		for range 2 {
+			_, _ = out.Write([]byte("one\n"))
+			_, _ = out.Write([]byte("two\n"))
+			time.Sleep(logFlush)
+			synctest.Wait()
+			if len(log) != 1 || <-log != "one\ntwo\n" {
+				t.Fatal("the lines were not written together after logFlush")
+			}
+			if time.Sleep(time.Minute); len(log) > 0 {
+				t.Fatalf("an idle log got %q", <-log)
+			}
+		}
+	})
 }
 
 func TestLinesDoNotActOnTheirReader(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/trust"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
@@ -82,8 +83,6 @@ func endsSoon(until, reminded, now time.Time) bool {
 // followIdentity takes over renewed certificates until ctx ends. Connections
 // that are open keep what they began with.
 func (n *Node) followIdentity(ctx context.Context) error {
-	t := time.NewTicker(lookAtIdentity)
-	defer t.Stop()
 	fault, reminded := "", time.Time{}
 	for {
 		if until, now := n.identity.NotAfter(), time.Now(); n.identity.SignedBy() == nil && endsSoon(until, reminded, now) { // the others have renewal_failed
@@ -92,10 +91,8 @@ func (n *Node) followIdentity(ctx context.Context) error {
 				"let certificates renew themselves with postroadctl ca issuer, or issue it again with postroad ca issue and put the files in place; "+
 					"past that time no other node speaks to this one"))
 		}
-		select {
-		case <-ctx.Done():
+		if !pace.Sleep(ctx, pace.Aligned(lookAtIdentity)) {
 			return nil
-		case <-t.C:
 		}
 		changed, err := n.identity.Reload()
 		if changed {

@@ -28,9 +28,22 @@ func Wake(c chan<- struct{}) {
 	}
 }
 
-// Every calls f at intervals of d until ctx ends. The first call comes after one interval.
+// Aligned shortens a pause of whole seconds so that it ends at a whole second of the clock. Loops that
+// pause so share one wake-up of the process, which costs an idle node more than their work does.
+func Aligned(d time.Duration) time.Duration {
+	if d%time.Second != 0 {
+		return d
+	}
+	return d - time.Duration(time.Now().Nanosecond())
+}
+
+// Every calls f at intervals of d until ctx ends. The first call comes after the [Aligned] interval.
 func Every(ctx context.Context, d time.Duration, f func()) {
-	for tick := time.Tick(d); ; f() {
+	if !Sleep(ctx, Aligned(d)) {
+		return
+	}
+	for tick := time.Tick(d); ; {
+		f()
 		select {
 		case <-ctx.Done():
 			return

@@ -69,3 +69,24 @@ func TestRetry(t *testing.T) {
 		})
 	}
 }
+
+func TestLoopsShareTheirWakeUps(t *testing.T) {
+	const ms = time.Millisecond
+	for every, want := range map[time.Duration][]time.Duration{
+		time.Second:     {1000 * ms, 2000 * ms, 3000 * ms},
+		2 * time.Second: {2000 * ms},
+		1500 * ms:       {1800 * ms, 3300 * ms},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 3500*ms)
+			defer cancel()
+			start := time.Now() // a whole second
+			time.Sleep(300 * ms)
+			var turns []time.Duration
+			Every(ctx, every, func() { turns = append(turns, time.Since(start)) })
+			if !slices.Equal(turns, want) {
+				t.Errorf("every %v: turns at %v, want %v", every, turns, want)
+			}
+		})
+	}
+}

@@ -145,12 +145,13 @@ func (o *owner) run(ctx context.Context) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	defer closeStreams()
-	for lacking := false; pace.Doze(ctx, tickEvery, o.newPeer); {
+	for lacking, inUse := false, true; pace.Doze(ctx, tickPause(inUse), o.newPeer); {
 		was := lacking
 		o.change(func() {
 			o.checkPeers()
 			o.core.Tick(time.Now())
 			lacking = o.Wanted() && o.core.Chosen().IsZero() && (was || !o.core.Available())
+			inUse = o.Wanted() || len(o.peers) > 0
 			for _, p := range o.peers {
 				if !p.called {
 					p.called = true

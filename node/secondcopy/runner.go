@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/directory"
@@ -102,4 +103,12 @@ func (r *Runner) Status() Status {
 	s := r.owner.status()
 	s.Owners = r.keeper.status() // the nodes for which this node keeps copies
 	return s
+}
+
+// tickPause is the time until the next tick. A node that neither makes nor keeps copies has no time limit to check, and need not wake for it.
+func tickPause(inUse bool) time.Duration {
+	if inUse {
+		return tickEvery
+	}
+	return pace.Aligned(time.Second)
 }

@@ -81,6 +81,7 @@ func (o *owner) Configure(conf *directory.Configuration) {
 		old := o.settings.Swap(s)
 		if old != nil && !maps.Equal(old.modes, s.modes) {
 			pace.Wake(o.modesChanged)
+			pace.Wake(o.newPeer)
 		}
 		if old == nil || !slices.Equal(old.keepers, s.keepers) {
 			for _, k := range s.keepers {

@@ -48,7 +48,7 @@ func (k *keeper) run(ctx context.Context) {
 			}
 		}
 	})
-	for last, wait := time.Now(), tickEvery; pace.Doze(ctx, wait, k.wake); {
+	for last, wait := time.Now(), tickEvery; pace.Doze(ctx, max(wait, tickPause(len(k.allOwners()) > 0)), k.wake); {
 		// Time during which this process was suspended does not count as an owner's silence.
 		passed := min(time.Since(last), 2*wait)
 		last, wait = time.Now(), tickEvery

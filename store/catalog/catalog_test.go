@@ -6,6 +6,9 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime/pprof"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -86,6 +89,27 @@ func snapshot(revision int64, objs ...*directoryv1.Object) directory.Event {
 }
 
 // owners compares the address index with the wanted one: address -> name, "" for nobody.
+func TestCompactionsFollowEachOtherWithoutATimer(t *testing.T) {
+	c := opened(t, Options{})
+	var stacks strings.Builder
+	must(t, pprof.Lookup("goroutine").WriteTo(&stacks, 2))
+	if strings.Contains(stacks.String(), "ConcurrencyLimitScheduler") {
+		t.Error("an idle catalog runs Pebble's timer")
+	}
+	var writers sync.WaitGroup
+	for w := range byte(4) {
+		writers.Go(func() {
+			for range 5 {
+				// Compact waits for its turn behind those of the other writers.
+				if err := errors.Join(c.db.Set([]byte{0xff, w}, nil, nil), c.db.Compact(t.Context(), []byte{0xff}, []byte{0xff, 0xff}, false)); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	writers.Wait()
+}
+
 func owners(t *testing.T, c *Catalog, want map[string]string) {
 	t.Helper()
 	for address, name := range want {

@@ -112,6 +112,9 @@ func openLocked(dir string, log *zap.Logger) (*pebble.DB, error) {
 		// An empty store in place of one that was there means that it is lost.
 		ErrorIfNotExists: !isNew,
 	}
+	// The default scheduler wakes the node ten times a second to see whether more compactions may run at once. That
+	// number is fixed here, and each compaction starts the next when it ends. Pebble exports the quiet one under this name only.
+	opts.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	for i := range opts.Levels {
 		// The addresses of strangers must not cost a disk read for each level.
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)

@@ -121,7 +121,7 @@ func (d *Directory) FollowMembers(ctx context.Context, folder string, configured
 		d.avoidForeign(ctx)
 	}
 	saved, complained := known, false
-	for ok := true; ok; ok = pace.Sleep(ctx, d.heartbeat) {
+	for ok := true; ok; ok = pace.Sleep(ctx, pace.Aligned(d.heartbeat)) {
 		if d.doubtsMembers() {
 			d.avoidForeign(ctx)
 		}

@@ -51,10 +51,11 @@ func (d *Directory) ChangeTrustRecord(ctx context.Context, change func(old []byt
 	return fmt.Errorf("%w: gave up after %d attempts", directory.ErrConflict, maxAttempts)
 }
 
-// lookAtTrustRecord is the pause between two looks, and lookWithin the time that a member has to
-// answer. The members take turns, so a withdrawal arrives within ten seconds even if two hang.
+// lookAtTrustRecord is the pause between two looks, lookAgain the pause after a failure, and lookWithin the time
+// that a member has to answer. The members take turns, so a withdrawal arrives within ten seconds even if two hang.
 const (
-	lookAtTrustRecord = time.Second
+	lookAtTrustRecord = 2 * time.Second
+	lookAgain         = time.Second
 	lookWithin        = 2 * time.Second
 )
 
@@ -66,16 +67,16 @@ const (
 func (d *Directory) FollowTrustRecord(ctx context.Context, fn func(record []byte, err error)) {
 	const unknown = -1
 	known := int64(unknown)
-	for more := true; more; more = pace.Sleep(ctx, lookAtTrustRecord) {
+	for pause := time.Duration(0); pace.Sleep(ctx, pause); {
 		value, revision, err := d.lookAtTrustRecord(ctx, clientv3.WithKeysOnly())
-		if err == nil && revision == known {
+		if pause = pace.Aligned(lookAtTrustRecord); err == nil && revision == known {
 			continue
 		}
 		if err == nil {
 			value, revision, err = d.lookAtTrustRecord(ctx)
 		}
 		if known = revision; err != nil {
-			known = unknown // another etcd may come up at the same address
+			known, pause = unknown, lookAgain // another etcd may come up at the same address
 		}
 		if ctx.Err() == nil {
 			fn(value, err)

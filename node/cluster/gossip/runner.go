@@ -170,7 +170,7 @@ func (r *Runner) tickLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-r.retimed:
-		case <-time.After(interval):
+		case <-time.After(pace.Aligned(interval)):
 			r.step((*linkstate.Machine).Tick)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -208,25 +209,17 @@ const (
 // Run tries faulty virtual servers again until ctx ends (a port gets free, a
 // certificate file appears), and reads certificates again that have changed.
 func (s *Set) Run(ctx context.Context) error {
-	retry, look := time.NewTicker(retryFaults), time.NewTicker(lookAtFiles)
-	defer retry.Stop()
-	defer look.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-look.C:
-			s.renewCertificates()
-			s.lookAtLogs()
-			if slices.ContainsFunc(s.Faults(), func(f *Fault) bool { return f.Binding == "" }) {
-				s.Update() // a file appears
-			}
-		case <-retry.C:
-			if len(s.Faults()) > 0 {
-				s.Update()
-			}
+	var looks time.Duration
+	pace.Every(ctx, lookAtFiles, func() {
+		s.renewCertificates()
+		s.lookAtLogs()
+		looks += lookAtFiles
+		// A missing file is looked for each time, and a port that is taken less often.
+		if slices.ContainsFunc(s.Faults(), func(f *Fault) bool { return f.Binding == "" || looks%retryFaults == 0 }) {
+			s.Update()
 		}
-	}
+	})
+	return nil
 }
 
 // renewCertificates reads changed certificate files. New connections get the new
