@@ -38,7 +38,7 @@ type Config struct {
 	CurrentTLS func() *tls.Config
 	// Credentials, if not nil, make the handshakes instead.
 	Credentials credentials.TransportCredentials
-	// Dial connects to the "host:port" of a member; nil: gRPC's own way.
+	// Dial connects to the "host:port" of a member; nil: plain TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Organization is the key prefix, for several organisations in one etcd;
 	// empty: "default".
@@ -60,8 +60,15 @@ const (
 // maxRedial is how long after etcd's return a client may still not notice.
 const maxRedial = time.Second
 
-// dialTimeout bounds one attempt to connect.
-const dialTimeout = 2 * time.Second
+const (
+	// dialTimeout bounds one attempt to open a TCP connection.
+	dialTimeout = 2 * time.Second
+	// handshakeTimeout bounds the attempt with its handshake. After a power cut all nodes connect at
+	// once, and a node that gave up early would only make the member begin the same work again.
+	handshakeTimeout = 20 * time.Second
+	// window is the fixed size of gRPC's flow control. To find a size itself, gRPC would follow each answer with a ping.
+	window = 4 << 20
+)
 
 // Directory is a client of the organisation's etcd, safe for concurrent use.
 type Directory struct {
@@ -105,8 +112,9 @@ func Open(ctx context.Context, c Config) (*Directory, error) {
 		// long etcd has been back.
 		DialOptions: []grpc.DialOption{grpc.WithNoProxy(), grpc.WithContextDialer(c.dialer()), grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: firstPause, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxRedial},
-			MinConnectTimeout: dialTimeout,
-		}), grpc.WithChainStreamInterceptor(d.countStreams, d.salt.stream, d.endForeign),
+			MinConnectTimeout: handshakeTimeout,
+		}), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
+			grpc.WithChainStreamInterceptor(d.countStreams, d.salt.stream, d.endForeign),
 			grpc.WithChainUnaryInterceptor(pastElection, d.salt.unary, d.pastForeign), c.renewing()},
 		// etcd's own limit is the one that counts; see errTooLarge.
 		MaxCallSendMsgSize: 64 << 20,
@@ -121,12 +129,14 @@ func Open(ctx context.Context, c Config) (*Directory, error) {
 
 // dialer is Dial, except for the unix sockets on which an etcd of the user's own may listen.
 func (c Config) dialer() func(context.Context, string) (net.Conn, error) {
-	if c.Dial == nil {
-		return nil
-	}
 	return func(ctx context.Context, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
 		if path, ok := strings.CutPrefix(address, "unix:"); ok {
 			return new(net.Dialer).DialContext(ctx, "unix", strings.TrimPrefix(path, "//"))
+		}
+		if c.Dial == nil {
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
 		}
 		return c.Dial(ctx, address)
 	}
@@ -161,9 +171,17 @@ func (d *Directory) LastContact() time.Time {
 
 func (d *Directory) touched() { d.contact.Store(time.Now().UnixNano()) }
 
+// limitKey is the key of a time.Duration in a context, which takes the place of the request timeout.
+type limitKey struct{}
+
+func (d *Directory) limit(ctx context.Context) time.Duration {
+	limit, _ := ctx.Value(limitKey{}).(time.Duration)
+	return cmp.Or(limit, d.requestTimeout)
+}
+
 // txn runs one transaction with the request timeout. A large one gets more time.
 func (d *Directory) txn(ctx context.Context, cmps []clientv3.Cmp, ops []clientv3.Op) (*clientv3.TxnResponse, error) {
-	timeout := d.requestTimeout
+	timeout := d.limit(ctx)
 	if len(ops) > manyOps {
 		timeout *= patience
 	}
@@ -182,7 +200,7 @@ func (d *Directory) txn(ctx context.Context, cmps []clientv3.Cmp, ops []clientv3
 }
 
 func (d *Directory) get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, d.requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.limit(ctx))
 	defer cancel()
 	resp, err := d.client.Get(ctx, key, opts...)
 	if err != nil {

@@ -24,6 +24,9 @@ const (
 	lastPause  = 5 * time.Second
 )
 
+// mostPatience is how many request timeouts Watch gives to one request after several have timed out.
+const mostPatience = 8
+
 // Watch calls fn with what happened after a position, one event after the other,
 // until ctx ends or fn fails, and returns that error. It begins with a snapshot
 // if from is the zero Position or so old that etcd has dropped the history since;
@@ -32,10 +35,10 @@ const (
 // says why. Values that are not objects of this version are logged and passed over.
 func (d *Directory) Watch(ctx context.Context, from directory.Position, fn func(directory.Event) error) error {
 	f := &follower{d: d, at: from, fn: fn}
-	pause := firstPause
+	pause, limit := firstPause, d.requestTimeout
 	for {
 		before := f.at
-		err := f.session(ctx)
+		err := f.session(context.WithValue(ctx, limitKey{}, limit))
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -44,6 +47,12 @@ func (d *Directory) Watch(ctx context.Context, from directory.Position, fn func(
 		}
 		if f.at != before {
 			pause = firstPause
+		}
+		// A member that is only busy has worked in vain for each request that is given up, and a snapshot begins anew.
+		if errors.Is(err, context.DeadlineExceeded) {
+			limit = min(2*limit, mostPatience*d.requestTimeout)
+		} else {
+			limit = d.requestTimeout
 		}
 		if _, refused := errors.AsType[*refusal](err); !refused && !errors.Is(err, errCreated) {
 			d.log.Warn("directory_watch_interrupted", zap.Error(err), zap.Duration("pause", pause))
