@@ -39,7 +39,7 @@ type Config struct {
 	ClientTLS func(peer mail.GUID) (*tls.Config, error)
 	// Connections ends the connections of withdrawn certificates. It may be nil.
 	Connections *cutoff.Set
-	// Dial connects to the "host:port" of a peer; nil: gRPC's own way.
+	// Dial connects to the "host:port" of a peer; nil: plain TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 
 	// DialMail opens a connection to a peer's mail port on which this server has
@@ -83,7 +83,12 @@ type Load struct {
 const (
 	defaultProbeTimeout = 10 * time.Second
 	handshakeTimeout    = 5 * time.Second
-	maxProbes           = 64 // at a time
+	// busyTimeout replaces handshakeTimeout once the TCP connection is open. After a power cut all sites call
+	// their hub at once, and a site that gave up early would only make the hub begin the same work again.
+	busyTimeout = 20 * time.Second
+	maxProbes   = 64 // at a time
+	// window is the fixed size of gRPC's flow control. To find a size itself, gRPC would answer each keep-alive with a ping.
+	window = 4 << 20
 )
 
 func (c *Config) complete() error {
@@ -96,6 +101,11 @@ func (c *Config) complete() error {
 		return errors.New("gossip: no Probe; without one a connector that is down would never come up")
 	case c.ServerTLS != nil && c.Identify == nil:
 		return errors.New("gossip: ServerTLS without Identify would accept any holder of a certificate as any server")
+	}
+	if c.Dial == nil {
+		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		}
 	}
 	if c.ProbeTimeout <= 0 {
 		c.ProbeTimeout = defaultProbeTimeout

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -105,18 +107,26 @@ func (r *Runner) noteFailure(n *neighbour, err error) {
 
 // dialGRPC opens one stream, gossips over it until it ends, and tells why it did.
 func (r *Runner) dialGRPC(ctx context.Context, n *neighbour) (opened bool, err error) {
-	conn, err := r.connect(n)
+	var reached atomic.Bool
+	conn, err := r.connect(n, &reached)
 	if err != nil {
 		return false, err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	// The handshake has a deadline, the stream has none.
-	timer := time.AfterFunc(handshakeTimeout, cancel)
+	giveUp := func(after time.Duration) { cancel(fmt.Errorf("no answer within %v", after)) }
+	unreached := time.AfterFunc(handshakeTimeout, func() {
+		if !reached.Load() {
+			giveUp(handshakeTimeout)
+		}
+	})
+	defer unreached.Stop()
+	busy := time.AfterFunc(busyTimeout, func() { giveUp(busyTimeout) })
 	stream, with, err := r.open(ctx, conn, n.guid)
-	if !timer.Stop() {
-		return false, fmt.Errorf("no answer within %v", handshakeTimeout)
+	if busy.Stop(); ctx.Err() != nil {
+		return false, context.Cause(ctx)
 	}
 	if err != nil {
 		return false, plain(err)
@@ -132,7 +142,8 @@ func (r *Runner) dialGRPC(ctx context.Context, n *neighbour) (opened bool, err e
 	return true, cause
 }
 
-func (r *Runner) connect(n *neighbour) (*grpc.ClientConn, error) {
+// connect prepares a connection, which sets reached when TCP has got through.
+func (r *Runner) connect(n *neighbour, reached *atomic.Bool) (*grpc.ClientConn, error) {
 	r.mu.Lock()
 	address := n.address
 	r.mu.Unlock()
@@ -147,9 +158,16 @@ func (r *Runner) connect(n *neighbour) (*grpc.ClientConn, error) {
 		}
 		creds = r.conf.Connections.Credentials(c)
 	}
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := r.conf.Dial(ctx, address)
+		if err == nil {
+			reached.Store(true)
+		}
+		return conn, err
+	}
 	return grpc.NewClient("passthrough:///"+address,
-		grpc.WithTransportCredentials(creds), grpc.WithContextDialer(r.conf.Dial),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: handshakeTimeout}))
+		grpc.WithTransportCredentials(creds), grpc.WithContextDialer(dial), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 2 * busyTimeout}))
 }
 
 // open begins a stream and makes sure that it leads to the expected server.

@@ -28,7 +28,8 @@ func (r *Runner) serve() func() error {
 	if r.conf.Listener == nil {
 		return func() error { return nil }
 	}
-	options := []grpc.ServerOption{grpc.ConnectionTimeout(handshakeTimeout), grpc.WaitForHandlers(true)}
+	options := []grpc.ServerOption{grpc.ConnectionTimeout(busyTimeout), grpc.WaitForHandlers(true),
+		grpc.StaticStreamWindowSize(window), grpc.StaticConnWindowSize(window)}
 	if r.conf.ServerTLS != nil {
 		options = append(options, grpc.Creds(r.conf.Connections.Credentials(r.conf.ServerTLS)))
 	}
@@ -128,8 +129,8 @@ func firstFrame(stream frames) (*linkstatev1.Frame, error) {
 	select {
 	case g := <-got:
 		return g.frame, g.err
-	case <-time.After(handshakeTimeout):
-		return nil, fmt.Errorf("no Hello within %v", handshakeTimeout)
+	case <-time.After(busyTimeout):
+		return nil, fmt.Errorf("no Hello within %v", busyTimeout)
 	}
 }
 

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/mail"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
@@ -100,7 +102,8 @@ func (s *session) write(r *Runner) {
 			return
 		case <-s.out.ready:
 		}
-		for _, f := range s.out.take() {
+		frames := s.out.take()
+		for _, f := range frames {
 			if k, ok := f.(*linkstate.Keepalive); ok {
 				load := r.conf.Load()
 				f = &linkstate.Keepalive{Hash: k.Hash, Revision: load.DirectoryRevision, Queued: load.Queued}
@@ -117,7 +120,21 @@ func (s *session) write(r *Runner) {
 			}
 			r.sent.count(f, wire)
 		}
+		if slices.ContainsFunc(frames, func(f linkstate.Frame) bool { _, is := f.(*linkstate.Records); return is }) {
+			pace.Sleep(s.ctx, r.rest())
+		}
 	}
+}
+
+// restPerServer is how long a stream rests after it has carried records, for each server of the organisation.
+const restPerServer = 3 * time.Millisecond
+
+// rest lets records share a frame. After a power cut every server has news for every stream, and
+// a frame for each would be work by the square of the servers. The first news after a quiet time does not wait.
+func (r *Runner) rest() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return min(time.Duration(len(r.addresses))*restPerServer, r.keepalive/10)
 }
 
 func (r *Runner) hello() *linkstatev1.Frame {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"net"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -62,6 +63,57 @@ func TestSlowReaderGetsTheLastState(t *testing.T) {
 		}
 		r.sessions.Wait()
 	})
+}
+
+func TestNewsOfAllServersShareFrames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, err := New(testConfig())
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.addresses = map[mail.GUID]string{}
+		for i := range byte(200) {
+			r.addresses[mail.GUID{i}] = ""
+		}
+		stream := &stuck{let: make(chan struct{}, 200)}
+		s := newSession(t.Context(), greeting{server: linkstate.GUID(serverB), protocol: linkstate.Protocol}, stream)
+		r.sessions.Add(1)
+		go s.write(r)
+		for server := range r.addresses {
+			stream.let <- struct{}{}
+			s.out.put(&linkstate.Records{Records: []*linkstate.Record{{Server: linkstate.GUID(server), Status: linkstate.Alive}}})
+			time.Sleep(7 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		s.end(nil)
+		r.sessions.Wait()
+		var sizes []int
+		for _, f := range stream.sent {
+			sizes = append(sizes, len(f.GetRecords().GetRecords()))
+		}
+		if want := []int{1, 71, 71, 57}; !slices.Equal(sizes, want) {
+			t.Errorf("frames with %v records, want %v", sizes, want)
+		}
+	})
+}
+
+func TestBusyPeerGetsMoreTimeThanAnUnreachableOne(t *testing.T) {
+	for want, dial := range map[string]func(context.Context, string) (net.Conn, error){
+		"no answer within 5s":  func(ctx context.Context, _ string) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() },
+		"no answer within 20s": func(context.Context, string) (net.Conn, error) { conn, _ := net.Pipe(); return conn, nil },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := testConfig()
+			c.Dial = dial
+			r, err := New(c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := r.dialGRPC(t.Context(), &neighbour{address: "127.0.0.1:691"}); err == nil || err.Error() != want {
+				t.Errorf("got %v, want %s", err, want)
+			}
+		})
+	}
 }
 
 // Redials wait longer and longer, within bounds; a new address is tried at once.

@@ -89,7 +89,7 @@ func (t *Table) Run(ctx context.Context) {
 	var gates sync.WaitGroup
 	gates.Go(func() { t.runGates(ctx) })
 	defer gates.Wait()
-	paced(ctx, t.outdated, func() time.Duration {
+	paced(ctx, t.outdated, func() int { return len(t.catalog.Config().Servers()) }, func() time.Duration {
 		start := time.Now()
 		t.Rebuild()
 		return time.Since(start)
@@ -123,15 +123,17 @@ func (t *Table) runGates(ctx context.Context) {
 // Between two rebuilds pass at least nine times as long as one takes, and at most
 // restMost: links that flap all over the organisation then cost a node a tenth of one
 // processor, however large the map is. The first change after a quiet time is taken
-// in at once.
+// in at once. When a hub fails, every server reports that by itself, so the rest is
+// also at least restPerServer for each: the number of tables then does not grow with them.
 const (
-	restFactor = 9
-	restMost   = time.Second
+	restFactor    = 9
+	restPerServer = 3 * time.Millisecond
+	restMost      = time.Second
 )
 
 // paced calls rebuild, which tells how long it took, after each change until ctx
 // ends. Changes that come while it rests share the next one.
-func paced(ctx context.Context, changes <-chan struct{}, rebuild func() time.Duration) {
+func paced(ctx context.Context, changes <-chan struct{}, servers func() int, rebuild func() time.Duration) {
 	rest := time.NewTimer(0)
 	defer rest.Stop()
 	for {
@@ -145,7 +147,7 @@ func paced(ctx context.Context, changes <-chan struct{}, rebuild func() time.Dur
 			return
 		case <-changes:
 		}
-		rest.Reset(min(restFactor*rebuild(), restMost))
+		rest.Reset(min(max(restFactor*rebuild(), time.Duration(servers())*restPerServer), restMost))
 	}
 }
 

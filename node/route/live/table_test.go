@@ -119,7 +119,7 @@ func TestStormIsPaced(t *testing.T) {
 		var changed atomic.Int64
 		go func() {
 			defer close(done)
-			paced(ctx, changes, func() time.Duration {
+			paced(ctx, changes, func() int { return 5 }, func() time.Duration {
 				rebuilds++
 				seen = changed.Load()
 				time.Sleep(10 * time.Millisecond)
@@ -145,6 +145,24 @@ func TestStormIsPaced(t *testing.T) {
 		cancel()
 		<-done
 	})
+}
+
+func TestNewsOfAllServersShareTables(t *testing.T) {
+	for _, servers := range []int{50, 200} {
+		synctest.Test(t, func(t *testing.T) {
+			changes := make(chan struct{}, 1)
+			var rebuilds atomic.Int64
+			go paced(t.Context(), changes, func() int { return servers }, func() time.Duration { rebuilds.Add(1); return 0 })
+			for range servers {
+				pace.Wake(changes)
+				time.Sleep(10 * time.Millisecond)
+			}
+			time.Sleep(time.Minute)
+			if got := rebuilds.Load(); got != 5 {
+				t.Errorf("%d tables for the news of %d servers, want 5", got, servers)
+			}
+		})
+	}
 }
 
 // bigConfiguration is the organisation of the wanted figures: 1,000 groups, 3,000
@@ -240,7 +258,7 @@ func BenchmarkStorm(b *testing.B) {
 				}
 			}()
 			rebuilt := make(chan struct{})
-			go func() { defer close(rebuilt); paced(ctx, t.outdated, rebuild) }()
+			go func() { defer close(rebuilt); paced(ctx, t.outdated, func() int { return len(members.Servers) }, rebuild) }()
 
 			var took []time.Duration
 			dest := mail.Destination{Place: mail.PlaceServer, Server: home}
