@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/notice/troubles"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
+	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/safefile"
 )
 
@@ -24,7 +25,7 @@ func (n *Notifier) claim(ctx context.Context) {
 	conf, now := n.cfg.Directory(), time.Now()
 	n.mu.Lock()
 	hangs := !n.surveying.IsZero() && now.Sub(n.surveying) > hangsAfter
-	asks := len(conf.Channels()) > 0 && takesPart(conf, n.cfg.Server) && !hangs && n.lease.Asks(now)
+	asks := len(conf.Channels()) > 0 && takesPart(conf, n.cfg.Server) && !hangs && n.lease.Asks(ahead(conf, n.cfg.Server), now)
 	if !asks {
 		n.lease.Resign()
 		n.followLease()
@@ -47,6 +48,16 @@ func (n *Notifier) claim(ctx context.Context) {
 	if elected {
 		n.spread(ctx, true) // at once, so that the other nodes need not ask
 	}
+}
+
+// ahead counts the nodes that could be the sender and whose names come before that of server.
+func ahead(conf *directory.Configuration, server string) (count int) {
+	for _, s := range conf.Servers() {
+		if s.Name < server && takesPart(conf, s.Name) {
+			count++
+		}
+	}
+	return count
 }
 
 // followLease begins or ends the watch. The caller holds the mutex.

@@ -10,6 +10,7 @@ const (
 	// ClaimEvery is how often the sender tells the other nodes that it lives.
 	ClaimEvery = 10 * time.Second
 	claimLasts = 3 * ClaimEvery
+	firstWave  = 4
 )
 
 // Lease says whether this node is the sender. A node takes that role when neither it nor any node that
@@ -18,7 +19,7 @@ const (
 type Lease struct {
 	self    string
 	lasts   time.Duration
-	began   time.Time
+	quiet   time.Time // since when no claim was heard
 	heard   map[string]time.Time
 	sending bool
 }
@@ -26,7 +27,7 @@ type Lease struct {
 // NewLease returns the lease of a node that has just started.
 func NewLease(self string, speed Speed, now time.Time) *Lease {
 	// A fast test must not shorten the lease below the time that a call to a silent node takes.
-	return &Lease{self: self, lasts: max(speed.Of(claimLasts), 5*time.Second), began: now, heard: map[string]time.Time{}}
+	return &Lease{self: self, lasts: max(speed.Of(claimLasts), 5*time.Second), quiet: now, heard: map[string]time.Time{}}
 }
 
 // Sending says whether this node watches the cluster and sends the notices.
@@ -46,14 +47,21 @@ func (l *Lease) Sender(now time.Time) string {
 }
 
 // Asks says whether this node should call the others now: with a claim if it is the sender, and
-// otherwise to learn whether they know of one.
-func (l *Lease) Asks(now time.Time) bool {
-	return l.sending || l.Sender(now) == "" && now.Sub(l.began) >= l.lasts
+// otherwise to learn whether they know of one. ahead counts the nodes that take part and come first by name.
+//
+// All nodes miss the sender at the same moment, and each would connect to all others. So they ask in
+// waves, one claim apart: the first 4 nodes, then the first 16, then the first 64.
+func (l *Lease) Asks(ahead int, now time.Time) bool {
+	wait := l.lasts
+	for ; ahead >= firstWave; ahead /= firstWave {
+		wait += l.lasts / (claimLasts / ClaimEvery)
+	}
+	return l.sending || now.Sub(l.quiet) >= wait
 }
 
 // Heard notes the claim of another node.
 func (l *Lease) Heard(node string, now time.Time) {
-	l.heard[node], l.sending = now, l.sending && l.self < node
+	l.heard[node], l.quiet, l.sending = now, now, l.sending && l.self < node
 }
 
 // Answered takes the senders that the other nodes have named in their answers. So two nodes that

@@ -85,6 +85,22 @@ func TestEndedSilenceDoesNotReturnAndIsForgotten(t *testing.T) {
 	}
 }
 
+func TestNodesAskForTheSenderInWaves(t *testing.T) {
+	l := NewLease("x", 1, epoch)
+	l.Heard("a", epoch.Add(time.Hour))
+	for silence, want := range map[time.Duration]int{29: 0, 30: 4, 39: 4, 40: 16, 50: 64, 60: 200} {
+		asking := 0
+		for ahead := range 200 {
+			if l.Asks(ahead, epoch.Add(time.Hour+silence*time.Second)) {
+				asking++
+			}
+		}
+		if asking != want {
+			t.Errorf("%d of 200 nodes ask after %d seconds without a claim, want %d", asking, silence, want)
+		}
+	}
+}
+
 // Nodes a and c reach only b. Node a must leave the role to c, which can tell that a is out of reach, until c dies.
 func TestLeaseThroughAThirdNode(t *testing.T) {
 	a, b, c := NewLease("a", 1, epoch), NewLease("b", 1, epoch), NewLease("c", 1, epoch)
@@ -93,7 +109,7 @@ func TestLeaseThroughAThirdNode(t *testing.T) {
 		for range 6 {
 			now = now.Add(ClaimEvery)
 			for _, l := range claimants {
-				if l.Asks(now) {
+				if l.Asks(0, now) {
 					l.Answered([]string{b.Sender(now)}, now)
 				}
 				if l.Sending() {
@@ -102,7 +118,7 @@ func TestLeaseThroughAThirdNode(t *testing.T) {
 			}
 		}
 	}
-	if run(c, a); a.Sending() || !c.Sending() || b.Asks(now) {
+	if run(c, a); a.Sending() || !c.Sending() || b.Asks(0, now) {
 		t.Errorf("a sends: %v; c sends: %v", a.Sending(), c.Sending())
 	}
 	if run(a); !a.Sending() {
