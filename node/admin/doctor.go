@@ -101,12 +101,13 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		objs, _, _, _ := d.s.cfg.Catalog.Objects(kind, "")
 		c.Filters = append(c.Filters, objs...)
 	}
+	statuses := d.s.rollCall(ctx)
 	var beside sync.WaitGroup
 	beside.Go(func() { c.Members = d.s.members(ctx)() })
 	beside.Go(func() { c.Paths = d.s.peers.pathsToHosts(ctx, d.s.cfg.Node.Topology()) })
 	beside.Go(func() { c.Majority = d.s.cfg.Directory.HasMajority(ctx) })
-	beside.Go(func() { _, c.Validated, _ = (&linkStateService{s: d.s, node: d.s.cfg.Node}).validate(ctx) }) // it reports faults as checks
-	c.Nodes, c.Silent = d.s.statuses(ctx)
+	beside.Go(func() { _, c.Validated = (&linkStateService{s: d.s, node: d.s.cfg.Node}).validate(ctx, statuses) })
+	c.Nodes, c.Silent = statuses()
 	answers, unchecked := allBut(patient(ctx, doctor.LongestLimit+time.Second), d.s.peers, c.Silent,
 		func(ctx context.Context, conn grpc.ClientConnInterface) (examined, error) {
 			sent := time.Now()

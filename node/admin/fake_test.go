@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
@@ -41,6 +43,7 @@ type fakeNode struct {
 	copies   []*queuev1.KeptCopy
 	messages []string
 	pace     int
+	statuses atomic.Int32 // calls of Status
 
 	mu      sync.Mutex // of the table
 	table   []*linkstatev1.TableEntry
@@ -71,6 +74,7 @@ func (f *fakeNode) SubscribeLinks(tell func()) func() {
 }
 
 func (f *fakeNode) Status() *nodev1.StatusResponse {
+	f.statuses.Add(1)
 	s := &nodev1.StatusResponse{Name: f.name, LinkStateDigest: f.digest, DirectoryRefused: f.refused, SecondCopy: f.SecondCopy()}
 	if f.lost > 0 {
 		s.LostSpools = []*nodev1.LostSpool{{Spool: make([]byte, 16), Messages: f.lost}}
@@ -390,3 +394,5 @@ func (f *fakeNode) Content(mail.ID) (io.ReadCloser, error) {
 func (f *fakeNode) KeptFailed(string) []*queuev1.Message { return nil }
 
 func (f *fakeNode) ProviderAccounts() []*queuev1.ProviderAccount { return nil }
+
+func (f *fakeNode) Checks([]*topologyv1.TrafficResponse) []verify.Check { return nil }

@@ -23,11 +23,16 @@ type linkStateService struct {
 // List shows the table; with all nodes asked, equal digests mean that they
 // agree on every link.
 func (l *linkStateService) List(ctx context.Context, req *linkstatev1.ListRequest) (*linkstatev1.ListResponse, error) {
-	resp := l.node.LinkState()
 	if !req.GetAllNodes() {
-		return resp, nil
+		return l.node.LinkState(), nil
 	}
-	nodes, missing := l.s.statuses(ctx)
+	return l.listAll(ctx, l.s.rollCall(ctx)), nil
+}
+
+// listAll is the own table with the digests of all nodes.
+func (l *linkStateService) listAll(ctx context.Context, statuses rollCall) *linkstatev1.ListResponse {
+	resp := l.node.LinkState()
+	nodes, missing := statuses()
 	for _, n := range nodes {
 		resp.Nodes = append(resp.Nodes, &linkstatev1.NodeDigest{
 			Node: n.GetName(), Digest: n.GetLinkStateDigest(),
@@ -46,7 +51,7 @@ func (l *linkStateService) List(ctx context.Context, req *linkstatev1.ListReques
 		}
 	}
 	asking.Wait()
-	return resp, nil
+	return resp
 }
 
 func isDown(c *linkstatev1.ConnectorEntry) bool { return !c.GetUp() }
@@ -117,6 +122,14 @@ func (n *nodeService) AcceptLoss(ctx context.Context, req *nodev1.AcceptLossRequ
 // statuses asks every node, this one included, for its status.
 func (s *Server) statuses(ctx context.Context) ([]*nodev1.StatusResponse, map[string]string) {
 	return s.statusesBut(ctx, nil)
+}
+
+// rollCall gives the statuses of all nodes, and says why the missing ones gave none. Its callers must not change them.
+type rollCall func() (nodes []*nodev1.StatusResponse, missing map[string]string)
+
+// rollCall lets several checks share one question to each node.
+func (s *Server) rollCall(ctx context.Context) rollCall {
+	return sync.OnceValues(func() ([]*nodev1.StatusResponse, map[string]string) { return s.statuses(ctx) })
 }
 
 // statusesBut is statuses without the nodes that are known not to answer.

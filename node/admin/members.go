@@ -11,7 +11,6 @@ import (
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/admin/verify"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
-	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 )
 
 // members begins to ask etcd's members how they are; the result waits for their answers.
@@ -30,17 +29,15 @@ func (s *Server) members(ctx context.Context) func() []*directoryv1.Member {
 
 // memberAndCertificateChecks begins the checks of etcd and of all certificates, etcd's among
 // them; the result waits for them.
-func (s *Server) memberAndCertificateChecks(ctx context.Context) func() []verify.Check {
+func (s *Server) memberAndCertificateChecks(ctx context.Context, statuses rollCall) func() []verify.Check {
 	members := s.members(ctx)
 	var majority bool
-	var nodes []*nodev1.StatusResponse
-	var missing map[string]string
 	var asked sync.WaitGroup
 	asked.Go(func() { majority = s.cfg.Directory.HasMajority(ctx) })
-	asked.Go(func() { nodes, missing = s.statuses(ctx) })
 	return func() []verify.Check {
 		asked.Wait()
 		all := members()
+		nodes, missing := statuses()
 		return append(verify.Members(all, majority), verify.Certificates(nodes, missing, all, time.Now()))
 	}
 }

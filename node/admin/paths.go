@@ -32,9 +32,9 @@ func (p *peers) pathsToHosts(ctx context.Context, m *topologyv1.ShowResponse) ma
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, spared(ctx, p.timeout))
-	defer cancel()
 	maps.Copy(faults, faultsOf(mailPorts, func(n Peer) phrase.Fault {
+		ctx, cancel := context.WithTimeout(ctx, spared(ctx, p.timeout))
+		defer cancel()
 		conn, err := p.dialer()(ctx, n.Address)
 		if err == nil {
 			conn.Close()
@@ -64,17 +64,15 @@ func (p *peers) dialer() transport.DialFunc {
 	return p.dial
 }
 
-// faultsOf tries all nodes at the same time.
+// faultsOf tries all nodes, many at a time.
 func faultsOf(nodes []Peer, try func(Peer) phrase.Fault) map[string]phrase.Fault {
-	found := make([]phrase.Fault, len(nodes))
-	var trying sync.WaitGroup
-	for i, n := range nodes {
-		trying.Go(func() { found[i] = try(n) })
-	}
-	trying.Wait()
+	var mu sync.Mutex
 	faults := make(map[string]phrase.Fault)
-	for i, n := range nodes {
-		faults[n.Name] = found[i]
-	}
+	staggered(nodes, func(n Peer) {
+		fault := try(n)
+		mu.Lock()
+		defer mu.Unlock()
+		faults[n.Name] = fault
+	})
 	return faults
 }

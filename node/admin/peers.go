@@ -219,7 +219,7 @@ func cause(text string) string {
 	return text
 }
 
-// all asks every other node at the same time. Answers come in no order; missing
+// all asks every other node, many at a time. Answers come in no order; missing
 // says of each node that did not answer why.
 func all[T any](ctx context.Context, p *peers, ask question[T]) (answers map[string]T, missing map[string]string) {
 	return allBut(ctx, p, nil, ask)
@@ -229,24 +229,20 @@ func all[T any](ctx context.Context, p *peers, ask question[T]) (answers map[str
 func allBut[T any](ctx context.Context, p *peers, silent map[string]string, ask question[T]) (answers map[string]T, missing map[string]string) {
 	answers, missing = make(map[string]T), make(map[string]string)
 	var mu sync.Mutex
-	var wg sync.WaitGroup
-	within := p.patience(ctx)
-	for _, to := range p.list() {
+	staggered(p.list(), func(to Peer) {
 		if _, ok := silent[to.Name]; ok {
-			continue
+			return
 		}
-		wg.Go(func() {
-			a, err := oneWithin(ctx, p, to, within, ask)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				missing[to.Name] = to.Address + ": " + plain(err, within)
-				return
-			}
-			answers[to.Name] = a
-		})
-	}
-	wg.Wait()
+		within := p.patience(ctx)
+		a, err := oneWithin(ctx, p, to, within, ask)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			missing[to.Name] = to.Address + ": " + plain(err, within)
+			return
+		}
+		answers[to.Name] = a
+	})
 	return answers, missing
 }
 

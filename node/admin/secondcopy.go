@@ -15,8 +15,8 @@ import (
 )
 
 // copyChecks is empty where nobody uses second copies. If the first look leaves doubt, it takes two more.
-func (s *Server) copyChecks(ctx context.Context, patience time.Duration) []verify.Check {
-	before, silent := s.statuses(ctx)
+func (s *Server) copyChecks(ctx context.Context, first rollCall, patience time.Duration) []verify.Check {
+	before, silent := first()
 	if !verify.AnyCopies(before) {
 		return nil
 	}

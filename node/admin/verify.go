@@ -58,10 +58,7 @@ const settleWithin = 3 * time.Second
 
 // Validate returns the results of all checks.
 func (l *linkStateService) Validate(ctx context.Context, _ *linkstatev1.ValidateRequest) (*linkstatev1.ValidateResponse, error) {
-	node, checks, err := l.validate(ctx)
-	if err != nil {
-		return nil, err
-	}
+	node, checks := l.validate(ctx, l.s.rollCall(ctx))
 	resp := &linkstatev1.ValidateResponse{Node: node}
 	for _, c := range checks {
 		resp.Checks = append(resp.Checks, c.Message())
@@ -71,17 +68,14 @@ func (l *linkStateService) Validate(ctx context.Context, _ *linkstatev1.Validate
 
 // validate checks the answers of all nodes, and the map as this node sees it. Nodes that differ
 // are asked again, because only a lasting difference is a fault.
-func (l *linkStateService) validate(ctx context.Context) (node string, _ []verify.Check, _ error) {
+func (l *linkStateService) validate(ctx context.Context, first rollCall) (node string, _ []verify.Check) {
 	patience := cmp.Or(l.s.cfg.SettleWithin, settleWithin)
 	deadline := time.Now().Add(patience)
-	members := l.s.memberAndCertificateChecks(ctx)
+	members := l.s.memberAndCertificateChecks(ctx, first)
 	copies := make(chan []verify.Check, 1)
-	go func() { copies <- l.s.copyChecks(ctx, patience) }()
-	for {
-		table, err := l.List(ctx, &linkstatev1.ListRequest{AllNodes: true})
-		if err != nil {
-			return "", nil, err
-		}
+	go func() { copies <- l.s.copyChecks(ctx, first, patience) }()
+	for statuses := first; ; statuses = l.s.rollCall(ctx) {
+		table := l.listAll(ctx, statuses)
 		if !verify.Agree(table.GetNodes()) && time.Now().Before(deadline) && pace.Sleep(ctx, patience/6) {
 			continue
 		}
@@ -91,6 +85,6 @@ func (l *linkStateService) validate(ctx context.Context) (node string, _ []verif
 		checks = append(checks, members()...)
 		checks = append(checks, l.node.Checks(traffic)...)
 		verify.CompleteReasons(checks, table)
-		return table.GetNode(), checks, nil
+		return table.GetNode(), checks
 	}
 }
