@@ -15,7 +15,7 @@ import (
 	"github.com/postroad/postroad/deploy/e2e/harness"
 )
 
-var companySize = flag.Int("nodes", 80, "number of nodes in BenchmarkCompany, at least 14; each takes about 50 MiB")
+var companySize = flag.Int("nodes", 40, "number of nodes in BenchmarkCompany, at least 14; each takes about 70 MiB")
 
 const hubs = 3
 
