@@ -50,8 +50,29 @@ func (c *cluster) spawn(stopping context.Context, name string, started func(pid 
 	return nil
 }
 
-// waitReady asks a node until it is ready, its process ends or ctx does.
+// bootAtOnce is how many nodes boot at a time. etcd shares the processors with them, and all of them wait for it.
+const bootAtOnce = 8
+
+// inTurns starts n nodes, and waits until all are ready.
+func inTurns(n int, start, await func(i int) error) error {
+	for started, ready := 0, 0; ready < n; ready++ {
+		for ; started < min(ready+bootAtOnce, n); started++ {
+			if err := start(started); err != nil {
+				return err
+			}
+		}
+		if err := await(ready); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// waitReady asks a node until it is ready, its process ends or ctx does. Each node gets readyWithin
+// anew, because all nodes share the processors of this machine.
 func waitReady(ctx context.Context, node *supervise.Child, metrics string) error {
+	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	defer cancel()
 	runs := func(err error) bool { return err != supervise.ErrNotRunning }
 	return pace.Retry(ctx, 50*time.Millisecond, runs, func(ctx context.Context) error {
 		if node.PID() == 0 {

@@ -231,21 +231,22 @@ func (c *cluster) startNodes(ctx, stopping context.Context) error {
 		})
 	}
 	c.mu.Unlock()
-	for i, s := range c.org.servers {
+	start := func(i int) error {
+		name := c.org.servers[i].name
 		started := func(pid int) { c.update(func(f *endpoints.File) { f.Nodes[i].PID = pid }) }
-		if err := c.spawn(stopping, s.name, started, "node", "--config", c.at.config(s.name)); err != nil {
-			return err
-		}
+		return c.spawn(stopping, name, started, "node", "--config", c.at.config(name))
 	}
-	deadline, cancel := context.WithTimeout(ctx, readyWithin)
-	defer cancel()
-	for i, s := range c.org.servers {
-		if err := waitReady(deadline, c.children[i+1], s.metrics); err != nil {
-			if ctx.Err() != nil {
-				return nil // Ctrl-C while starting is no failure
-			}
+	await := func(i int) error {
+		s := c.org.servers[i]
+		if err := waitReady(ctx, c.children[i+1], s.metrics); err != nil {
 			return fmt.Errorf("%s is not ready: %w; the end of its log %s:\n%s", s.name, err, c.at.log(s.name), lastLines(c.at.log(s.name), 2000))
 		}
+		return nil
+	}
+	if err := inTurns(len(c.org.servers), start, await); ctx.Err() != nil {
+		return nil // Ctrl-C while starting is no failure
+	} else if err != nil {
+		return err
 	}
 	if err := c.serveDrills(stopping); err != nil {
 		c.say("no drills: %v", err)

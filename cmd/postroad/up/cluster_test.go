@@ -41,3 +41,22 @@ func TestUntilAnswered(t *testing.T) {
 		})
 	}
 }
+
+func TestNodesBootInTurns(t *testing.T) {
+	for _, tc := range []struct{ nodes, failing, started, most int }{{3, -1, 3, 3}, {200, -1, 200, 8}, {200, 10, 18, 8}} {
+		var started, ready, most int
+		err := inTurns(tc.nodes, func(int) error {
+			started++
+			most = max(most, started-ready)
+			return nil
+		}, func(i int) error {
+			if ready++; i == tc.failing {
+				return errors.New("not ready")
+			}
+			return nil
+		})
+		if started != tc.started || most != tc.most || (err == nil) != (ready == tc.nodes) {
+			t.Errorf("%+v: %d started, %d at a time, %d awaited: %v", tc, started, most, ready, err)
+		}
+	}
+}
