@@ -258,7 +258,10 @@ func BenchmarkStorm(b *testing.B) {
 				}
 			}()
 			rebuilt := make(chan struct{})
-			go func() { defer close(rebuilt); paced(ctx, t.outdated, func() int { return len(members.Servers) }, rebuild) }()
+			go func() {
+				defer close(rebuilt)
+				paced(ctx, t.outdated, func() int { return len(members.Servers) }, rebuild)
+			}()
 
 			var took []time.Duration
 			dest := mail.Destination{Place: mail.PlaceServer, Server: home}
