@@ -37,8 +37,8 @@ func BenchmarkFeatures(b *testing.B) {
 				}
 			}
 			more := 100 * (median(ratio) - 1)
-			fmt.Printf("ratio: failed mail, devices and a webhook for [%s] change the CPU of a message by %+.1f %% (%.0f µs to %.0f µs)\n",
-				row.types, more, median(with), median(plain))
+			fmt.Printf("ratio: failed mail, devices and a webhook for [%s] change the CPU of a message by %+.1f %% (from %.0f µs to %.0f µs)\n",
+				row.types, more, median(plain), median(with))
 			b.ReportMetric(more, "%-more-cpu")
 		})
 	}
