@@ -148,11 +148,11 @@ var clusterChecks = []Check{
 		Explanation: "A connector leads from one routing group to another, and none leads back. Replies and bounces need another route, " +
 			"and the check fails if there is none."},
 	{Code: LinkDown, Area: Cluster, Limit: LongestLimit, Causes: []string{SmartHostRecovered, NodeSilent, PortClosed, NodeRefusesMail,
-		NodeTakesNoMail, CertExpired, PasswordFile, SecretExpired,
+		PathMTU, NodeTakesNoMail, CertExpired, PasswordFile, SecretExpired,
 		SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, LMTP}, Passed: "Every link is up.",
 		Explanation: "A bridgehead cannot send over a connector. Mail takes another route if there is one. The bridgehead keeps " +
 			"trying, and puts the link back into service by itself."},
-	{Code: ServerDown, Area: Cluster, Limit: LongestLimit, Causes: []string{NodeSilent, PortClosed, CertExpired, GroupUnjoined, LinkDown},
+	{Code: ServerDown, Area: Cluster, Limit: LongestLimit, Causes: []string{PathMTU, NodeSilent, PortClosed, CertExpired, GroupUnjoined, LinkDown},
 		Passed:      "Link state has every server as alive.",
 		Explanation: "According to link state, a server is down or has never been heard of. No mail is routed through it."},
 	{Code: GroupCutOff, Area: Cluster, Limit: LongestLimit, Causes: []string{NodeSilent, GroupUnjoined, LinkOneWay, LinkDown, ServerDown},
@@ -163,7 +163,7 @@ var clusterChecks = []Check{
 		Explanation: "A routing group reaches no working connector for the address space `*`. If the organisation has no such " +
 			"connector at all, as may be intended for an inside relay, this is only a warning."},
 	{Code: NodesDisagree, Area: Cluster, Limit: LongestLimit, Causes: []string{EtcdUnreachable, DirectoryRefused, NodeSilent, PortClosed,
-		LinkDown, ServerDown, GroupUnjoined}, Passed: "All nodes have the same link state and configuration.",
+		PathMTU, LinkDown, ServerDown, GroupUnjoined}, Passed: "All nodes have the same link state and configuration.",
 		Explanation: "The nodes have had different link state or different revisions of the configuration for several seconds, " +
 			"so they may choose different routes."},
 	{Code: ConnectorUnused, Area: Cluster, Limit: LongestLimit, Passed: "Every connector can be used.",

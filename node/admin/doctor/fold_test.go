@@ -71,6 +71,9 @@ func TestFold(t *testing.T) {
 		"a chain, whose cause is in a later area": {
 			[]Finding{at(Warn, MailStalled, "q", "a", "C/c"), at(Fail, LinkDown, "C/c", "a", "Server/b"), at(Fail, PortClosed, "Server/b", "a"), at(Fail, NodeSilent, "Server/b", "b")},
 			"FAIL node-silent Server/b b\n> FAIL port-closed Server/b a\n> FAIL link-down C/c a\n> WARN mail-stalled q a"},
+		"a small MTU takes a link down, although short answers still arrive": {
+			[]Finding{at(Fail, LinkDown, "C/c", "a", "Server/b"), at(Fail, PathMTU, "", "b")},
+			"FAIL path-mtu b\n> FAIL link-down C/c a"},
 		"another object is another fault": {
 			[]Finding{at(Fail, PortTaken, "VirtualServer/x", "a"), at(Fail, ObjectDegraded, "VirtualServer/y", "a")},
 			"FAIL port-taken VirtualServer/x a\nFAIL object-degraded VirtualServer/y a"},
