@@ -33,24 +33,19 @@ func (c LogConfig) check() error {
 	return errors.Join(errs...)
 }
 
-// forgiving drops lines that cannot be written. A buffer keeps its first error,
-// so a disk that was full for a moment would silence the log for good. What strangers wrote is text to whoever reads the log in a terminal:
-// the escapes are those of JSON.
-type forgiving struct{ to io.Writer }
+// forgiving drops lines that cannot be written. A buffer keeps its first error, so a disk that was full for a moment
+// would silence the log for good. It also escapes strangers' text as JSON does, so that a terminal shows it as text.
+type forgiving struct{ to zapcore.WriteSyncer }
 
 func (f forgiving) Write(line []byte) (int, error) {
 	_, _ = f.to.Write(mail.Visible(line))
 	return len(line), nil
 }
 
-// Sync does nothing: flushAndSync syncs the log itself.
-func (forgiving) Sync() error { return nil }
-
-// flushAndSync puts warnings and the last lines on the disk. A pipe, a terminal and the journal's socket cannot be synced, which is no error.
-func flushAndSync(flush func() error) error {
-	err := flush()
-	_ = os.Stderr.Sync()
-	return err
+// Sync returns no error, because a pipe, a terminal and the journal's socket cannot be synced.
+func (f forgiving) Sync() error {
+	_ = f.to.Sync()
+	return nil
 }
 
 // terse writes errors in one line: zap would add the stack traces that some carry, those
@@ -96,9 +91,9 @@ func newLogger(c LogConfig, given *zap.Logger) (log *zap.Logger, live *livelog.L
 	}
 	core = zapcore.RegisterHooks(core, func(e zapcore.Entry) error {
 		if e.Level >= zapcore.WarnLevel {
-			return flushAndSync(out.Sync)
+			return out.Sync()
 		}
 		return nil
 	})
-	return zap.New(live.Levels.Gate(core)), live, func() error { return flushAndSync(out.Sync) }, nil
+	return zap.New(live.Levels.Gate(core)), live, out.Sync, nil
 }

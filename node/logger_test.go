@@ -79,6 +79,8 @@ func (f *full) Write(b []byte) (int, error) {
 	return f.Builder.Write(b)
 }
 
+func (*full) Sync() error { return errFull }
+
 func TestLogSurvivesAFullDisk(t *testing.T) {
 	disk := &full{is: true}
 	out := newLogBuffer(forgiving{disk})
@@ -129,7 +131,7 @@ func TestLogIsTouchedOnlyWhenLinesWait(t *testing.T) {
 func TestLinesDoNotActOnTheirReader(t *testing.T) {
 	var out bytes.Buffer
 	line := "{\"sender\":\"a\u202egpj.exe\u009b2J\"}\n"
-	if n, err := (forgiving{&out}).Write([]byte(line)); n != len(line) || err != nil {
+	if n, err := (forgiving{zapcore.AddSync(&out)}).Write([]byte(line)); n != len(line) || err != nil {
 		t.Errorf("%d, %v", n, err)
 	}
 	if want := `{"sender":"a\u202egpj.exe\u009b2J"}` + "\n"; out.String() != want {

@@ -41,7 +41,7 @@ func (c *cluster) spawn(stopping context.Context, name string, started func(pid 
 	if !crowded {
 		err = child.Start()
 	} else if err = withSlack(child.Start); err == nil {
-		giveWay(child.PID())
+		lowerPriority(child.PID())
 	}
 	if err != nil {
 		return errors.Join(err, out.Close())

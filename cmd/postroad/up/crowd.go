@@ -32,8 +32,8 @@ func withSlack(start func() error) error {
 	return start()
 }
 
-// giveWay lowers the priority of a node below that of etcd, for which all nodes wait.
-func giveWay(pid int) {
+// lowerPriority lets etcd run before a node, because all nodes wait for etcd.
+func lowerPriority(pid int) {
 	threads, _ := os.ReadDir("/proc/" + strconv.Itoa(pid) + "/task")
 	for _, t := range threads {
 		if id, err := strconv.Atoi(t.Name()); err == nil {

@@ -231,7 +231,8 @@ func (s *story) addSteps(events []*trackingv1.Event, ahead map[string]int64) {
 	for i, row := range mailRows(view.Trace(events, ahead)) {
 		e := events[i]
 		s.Steps = append(s.Steps, storyStep{time.UnixMicro(e.GetTimeUnixUs()).Format(time.DateTime), row.Cell["LATER"], e.GetNode(),
-			stepLevel(e), view.Step(e), view.Few(e.GetRecipients()), row.Cell["PEER"], strings.TrimRight(row.Cell["DETAIL"], "; ")}) // a rule without a reason leaves a semicolon
+			stepLevel(e), view.Step(e), view.Few(e.GetRecipients()), row.Cell["PEER"],
+			strings.TrimRight(row.Cell["DETAIL"], "; ")}) // a rule without a reason leaves a semicolon
 	}
 	s.Clocks = view.ClocksApart(ahead)
 }

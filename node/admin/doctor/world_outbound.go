@@ -131,7 +131,8 @@ func (h NextHop) finding(code, reasons string, othersWork bool) Finding {
 	switch code {
 	case LMTP:
 		f.Text = "The LMTP server does not answer, so its mail waits in the queue"
-		f.Cure = "Start the server (for Dovecot: `systemctl start dovecot`). If it runs, check its address in the configuration, and that the node's user may open the socket."
+		f.Cure = "Start the server (for Dovecot: `systemctl start dovecot`). If it runs, check its address in the configuration, " +
+			"and that the node's user may open the socket."
 	case SmartHostName:
 		f.Text, f.Cure = "DNS gives no address for the smart host", "Correct the name of the smart host, or publish its address."
 	case SmartHost:
