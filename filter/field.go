@@ -83,6 +83,9 @@ const (
 	ClientName
 	SenderMX
 	MIMEHeader
+	BodyLine
+	ClientIP
+	ReverseName
 
 	fieldCount
 )
@@ -174,10 +177,13 @@ var table = [fieldCount]spec{
 	Submitter:      {name: "submitter", form: formWord, messages: true, sessions: true, words: []string{"stranger", "user", "relay", "local", "scanner", "system"}},
 	Authentication: {name: "authentication", form: formResult, messages: true},
 
-	Helo:       {name: "helo", sessions: true},
-	ClientName: {name: "client-name", sessions: true},
-	SenderMX:   {name: "sender-mx", form: formNetwork, sessions: true},
-	MIMEHeader: {name: "mime-header", sessions: true},
+	Helo:        {name: "helo", sessions: true},
+	ClientName:  {name: "client-name", sessions: true},
+	SenderMX:    {name: "sender-mx", form: formNetwork, sessions: true},
+	MIMEHeader:  {name: "mime-header", sessions: true},
+	BodyLine:    {name: "body-line", sessions: true},
+	ClientIP:    {name: "client-ip", sessions: true},
+	ReverseName: {name: "reverse-name", sessions: true},
 }
 
 func (f Field) spec() spec { return table[f] }

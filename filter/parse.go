@@ -220,7 +220,7 @@ func (p *parser) comparison() (Expr, error) {
 // strayIn finds what a word processor or a web page has put into a value: with it, "sender !="
 // would mean every message. Free text may have it, within quotes.
 func strayIn(f Field, value string, quoted bool) string {
-	if quoted && (f == Error || f == Reason || f == Header || f == MIMEHeader || f.spec().recipients && f != Address) {
+	if quoted && (f == Error || f == Reason || f == Header || f == MIMEHeader || f == BodyLine || f.spec().recipients && f != Address) {
 		return ""
 	}
 	return syntax.Stray(value)

@@ -36,7 +36,17 @@ func NeedsZone(d directoryv1.Defect) bool {
 // OfRecipient says whether a defect is one of a recipient, and so can be found only at RCPT.
 func OfRecipient(d directoryv1.Defect) bool {
 	return d == directoryv1.Defect_DEFECT_NON_FQDN_RECIPIENT || d == directoryv1.Defect_DEFECT_UNKNOWN_RECIPIENT_DOMAIN ||
-		d == directoryv1.Defect_DEFECT_LISTED_RECIPIENT_DOMAIN
+		d == directoryv1.Defect_DEFECT_LISTED_RECIPIENT_DOMAIN || d == directoryv1.Defect_DEFECT_UNVERIFIED_RECIPIENT
+}
+
+// NeedsCallout says whether a defect is found by asking another mail server.
+func NeedsCallout(d directoryv1.Defect) bool {
+	return d == directoryv1.Defect_DEFECT_UNVERIFIED_RECIPIENT || d == directoryv1.Defect_DEFECT_UNVERIFIED_SENDER
+}
+
+// ReadsContent says whether the condition of a check needs the content of the message.
+func ReadsContent(k *directoryv1.Check) bool {
+	return Compares(k, filter.MIMEHeader) || Compares(k, filter.BodyLine)
 }
 
 func (c *checker) checks(list []*directoryv1.Check) {
@@ -44,8 +54,8 @@ func (c *checker) checks(list []*directoryv1.Check) {
 		at := item("checks", i)
 		if _, err := CheckFilter(k); err != nil {
 			c.failf(at+".match", "%s", err)
-		} else if Compares(k, filter.MIMEHeader) && k.GetStage() != directoryv1.CheckStage_CHECK_STAGE_END {
-			c.failf(at+".stage", "must be end, because mime-header needs the message's content; write stage: end")
+		} else if ReadsContent(k) && k.GetStage() != directoryv1.CheckStage_CHECK_STAGE_END {
+			c.failf(at+".stage", "must be end, because mime-header and body-line need the message's content; write stage: end")
 		}
 		kinds := []bool{len(k.GetRefuse()) > 0, k.GetPolicyService() != nil, k.GetAction() != ""}
 		if len(slices.DeleteFunc(kinds, func(set bool) bool { return !set })) != 1 {
@@ -98,7 +108,7 @@ func (c *checker) zones(at string, k *directoryv1.Check) {
 	if c.notNegative(at+".threshold", int64(k.GetThreshold())); k.GetThreshold() != 0 && len(k.GetZones()) == 0 {
 		c.failf(at+".zones", "is missing, and threshold applies only to its weights; remove threshold")
 	}
-	if c.replyText(at+".reply", k.GetReply()); k.GetReply() != "" && !listed {
+	if c.replyText(at+".reply", k.GetReply()); k.GetReply() != "" && !listed && !slices.ContainsFunc(k.GetRefuse(), NeedsCallout) {
 		c.failf(at+".refuse", "has no defect that uses reply; add one such as listed-client, or remove reply")
 	}
 }

@@ -357,9 +357,10 @@ func (c *Configuration) VirtualServersOf(server string) []VirtualServer {
 
 // Undeliverable is what a server does with mail that it cannot deliver.
 type Undeliverable struct {
-	NDRCopyTo        string // gets a copy of each non-delivery report; "" nobody
-	BadmailDirectory string // "" the default folder
-	UnresolvedHost   string // takes mail for unknown recipients of our domains; "" none
+	NDRCopyTo          string // gets a copy of each non-delivery report; "" nobody
+	BadmailDirectory   string // "" the default folder
+	UnresolvedHost     string // takes mail for unknown recipients of our domains; "" none
+	NDRCopyHeadersOnly bool
 }
 
 // SendsAs is the virtual server whose outbound, retry and smart host a server uses where
@@ -408,11 +409,13 @@ func trueFirst(a, b bool) int {
 // that has it says.
 func (c *Configuration) Undeliverable(server string, taker GUID) Undeliverable {
 	if v, ok := c.VirtualServerByGUID(taker); ok && v.Spec.GetServer() == server {
-		return Undeliverable{v.Spec.GetNdrCopyTo(), v.Spec.GetBadmailDirectory(), v.Spec.GetUnresolvedHost()}
+		return Undeliverable{v.Spec.GetNdrCopyTo(), v.Spec.GetBadmailDirectory(), v.Spec.GetUnresolvedHost(), v.Spec.GetNdrCopyHeadersOnly()}
 	}
 	var u Undeliverable
 	for _, v := range c.VirtualServersOf(server) {
-		u.NDRCopyTo = cmp.Or(u.NDRCopyTo, v.Spec.GetNdrCopyTo())
+		if u.NDRCopyTo == "" {
+			u.NDRCopyTo, u.NDRCopyHeadersOnly = v.Spec.GetNdrCopyTo(), v.Spec.GetNdrCopyHeadersOnly()
+		}
 		u.BadmailDirectory = cmp.Or(u.BadmailDirectory, v.Spec.GetBadmailDirectory())
 		u.UnresolvedHost = cmp.Or(u.UnresolvedHost, v.Spec.GetUnresolvedHost())
 	}

@@ -117,6 +117,9 @@ func (c *checker) connectedGroups(s *directoryv1.SMTPConnector) {
 }
 
 func (c *checker) foreignConnector(f *directoryv1.ForeignConnector) {
+	if f.GetAllowRelay() && slices.ContainsFunc(f.GetAddressSpaces(), isEverywhere) {
+		c.failf("allowRelay", "would let any client send to any address; list your own domains in addressSpaces")
+	}
 	c.group("routingGroup", f.GetRoutingGroup())
 	c.bridgeheads("localBridgeheads", f.GetLocalBridgeheads(), f.GetRoutingGroup())
 	senders := c.sendersOf(f.GetLocalBridgeheads(), f.GetRoutingGroup())

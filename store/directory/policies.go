@@ -255,10 +255,17 @@ func (c *checker) ruleWay(to string) {
 	c.failf("to", "no connector is called %q; create it, or correct the name", name)
 }
 
-// PassesOn says whether a connector names exactly this domain and has smart hosts. Mail for a server's
-// own name then has somewhere to go, whereas DNS would lead it back to the server.
+// PassesOn says whether a connector names exactly this domain and has smart hosts, or is a gateway with allowRelay.
+// Mail for a server's own name then has somewhere to go, whereas DNS would lead it back to the server.
 func (c *Configuration) PassesOn(domain string) bool {
 	domain = DomainKey(domain)
+	for _, gateway := range c.ForeignConnectors() {
+		for _, space := range gateway.Spec.GetAddressSpaces() {
+			if gateway.Spec.GetAllowRelay() && DomainKey(space.GetPattern()) == domain {
+				return true
+			}
+		}
+	}
 	for _, connector := range c.SMTPConnectors() {
 		for _, space := range connector.Spec.GetAddressSpaces() {
 			if len(connector.Spec.GetSmartHosts()) > 0 && DomainKey(space.GetPattern()) == domain {

@@ -158,6 +158,9 @@ func TestValidate(t *testing.T) {
 		"credentials in clear":   {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], tls: none, credentials: {user: u, passwordFile: /p}}", "credentials: would cross the network in the clear"},
 		"a secret's end":         {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], credentials: {user: u, passwordFile: /p, expires: 6/30/2028}}", "credentials.expires: must be a date"},
 		"half credentials":       {"kind: SMTPConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], credentials: {user: u}}", "credentials: must have user and an absolute passwordFile"},
+		"open gateway":           {"kind: ForeignConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['*'], dropDirectory: /d, allowRelay: true}", "allowRelay: would let any client"},
+		"no copies":              {"kind: VirtualServer\nname: x\nspec: {server: paris-1, ndrCopyHeadersOnly: true}", "ndrCopyTo: is missing"},
+		"old and new TLS":        {"kind: VirtualServer\nname: x\nspec: {server: paris-1, tls: {onlyTls13: true}, oldDevices: {tls: true}}", "contradicts oldDevices.tls"},
 		"no gateway":             {"kind: ForeignConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['X400:c=us']}", "ForeignConnector/x: has no gateway"},
 		"relative drop":          {"kind: ForeignConnector\nname: x\nspec: {routingGroup: paris, addressSpaces: ['X400:c=us'], dropDirectory: drop}", `dropDirectory: is "drop", must be an absolute path`},
 

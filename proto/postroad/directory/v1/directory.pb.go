@@ -566,6 +566,10 @@ const (
 	// The client has spoken before the end of the greeting (550 5.5.1). The test delays a client's first
 	// connection of the day by two seconds.
 	Defect_DEFECT_PREGREET Defect = 431
+	// The host that would get mail for the recipient refuses that address, or cannot be asked (450 4.1.1).
+	Defect_DEFECT_UNVERIFIED_RECIPIENT Defect = 440
+	// The host that would get mail for the sender refuses that address, or cannot be asked (450 4.1.7).
+	Defect_DEFECT_UNVERIFIED_SENDER Defect = 441
 )
 
 // Enum value maps for Defect.
@@ -591,6 +595,8 @@ var (
 		17:  "DEFECT_MULTI_RECIPIENT_BOUNCE",
 		430: "DEFECT_UNLISTED_SENDER",
 		431: "DEFECT_PREGREET",
+		440: "DEFECT_UNVERIFIED_RECIPIENT",
+		441: "DEFECT_UNVERIFIED_SENDER",
 	}
 	Defect_value = map[string]int32{
 		"DEFECT_UNSPECIFIED":              0,
@@ -613,6 +619,8 @@ var (
 		"DEFECT_MULTI_RECIPIENT_BOUNCE":   17,
 		"DEFECT_UNLISTED_SENDER":          430,
 		"DEFECT_PREGREET":                 431,
+		"DEFECT_UNVERIFIED_RECIPIENT":     440,
+		"DEFECT_UNVERIFIED_SENDER":        441,
 	}
 )
 
@@ -3844,6 +3852,9 @@ type VirtualServer struct {
 	// rule applies to badmailDirectory and unresolvedHost.
 	// Default: nobody. Example: reports@example.test.
 	NdrCopyTo string `protobuf:"bytes,30,opt,name=ndr_copy_to,json=ndrCopyTo,proto3" json:"ndr_copy_to,omitempty"`
+	// The copies for ndrCopyTo have only the header of the returned message, so their reader does not
+	// see its content. The sender's bounce is not affected.
+	NdrCopyHeadersOnly bool `protobuf:"varint,440,opt,name=ndr_copy_headers_only,json=ndrCopyHeadersOnly,proto3" json:"ndr_copy_headers_only,omitempty"`
 	// The folder for messages that can be neither delivered nor returned to their sender.
 	// Default: "badmail" in the data folder. Range: an absolute path. Example:
 	// /var/spool/badmail.
@@ -4095,6 +4106,13 @@ func (x *VirtualServer) GetNdrCopyTo() string {
 		return x.NdrCopyTo
 	}
 	return ""
+}
+
+func (x *VirtualServer) GetNdrCopyHeadersOnly() bool {
+	if x != nil {
+		return x.NdrCopyHeadersOnly
+	}
+	return false
 }
 
 func (x *VirtualServer) GetBadmailDirectory() string {
@@ -5129,8 +5147,8 @@ func (x *BlockList) GetDryRun() bool {
 // policyService and action. A check can refuse mail, but never allows a client to relay.
 type Check struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The mail that is checked, as a condition with the fields submitter, client, client-name, account,
-	// helo, sender, sender-mx, recipient and mime-header.
+	// The mail that is checked, as a condition with the fields submitter, client, client-ip, client-name,
+	// reverse-name, account, helo, sender, sender-mx, recipient, mime-header and body-line.
 	// Default: all mail, also that of your own users. Example: submitter = stranger.
 	Match string `protobuf:"bytes,1,opt,name=match,proto3" json:"match,omitempty"`
 	// The defects for which mail is refused. They are tested in the order of this list.
@@ -5145,7 +5163,8 @@ type Check struct {
 	// Default: 127.0.0.0/8 except 127.255.255.0/24, which lists use to report errors. Range: within
 	// 127.0.0.0/8. Example: [127.0.1.2].
 	Answers []string `protobuf:"bytes,4,rep,name=answers,proto3" json:"answers,omitempty"`
-	// The SMTP reply code for the defects in refuse. A failure of DNS always gets 450.
+	// The SMTP reply code for the defects in refuse. A failure of DNS, or a host that cannot be asked,
+	// always gets 450.
 	// Default: the code that Postfix uses for each defect. Range: 400 to 599. Example: 550.
 	Code          int32          `protobuf:"varint,5,opt,name=code,proto3" json:"code,omitempty"`
 	PolicyService *PolicyService `protobuf:"bytes,6,opt,name=policy_service,json=policyService,proto3" json:"policy_service,omitempty"`
@@ -5171,6 +5190,7 @@ type Check struct {
 	Threshold int32 `protobuf:"varint,431,opt,name=threshold,proto3" json:"threshold,omitempty"`
 	// The text of the refusal for the defects beginning with "listed". Set it if a zone contains your
 	// access key. {address} is replaced with the listed address or name, and {zone} with the zone.
+	// For the defects beginning with "unverified", the text replaces the reply of the other host.
 	// Default: Postfix's text, which names the zone. Range: at most 200 ASCII characters. Example:
 	// "{address} is on a block list".
 	Reply string `protobuf:"bytes,432,opt,name=reply,proto3" json:"reply,omitempty"`
@@ -5800,7 +5820,10 @@ type ServerTLS struct {
 	// Clients must start TLS before they do anything else. Otherwise they get the reply 530.
 	Required bool `protobuf:"varint,3,opt,name=required,proto3" json:"required,omitempty"`
 	// Connections use TLS from the first byte instead of STARTTLS, as on port 465.
-	Implicit      bool                `protobuf:"varint,4,opt,name=implicit,proto3" json:"implicit,omitempty"`
+	Implicit bool `protobuf:"varint,4,opt,name=implicit,proto3" json:"implicit,omitempty"`
+	// SMTP clients that start TLS must use TLS 1.3. By default, TLS 1.2 is accepted too. Without required
+	// or implicit, an older client may send its mail unencrypted instead.
+	OnlyTls13     bool                `protobuf:"varint,440,opt,name=only_tls13,json=onlyTls13,proto3" json:"only_tls13,omitempty"`
 	Certificates  []*CertificateFiles `protobuf:"bytes,10,rep,name=certificates,proto3" json:"certificates,omitempty"`
 	Acme          *ACME               `protobuf:"bytes,11,opt,name=acme,proto3" json:"acme,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5861,6 +5884,13 @@ func (x *ServerTLS) GetRequired() bool {
 func (x *ServerTLS) GetImplicit() bool {
 	if x != nil {
 		return x.Implicit
+	}
+	return false
+}
+
+func (x *ServerTLS) GetOnlyTls13() bool {
+	if x != nil {
+		return x.OnlyTls13
 	}
 	return false
 }
@@ -9266,8 +9296,11 @@ type ForeignConnector struct {
 	// The size above which a message follows oversizeSchedule. It requires oversizeSchedule.
 	// Default: 2MB. Example: 10MB.
 	OversizeThreshold int64 `protobuf:"varint,32,opt,name=oversize_threshold,json=oversizeThreshold,proto3" json:"oversize_threshold,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Any client may send mail to the SMTP address spaces of this connector, even if it may not relay. Use
+	// it for names that a recipient policy cannot list, such as all subdomains. It cannot be set for "*".
+	AllowRelay    bool `protobuf:"varint,440,opt,name=allow_relay,json=allowRelay,proto3" json:"allow_relay,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ForeignConnector) Reset() {
@@ -9456,6 +9489,13 @@ func (x *ForeignConnector) GetOversizeThreshold() int64 {
 		return x.OversizeThreshold
 	}
 	return 0
+}
+
+func (x *ForeignConnector) GetAllowRelay() bool {
+	if x != nil {
+		return x.AllowRelay
+	}
+	return false
 }
 
 type isForeignConnector_Gateway interface {
@@ -12257,7 +12297,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\aMaildir\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\tR\x04root\" \n" +
 	"\x04LMTP\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\"\x9e\x10\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\"\xd2\x10\n" +
 	"\rVirtualServer\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\tR\x06server\x12\x1a\n" +
 	"\bbindings\x18\x02 \x03(\tR\bbindings\x12\x12\n" +
@@ -12288,7 +12328,8 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x06checks\x18\xe8\x02 \x03(\v2\x1c.postroad.directory.v1.CheckR\x06checks\x12E\n" +
 	"\fprotocol_log\x18\x1c \x01(\v2\".postroad.directory.v1.ProtocolLogR\vprotocolLog\x12%\n" +
 	"\x0ereverse_lookup\x18\x1d \x01(\bR\rreverseLookup\x12\x1e\n" +
-	"\vndr_copy_to\x18\x1e \x01(\tR\tndrCopyTo\x12+\n" +
+	"\vndr_copy_to\x18\x1e \x01(\tR\tndrCopyTo\x122\n" +
+	"\x15ndr_copy_headers_only\x18\xb8\x03 \x01(\bR\x12ndrCopyHeadersOnly\x12+\n" +
 	"\x11badmail_directory\x18\x1f \x01(\tR\x10badmailDirectory\x12'\n" +
 	"\x0funresolved_host\x18  \x01(\tR\x0eunresolvedHost\x12H\n" +
 	"\rdisplay_names\x18! \x01(\v2#.postroad.directory.v1.DisplayNamesR\fdisplayNames\x127\n" +
@@ -12422,12 +12463,14 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"recipients\x18\x02 \x01(\bR\n" +
 	"recipients\x12\x19\n" +
 	"\breply_to\x18\x03 \x01(\bR\areplyTo\x12\x1c\n" +
-	"\tanonymous\x18\x04 \x01(\bR\tanonymous\"\x87\x02\n" +
+	"\tanonymous\x18\x04 \x01(\bR\tanonymous\"\xa7\x02\n" +
 	"\tServerTLS\x12)\n" +
 	"\x10certificate_file\x18\x01 \x01(\tR\x0fcertificateFile\x12\x19\n" +
 	"\bkey_file\x18\x02 \x01(\tR\akeyFile\x12\x1a\n" +
 	"\brequired\x18\x03 \x01(\bR\brequired\x12\x1a\n" +
-	"\bimplicit\x18\x04 \x01(\bR\bimplicit\x12K\n" +
+	"\bimplicit\x18\x04 \x01(\bR\bimplicit\x12\x1e\n" +
+	"\n" +
+	"only_tls13\x18\xb8\x03 \x01(\bR\tonlyTls13\x12K\n" +
 	"\fcertificates\x18\n" +
 	" \x03(\v2'.postroad.directory.v1.CertificateFilesR\fcertificates\x12/\n" +
 	"\x04acme\x18\v \x01(\v2\x1b.postroad.directory.v1.ACMER\x04acme\"\x82\x02\n" +
@@ -12713,7 +12756,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\bkey_file\x18\x05 \x01(\tR\akeyFile\x120\n" +
 	"\x14service_account_file\x18\x06 \x01(\tR\x12serviceAccountFile\x12\x1b\n" +
 	"\ttoken_url\x18\a \x01(\tR\btokenUrl\x12\x14\n" +
-	"\x05scope\x18\b \x01(\tR\x05scope\"\xb1\t\n" +
+	"\x05scope\x18\b \x01(\tR\x05scope\"\xd3\t\n" +
 	"\x10ForeignConnector\x12#\n" +
 	"\rrouting_group\x18\x01 \x01(\tR\froutingGroup\x12+\n" +
 	"\x11local_bridgeheads\x18\x02 \x03(\tR\x10localBridgeheads\x12J\n" +
@@ -12737,7 +12780,9 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\bfallback\x18\x19 \x01(\x0e2\x1f.postroad.directory.v1.FallbackR\bfallback\x12\x1a\n" +
 	"\bschedule\x18\x1e \x01(\tR\bschedule\x12+\n" +
 	"\x11oversize_schedule\x18\x1f \x01(\tR\x10oversizeSchedule\x12-\n" +
-	"\x12oversize_threshold\x18  \x01(\x03R\x11oversizeThresholdB\t\n" +
+	"\x12oversize_threshold\x18  \x01(\x03R\x11oversizeThreshold\x12 \n" +
+	"\vallow_relay\x18\xb8\x03 \x01(\bR\n" +
+	"allowRelayB\t\n" +
 	"\agateway\"\xbe\x02\n" +
 	"\x0fRecipientPolicy\x12=\n" +
 	"\adomains\x18\x01 \x03(\v2#.postroad.directory.v1.PolicyDomainR\adomains\x12#\n" +
@@ -12984,7 +13029,7 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x1aSENDER_FAILURE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15SENDER_FAILURE_RECORD\x10\x01\x12\x1d\n" +
 	"\x19SENDER_FAILURE_QUARANTINE\x10\x02\x12\x19\n" +
-	"\x15SENDER_FAILURE_REFUSE\x10\x03*\xd9\x04\n" +
+	"\x15SENDER_FAILURE_REFUSE\x10\x03*\x9a\x05\n" +
 	"\x06Defect\x12\x16\n" +
 	"\x12DEFECT_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13DEFECT_INVALID_HELO\x10\x01\x12\x18\n" +
@@ -13006,7 +13051,9 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\x1eDEFECT_LISTED_RECIPIENT_DOMAIN\x10\x10\x12!\n" +
 	"\x1dDEFECT_MULTI_RECIPIENT_BOUNCE\x10\x11\x12\x1b\n" +
 	"\x16DEFECT_UNLISTED_SENDER\x10\xae\x03\x12\x14\n" +
-	"\x0fDEFECT_PREGREET\x10\xaf\x03*j\n" +
+	"\x0fDEFECT_PREGREET\x10\xaf\x03\x12 \n" +
+	"\x1bDEFECT_UNVERIFIED_RECIPIENT\x10\xb8\x03\x12\x1d\n" +
+	"\x18DEFECT_UNVERIFIED_SENDER\x10\xb9\x03*j\n" +
 	"\n" +
 	"CheckStage\x12\x1b\n" +
 	"\x17CHECK_STAGE_UNSPECIFIED\x10\x00\x12\x14\n" +
