@@ -194,6 +194,10 @@ func (r *Writer) one(kind dsn.Kind, env *mail.Envelope, list []dsn.Recipient, co
 	if kind != dsn.Failure {
 		return []spool.Incoming{incoming}, false, nil
 	}
+	if conf.Undeliverable(r.Server, env.VirtualServer).NDRCopyHeadersOnly {
+		in.HeaderOnly = true
+		text, _, _ = dsn.Report(in)
+	}
 	copies, err := r.copy(conf, second, text)
 	if err != nil {
 		incoming.Body.Discard()
