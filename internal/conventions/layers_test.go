@@ -75,6 +75,7 @@ var rules = []rule{
 	{pkg: "node/outbound/deliver", imports: []string{"node/border/dane", "node/border/mtasts", "node/border/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/textfile"}},
 	{pkg: "node/outbound/departure", imports: []string{"node/mail", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/deliver", "store/catalog", "store/directory"}},
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
+	{pkg: "node/outbound/callout", imports: []string{"node/mail"}},
 	{pkg: "node/outbound/sizes", imports: []string{"node/mail", "node/outbound/dsn/codes", "store/counts"}},
 	{pkg: "node/outbound/local", imports: []string{"node/mail", "proto/", "store/directory", "store/maildir"}},
 	{pkg: "node/outbound/hostusers", imports: []string{"node/mail"}},

@@ -38,6 +38,7 @@ import (
 	"github.com/postroad/postroad/node/observe/probe"
 	"github.com/postroad/postroad/node/observe/track"
 	"github.com/postroad/postroad/node/observe/webhook"
+	"github.com/postroad/postroad/node/outbound/callout"
 	"github.com/postroad/postroad/node/outbound/deliver"
 	"github.com/postroad/postroad/node/outbound/departure"
 	"github.com/postroad/postroad/node/outbound/failed"
@@ -244,6 +245,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Top:           c.Top,
 		Devices:       c.Devices,
 		Precheck:      func(e *mail.Envelope, size int64) vserver.Forecast { return p.precheck.Begin(e, size) },
+		Callout:       callout.New(p.callOut).Verify,
 		Full:          func() bool { return p.pressed() == pressure.High },
 		Copies:        p.Copies.Admits,
 		Slow:          func() bool { return p.pressed() == pressure.Medium },

@@ -29,7 +29,7 @@ func needsDNS(d directoryv1.Defect) bool {
 		directoryv1.Defect_DEFECT_UNLISTED_SENDER, directoryv1.Defect_DEFECT_PREGREET:
 		return false
 	}
-	return true
+	return !directory.NeedsCallout(d)
 }
 
 // part is the part of the dialogue that a refusal names.
@@ -120,6 +120,10 @@ func (in *inspection) defect(r *restriction, d directoryv1.Defect) finding {
 		}
 	case directoryv1.Defect_DEFECT_UNLISTED_SENDER:
 		return in.unlistedSender(r)
+	case directoryv1.Defect_DEFECT_UNVERIFIED_RECIPIENT:
+		return in.unverified(r, in.recipient(), in.Recipient, status(1, 1))
+	case directoryv1.Defect_DEFECT_UNVERIFIED_SENDER:
+		return in.unverified(r, in.sender(), s.env.From, status(1, 7))
 	case directoryv1.Defect_DEFECT_PREGREET:
 		if s.conn.Early() {
 			return refusing(reasonCheck, 550, status(5, 1), "Protocol error: the client has spoken before the end of the greeting")

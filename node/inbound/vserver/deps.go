@@ -1,6 +1,7 @@
 package vserver
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
@@ -62,6 +63,8 @@ type Deps struct {
 	// Precheck begins the forecast for a transaction. size is what the client has declared, 0
 	// if nothing. nil: nothing is foreseen.
 	Precheck func(e *mail.Envelope, size int64) Forecast
+	// Callout says what the next host would answer to mail for an address. If it is nil, all addresses pass.
+	Callout func(context.Context, mail.Address) mail.Outcome
 	// Full says whether new messages must wait for room: 452 4.3.1. nil: never.
 	Full func() bool
 	// Copies says whether a virtual server can have the second copies that it requires. nil: always.

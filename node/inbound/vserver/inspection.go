@@ -40,6 +40,7 @@ type inspection struct {
 	listings   map[*restriction]*listing
 	mx         func() []string
 	mimeFields []string
+	bodyLines  []string
 	partsRead  bool
 	unreadable error // why the parts could not be read
 
@@ -71,6 +72,13 @@ func (in *inspection) Text(f filter.Field) ([]string, bool) {
 	case filter.ClientName:
 		name, err := in.s.client.host.name()
 		return []string{name}, err == nil || in.nameless
+	case filter.ReverseName:
+		_, err := in.s.client.host.name()
+		return []string{in.s.client.host.reverse}, err == nil || in.nameless || in.s.client.host.reverse != ""
+	case filter.ClientIP:
+		return []string{in.s.client.ip.String()}, true
+	case filter.BodyLine:
+		return in.bodyLines, in.partsRead
 	case filter.SenderMX:
 		if in.s.v.deps.Resolver == nil {
 			return nil, false
@@ -276,6 +284,9 @@ func (in *inspection) content(sub *mail.Submission, d *draft.Draft) error {
 	in.enter(stageEnd, mail.Address{})
 	if slices.ContainsFunc(in.restrictions, func(r restriction) bool { return r.readsParts && r.match.Judge(in) != filter.No }) {
 		in.mimeFields, in.unreadable = recode.MIMEFields(d.Reader())
+		if in.unreadable == nil && slices.ContainsFunc(in.restrictions, func(r restriction) bool { return r.readsBody && r.match.Judge(in) != filter.No }) {
+			in.bodyLines, in.unreadable = recode.BodyLines(d.Reader())
+		}
 		if in.partsRead = in.unreadable == nil; errors.As(in.unreadable, new(*fs.PathError)) {
 			return notHeld(in.unreadable)
 		}

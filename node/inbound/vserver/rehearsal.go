@@ -93,6 +93,9 @@ func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 	if a.Name == "" && !a.NameKnown && h.v.deps.Resolver == nil {
 		h.v.untold = append(h.v.untold, filter.ClientName)
 	}
+	if a.Name == "" { // a log has only the names that resolve back to their address
+		h.v.untold = append(h.v.untold, filter.ReverseName)
+	}
 	dialogue := &h.dialogue
 	refused := h.v.engine.Rehearse(ctx, dialogue, netip.AddrPortFrom(a.Client, 0), local, known, a.Hello)
 	if refused != nil {

@@ -37,19 +37,28 @@ func newRelayRules(v directory.VirtualServer, conf *directory.Configuration) rel
 		r.list = relayClients(v)
 	}
 	for _, c := range conf.SMTPConnectors() {
-		if !c.Spec.GetAllowRelay() || c.Spec.GetDisabled() {
-			continue
+		if c.Spec.GetAllowRelay() && !c.Spec.GetDisabled() {
+			r.open(c.Spec.GetAddressSpaces(), c.Spec.GetForceOpenRelay())
 		}
-		for _, s := range c.Spec.GetAddressSpaces() {
-			if t := s.GetType(); t != "" && !strings.EqualFold(t, directory.TypeSMTP) {
-				continue
-			}
-			if pattern := spacePattern(s.GetPattern()); pattern != "*" || c.Spec.GetForceOpenRelay() {
-				r.anyTo = append(r.anyTo, pattern)
-			}
+	}
+	for _, c := range conf.ForeignConnectors() {
+		if c.Spec.GetAllowRelay() && !c.Spec.GetDisabled() {
+			r.open(c.Spec.GetAddressSpaces(), false)
 		}
 	}
 	return r
+}
+
+// open lets any client send to the SMTP address spaces of a connector. The space "*" needs force.
+func (r *relayRules) open(spaces []*directoryv1.AddressSpace, force bool) {
+	for _, s := range spaces {
+		if t := s.GetType(); t != "" && !strings.EqualFold(t, directory.TypeSMTP) {
+			continue
+		}
+		if pattern := spacePattern(s.GetPattern()); pattern != "*" || force {
+			r.anyTo = append(r.anyTo, pattern)
+		}
+	}
 }
 
 // spacePattern reads an address space up to its first wildcard from the right,

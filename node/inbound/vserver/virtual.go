@@ -97,6 +97,10 @@ func (v *virtual) prepare(e directory.VirtualServer, conf *directory.Configurati
 		acme = conf.ACMENames(e.Spec)
 	}
 	c.TLS, c.AuthGuard = v.tlsConfig(certs, acme), v.guard
+	if c.TLS != nil && e.Spec.GetTls().GetOnlyTls13() {
+		c.TLS = c.TLS.Clone()
+		c.TLS.MinVersion = tls.VersionTLS13
+	}
 	if c.TLS == nil && len(e.Spec.GetApi().GetBindings()) > 0 {
 		return nil, errors.New("api: needs TLS, but this node has no certificate; write tls.certificateFile and tls.keyFile")
 	}

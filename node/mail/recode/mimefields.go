@@ -14,12 +14,18 @@ import (
 // the fields of MIME in the message and in attached messages. A message beyond the bounds of this package is an error.
 func MIMEFields(message io.Reader) ([]string, error) {
 	var c fieldCollector
-	w := newWalker(message, &c, false)
+	err := walkLax(message, &c)
+	return c.lines, err
+}
+
+// walkLax gives h a whole message, including the parts behind a malformed Content-Type.
+func walkLax(message io.Reader, h handler) error {
+	w := newWalker(message, h, false)
 	for w.lax = true; ; {
 		if err := w.step(); err == io.EOF {
-			return c.lines, nil
+			return nil
 		} else if err != nil {
-			return nil, err
+			return err
 		}
 	}
 }

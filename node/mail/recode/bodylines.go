@@ -1,0 +1,45 @@
+package recode
+
+import "io"
+
+const (
+	// linesPerPart is the number of bytes that are read of each part, as with Postfix's body_checks_size_limit.
+	linesPerPart = 50 << 10
+	// linesInAll bounds the memory for the lines of one message. Each line also costs its string header.
+	linesInAll, lineCost = 8 << 20, 16
+)
+
+// BodyLines returns the lines that Postfix shows to body_checks: the start of each part, not decoded and without
+// empty lines. A message beyond the bounds of this package is an error.
+func BodyLines(message io.Reader) ([]string, error) {
+	var c lineCollector
+	err := walkLax(message, &c)
+	return c.lines, err
+}
+
+type lineCollector struct {
+	lines        []string
+	inPart, size int
+}
+
+func (c *lineCollector) body(b []byte, crlf bool) error {
+	if len(b) > 0 && c.inPart < linesPerPart {
+		c.lines, c.size = append(c.lines, string(b)), c.size+len(b)+lineCost
+	}
+	if c.inPart += len(b); crlf {
+		c.inPart++
+	}
+	if c.size > linesInAll {
+		return refuse("the message has too many large parts")
+	}
+	return nil
+}
+
+func (c *lineCollector) frame([]byte) error {
+	c.inPart = 0
+	return nil
+}
+
+func (c *lineCollector) filler(b []byte, crlf bool) error { return c.body(b, crlf) }
+func (*lineCollector) header(*entity) error               { return nil }
+func (*lineCollector) end(bool) error                     { return nil }
