@@ -35,7 +35,8 @@ func TestChecks(t *testing.T) {
 func TestChecksThatALogCannotSettle(t *testing.T) {
 	const client, from, to = "10.1.0.1", "a@partner.example", "x@example.com"
 	org := organization(t, `{kind: VirtualServer, name: smtp, spec: {server: relay, defaultSender: true, relay: {networks: [10.1.0.0/16]},
-  checks: [{refuse: [pregreet, unlisted-sender]}, {refuse: [listed-client], zones: [{zone: bl.test}]}, {match: sender-mx = 10.0.0.0/8, action: REJECT}]}}`)
+  checks: [{refuse: [pregreet, unlisted-sender, unverified-recipient]}, {match: reverse-name = dsl.test, action: REJECT},
+  {refuse: [listed-client], zones: [{zone: bl.test}]}, {match: sender-mx = 10.0.0.0/8, action: REJECT}]}}`)
 	provider := sent("smtp.provider.example", 587)
 	for _, c := range []struct {
 		m    *maillog.Message
@@ -44,6 +45,8 @@ func TestChecksThatALogCannotSettle(t *testing.T) {
 		{logOf(client, from, to, provider), "same"},
 		{logOf(client, "typo@example.test", to, provider), " check"},
 		{logOf(client, "typo@example.test", to, refused("550 5.1.0 Sender address rejected: User unknown")), "same"},
+		{logOf(client, from, to, refused("550 5.1.1 Recipient address rejected: undeliverable address: User unknown")), "not_judged address_verification"},
+		{logOf(client, from, to, refused("554 5.7.1 Unverified Client host rejected: Access denied")), "not_judged reverse_name"},
 		{logOf(client, from, to, refused("550 5.5.1 Protocol error")), "not_judged pregreet"},
 		{logOf(client, from, to, refused("550 5.7.1 Service unavailable; client [10.1.0.1] blocked using bl.test")), "not_judged block_list"},
 		{logOf(client, from, to, refused("554 5.7.1 Sender address rejected: bad MX")), "not_judged sender_mx"},

@@ -119,9 +119,13 @@ func (c *comparison) letThrough(o *outcome) (Kind, string) {
 	if o.simulated {
 		return LetThrough, o.reason
 	}
-	e, code := c.trial.entrance, groundOf(&o.Result)
+	e, code, says := c.trial.entrance, groundOf(&o.Result), wordingOf(&o.Result)
 	hasLists := e != nil && len(e.Spec.GetBlockLists().GetLists()) > 0 || e.hasCheck(asksBlockList)
 	switch {
+	case says("rejected: unverified address", "rejected: undeliverable address") && e.hasCheck(callsOut):
+		return NotJudged, codeCallout
+	case says("unverified client host rejected") && e.hasCheck(readsReverseName):
+		return NotJudged, codeReverseName
 	case code == codePregreet && e.hasCheck(testsPregreet):
 		return NotJudged, codePregreet
 	case code == codeNames && e.hasCheck(func(k *directoryv1.Check) bool { return vserver.RefusesWith(k, o.Text) }):
@@ -138,12 +142,17 @@ func (c *comparison) letThrough(o *outcome) (Kind, string) {
 	return LetThrough, code
 }
 
-// groundOf sorts the reasons of Postfix, Exchange and Postroad by their wording.
-func groundOf(r *maillog.Result) string {
+// wordingOf returns a test for the words of a reply. The log of another server has no better trace of the cause.
+func wordingOf(r *maillog.Result) func(words ...string) bool {
 	text := strings.ToLower(r.Text)
-	has := func(words ...string) bool {
+	return func(words ...string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(text, w) })
 	}
+}
+
+// groundOf sorts the reasons of Postfix, Exchange and Postroad by their wording.
+func groundOf(r *maillog.Result) string {
+	text, has := strings.ToLower(r.Text), wordingOf(r)
 	switch {
 	case has("not owned by", "not logged in", "to send as"):
 		return "send_as"

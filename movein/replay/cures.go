@@ -237,6 +237,12 @@ func (f *finding) whyOpen() (text, cure string) {
 	case codePregreet:
 		return "The client spoke before the greeting, or broke the protocol in another way. A log does not tell what Postroad's test would find.",
 			"Nothing is needed if the check for pregreet of {vs} applies to these clients."
+	case codeCallout:
+		return "The next host did not confirm the address, and a replay asks no mail server.",
+			"Nothing is needed if the check for unverified addresses of {vs} applies to these clients."
+	case codeReverseName:
+		return "An access table refused the name in the client's PTR record, and a log has only verified names.",
+			"Nothing is needed if the check of reverse-name of {vs} has the same entries."
 	case codeSenderMX:
 		return "An access table refused the mail, perhaps for the sender's MX hosts, and DNS was not asked.",
 			"Add --dns, on a host that can reach the DNS servers."

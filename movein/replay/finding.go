@@ -18,15 +18,17 @@ const (
 	codeAdditional = "additional_address"
 
 	// Why the old server stopped mail.
-	codeAccess    = "access"
-	codeBlockList = "block_list"
-	codeContent   = "content"
-	codeNames     = "name_check"
-	codePolicy    = "policy_service"
-	codePregreet  = "pregreet"
-	codeSenderMX  = "sender_mx"
-	codeQueue     = "not_delivered"
-	codeTemporary = "temporary"
+	codeAccess      = "access"
+	codeBlockList   = "block_list"
+	codeCallout     = "address_verification"
+	codeReverseName = "reverse_name"
+	codeContent     = "content"
+	codeNames       = "name_check"
+	codePolicy      = "policy_service"
+	codePregreet    = "pregreet"
+	codeSenderMX    = "sender_mx"
+	codeQueue       = "not_delivered"
+	codeTemporary   = "temporary"
 
 	// What the log lacks.
 	codeAccount = "account"

@@ -133,11 +133,15 @@ func (e *entrance) usesNames() bool {
 
 // readsContent says whether something judges the content of the messages that e takes.
 func (s *server) readsContent(e *entrance) bool {
-	return e != nil && (len(e.Spec.GetMilters()) > 0 || e.Spec.GetSenderAuthentication() != nil) || e.hasCheck(readsParts) ||
+	return e != nil && (len(e.Spec.GetMilters()) > 0 || e.Spec.GetSenderAuthentication() != nil) || e.hasCheck(directory.ReadsContent) ||
 		slices.ContainsFunc(s.rules, needsContent)
 }
 
-func readsParts(k *directoryv1.Check) bool { return directory.Compares(k, filter.MIMEHeader) }
+func callsOut(k *directoryv1.Check) bool {
+	return slices.ContainsFunc(k.GetRefuse(), directory.NeedsCallout)
+}
+
+func readsReverseName(k *directoryv1.Check) bool { return directory.Compares(k, filter.ReverseName) }
 
 func testsPregreet(k *directoryv1.Check) bool {
 	return slices.Contains(k.GetRefuse(), directoryv1.Defect_DEFECT_PREGREET)
@@ -163,7 +167,7 @@ func (e *entrance) unchecked(dns bool) (list []string) {
 	add(!dns && e.Spec.GetSenderPolicy().GetRefuseNullMx(), "check for a null MX", needsDNS)
 	add(!dns && vserver.ChecksNeedDNS(e.Spec), "checks of names in DNS", needsDNS)
 	add(e.hasCheck(func(k *directoryv1.Check) bool { return k.GetPolicyService() != nil }), "policy services", "they would remember the questions")
-	add(e.hasCheck(readsParts), "checks of attachments", needsContent)
+	add(e.hasCheck(directory.ReadsContent), "checks of attachments", needsContent)
 	add(e.hasCheck(testsPregreet), "pregreet test", "a log does not tell when a client spoke")
 	add(len(e.Spec.GetMilters()) > 0, "milters", needsContent)
 	add(e.Spec.GetSenderAuthentication() != nil, "checks of SPF, DKIM and DMARC", needsContent)
