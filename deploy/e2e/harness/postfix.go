@@ -101,10 +101,11 @@ func (p *Postfix) start(within time.Duration) (err error) {
 	Command(p.t, "", "/usr/sbin/postfix", "-c", p.path("etc"), "start").OK(p.t)
 	for deadline := time.Now().Add(within); time.Now().Before(deadline); time.Sleep(25 * time.Millisecond) {
 		var c net.Conn
-		if c, err = net.Dial("tcp", p.Address()); err != nil {
+		if c, err = net.Dial("tcp", p.Address()); err == nil {
+			c.Close()
+		} else if !strings.Contains(ReadFile(p.t, p.path("etc", "main.cf")), "master_service_disable = inet") {
 			continue
 		}
-		c.Close()
 		if strings.Contains(p.Log(), "daemon started") {
 			return nil
 		}

@@ -152,6 +152,11 @@ func (s *session) Mail(from string, _ *smtp.MailOptions) error {
 }
 
 func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
+	if strings.HasPrefix(to, "gone@") {
+		return &smtp.SMTPError{Code: 550, Message: "User unknown"}
+	} else if strings.HasPrefix(to, "busy@") {
+		return &smtp.SMTPError{Code: 450, Message: "Try again"}
+	}
 	s.recipients = append(s.recipients, to)
 	return nil
 }
@@ -177,6 +182,7 @@ func (s *session) Data(r io.Reader) error {
 		"helo": s.conn.Hostname(), "source": source, "batch": fmt.Sprint(len(s.recipients)),
 		"trace": fmt.Sprint(regexp.MustCompile(`\[[\d.]+\]`).FindAllString(trace, -1)), "cipher": fmt.Sprint(strings.Contains(trace, "TLS_")),
 		"scans": fmt.Sprint(strings.Count(trace, "(amavis")), "signatures": fmt.Sprint(signatures(text)),
+		"body":     fmt.Sprint(bytes.Contains(text, []byte("\r\n\r\ntext\r\n"))),
 		"folded":   fmt.Sprint(len(strings.Fields(m.Header.Get("X-Folded")))),
 		"complete": fmt.Sprint(m.Header.Get("Date") != "" && m.Header.Get("Message-Id") != ""),
 	}

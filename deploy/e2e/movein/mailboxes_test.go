@@ -64,6 +64,11 @@ func giveAliasesToList(t *testing.T) {
 
 func startDovecot(t *testing.T) { serve(t, "/run/dovecot/lmtp", "/usr/sbin/dovecot", "-F") }
 
+func startSaslauthd(t *testing.T) {
+	startDovecot(t)
+	serve(t, "/run/mux", "/usr/sbin/saslauthd", "-d", "-a", "pam", "-n", "1", "-m", "/run")
+}
+
 // sendmail hands a probe to a program that behaves like sendmail.
 func (p probe) sendmail(t *testing.T, id string, command ...string) reply {
 	harness.Command(t, p.message(id), command[0], append(command[1:], "-f", p.sender, p.recipient)...).OK(t)

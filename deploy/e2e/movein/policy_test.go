@@ -25,12 +25,17 @@ func startUnits(t *testing.T) {
 	sockets, err := filepath.Glob("/etc/postroad/*.socket")
 	harness.Must(t, err)
 	for _, socket := range sockets {
-		units := harness.ReadFile(t, socket) + harness.ReadFile(t, strings.TrimSuffix(socket, ".socket")+"@.service")
+		services, err := filepath.Glob(strings.TrimSuffix(socket, ".socket") + "*.service")
+		harness.Must(t, err)
+		units := harness.ReadFile(t, socket) + harness.ReadFile(t, services[0])
 		value := func(key string) string {
 			return regexp.MustCompile("(?m)^" + key + "=(.*)").FindStringSubmatch(units)[1]
 		}
-		harness.Start(t, exec.Command("systemd-socket-activate", "--listen="+value("ListenStream"), "--accept", "--inetd",
-			"runuser", "-u", value("User"), "--", "sh", "-c", "exec "+value("ExecStart")))
+		args := []string{"--listen=" + value("ListenStream")}
+		if strings.Contains(units, "Accept=yes") {
+			args = append(args, "--accept", "--inetd", "runuser", "-u", value("User"), "--")
+		}
+		harness.Start(t, exec.Command("systemd-socket-activate", append(args, "sh", "-c", "exec "+value("ExecStart"))...))
 		harness.Eventually(t, time.Minute, func() error { return exec.Command("chown", value("SocketUser"), value("ListenStream")).Run() })
 	}
 }

@@ -65,6 +65,9 @@ func (p probe) send(t *testing.T, server, id string) reply {
 		r.seen += " shows " + s.PeerCertificates[0].Subject.CommonName
 		return nil
 	}}
+	if p.options["tls12"] != "" {
+		config.MaxVersion = tls.VersionTLS12
+	}
 	if p.options["tls"] == "implicit" {
 		conn = tls.Client(conn, config)
 	}
@@ -75,6 +78,8 @@ func (p probe) send(t *testing.T, server, id string) reply {
 	err = p.talk(conn, config, id)
 	if refusal := (*textproto.Error)(nil); errors.As(err, &refusal) {
 		r.code = refusal.Code
+	} else if err != nil && strings.Contains(err.Error(), "protocol version") {
+		r = reply{seen: " no handshake"}
 	} else if err != nil {
 		t.Fatalf("%+v: %v", p, err)
 	}
@@ -170,7 +175,7 @@ func (p probe) message(id string) string {
 	if p.options["nul"] != "" {
 		fields = append(fields, "X-Relayed: a\x00b")
 	}
-	body := ""
+	body := p.options["body"]
 	if name := p.options["attach"]; name != "" {
 		fields = append(fields, "Content-Type: multipart/mixed; boundary=--=_b")
 		body = "----=_b\r\n\r\nhello\r\n----=_b\r\nContent-Disposition: attachment;\r\n filename=\"" + name + "\"\r\n\r\nMZ\r\n----=_b--\r\n"

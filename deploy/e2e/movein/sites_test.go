@@ -18,6 +18,7 @@ import (
 var peers = map[string]func(t *testing.T){
 	"checks":    startPolicyServices,
 	"dovecot":   startDovecot,
+	"pam":       startSaslauthd,
 	"maildir":   makeSasldb,
 	"procmail":  makeSasldb,
 	"databases": startDatabases,
@@ -91,7 +92,7 @@ func parseProbe(t *testing.T, line string) (m probe, expected []string) {
 	m = probe{25, words[0], strings.Trim(words[1], "<>"), words[2], "Scan", map[string]string{}}
 	for _, option := range words[3:] {
 		name, value, _ := strings.Cut(option, "=")
-		if !slices.Contains(strings.Fields("port helo login header without size hops fold attach nul early held tls sni talk show waits any-refusal"), name) {
+		if !slices.Contains(strings.Fields("port helo login header without size hops fold body tls12 attach nul early held tls sni talk show waits any-refusal"), name) {
 			t.Fatalf("%q has the unknown option %s", line, name)
 		}
 		m.options[name] = cmp.Or(strings.Trim(value, `"`), "yes")
@@ -111,7 +112,7 @@ func describe(m probe, reply reply, deliveries []delivery) string {
 	text := code + reply.seen
 	for _, d := range deliveries {
 		if strings.HasPrefix(d.Recipient, "archive") { // a journal report is another message than Postfix's copy
-			text += fmt.Sprintf(" | %s to=<%s>", d.Host, d.Recipient)
+			text += fmt.Sprintf(" | %s to=<%s> body=%s", d.Host, d.Recipient, d.Shown["body"])
 			continue
 		}
 		text += fmt.Sprintf(" | %s tls=%v login=%s from=<%s> to=<%s> %s", d.Host, d.TLS, d.Login, d.Sender, strings.ToLower(d.Recipient),

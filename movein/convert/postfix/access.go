@@ -93,7 +93,7 @@ func (c *converter) keyCondition(k accessKey) condition {
 	if k.local == "<>" {
 		return is(k.field, "")
 	}
-	if k.field == filter.Helo || k.field == filter.ClientName {
+	if k.field == filter.Helo || namesClient(k.field) {
 		return k.nameCondition()
 	}
 	var parts []condition
@@ -119,7 +119,7 @@ func (c *converter) keyCondition(k accessKey) condition {
 
 func (k accessKey) nameCondition() condition {
 	itself, children := never, never
-	if k.field == filter.ClientName && k.domain == "unknown" {
+	if namesClient(k.field) && k.domain == "unknown" {
 		return is(k.field, "")
 	}
 	if k.itself {
@@ -136,12 +136,9 @@ func (r *restrictionReader) access(check string, t *table, base step) {
 	base.setting = r.label(r.name) + ", " + t.name
 	switch check {
 	case "check_client_access":
-		if t.form == indexed { // a name in the table hides the entry for the client's address
-			for _, p := range r.addressAccess(filter.ClientName, t, base) {
-				base.unless = and(base.unless, not(p.when))
-			}
-		}
-		r.clientAccess(t, base)
+		r.hostAccess(filter.ClientName, t, base)
+	case "check_reverse_client_hostname_access":
+		r.hostAccess(filter.ReverseName, t, base)
 	case "check_helo_access":
 		r.addressAccess(filter.Helo, t, base)
 	case "check_sender_access":
@@ -199,7 +196,7 @@ func isAction(value string) bool {
 
 // changesOnArrival says whether a table may replace the addresses of a key.
 func (c *converter) changesOnArrival(k accessKey) bool {
-	if k.field == filter.Helo || k.field == filter.ClientName {
+	if k.field == filter.Helo || namesClient(k.field) {
 		return false
 	}
 	ts := c.recipientMaps()
@@ -247,10 +244,15 @@ func (r *restrictionReader) keys(field filter.Field, t *table) (found []keyedEnt
 		k := accessKey{field: field}
 		at := strings.LastIndexByte(e.key, '@')
 		switch {
+		case t.form == patterns && namesClient(field):
+			if when := clientMatching(field, e); when != never {
+				found = append(found, keyedEntry{e, k, when})
+			}
+			continue
 		case t.form == patterns:
 			found = append(found, keyedEntry{entry: e, when: matching(field, e)})
 			continue
-		case field == filter.ClientName && !isClientName(e.key):
+		case namesClient(field) && !isClientName(e.key):
 			continue
 		case field == filter.Helo && !isClientName(e.key): // such as an IP address
 			k.domain, k.itself = e.key, true

@@ -37,6 +37,8 @@ type host struct {
 	Tables map[string]string `json:"tables,omitempty"`
 	// Owners has the ID of the user who owns each table of aliases, by "type:name".
 	Owners map[string]int `json:"owners,omitempty"`
+	// PAM has the values of smtpd_sasl_path for which saslauthd checks the passwords of the host's users.
+	PAM []string `json:"pam,omitempty"`
 	// Logins has the passwords of a sasldb by USER@REALM, for each value of smtpd_sasl_path.
 	Logins   map[string]map[string]string `json:"logins,omitempty"`
 	Defaults map[string]string            `json:"defaults"`

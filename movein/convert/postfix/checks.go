@@ -36,6 +36,10 @@ func defectOf(word string) (_ directoryv1.Defect, code string) {
 		return directoryv1.Defect_DEFECT_UNKNOWN_CLIENT_NAME, client
 	case "reject_unknown_reverse_client_hostname":
 		return directoryv1.Defect_DEFECT_UNKNOWN_REVERSE_NAME, client
+	case "reject_unverified_recipient":
+		return directoryv1.Defect_DEFECT_UNVERIFIED_RECIPIENT, "unverified_recipient_reject_code"
+	case "reject_unverified_sender":
+		return directoryv1.Defect_DEFECT_UNVERIFIED_SENDER, "unverified_sender_reject_code"
 	case "reject_unauth_pipelining":
 		return directoryv1.Defect_DEFECT_UNAUTH_PIPELINING, ""
 	case "reject_multi_recipient_bounce":
@@ -63,6 +67,19 @@ func (r *restrictionReader) addDefect(word, argument string, s step) {
 	s.check = &directoryv1.Check{Refuse: []directoryv1.Defect{defect}}
 	if code != "" {
 		s.check.Code = r.count(code, "code of the checks")
+		if r.service.options[code] != nil { // also if it restores the default
+			r.converted(code, "code of the checks")
+		}
+	}
+	if directory.NeedsCallout(defect) {
+		if s.check.Code/100 == 2 { // Postfix then accepts an address that the next host has refused
+			r.unknown(word, "", s)
+			return
+		}
+		name := strings.TrimSuffix(code, "code") + "reason"
+		s.check.Reply = reason(strings.Map(printable, r.get(name)))
+		r.convertedIfSet("reply of the checks", name)
+		r.Converted(s.setting, "address verification, which asks as the postmaster and forgets its answers when the node restarts")
 	}
 	if directory.NeedsZone(defect) {
 		if !r.readList(argument, s) {

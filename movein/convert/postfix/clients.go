@@ -146,6 +146,8 @@ func (l *addressList) networksIn(it item) (networks []netip.Prefix, complete boo
 		return nil, false
 	case ok:
 		return []netip.Prefix{network}, true
+	case strings.EqualFold(it.text, "localhost") && strings.EqualFold(l.peekValue("smtpd_peername_lookup"), "yes"):
+		return []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32"), netip.MustParsePrefix("::1/128")}, true
 	case !strings.Contains(it.text, ":"):
 		consequence := "The entry is a host name, and its clients are left out."
 		if it.excluded {

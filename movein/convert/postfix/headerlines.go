@@ -66,7 +66,7 @@ func (c *headerChecks) convertLine(e *entry, h headerCheck, action string) bool 
 			c.addVerdict(v, always, h.condition())
 		}
 		if (h.concernsParts() || !c.sees("Subject")) && c.sees("Content-Type") {
-			c.checkParts(e, v)
+			c.checkContent(c.name, filter.MIMEHeader, e, v)
 		}
 		return true
 	default:
@@ -83,21 +83,4 @@ func (c *headerChecks) shadowed(h headerCheck, action string) bool {
 		alike := earlier.action == action || isEdit(earlier.action) && isEdit(action) && earlier.guard == always
 		return !alike && earlier.action != "REJECT" && earlier.overlaps(h) && (h.isLine() || earlier.isLine() || h.concernsParts())
 	})
-}
-
-// checkParts gives a check to each virtual server whose mail the table sees.
-func (c *headerChecks) checkParts(e *entry, v verdict) {
-	for _, l := range c.listeners {
-		if l.service == nil || l.returns() || (entrance{view: l.view}).unchecked() || l.cleanup().service != c.service {
-			continue
-		}
-		spec := &directoryv1.Check{List: "attachments", Stage: directoryv1.CheckStage_CHECK_STAGE_END, Action: v.written(),
-			Match: compare(filter.MIMEHeader, filter.Regexp, e.pattern.text).text}
-		if _, err := filter.Parse(filter.Sessions, spec.Match); err != nil {
-			c.skip(e, "The entry is left out, because its pattern is too long for a check.", "Split the pattern in your copy of the table.")
-			return
-		}
-		l.spec.Checks = append(l.spec.Checks, spec)
-	}
-	c.converted(c.name, "checks of mime-header; they see the attachments of mail that comes by SMTP, and not of mail from sendmail")
 }

@@ -3,6 +3,7 @@ package postfix
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/postroad/postroad/filter"
@@ -52,6 +53,27 @@ func parseHeaderCheck(e *entry) (h headerCheck, ok bool) {
 	}
 	_, err := regexp.Compile(h.pattern)
 	return h, err == nil
+}
+
+var groupedName = regexp.MustCompile(`^(\^?(?:\\s\*)?)\(([\w-]+:[\w ]*)\)($|[^?*+{].*)`)
+
+// withPlainName turns an entry like /^(From:).*/ REPLACE $1 text into one whose pattern and result spell the field's name out.
+func withPlainName(e *entry) *entry {
+	m := groupedName.FindStringSubmatch(e.pattern.text)
+	if m == nil {
+		return e
+	}
+	plain := *e
+	plain.pattern.text = m[1] + m[2] + m[3]
+	plain.value = group.ReplaceAllStringFunc(e.value, func(reference string) string {
+		if n, _ := strconv.Atoi(strings.Trim(reference, "${}()")); n == 1 {
+			return m[2]
+		} else if n > 1 {
+			return "${" + strconv.Itoa(n-1) + "}"
+		}
+		return reference
+	})
+	return &plain
 }
 
 // alternates says whether a pattern has a "|" outside of all groups, which would begin a new line.
@@ -148,8 +170,10 @@ func (c *converter) convertCleanups() {
 	}
 	unchecked := c.entering(entrance.unchecked)
 	view{c, usual}.convertHeaderChecks("header_checks", arrival, not(or(others, unchecked)))
+	view{c, usual}.convertBodyChecks()
 	for _, s := range order {
 		view{c, s}.convertHeaderChecks("header_checks", arrival, and(served[s], not(unchecked)))
+		view{c, s}.convertBodyChecks()
 	}
 }
 
@@ -168,7 +192,7 @@ func (v view) convertFields(name string, stage directoryv1.RewriteStage, match c
 	c := headerChecks{view: v, name: name, stage: stage, match: match, sees: sees, edits: map[condition][]*directoryv1.HeaderEdit{}}
 	for _, t := range v.lookupTables(name) {
 		for _, e := range t.entries {
-			c.convert(e)
+			c.convert(c.withoutFolding(withPlainName(e)))
 		}
 	}
 	c.drafts.finish(v.converter)
@@ -185,6 +209,7 @@ func (v view) convertFields(name string, stage directoryv1.RewriteStage, match c
 		c.NotPossible(c.label(name)+", Received", "Received fields of mail that passes the content filter are not changed.",
 			"Remove the virtual server from match of the rule, and let its pattern select the fields.")
 	}
+	c.converted(c.name, tracesAtDeparture)
 	c.rewrite(departure, always, c.traces...)
 }
 

@@ -34,6 +34,7 @@ func (c *converter) convertListeners() {
 		c.Converted("master.cf (not found, so Postfix's standard services are assumed)", "a virtual server on port 25")
 		_ = c.source.parse([]byte(standardServices)) // a constant that the tests read
 	}
+	c.disableServices()
 	var drafts drafts
 	for _, s := range c.source.services {
 		if s.kind != "inet" || s.command != "smtpd" && s.command != "postscreen" {
@@ -63,6 +64,20 @@ func (c *converter) convertListeners() {
 		c.Add("smtp", "Postfix had no SMTP service. This virtual server is stopped, and only holds the settings for sending.", l.spec)
 		c.listeners = append(c.listeners, l)
 	}
+}
+
+// disableServices removes the ports that master_service_disable closes.
+func (c *converter) disableServices() {
+	const name = "master_service_disable"
+	if c.main.peekValue(name) != "inet" { // any other value is reported as not converted
+		return
+	}
+	closed := func(s *service) bool { return s != nil && s.kind == "inet" }
+	c.source.services = slices.DeleteFunc(c.source.services, closed)
+	c.source.settings = slices.DeleteFunc(c.source.settings, func(s *setting) bool { return closed(s.service) })
+	c.main.converted(name, "a stopped virtual server")
+	c.Step("Postfix listens on no port, and neither does the result. If you have closed the ports only for the switch, remove " + name +
+		" from your copy of main.cf and convert again.")
 }
 
 const standardServices = `
@@ -186,6 +201,7 @@ func (l *listener) convertTLS() {
 		tls.Certificates = append(tls.Certificates, &directoryv1.CertificateFiles{CertificateFile: second, KeyFile: cmp.Or(l.get("smtpd_tls_eckey_file"), second)})
 		l.convertedIfSet("tls.certificates; Postroad prefers the certificate of smtpd_tls_cert_file", "smtpd_tls_eccert_file", "smtpd_tls_eckey_file")
 	}
+	l.convertVersions(tls)
 	l.spec.Tls = orNil(tls)
 }
 
@@ -221,6 +237,11 @@ func (v view) certificate(side, into string) (certificate, key string) {
 		return "", ""
 	} else if len(chain) > 0 {
 		v.converted(side+"_tls_chain_files", into)
+		for _, name := range list("cert_file key_file eccert_file eckey_file") {
+			if s := v.setting(side + "_tls_" + name); s != nil && s.service == v.setting(side+"_tls_chain_files").service {
+				v.NotNeeded(s.String(), "Postfix ignores it beside "+side+"_tls_chain_files.")
+			}
+		}
 		return chain[len(chain)-1], chain[0]
 	}
 	for _, kind := range []string{"_tls_", "_tls_ec"} {
@@ -302,10 +323,10 @@ func (l *listener) convertLimits() {
 	l.spec.RateLimits = []*directoryv1.RateLimit{rate}
 }
 
-// convertHeaderSize accounts for a limit that was raised so that Postfix cuts no long header field short.
+// convertHeaderSize accounts for a limit that no field of real mail reaches. Hardening guides halve the default to spare Postfix's memory.
 func (l *listener) convertHeaderSize() {
-	const name, usual = "header_size_limit", 100 << 10
-	if size, _ := strconv.Atoi(l.main.peek(name)); size > usual { // any other value is reported as not converted
+	const name, ample = "header_size_limit", 50 << 10
+	if size, _ := strconv.Atoi(l.main.peek(name)); size >= ample && l.main.changed(name) { // any other value is reported as not converted
 		l.NotNeeded(l.main.label(name), "Postroad cuts no header field short. It refuses a message whose whole header is larger than 1 MiB.")
 	}
 }

@@ -39,17 +39,18 @@ func (l *listener) convertPasswords(auth *directoryv1.ServerAuthentication) {
 			l.addAccount(e.key, &account{e.key, e.value, file})
 		}
 	case l.get("smtpd_sasl_type") == "dovecot":
-		auth.DovecotSocket = "/run/dovecot/auth-postroad"
 		l.convertedIfSet("authentication.dovecotSocket", "smtpd_sasl_auth_enable", "smtpd_sasl_type", "smtpd_sasl_path")
 		if l.changed("smtpd_sasl_local_domain") {
 			l.NotNeeded(l.label("smtpd_sasl_local_domain"), "Postfix passes no realm to Dovecot.")
 		}
-		if strings.HasPrefix(l.get("smtpd_sasl_path"), "inet:") {
-			l.notPossible("smtpd_sasl_path", "Postroad asks only a Dovecot on its own host, so no user can sign in yet.",
-				"Run Dovecot on the new host with the same password database.")
+		if address, remote := strings.CutPrefix(l.get("smtpd_sasl_path"), "inet:"); remote {
+			auth.DovecotSocket = l.proxyDovecot(address)
+			return
 		}
-		l.Step("Dovecot must run on " + l.Server() + " and offer the mechanism plain. Add `unix_listener auth-postroad`, with `group = postroad` " +
-			"and `mode = 0660`, to its `service auth`. `postroadctl doctor` checks the socket.")
+		auth.DovecotSocket = l.localDovecot()
+		return
+	case slices.Contains(l.source.host.PAM, l.get("smtpd_sasl_path")):
+		auth.DovecotSocket = l.replaceSaslauthd()
 		return
 	case l.source.host.Logins[l.get("smtpd_sasl_path")] != nil:
 		l.readSasldb(l.source.host.Logins[l.get("smtpd_sasl_path")])
@@ -97,6 +98,7 @@ func (r *restrictionReader) loginMismatch(word string, s step) {
 	owners, signedIn := r.senderOwners(), is(filter.Submitter, "user")
 	v := verdict{action: actionRefuse, reason: "the sender address belongs to another login"}
 	known, users := word == "reject_known_sender_login_mismatch", word != "reject_unauthenticated_sender_login_mismatch"
+	r.ownersByPattern(word, s, v)
 	for _, key := range slices.Sorted(maps.Keys(owners)) {
 		sender, others := inDomain(filter.Sender, key[1:]), never
 		if key[0] != '@' {
@@ -125,7 +127,9 @@ func (r *restrictionReader) senderOwners() map[string][]string {
 	for _, t := range ts {
 		for _, e := range t.entries {
 			keys := []string{e.key}
-			if key, literal := e.pattern.key(); t.form != indexed && literal && len(e.within) == 0 && strings.Contains(key, "@") {
+			if derivesOwner(t, e) {
+				continue
+			} else if key, literal := e.pattern.key(); t.form != indexed && literal && len(e.within) == 0 && strings.Contains(key, "@") {
 				keys[0] = key
 			} else if t.form != indexed {
 				r.skip(e, "The converter cannot list the senders that a pattern matches, so no user owns them.", "Add them to sendAs of the Accounts.")
@@ -147,6 +151,50 @@ func (r *restrictionReader) senderOwners() map[string][]string {
 	}
 	r.convertedIfSet("mail rules, and sendAs of the Accounts", "smtpd_sender_login_maps")
 	return owners
+}
+
+// derivesOwner says whether an entry makes the login from the address, as /^(.*)@example\.com$/ ${1} does.
+func derivesOwner(t *table, e *entry) bool {
+	return t.form == patterns && strings.Contains(template(e.value), "${")
+}
+
+// ownersByPattern gives each known user the addresses that such an entry derives the user's name from.
+func (r *restrictionReader) ownersByPattern(word string, s step, v verdict) {
+	ts := r.lookupTables("smtpd_sender_login_maps")
+	for _, t := range ts {
+		for _, e := range t.entries {
+			if !derivesOwner(t, e) {
+				continue
+			}
+			domain, ok := e.pattern.key()
+			if !ok || domain[0] != '@' || template(e.value) != "${1}" || !r.source.collected || word == "reject_known_sender_login_mismatch" {
+				r.skip(e, "The converter cannot list the senders that a pattern matches, so no user owns them.", "Add them to sendAs of the Accounts.")
+				continue
+			}
+			if word != "reject_authenticated_sender_login_mismatch" {
+				r.refuse(s, and(not(is(filter.Submitter, "user")), matching(filter.Sender, e)), v)
+			}
+			for _, name := range r.loginNames() {
+				if found, _ := ts.find(name + domain); found == e && isAddress(name+domain) {
+					r.logins.senders[name] = append(r.logins.senders[name], name+domain)
+				}
+			}
+			r.Step("The converter has applied " + e.where + " to the host's users and the known logins. Give each other user an Account with sendAs.")
+		}
+	}
+}
+
+// loginNames are the names under which people may sign in. System users have no password.
+func (c *converter) loginNames() (names []string) {
+	for _, a := range c.logins.accounts {
+		names = append(names, a.saslName)
+	}
+	for _, u := range c.source.host.Users {
+		if u.UID >= 1000 && u.Name != "nobody" {
+			names = append(names, strings.ToLower(u.Name))
+		}
+	}
+	return names
 }
 
 // signedInAs holds for the owners of a key. For a domain it also holds for the addresses that have owners of their own.

@@ -173,10 +173,9 @@ func (r *routes) addGateway(route *route) {
 		switch {
 		case !route.open:
 		case p[0] == '*' || r.isHostName(p):
-			r.NotPossible(r.main.label(r.opener(p))+", "+p,
-				"Untrusted clients may send only to the Recipients there, because a recipient policy cannot list this name.",
-				"Add those Recipients, or list each subdomain in a RecipientPolicy as shared.")
-		default: // a ForeignConnector has no allowRelay
+			spec.AllowRelay = true
+			r.main.converted(r.opener(p), "allowRelay of a connector, for the names that a recipient policy cannot list")
+		default:
 			r.router.gatewayDomains[p] = true
 		}
 	}

@@ -52,6 +52,7 @@ type router struct {
 	// gatewayDomains are relay domains that any client may send to, and whose mail goes on by LMTP.
 	gatewayDomains map[string]bool
 	verifies       bool // some way checks certificates
+	requiresTLS    bool
 	asksMX         bool // some way without a login leads to hosts that DNS names
 }
 
@@ -200,9 +201,8 @@ func (c *converter) smtpWay(client *smtpClient, h hop, d destination, sender str
 		w.names = "" // that is the default, except that it keeps a smart host from being looked up as an MX record
 	}
 	if w.perMinute > 0 && len(hosts) == 0 {
+		c.paceMXHosts(h.transport, w.perMinute)
 		w.perMinute = 0
-		c.NotPossible("the rate delay of the transport "+h.transport, "Mail for MX hosts is sent as fast as they take it.",
-			"Set outbound.sites of the virtual server for the domains that need a limit.")
 	}
 	c.router.asksMX = c.router.asksMX || w.user == "" && !strings.HasPrefix(w.hosts, "[")
 	if w.implicit = w.implicit && len(hosts) > 0; w.tls == tlsNone && (w.user != "" || w.implicit) {
@@ -311,6 +311,11 @@ func (c *converter) smtpClient(s *service) *smtpClient {
 	if s.options["smtp_generic_maps"] != nil || s.options["smtp_header_checks"] != nil || s.options["smtp_mime_header_checks"] != nil {
 		w.changes = s
 	}
+	if s.options["inet_protocols"] != nil && client.peekValue("inet_protocols") == "ipv4" {
+		c.outbound().PreferIpv4 = true
+		client.converted("inet_protocols", "outbound.preferIpv4, which applies to all mail and still uses IPv6 if IPv4 fails")
+	}
+	client.convertMTASTS()
 	client.policies = client.lookupTables("smtp_tls_policy_maps")
 	if client.yes("smtp_sasl_auth_enable") {
 		client.passwords, client.bySender = client.lookupTables("smtp_sasl_password_maps"), client.yes("smtp_sender_dependent_authentication")

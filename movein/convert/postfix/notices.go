@@ -27,10 +27,8 @@ func (c *converter) copyBounces(setting string) {
 		return
 	}
 	for _, l := range c.listeners {
-		l.spec.NdrCopyTo = to
+		l.spec.NdrCopyTo, l.spec.NdrCopyHeadersOnly = to, true
 	}
-	c.Converted(setting, "ndrCopyTo")
+	c.Converted(setting, "ndrCopyTo and ndrCopyHeadersOnly")
 	c.main.convertedIfSet("ndrCopyTo", name)
-	c.Step(to + " gets a copy of each bounce, with the returned message. Postfix's copies had only its header. " +
-		"If that reader must not see the content, set returnHeadersOnly in the Organization.")
 }

@@ -87,7 +87,7 @@ func (c *converter) mapsAddresses() bool {
 func (l *listener) convertUnlisted() {
 	const name = "smtpd_reject_unlisted_recipient"
 	asked := slices.ContainsFunc(l.source.settings, func(s *setting) bool {
-		return slices.Contains(list(strings.ToLower(s.value)), "reject_unlisted_recipient")
+		return l.setting(s.name) == s && slices.Contains(list(strings.ToLower(s.value)), "reject_unlisted_recipient")
 	})
 	var emptied []string
 	for _, maps := range []string{"local_recipient_maps", "relay_recipient_maps"} {

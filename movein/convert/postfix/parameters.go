@@ -37,12 +37,6 @@ func (v view) covers(r row, name string) bool {
 		ok, _ := path.Match(pattern, text) // a test checks the patterns
 		return ok
 	}
-	words := func() []string {
-		if strings.Contains(name, "_tls_") && strings.HasSuffix(name, "_protocols") && allowsModernTLS(v.get(name)) {
-			return []string{"modern"}
-		}
-		return list(strings.ToLower(v.get(name)))
-	}
 	return slices.ContainsFunc(r.names, func(pattern string) bool {
 		pattern, values, limited := strings.Cut(pattern, "=")
 		if rest, ok := strings.CutPrefix(pattern, "@"); ok {
@@ -51,10 +45,32 @@ func (v view) covers(r row, name string) bool {
 				return ok && s.hasParameters() && matches(rest, own)
 			})
 		}
-		return matches(pattern, name) && (!limited || !slices.ContainsFunc(words(), func(word string) bool {
+		return matches(pattern, name) && (!limited || !slices.ContainsFunc(v.words(name), func(word string) bool {
 			return !slices.ContainsFunc(list(values), func(choice string) bool { return matches(choice, word) })
 		}))
 	})
+}
+
+// words is a value as rows compare it. A list whose words depend on each other is evaluated first.
+func (v view) words(name string) []string {
+	words := list(strings.ToLower(v.get(name)))
+	switch {
+	case strings.Contains(name, "_tls_") && strings.HasSuffix(name, "_protocols") && allowsModernTLS(v.get(name)):
+		return []string{"modern"}
+	case name == "smtp_sasl_mechanism_filter" && (allowsMechanism(words, "plain") || allowsMechanism(words, "login")):
+		return []string{"password"}
+	case name == "smtp_sasl_security_options" && !strings.Contains(strings.ToLower(v.peekValue("smtp_sasl_tls_security_options")), "noplaintext"):
+		return slices.DeleteFunc(words, func(word string) bool { return word == "noplaintext" }) // it applies only without TLS
+	}
+	return words
+}
+
+// allowsMechanism evaluates a list of SASL mechanisms, in which the first match counts.
+func allowsMechanism(words []string, mechanism string) bool {
+	i := slices.IndexFunc(words, func(word string) bool {
+		return strings.TrimPrefix(word, "!") == mechanism || strings.ContainsAny(word, ":/")
+	})
+	return i >= 0 && (words[i] == mechanism || strings.HasPrefix(words[i], "static:"))
 }
 
 // The reasons for which any parameter may be no gap.
@@ -156,10 +172,7 @@ func (v view) withoutEffect(s *setting) string {
 		return usualValue
 	}
 	namesTables := strings.HasSuffix(s.name, "_maps") || strings.HasSuffix(s.name, "_checks") || s.name == "relay_clientcerts" || s.name == "smtp_tls_per_site"
-	if namesTables && !s.read && !slices.ContainsFunc(list(value), func(spec string) bool {
-		t, err := v.readTable(spec, false)
-		return err != nil || len(t.entries) > 0
-	}) {
+	if namesTables && !s.read && !slices.ContainsFunc(list(value), func(spec string) bool { return !v.isEmptyTable(spec) }) {
 		return emptyTables
 	}
 	return ""
@@ -168,7 +181,8 @@ func (v view) withoutEffect(s *setting) string {
 // unreached says why no program that reads a parameter gets this value of it.
 func (v view) unreached(s *setting) string {
 	if s.service != nil {
-		foreign := map[string][]string{"smtpd": {"smtp_", "lmtp_"}, "smtp": {"smtpd_"}, "lmtp": {"smtpd_"}, "postscreen": {"smtpd_sasl_"}}
+		foreign := map[string][]string{"smtpd": {"smtp_", "lmtp_", "header_checks", "mime_header_checks", "body_checks", "non_smtpd_milters"},
+			"smtp": {"smtpd_"}, "lmtp": {"smtpd_"}, "postscreen": {"smtpd_sasl_"}}
 		if slices.ContainsFunc(foreign[s.service.command], func(prefix string) bool { return strings.HasPrefix(s.name, prefix) }) {
 			return "The program of that service does not read this parameter."
 		}

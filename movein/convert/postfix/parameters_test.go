@@ -162,6 +162,7 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 		{"features that are off", "smtpd_sasl_type = dovecot\nlmtp_tcp_port = 2024\npostscreen_greet_action = enforce\nhome_mailbox = Maildir/", ""},
 		{"the usual value", "soft_bounce = no\nqueue_run_delay = 5m\nsmtp_line_length_limit = 998", ""},
 		{"a limit that changes mail", "smtp_line_length_limit = 200\nheader_size_limit = 100", "smtp_line_length_limit; header_size_limit"},
+		{"a limit that only bounds memory", "header_size_limit = 51200", ""},
 		{"a port in an address", "smtp_bind_address = 0.0.0.0:2525", "smtp_bind_address"},
 		{"a name like that of a service", "submission_checks = permit_mynetworks, reject\n-- master.cf --\nsmtp unix - - n - - smtp\n" +
 			"submission inet n - n - - smtpd -o smtpd_client_restrictions=$submission_checks", ""},
@@ -175,9 +176,9 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 		{"an edit of attachments", "header_checks = regexp:{ {/^Content-D/ IGNORE} }", "regexp table, line 1"},
 		{"other characters than NUL", "message_strip_characters = \\1", "message_strip_characters"},
 		{"no later checks while DNS fails", "smtpd_sender_restrictions = reject_unknown_sender_domain\nunknown_address_tempfail_action = defer", "unknown_address_tempfail_action"},
-		{"a temporary refusal", "unknown_local_recipient_reject_code = 450", "unknown_local_recipient_reject_code"},
-		{"only TLS 1.3", "smtp_tls_mandatory_protocols = >=TLSv1.3", "smtp_tls_mandatory_protocols"},
-		{"TLS 1.3 by name", "smtpd_tls_security_level = may\nsmtpd_tls_protocols = TLSv1.3", "smtpd_tls_protocols"},
+		{"a temporary refusal", "mydestination = localhost\nunknown_local_recipient_reject_code = 450", "unknown_local_recipient_reject_code"},
+		{"only TLS 1.3", "smtp_tls_security_level = encrypt\nsmtp_tls_mandatory_protocols = >=TLSv1.3", "smtp_tls_mandatory_protocols"},
+		{"TLS 1.3 forbidden", "smtpd_tls_security_level = may\nsmtpd_tls_protocols = !TLSv1.3", "smtpd_tls_protocols"},
 		{"both versions by name", "smtpd_tls_security_level = may\nsmtpd_tls_protocols = TLSv1.2:TLSv1.3", ""},
 		{"versions for required TLS", "smtpd_tls_security_level = encrypt\nsmtpd_tls_mandatory_protocols = TLSv1", "smtpd_tls_mandatory_protocols"},
 		{"versions that no service uses", "smtpd_tls_security_level = may\nsmtpd_tls_mandatory_protocols = >=TLSv1.3", ""},
@@ -192,9 +193,20 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 		{"a filter that runs as nobody", "-- master.cf --\nsmtp unix - - n - - smtp\nsmtp inet n - n - - smtpd -o content_filter=x\n" +
 			"x unix - n n - - pipe user=nobody argv=/x", "content_filter of service smtp"},
 		{"subdomains for a pipe", "relay_domains = a.test\nrelay_transport = x\n-- master.cf --\nsmtp unix - - n - - smtp\nsmtp inet n - n - - smtpd\n" +
-			"x unix - n n - - pipe user=x argv=/x", "relay_domains, *.a.test"},
+			"x unix - n n - - pipe user=x argv=/x", ""},
 		{"a mailbox without an owner", "virtual_mailbox_base = /v\nvirtual_mailbox_domains = a.test\nvirtual_mailbox_maps = inline:{a@a.test=a/}", "inline table"},
 		{"a fallback that only sendmail reaches", "mydestination = localhost\nfallback_transport = smtp:[a.test]", "fallback_transport"},
+		{"a code for a list that is empty", "local_recipient_maps =\nunknown_local_recipient_reject_code = 450", ""},
+		{"a verification that accepts all", "smtpd_sender_restrictions = reject_unverified_sender\nunverified_sender_reject_code = 250", "smtpd_sender_restrictions"},
+		{"a verification by another route", "smtpd_sender_restrictions = reject_unverified_sender\naddress_verify_relayhost = [a.test]", "address_verify_relayhost"},
+		{"an exception for some lines of the body", "body_checks = regexp:{ {/friend/ OK} {/pills/ REJECT} }", "regexp table, line 2"},
+		{"an edit of the body", "body_checks = regexp:{ {/secret/ IGNORE} }", "regexp table, line 1"},
+		{"relaying by a pattern", "smtpd_relay_restrictions = check_client_access regexp:{{/^10/ OK}} reject_unauth_destination", "smtpd_relay_restrictions"},
+		{"an empty table of certificates", "smtpd_client_restrictions = check_ccert_access hash:/etc/postfix/e\n-- e --\n# none", ""},
+		{"certificates that count", "smtpd_tls_ask_ccert = yes\nsmtpd_client_restrictions = permit_tls_all_clientcerts", "smtpd_client_restrictions"},
+		{"no password mechanism", "smtp_sasl_auth_enable = yes\nsmtp_sasl_mechanism_filter = !plain, !login, static:all", "smtp_sasl_mechanism_filter"},
+		{"an optional choice", "transport_maps = regexp:{{/@(a|b)?c\\.test$$/ smtp:[d.test]}}", "regexp table, line 1"},
+		{"a command in Dovecot's address", "smtpd_sasl_auth_enable = yes\nsmtpd_sasl_type = dovecot\nsmtpd_sasl_path = inet:a:1 ; /bin/id", "smtpd_sasl_path"},
 		{"no DNS and no smart host", "relayhost =\ndisable_dns_lookups = yes", "disable_dns_lookups"},
 	} {
 		if got := strings.Join(slices.Compact(missing(converted(t, folderOf(t, site+c.source+"\n")))), "; "); !strings.HasPrefix(got, c.missing) || c.missing == "" && got != "" {
@@ -207,6 +219,22 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 	joined := folderOf(t, site+"smtpd_tls_security_level = encryptmyhostname = gw.firm.test\n")
 	if _, err := Convert(joined, convert.Target{}); err == nil || !strings.Contains(err.Error(), "must be one of none, may, encrypt") {
 		t.Errorf("two lines that have been joined give %v", err)
+	}
+}
+
+// These settings need a later Postfix than the differential test has, its PCRE module, a web server, IPv6, or minutes.
+func TestSettingsWithoutADifferentialCase(t *testing.T) {
+	for source, want := range map[string]string{
+		"smtpd_hide_client_session = yes":                                                 "replace: Received",
+		"smtp_tls_policy_maps = socketmap:inet:127.0.0.1:8461:postfix":                    "mtaSts: true",
+		`header_checks = pcre:{{/^\s*(Received: from)[^\n]*(.*)/ REPLACE $$1 hidden$$2}}`: "from hidden${1}",
+		`body_checks = pcre:{{/a [ b] ( c | d )/x REJECT}}`:                               "a[ b](c|d)",
+		"smtp_destination_rate_delay = 2s":                                                "maxMessagesPerHour: 1800",
+		"-- master.cf --\nsmtp unix - - n - - smtp -o inet_protocols=ipv4":                "preferIpv4: true",
+	} {
+		if r := converted(t, folderOf(t, usual+source+"\n")); missing(r) != nil || !strings.Contains(r.File(), want) {
+			t.Errorf("%q misses %q, or lacks %q:\n%s", source, missing(r), want, r.File())
+		}
 	}
 }
 

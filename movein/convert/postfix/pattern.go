@@ -31,6 +31,9 @@ func cutPattern(text string, posix bool) (p pattern, rest string, err error) {
 	if p.text = text[1:end]; posix {
 		p.text = fromPOSIX(p.text)
 	}
+	if !posix && strings.Count(flags, "x") == 1 && !strings.Contains(p.text, "#") {
+		p.text, flags = layout.ReplaceAllString(p.text, "$1"), strings.Replace(flags, "x", "", 1)
+	}
 	if strings.Trim(flags, "im") != "" {
 		return p, "", errors.New("its pattern has a flag other than i and m, or a second pattern")
 	}
@@ -68,6 +71,9 @@ func fromPOSIX(text string) string {
 	return out.String()
 }
 
+// layout matches the blanks that PCRE's flag x ignores. Its group has the escapes and sets, in which blanks count.
+var layout = regexp.MustCompile(`(\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\])|\s+`)
+
 var bracketExpression = regexp.MustCompile(`^\[\^?\]?(\[:\w+:\]|[^\]])*\]`)
 
 func (p pattern) matches(text string) bool { return p.re.MatchString(text) != p.negated }
@@ -88,6 +94,27 @@ func (p pattern) key() (key string, ok bool) {
 		return "", false
 	}
 	return strings.ToLower(strings.ReplaceAll(m[1]+"@"+m[2], `\`, "")), true
+}
+
+var choices = regexp.MustCompile(`\((?:\?:)?((?:[\w.|-]|\\[.-])+)\)`)
+
+// keys is key for a pattern with choices, such as /@(gmail|yahoo)\.com$/. It is nil unless each choice spells a key out.
+func (p pattern) keys() (keys []string) {
+	const mostKeys = 1000
+	if key, ok := p.key(); ok {
+		return []string{key}
+	}
+	m := choices.FindStringSubmatch(p.text)
+	if m == nil {
+		return nil
+	}
+	for choice := range strings.SplitSeq(m[1], "|") {
+		more := pattern{text: strings.Replace(p.text, m[0], choice, 1), negated: p.negated}.keys()
+		if keys = append(keys, more...); more == nil || len(keys) > mostKeys {
+			return nil
+		}
+	}
+	return keys
 }
 
 // template writes the references $1, ${1} and $(1) of a result as ${1}.

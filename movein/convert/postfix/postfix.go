@@ -71,6 +71,7 @@ func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c.convertCompletion()
 	c.convertCanonical()
 	c.convertCleanups()
+	c.hideClientSessions()
 	c.convertRelocated()
 	c.convertCopies()
 	c.convertNotices()

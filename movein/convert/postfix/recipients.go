@@ -2,6 +2,7 @@ package postfix
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	netmail "net/mail"
 	"slices"
@@ -348,6 +349,9 @@ func (r *recipients) build(a *alias) {
 		w, _ := r.wayFor(r.destinationOf(strings.ToLower(self)), "*")
 		if r.stores[w.transport] = true; w.transport != "local" {
 			r.Converted(a.origin+", "+self, "a mailbox, whose new mail goes into a maildir in the node's data folder")
+		}
+		if len(others) > 1 && !spec.KeepTag { // a mailbox forwards to one address, and a group outside our domains takes no tags
+			others = r.add(a.origin, []string{fmt.Sprintf("copies-%d@forward.invalid", len(r.order))}, others).addresses
 		}
 		if len(others) == 1 {
 			box.ForwardTo, box.DeliverAndForward = others[0], true

@@ -144,9 +144,9 @@ func (l *listener) reportExceptions(exceptions []step, lost clients) {
 	for _, e := range exceptions {
 		switch met := e.clients.within(lost); {
 		case met.empty(), e.key.field == filter.Recipient && e.key.domain != "" && l.classes.of(e.key.domain) != foreign:
-		case e.key.field == filter.ClientName:
-			l.NotPossible(e.setting, "Its OK entries let clients relay by their host names. Those clients may not relay now.",
-				"List the names in relay.domains of the virtual server.")
+		case namesClient(e.key.field):
+			l.NotPossible(e.setting, "Its OK entries let clients relay by their host names or by a pattern. Those clients may not relay now.",
+				"List the names in relay.domains, or the addresses in relay.networks of the virtual server.")
 		case isOpen(met) && !strings.Contains(e.when.text, "recipient "):
 			l.fail(&convert.OpenRelayError{Setting: e.setting, Reason: "lets any client relay that claims one of its sender addresses or HELO names"})
 		default:

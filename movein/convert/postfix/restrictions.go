@@ -145,7 +145,7 @@ func (r *restrictionReader) restriction(word, written, argument string, s step) 
 		r.refuse(s, always, verdict{action: actionRefuse, temporary: word == "defer"})
 	case "check_policy_service":
 		r.addPolicyService(argument, s)
-	case "check_client_access", "check_helo_access", "check_sender_access", "check_recipient_access":
+	case "check_client_access", "check_helo_access", "check_sender_access", "check_recipient_access", "check_reverse_client_hostname_access":
 		r.nested(argument, s, func() { r.access(word, r.table(r.name, argument), s) })
 	case "reject_sender_login_mismatch", "reject_authenticated_sender_login_mismatch", "reject_unauthenticated_sender_login_mismatch",
 		"reject_known_sender_login_mismatch":
@@ -204,12 +204,11 @@ func (r *restrictionReader) unknown(word, argument string, s step) {
 	switch {
 	case s.trial && strings.HasPrefix(word, "reject_"):
 		r.NotNeeded(s.setting, "After warn_if_reject, the restriction only wrote warnings into the log.")
-	case word == "reject_unverified_recipient":
-		r.NotPossible(s.setting, "Postroad does not ask the next host whether an address exists, so it accepts mail that the host will bounce.",
-			"List the valid addresses in relay_recipient_maps or virtual_mailbox_maps of your copy, or follow an LDAP directory. Then remove the restriction.")
-	case word == "reject_unverified_sender":
-		r.NotPossible(s.setting, "Postroad does not ask the sender's host whether the address exists, so it accepts mail from unknown addresses.",
-			"Write reject_unknown_sender_domain and reject_unlisted_sender in its place, and check SPF as docs/scanners.md shows.")
+	case strings.HasSuffix(word, "_access") && r.isEmptyTable(strings.TrimSpace(argument)):
+		r.NotNeeded(s.setting, emptyTables)
+	case word == "permit_tls_clientcerts" && r.peekValue("relay_clientcerts") == "",
+		strings.HasPrefix(word, "permit_tls_") && !strings.Contains(strings.ToLower(r.peekValue("smtpd_tls_ask_ccert")+r.peekValue("smtpd_tls_req_ccert")), "yes"):
+		r.NotNeeded(s.setting, "Postfix asks for no client certificate or lists none, so the restriction permits no client.")
 	case strings.HasPrefix(word, "permit_"):
 		r.NotPossible(s.setting, "Postroad has no such exception, so the restrictions after it apply to these clients too.",
 			"Add the addresses of such clients to relay.networks, or give them accounts.")

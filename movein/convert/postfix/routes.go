@@ -115,15 +115,15 @@ func (r *routes) listKeys() {
 func (r *routes) literalKeys(t *table, addresses bool) (keys []string) {
 	for i := 0; i < len(t.entries); i++ {
 		e := t.entries[i]
-		key, literal := e.pattern.key()
+		spelled := e.pattern.keys()
 		if tagged, ok := r.recipientKey(e.pattern); ok && slices.Contains(r.router.transports, t) && r.isListed(domainOf(tagged)) {
-			key, literal = tagged, true
+			spelled = []string{tagged}
 		}
 		switch {
 		case t.form == indexed:
 			keys = append(keys, e.key)
-		case literal && len(e.within) == 0 && !strings.Contains(e.value, "$"):
-			keys = append(keys, key)
+		case spelled != nil && len(e.within) == 0 && !strings.Contains(e.value, "$"):
+			keys = append(keys, spelled...)
 		case e.pattern.matchesAll() && len(e.within) == 0 && !strings.Contains(template(e.value), "${"):
 		default:
 			cure := "List the domains or addresses in a hash table in your copy, and convert again."

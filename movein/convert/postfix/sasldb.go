@@ -2,6 +2,9 @@ package postfix
 
 import (
 	"encoding/hex"
+	"errors"
+	"io/fs"
+	"os"
 	"os/exec"
 	"path"
 	"regexp"
@@ -38,7 +41,8 @@ func (c *collector) dump(file string) (string, error) {
 	return string(dump), err
 }
 
-// sasldbOf finds the database in the configuration of Cyrus SASL. It is empty if the passwords are elsewhere.
+// sasldbOf finds the database in the configuration of Cyrus SASL. It is empty if the passwords are elsewhere,
+// and notes in the archive if they are those of the host's users.
 func (c *collector) sasldbOf(v view, name string) string {
 	var conf []byte
 	for _, folder := range append(strings.Split(v.get("cyrus_sasl_config_path"), ":"), c.host.ConfigDirectory+"/sasl", "/etc/sasl2", "/usr/lib/sasl2") {
@@ -60,6 +64,11 @@ func (c *collector) sasldbOf(v view, name string) string {
 	case "saslauthd":
 		if regexp.MustCompile(`(?m)^MECHANISMS="?sasldb"?$`).Match(daemon) {
 			return "/etc/sasldb2"
+		}
+		// With a PAM service of its own, or with the realm in the name (-r), the users may be others than those of the host.
+		if _, err := os.Stat("/etc/pam.d/smtp"); errors.Is(err, fs.ErrNotExist) && regexp.MustCompile(`(?m)^MECHANISMS="?(pam|shadow)"?$`).Match(daemon) &&
+			!regexp.MustCompile(`(?m)^OPTIONS=.*-\w*r\b`).Match(daemon) {
+			c.host.PAM = append(c.host.PAM, name)
 		}
 	}
 	return ""

@@ -3,6 +3,7 @@ package postfix
 import (
 	"cmp"
 	"net/netip"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -52,6 +53,26 @@ func (c *converter) convertSending() {
 	}
 	spec.Outbound = orNil(out)
 	c.convertProxyInterfaces()
+}
+
+// outbound is the settings for all mail that leaves. It is for the steps after convertSending.
+func (c *converter) outbound() *directoryv1.Outbound {
+	sender := c.listeners[0].spec
+	sender.Outbound = cmp.Or(sender.Outbound, &directoryv1.Outbound{})
+	return sender.Outbound
+}
+
+// paceMXHosts converts the rate delay of a transport without a smart host. Postroad paces hosts and not domains, so only
+// the transport for all other mail has its equal.
+func (c *converter) paceMXHosts(transport string, perMinute int32) {
+	setting := "the rate delay of the transport " + transport
+	usual := c.router.clients[strings.TrimSuffix(c.main.get("default_transport"), ":")]
+	if usual == nil || usual.way.perMinute != perMinute || c.main.changed(transport+"_transport_rate_delay") || c.main.changed("default_transport_rate_delay") {
+		c.NotPossible(setting, "Mail for MX hosts is not slowed down to this rate.", "Set outbound.sites of the virtual server for the domains that need a limit.")
+		return
+	}
+	c.outbound().Sites = []*directoryv1.SiteLimits{{Mx: "*", MaxConnections: 1, MaxMessagesPerHour: 60 * perMinute}}
+	c.Converted(setting, "outbound.sites, which paces each set of MX hosts and each smart host")
 }
 
 // convertProxyInterfaces keeps a backup MX behind NAT from sending mail to itself.

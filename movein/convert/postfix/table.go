@@ -143,11 +143,15 @@ func (t *table) get(key string, whole bool) (e *entry, value string) {
 		return e, value
 	}
 	for _, e := range t.entries {
-		if whole && e.pattern.matches(key) && !slices.ContainsFunc(e.within, func(p pattern) bool { return !p.matches(key) }) {
+		if whole && e.matches(key) {
 			return e, string(e.pattern.re.ExpandString(nil, template(e.value), key, e.pattern.re.FindStringSubmatchIndex(key)))
 		}
 	}
 	return nil, ""
+}
+
+func (e *entry) matches(key string) bool {
+	return e.pattern.matches(key) && !slices.ContainsFunc(e.within, func(p pattern) bool { return !p.matches(key) })
 }
 
 // tables are the tables of one parameter.

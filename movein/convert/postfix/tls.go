@@ -1,8 +1,8 @@
 package postfix
 
 import (
-	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,9 +21,10 @@ func (v view) level(name string) string {
 // tlsVersions are Postfix's names of the versions, the oldest first.
 const tlsVersions = "sslv2 sslv3 tlsv1 tlsv1.1 tlsv1.2 tlsv1.3"
 
-// allowsModernTLS says whether a list of protocols allows TLS 1.2 and 1.3. A plain name excludes all versions that the list does not name.
-func allowsModernTLS(protocols string) bool {
+// allowsTLS says whether a list of protocols allows a version. A plain name excludes all versions that the list does not name.
+func allowsTLS(protocols, version string) bool {
 	versions, named := list(tlsVersions), []string(nil)
+	asked := slices.Index(versions, version)
 	for _, word := range split(strings.ToLower(protocols), ":,"+blanks) {
 		name := strings.TrimLeft(word, "!<>=")
 		operator, i := strings.TrimSuffix(word, name), slices.Index(versions, name)
@@ -32,12 +33,46 @@ func allowsModernTLS(protocols string) bool {
 			return false
 		case operator == "":
 			named = append(named, name)
-		case operator == "!" && i < slices.Index(versions, "tlsv1.2"), operator == ">=" && name != "tlsv1.3", operator == "<=" && name == "tlsv1.3":
+		case operator == "!" && i != asked, operator == ">=" && i <= asked, operator == "<=" && i >= asked:
 		default:
 			return false
 		}
 	}
-	return named == nil || slices.Contains(named, "tlsv1.2") && slices.Contains(named, "tlsv1.3")
+	return named == nil || slices.Contains(named, version)
+}
+
+// allowsModernTLS also takes a list that only fails to name TLS 1.3, as those do that were written before that version.
+func allowsModernTLS(protocols string) bool {
+	return allowsTLS(protocols, "tlsv1.2") && allowsTLS(protocols+" tlsv1.3", "tlsv1.3")
+}
+
+// convertVersions reads the one list of versions that a service uses.
+func (l *listener) convertVersions(tls *directoryv1.ServerTLS) {
+	name, unused := "smtpd_tls_protocols", "smtpd_tls_mandatory_protocols"
+	if tls.Required || tls.Implicit {
+		name, unused = unused, name
+	}
+	if protocols := l.peekValue(name); allowsTLS(protocols, "tlsv1.3") && !allowsTLS(protocols, "tlsv1.2") {
+		tls.OnlyTls13 = true
+		l.converted(name, "tls.onlyTls13")
+	}
+	if l.service.options[unused] != nil {
+		l.NotNeeded(l.label(unused), "At its security level, the service uses the other list of versions.")
+	}
+}
+
+// mtaSTSResolver matches the table that the manual of postfix-mta-sts-resolver gives.
+var mtaSTSResolver = regexp.MustCompile(`^socketmap:(inet:(localhost|127\.0\.0\.1):8461|unix:.*mta-sts.*):postfix$`)
+
+// convertMTASTS replaces that resolver by Postroad's own.
+func (v view) convertMTASTS() {
+	const name = "smtp_tls_policy_maps"
+	if slices.ContainsFunc(v.list(name), mtaSTSResolver.MatchString) {
+		v.outbound().MtaSts = true
+		v.router.requiresTLS = true
+		v.trustedAuthorities()
+		v.converted(name, "outbound.mtaSts in place of the MTA-STS resolver; it applies to all mail for MX hosts, and DANE takes precedence")
+	}
 }
 
 // certificateNames are those that the levels verify and secure accept, separated by blanks.
@@ -68,6 +103,7 @@ func (v view) tlsPolicy(setting, policy string) (_ directoryv1.TLSPolicy, names 
 			v.NotPossible(setting, "Postroad uses both TLS 1.2 and TLS 1.3.", "Check that your rules for TLS allow that.")
 		}
 	}
+	v.router.requiresTLS = v.router.requiresTLS || !slices.Contains([]string{"", "may", "none"}, level)
 	switch level {
 	case "", "may":
 		return tlsIfOffered, ""
@@ -76,9 +112,8 @@ func (v view) tlsPolicy(setting, policy string) (_ directoryv1.TLSPolicy, names 
 	case "encrypt":
 		return tlsRequired, ""
 	case "dane":
-		if sender := v.listeners[0].spec; setting == v.label("smtp_tls_security_level") {
-			sender.Outbound = cmp.Or(sender.Outbound, &directoryv1.Outbound{})
-			sender.Outbound.Dane = true
+		if v.level("smtp_tls_security_level") == level {
+			v.outbound().Dane = true
 			v.converted("smtp_tls_security_level", "outbound.dane, which needs a validating name server on a loopback address")
 		} else {
 			v.NotPossible(setting, "DANE cannot be switched on for single domains.", "Set outbound.dane for all.")

@@ -170,7 +170,8 @@ func (v view) lookupTables(name string) (ts tables) {
 
 // table reads one table of a parameter, and reports the parts that it cannot read.
 func (v view) table(name, spec string) *table {
-	if isPostsrsd(name, spec) || name == "relay_recipient_maps" && v.directorySource(name, spec) != nil {
+	if isPostsrsd(name, spec) || name == "smtp_tls_policy_maps" && mtaSTSResolver.MatchString(spec) ||
+		name == "relay_recipient_maps" && v.directorySource(name, spec) != nil {
 		return &table{name: spec} // it becomes an object of its own
 	}
 	aliases := name == "alias_maps"
@@ -221,6 +222,11 @@ func (v view) readTable(spec string, aliases bool) (*table, error) {
 	v.Converted(spec, "read from the entries that Postfix used, which are in "+hostFile+", and not from a text file")
 	_, name, _ := strings.Cut(spec, ":")
 	return parseTable("hash:"+name, aliases, func(string) ([]byte, error) { return []byte(text), nil })
+}
+
+func (v view) isEmptyTable(spec string) bool {
+	t, err := v.readTable(spec, false)
+	return err == nil && len(t.entries) == 0
 }
 
 // cutOff removes an entry that cannot be converted. If the order of the table counts, the entries
