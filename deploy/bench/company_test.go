@@ -156,7 +156,13 @@ func (c *company) powerCut() {
 	}
 	began := time.Now()
 	for i, args := range commands {
-		c.pids[i] = harness.StartOn(c.b, nil, logs[i], exec.Command(args[0], args[1:]...)).PID
+		cmd := exec.Command(args[0], args[1:]...)
+		start := func() error { c.pids[i] = harness.StartOn(c.b, nil, logs[i], cmd).PID; return nil }
+		if i > 0 && supervise.IsCrowd(len(nodes)) {
+			harness.Must(c.b, supervise.StartInCrowd(cmd, start))
+		} else {
+			harness.Must(c.b, start())
+		}
 	}
 	for _, n := range nodes {
 		harness.Eventually(c.b, time.Minute, func() error { return supervise.Ready(c.b.Context(), n.Metrics) })

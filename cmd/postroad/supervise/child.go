@@ -33,6 +33,8 @@ type Child struct {
 	Say func(format string, args ...any)
 	// Started, if not nil, is called after each start.
 	Started func(pid int)
+	// Crowded makes each start use [StartInCrowd].
+	Crowded bool
 
 	pid     atomic.Int64
 	cmd     *exec.Cmd
@@ -62,7 +64,11 @@ func (c *Child) start() error {
 	// In a process group of its own, a child gets only our signal for Ctrl-C. A second one would end
 	// it at once. The death signal keeps it from outliving a parent that was killed.
 	c.cmd.SysProcAttr.Setpgid, c.cmd.SysProcAttr.Pdeathsig = true, syscall.SIGTERM
-	if err := c.cmd.Start(); err != nil {
+	start := c.cmd.Start
+	if c.Crowded {
+		start = func() error { return StartInCrowd(c.cmd, c.cmd.Start) }
+	}
+	if err := start(); err != nil {
 		return fmt.Errorf("start %s: %w", c.Name, err)
 	}
 	c.pid.Store(int64(c.cmd.Process.Pid))

@@ -24,26 +24,18 @@ func (c *cluster) spawn(stopping context.Context, name string, started func(pid 
 	if err != nil {
 		return err
 	}
-	crowded := args[0] == "node" && isCrowd(len(c.org.servers))
 	child := &supervise.Child{
 		Name: name, Delay: c.opt.RestartDelay, StopWithin: stopWithin, Started: started,
+		Crowded: args[0] == "node" && supervise.IsCrowd(len(c.org.servers)),
 		Restart: func(error) bool { return !c.opt.NoRestart },
 		Say:     func(format string, args ...any) { c.say(format+" (its log: %s)", append(args, log)...) },
 		Command: func() *exec.Cmd {
 			cmd := exec.Command(c.opt.Executable, args...)
 			cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = out, out, []*os.File{c.hold} // see outlast
-			if crowded {
-				cmd.Env = crowdEnvironment()
-			}
 			return cmd
 		},
 	}
-	if !crowded {
-		err = child.Start()
-	} else if err = withSlack(child.Start); err == nil {
-		lowerPriority(child.PID())
-	}
-	if err != nil {
+	if err := child.Start(); err != nil {
 		return errors.Join(err, out.Close())
 	}
 	c.children = append(c.children, child)
