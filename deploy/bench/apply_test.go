@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"syscall"
 	"testing"
 	"time"
@@ -47,8 +46,7 @@ func applyMailboxes(b *testing.B, n int) (cpu float64) {
 	node, etcd := []int{c.Node("mail").PID}, []int{c.Endpoints().Etcd.PID}
 	nodeBefore, etcdBefore, start := cpuSeconds(node), cpuSeconds(etcd), time.Now()
 	harness.Must(b, ctl.Run()) // harness.Ctl would not wait long enough
-	last := regexp.MustCompile(`"revision":\s*"(\d+)"`).FindStringSubmatch(c.Ctl("directory", "log", "-o", "json").OK(b).Stdout)[1]
-	harness.Eventually(b, 5*time.Minute, func() error { return harness.Contains(c.Metrics("mail")(), "postroad_catalog_revision "+last+"\n") })
+	awaitLastChange(b, c)
 	fmt.Printf("%d mailboxes in %.1f s\n", n, time.Since(start).Seconds())
 	report := func(process string, seconds float64, mib int) {
 		fmt.Printf("  %-12s CPU %7.2f s, %4.0f µs each; most memory %4d MiB\n", process, seconds, seconds*1e6/float64(n), mib)

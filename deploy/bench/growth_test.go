@@ -5,6 +5,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -220,11 +222,25 @@ func change(b *testing.B, c *harness.Cluster, n int, kind, name, from, to string
 	}
 	use(b, c, "apply one change", n, func() {
 		c.Ctl("apply", "-f", file).OK(b)
-		harness.Eventually(b, time.Minute, func() error {
-			if out := c.Ctl("node", "list", "-o", "json").OK(b).Stdout; strings.Count(strings.ReplaceAll(out, " ", ""), `"directory_revision":"3"`) != len(c.Endpoints().Nodes) {
-				return fmt.Errorf("not all nodes have revision 3:\n%s", out)
-			}
-			return nil
-		})
+		awaitLastChange(b, c)
+	})
+}
+
+// awaitLastChange waits until all nodes have the newest change of the directory's log.
+func awaitLastChange(b *testing.B, c *harness.Cluster) {
+	revisions := func(field string, command ...string) (all []int) {
+		out := c.Ctl(append(command, "-o", "json")...).Stdout
+		for _, m := range regexp.MustCompile(`"`+field+`":\s*"(\d+)"`).FindAllStringSubmatch(out, -1) {
+			n, _ := strconv.Atoi(m[1])
+			all = append(all, n)
+		}
+		return all
+	}
+	last := slices.Max(revisions("revision", "directory", "log"))
+	harness.Eventually(b, 5*time.Minute, func() error {
+		if have := revisions("directory_revision", "node", "list"); len(have) < len(c.Endpoints().Nodes) || slices.Min(have) < last {
+			return fmt.Errorf("the nodes have the revisions %v, want %d", have, last)
+		}
+		return nil
 	})
 }
