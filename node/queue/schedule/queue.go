@@ -205,6 +205,9 @@ func (s *Scheduler) refresh(q *queue, now int64) {
 	if ends != 0 && (alarm == 0 || ends < alarm) {
 		alarm = ends
 	}
+	if at := s.began + startGrace; at > now && s.hidesNotices(q, now) && (alarm == 0 || at < alarm) {
+		alarm = at
+	}
 	if q.window.len() > 0 {
 		if head := q.window.front(); head.at <= now {
 			q.enterRing()
@@ -347,12 +350,19 @@ func (m *entries) FillFailed(name string, now, wait int64) {
 }
 
 // needsFill reports whether a queue should be filled from disk. A queue whose link is not sending needs only its oldest
-// entries, to notice when they expire. At most two windows are read in search of entries that are due early.
+// entries until the startGrace ends. At most two windows are read in search of entries that are due early.
 func (s *Scheduler) needsFill(q *queue, now int64) bool {
 	if len(q.refs) >= 2*s.limits.Window {
 		return false
 	}
-	return q.window.len() == 0 || q.link.serving(now) && (q.window.len() < s.stride(q)/2 || q.early && q.window.front().at > now)
+	return q.window.len() == 0 || now >= s.began+startGrace && s.hidesNotices(q, now) ||
+		q.link.serving(now) && (q.window.len() < s.stride(q)/2 || q.early && q.window.front().at > now)
+}
+
+// hidesNotices reports whether a queue that is not being sent has mail on disk for which its window has room. Only entries in
+// memory get their delay notices on time.
+func (m *entries) hidesNotices(q *queue, now int64) bool {
+	return q.more && q.key.Hold == "" && !q.key.Held && !q.link.serving(now) && len(q.refs) < m.room()
 }
 
 // leastWindow is how many entries a queue may always have in memory, however many queues

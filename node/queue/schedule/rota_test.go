@@ -392,17 +392,20 @@ func TestALimitThatIsAddedAppliesToWaitingMail(t *testing.T) {
 }
 
 // Only entries in memory get their delay notices on time, so a queue that fits its window must stay there whole.
-func TestTurnsDoNotHoldBackDelayNotices(t *testing.T) {
+func TestDelayNoticesBehindAShutLink(t *testing.T) {
 	const clients, batch, notice = 100, 50, 4 * time.Hour
-	for _, restart := range []bool{false, true} {
-		c := newLimitedConnector(t, kindsOfLimit()["minute"], false, Limits{})
+	for _, row := range []struct {
+		limit   string
+		restart bool
+	}{{"minute", false}, {"minute", true}, {"none", false}, {"none", true}} {
+		c := newLimitedConnector(t, kindsOfLimit()[row.limit], false, Limits{})
 		c.shut, c.terms.Default.Retry.DelayNotice = true, notice
 		c.restart()
 		for i := range clients + batch {
 			c.add(Client(2+min(i, clients)), 0)
 			c.run(minute, nil)
 		}
-		if restart {
+		if row.restart {
 			c.restart()
 		}
 		onTime := 0
@@ -412,7 +415,7 @@ func TestTurnsDoNotHoldBackDelayNotices(t *testing.T) {
 			}
 		}
 		if c.run(day, nil); onTime != clients+batch {
-			t.Errorf("restart %v: %d of %d delay notices are on time", restart, onTime, clients+batch)
+			t.Errorf("%+v: %d of %d delay notices are on time", row, onTime, clients+batch)
 		}
 	}
 }
