@@ -126,14 +126,17 @@ func (v *view) connectorName(g routing.GUID) string {
 	return mail.GUID(g).String()
 }
 
+func (v *view) groupName(g routing.GUID) string {
+	if group, ok := v.conf.GroupByGUID(directory.GUID(g)); ok {
+		return group.Name
+	}
+	return mail.GUID(g).String()
+}
+
 func (v *view) groupNames(path []routing.GUID) []string {
 	var names []string
 	for _, g := range path {
-		name := mail.GUID(g).String()
-		if group, ok := v.conf.GroupByGUID(directory.GUID(g)); ok {
-			name = group.Name
-		}
-		names = append(names, name)
+		names = append(names, v.groupName(g))
 	}
 	return names
 }

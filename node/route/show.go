@@ -76,14 +76,16 @@ func (v *view) connectors(c *routing.Connector) []*topologyv1.Connector {
 		one.AddressSpaces = append(one.AddressSpaces, strings.ToUpper(as.Type)+":"+as.Pattern+";"+strconv.Itoa(as.Cost))
 	}
 	if s, ok := v.conf.SMTPConnectorByGUID(directory.GUID(c.GUID)); ok {
-		one.SmartHosts, one.Senders = s.Spec.GetSmartHosts(), s.Spec.GetSenders()
+		one.SmartHosts, one.Senders = slices.Clone(s.Spec.GetSmartHosts()), slices.Clone(s.Spec.GetSenders())
 	}
 	if len(c.Targets) == 0 {
 		return []*topologyv1.Connector{one}
 	}
 	all := make([]*topologyv1.Connector, len(c.Targets))
 	for i, e := range c.Targets {
-		all[i] = proto.CloneOf(one)
+		if all[i] = one; i > 0 {
+			all[i] = proto.CloneOf(one)
+		}
 		all[i].TargetGroup, all[i].Cost = v.groupName(e.Group), int32(e.Cost)
 	}
 	return all
@@ -96,5 +98,3 @@ func (v *view) sendsOver(connector, server routing.GUID) string {
 	}
 	return ""
 }
-
-func (v *view) groupName(g routing.GUID) string { return v.groupNames([]routing.GUID{g})[0] }

@@ -70,7 +70,10 @@ func merge(findings []*doctorv1.Finding) (all []*doctorv1.Finding) {
 			m.EndsUnixMs, m.Undecided = f.GetEndsUnixMs(), f.GetUndecided()
 			same[k], all = m, append(all, m)
 		}
-		m.Nodes, m.DependsOn = union(m.Nodes, f.GetNodes()), union(m.DependsOn, f.GetDependsOn())
+		m.Nodes, m.DependsOn = append(m.Nodes, f.GetNodes()...), append(m.DependsOn, f.GetDependsOn()...)
+	}
+	for _, m := range all {
+		m.Nodes, m.DependsOn = union(m.Nodes, nil), union(m.DependsOn, nil)
 	}
 	return all
 }

@@ -50,6 +50,9 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 		}
 	}
 	slices.SortStableFunc(queues, func(a, b Queue) int { return cmp.Compare(b.GetMessages(), a.GetMessages()) })
+	if len(queues) == 0 {
+		return off
+	}
 	names := dependenciesOf(m)
 	for _, q := range queues {
 		f := Finding{Result: Warn, Object: "queue " + cmp.Or(q.GetDestination(), q.GetId()),

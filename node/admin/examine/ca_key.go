@@ -1,20 +1,20 @@
 package examine
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 )
 
-func (n *Node) caKey(context.Context) []doctor.Finding {
+func (n *Node) caKey(m *topologyv1.ShowResponse) []doctor.Finding {
 	self, _ := n.Stages.Catalog.Config().Server(n.Host.Name)
 	at := findCAKey(n.Host.TLS.CA, func(path string) error { _, err := os.Stat(path); return err })
 	at.Host = self.Spec.GetFqdn()
-	return doctor.CAKey(at, n.Operator.Topology())
+	return doctor.CAKey(at, m)
 }
 
 // findCAKey looks where `postroad init` and `postroad ca` put the key. The folder of init is closed

@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
 // ownExams returns the exams of what the running node knows about itself and its neighbours.
 func (n *Node) ownExams() []Exam {
 	name := n.Stages.Self.Name
+	topology := sync.OnceValue(n.Operator.Topology) // it grows with the organisation, so the exams share it
 	known := func(judge func() []doctor.Finding, codes ...string) Exam {
 		return Exam{codes, func(context.Context) []doctor.Finding { return judge() }}
 	}
@@ -26,8 +28,8 @@ func (n *Node) ownExams() []Exam {
 		known(n.bindings, doctor.PortTaken),
 		known(n.acme, doctor.ACMEFailing),
 		known(n.clientUsage, doctor.CertNotForClients),
-		{[]string{doctor.PortClosed}, n.ports},
-		{[]string{doctor.CAKeyOnHost}, n.caKey},
+		{[]string{doctor.PortClosed}, func(ctx context.Context) []doctor.Finding { return n.ports(ctx, topology()) }},
+		known(func() []doctor.Finding { return n.caKey(topology()) }, doctor.CAKeyOnHost),
 		known(n.etcd, doctor.EtcdUnreachable),
 		{[]string{doctor.NameUnresolved}, n.names},
 		known(n.oldCertificate, doctor.RenameLeft),
@@ -35,13 +37,13 @@ func (n *Node) ownExams() []Exam {
 		known(n.clones, doctor.NodeCloned),
 		known(func() []doctor.Finding { return doctor.Status(n.Status(), n.VirtualServers(name)) }, doctor.StatusCodes()...),
 		known(func() []doctor.Finding { return doctor.Objects(n.Operator.Objects(directory.KindVirtualServer, "")) }, doctor.ObjectDegraded),
-		known(func() []doctor.Finding { return doctor.Drains(name, n.Operator.Topology()) }, doctor.Drained),
+		known(func() []doctor.Finding { return doctor.Drains(name, topology()) }, doctor.Drained),
 		known(n.failedMail, doctor.MailFailed, doctor.FailedMailNotKept),
 		{[]string{doctor.Badmail}, n.badmail},
 		known(n.channels, doctor.NoChannel, doctor.ChannelFails),
 		known(n.webhooks, doctor.WebhookUnusable, doctor.WebhookFailing, doctor.WebhookDropped),
 		known(n.holds, doctor.ProviderHold),
-		known(n.queues, doctor.MailStalled, doctor.MailFrozen, doctor.MailQuarantined, doctor.OutboundDisabled),
+		known(func() []doctor.Finding { return n.queues(topology()) }, doctor.MailStalled, doctor.MailFrozen, doctor.MailQuarantined, doctor.OutboundDisabled),
 	}
 }
 
@@ -70,8 +72,8 @@ func (n *Node) etcd() []doctor.Finding {
 	return []doctor.Finding{doctor.EtcdAway(n.Host.Name, doctor.Fail, n.Host.Endpoints, "")}
 }
 
-func (n *Node) queues() []doctor.Finding {
-	return doctor.Queues(n.Host.Name, n.Operator.WaitingQueues(), n.Operator.Freezes(), n.Operator.Topology())
+func (n *Node) queues(m *topologyv1.ShowResponse) []doctor.Finding {
+	return doctor.Queues(n.Host.Name, n.Operator.WaitingQueues(), n.Operator.Freezes(), m)
 }
 
 func (n *Node) holds() []doctor.Finding {
@@ -92,7 +94,7 @@ func (n *Node) holds() []doctor.Finding {
 }
 
 // ports connects to the nodes that this one hands mail to.
-func (n *Node) ports(ctx context.Context) (found []doctor.Finding) {
+func (n *Node) ports(ctx context.Context, m *topologyv1.ShowResponse) (found []doctor.Finding) {
 	var mu sync.Mutex
 	var dialling sync.WaitGroup
 	try := func(node, address string, smtp bool) {
@@ -109,7 +111,7 @@ func (n *Node) ports(ctx context.Context) (found []doctor.Finding) {
 	}
 	conf := n.Stages.Catalog.Config()
 	self, _ := conf.Server(n.Host.Name)
-	remote := n.remoteBridgeheads(conf)
+	remote := n.remoteBridgeheads(conf, m)
 	for _, s := range conf.Servers() {
 		neighbour := s.Name != self.Name && s.Spec.GetRoutingGroup() == self.Spec.GetRoutingGroup()
 		if neighbour {
@@ -124,8 +126,8 @@ func (n *Node) ports(ctx context.Context) (found []doctor.Finding) {
 }
 
 // remoteBridgeheads leaves out connectors with a schedule, whose line may be down on purpose.
-func (n *Node) remoteBridgeheads(conf *directory.Configuration) (names []string) {
-	for _, c := range n.Operator.Topology().GetConnectors() {
+func (n *Node) remoteBridgeheads(conf *directory.Configuration, m *topologyv1.ShowResponse) (names []string) {
+	for _, c := range m.GetConnectors() {
 		k, ok := conf.RoutingGroupConnector(c.GetName())
 		if ok && doctor.IsBridgehead(c, n.Host.Name) && !c.GetDisabled() && c.GetDrain() != "hard" &&
 			cmp.Or(k.Spec.GetSchedule(), directory.ScheduleAlways) == directory.ScheduleAlways {

@@ -24,10 +24,13 @@ func (n *Node) names(ctx context.Context) []doctor.Finding {
 	var lookups sync.WaitGroup
 	slots := make(chan struct{}, lookupsAtOnce)
 	for i, s := range servers {
+		host, _, _ := net.SplitHostPort(directory.AdminAddress(s.Spec))
+		if net.ParseIP(host) != nil {
+			continue
+		}
 		slots <- struct{}{}
 		lookups.Go(func() {
 			defer func() { <-slots }()
-			host, _, _ := net.SplitHostPort(directory.AdminAddress(s.Spec))
 			if len(servers) == 1 && host == os.Getenv(container.OwnNameVariable) {
 				return // a container reaches itself without DNS, and no other host looks for it
 			}
