@@ -95,13 +95,17 @@ func saveState(path string, s state) error {
 }
 
 const (
-	// saveSpacing joins changes that come together into one write.
-	saveSpacing = time.Second
 	// saveAtLeast confirms the age of a table that does not change.
 	saveAtLeast = 10 * time.Minute
 	// saveSpools is how late what is known of neighbours' mail may be saved: it changes all the time.
 	saveSpools = time.Minute
 )
+
+// saveSpacing joins changes that come together into one write. Both the file and the number of changes grow with the
+// servers, and a node that crashes gets the newer records from its neighbours.
+func saveSpacing(servers int) time.Duration {
+	return min(max(time.Duration(servers)*50*time.Millisecond, time.Second), 10*time.Second)
+}
 
 func (r *Runner) persistLoop(ctx context.Context) {
 	if r.conf.StatePath == "" {
@@ -125,7 +129,7 @@ func (r *Runner) persistLoop(ctx context.Context) {
 		if err := r.save(); err != nil {
 			r.log.Warn("linkstate_save_failed", zap.String("path", r.conf.StatePath), zap.Error(err))
 		}
-		pace.Sleep(ctx, saveSpacing)
+		pace.Sleep(ctx, saveSpacing(r.Table().Len()))
 	}
 }
 

@@ -175,3 +175,11 @@ func TestPlain(t *testing.T) {
 		t.Error("an error that is not gRPC's was changed")
 	}
 }
+
+func TestLargeTablesAreSavedLessOften(t *testing.T) {
+	for servers, want := range map[int]time.Duration{0: time.Second, 20: time.Second, 100: 5 * time.Second, 3000: 10 * time.Second} {
+		if got := saveSpacing(servers); got != want {
+			t.Errorf("%d servers: %v, want %v", servers, got, want)
+		}
+	}
+}
