@@ -59,7 +59,7 @@ const lookEvery = time.Second
 func (s *source) work() {
 	ctx := context.WithValue(s.life, directory.AuthorKey{}, directory.Author{Who: s.Self, Command: "source sync " + s.name})
 	for s.lock(ctx) {
-		pause := lookEvery
+		pause := pace.Aligned(lookEvery)
 		switch {
 		case s.Turn(s.spec) != s.Self:
 			s.forget()

@@ -77,7 +77,7 @@ func (r *Renewer) Run(ctx context.Context) error {
 			retry = time.Now().Add(pause)
 			r.report(err)
 		}
-		if !pace.Doze(ctx, lookAtRenewal, changed) {
+		if !pace.Doze(ctx, pace.Aligned(lookAtRenewal), changed) {
 			return nil
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/postroad/postroad/internal/pace"
 )
 
 // A disk may hang, for instance when its cable or its storage server is gone. An operation then blocks
@@ -129,8 +131,12 @@ func (w *watchdog) run(ticks <-chan time.Time) {
 
 // start runs the watchdog on the system clock.
 func (w *watchdog) start() {
-	t := time.NewTicker(tick)
 	go func() {
+		select {
+		case <-time.After(pace.Aligned(tick) % tick): // the ticks share the wake-up of the node's other loops
+		case <-w.stopped:
+		}
+		t := time.NewTicker(tick)
 		defer t.Stop()
 		w.run(t.C)
 	}()
