@@ -48,7 +48,7 @@ func TestSlowDomainIsBoundedAndAnswersLater(t *testing.T) {
 			return mail.Outcome{Result: mail.Delivered}
 		})
 		first := mail.Address{Local: "ada", Domain: "slow.test"}
-		if v.Verify(t.Context(), first).Result != mail.Deferred || v.Verify(t.Context(), first).Result != mail.Deferred || asked.Load() != 1 {
+		if first, second := v.Verify(t.Context(), first).Result != mail.Deferred, v.Verify(t.Context(), first).Result != mail.Deferred; first || second || asked.Load() != 1 {
 			t.Error("two clients must share one question, and must not wait for its end")
 		}
 		for i := range 2 * maxOpen {
