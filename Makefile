@@ -27,7 +27,7 @@ JOBS ?= $(shell echo $$(($$(nproc) + 2)))
 # `make lint` vets everything. The vet of `go test` would analyze all dependencies a second time.
 TEST = $(GO) test -vet=off
 
-.PHONY: all build run peers test unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz nightly clean man deb release release-check image screenshot
+.PHONY: all build run peers test unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release release-check image screenshot
 
 all: build
 
@@ -137,6 +137,10 @@ bench: build peers ## Postroad beside Postfix, in one run, with ratios, and its 
 cover: ## statement coverage of the unit tests
 	$(GO) test -coverprofile $(BIN)/cover.out $(UNIT)
 	$(GO) tool cover -func $(BIN)/cover.out | tail -1
+
+YEAR ?= -script testdata/short.steps
+year: build $(TOOLS)/nfpm peers ## changes and accidents on hosts with systemd; see docs/contributing/year.md
+	$(LONG) ./deploy/e2e/year -run TestYear -v $(YEAR)
 
 SEEDS ?= 50000
 KILLS ?= 5000

@@ -129,6 +129,13 @@ func (p *Provider) Refuse(at Stage, reply string) {
 	p.orders[at] = reply
 }
 
+// SetPassword replaces a user's password, and ends the sessions that have signed in with the old one.
+func (p *Provider) SetPassword(user, password string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.Passwords[user] = password
+}
+
 // Script chooses the reply at a stage. It gets the sender and the recipients as far as they are known,
 // and at RCPT only the new recipient. With an empty reply the provider answers as usual.
 type Script func(at Stage, from string, to []string) string

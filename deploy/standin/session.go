@@ -19,13 +19,14 @@ const SessionExpired = "530 5.7.0 The token of this session has expired."
 
 // session is one connection to a provider.
 type session struct {
-	p       *Provider
-	conn    *smtp.Conn
-	user    string
-	ends    time.Time // when the token expires
-	counted bool      // among the account's connections
-	from    string
-	to      []string
+	p        *Provider
+	conn     *smtp.Conn
+	user     string
+	password string
+	ends     time.Time // when the token expires
+	counted  bool      // among the account's connections
+	from     string
+	to       []string
 }
 
 func (s *session) AuthMechanisms() []string { return s.p.Mechanisms }
@@ -89,7 +90,7 @@ func (s *session) signIn(user, password, token string) error {
 	case token != "" && time.Until(s.ends) < p.TokenMargin:
 		return p.refusal(MicrosoftTokenEndsSoon)
 	}
-	s.user = user
+	s.user, s.password = user, password
 	return nil
 }
 
@@ -101,7 +102,7 @@ func (s *session) Mail(from string, _ *smtp.MailOptions) error {
 	switch {
 	case s.user == "" && p.notSignedIn != "":
 		return p.refusal(p.notSignedIn)
-	case !s.ends.IsZero() && time.Now().After(s.ends):
+	case !s.ends.IsZero() && time.Now().After(s.ends), s.password != "" && s.password != p.Passwords[s.user]:
 		return p.refusal(SessionExpired)
 	case !s.counted && p.Connections.Max > 0 && a.connections >= p.Connections.Max:
 		return p.refusal(p.Connections.Reply)

@@ -60,6 +60,18 @@ func (d *DNS) Remove(name string) {
 	d.records = slices.DeleteFunc(d.records, func(rr dns.RR) bool { return strings.EqualFold(rr.Header().Name, dns.Fqdn(name)) })
 }
 
+// TXT returns the text records of a name, as net.LookupTXT does.
+func (d *DNS) TXT(name string) (texts []string, _ error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, rr := range d.records {
+		if txt, ok := rr.(*dns.TXT); ok && strings.EqualFold(txt.Hdr.Name, dns.Fqdn(name)) {
+			texts = append(texts, strings.Join(txt.Txt, ""))
+		}
+	}
+	return texts, nil
+}
+
 // ServeDNS implements dns.Handler.
 func (d *DNS) ServeDNS(w dns.ResponseWriter, ask *dns.Msg) {
 	d.mu.Lock()

@@ -107,15 +107,11 @@ func (d *LDAP) open(admin string) {
 		return err
 	})
 	d.t.Cleanup(func() { d.Admin.Close() })
-	d.URL, d.SecureURL = fmt.Sprint("ldap://", d.relay(389)), fmt.Sprint("ldaps://", d.relay(636))
+	d.URL, d.SecureURL = fmt.Sprint("ldap://", d.Relay(Listen(d.t, loopback(0)), 389)), fmt.Sprint("ldaps://", d.Relay(Listen(d.t, loopback(0)), 636))
 }
 
-func (d *LDAP) relay(port int) net.Addr {
-	d.t.Helper()
-	l, err := net.Listen("tcp", loopback(0))
-	if err != nil {
-		d.t.Fatal(err)
-	}
+// Relay passes the connections of a listener to a port of the server, and returns the listener's address.
+func (d *LDAP) Relay(l net.Listener, port int) net.Addr {
 	ended := make(chan struct{})
 	d.t.Cleanup(func() { l.Close(); <-ended })
 	pass := func(to, from net.Conn) {

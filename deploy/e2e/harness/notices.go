@@ -40,3 +40,23 @@ func (n *Notices) All() []Notice {
 	defer n.mu.Unlock()
 	return slices.Clone(n.got)
 }
+
+// Standing returns the notices whose end has not been told for all their nodes.
+func (n *Notices) Standing() (open []Notice) {
+	for _, next := range n.All() {
+		if !next.Ended {
+			open = append(open, next)
+			continue
+		}
+		for i, o := range slices.Backward(open) {
+			if o.Code != next.Code || o.Object != next.Object || o.Result != next.Result {
+				continue
+			}
+			open[i].Nodes = slices.DeleteFunc(slices.Clone(o.Nodes), func(node string) bool { return slices.Contains(next.Nodes, node) })
+			if len(open[i].Nodes) == 0 {
+				open = slices.Delete(open, i, i+1)
+			}
+		}
+	}
+	return open
+}

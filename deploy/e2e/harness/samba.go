@@ -56,7 +56,7 @@ type Domain struct {
 func StartDomain(t testing.TB) *Domain {
 	t.Helper()
 	d := startSamba(t, "ldap kdc rpc winbindd", nil)
-	return &Domain{d, d.relay(88).String(), filepath.Join(d.dir, "smb.conf"), filepath.Join(d.dir, "winbind")}
+	return &Domain{d, d.Relay(Listen(d.t, loopback(0)), 88).String(), filepath.Join(d.dir, "smb.conf"), filepath.Join(d.dir, "winbind")}
 }
 
 func startSamba(t testing.TB, services string, schema []string) *LDAP {

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -21,6 +22,8 @@ import (
 type Host struct {
 	Name, Site string
 	Addr       netip.Addr
+	// Unplugged loses all packets from and to the host, as if it had no power.
+	Unplugged atomic.Bool
 
 	tun  *os.File
 	ns   int // file descriptor

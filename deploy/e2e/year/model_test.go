@@ -1,0 +1,199 @@
+package year
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+const domain = "example.com"
+
+var (
+	sites = []string{"paris", "berlin", "oslo"}
+	lines = []string{"berlin oslo", "berlin paris", "oslo paris"}
+	// The founders stay for good, and the spares come and go.
+	founders = []string{"paris-1", "berlin-1", "oslo-1", "paris-2", "berlin-2", "oslo-2"}
+	spares   = []string{"paris-3", "oslo-3"}
+	members  = founders[:3:3]
+	exits    = []string{"paris-1", "paris-2"}
+)
+
+// model is the state that the steps so far should have led to. It never depends on what the hosts say
+// or on time, so a seed always gives the same steps.
+type model struct {
+	step    int
+	servers []string
+	// old are the servers that run the previous release.
+	old    []string
+	issuer string
+	fqdn   map[string]string
+	costs  map[string]int    // by line
+	homes  map[string]string // by mailbox
+	hired  []string
+	// undo takes the change of step undoStep out of the model.
+	undo     func()
+	undoStep int
+	// rule says that the hold rule exists, and frozen that mail waits for a thaw.
+	rule, frozen  bool
+	requireCopies bool
+	faults        []*fault
+	// busy are the hosts and objects that the first half of a double step works on.
+	busy []string
+}
+
+func newModel() *model {
+	m := &model{issuer: founders[0], fqdn: map[string]string{}, costs: map[string]int{lines[0]: 10, lines[1]: 10, lines[2]: 30},
+		homes: map[string]string{"ada": "paris-1", "bert": "berlin-2", "olav": "oslo-1"}}
+	for _, name := range slices.Concat(founders, spares) {
+		m.fqdn[name] = name + "." + domain
+	}
+	return m
+}
+
+func siteOf(host string) string { return host[:strings.IndexByte(host, '-')] }
+
+func (m *model) at(site string) []string {
+	return where(m.servers, func(s string) bool { return siteOf(s) == site })
+}
+
+// calm reports whether nothing is broken.
+func (m *model) calm() bool { return len(m.faults) == 0 }
+
+// hit reports whether a fault or the other half of the step concerns one of the things.
+func (m *model) hit(things ...string) bool {
+	return slices.ContainsFunc(things, func(thing string) bool {
+		return slices.Contains(m.busy, thing) || slices.ContainsFunc(m.faults, func(f *fault) bool { return slices.Contains(f.hits, thing) })
+	})
+}
+
+// sound returns the servers that should work and reach etcd.
+func (m *model) sound() []string { return where(m.servers, func(s string) bool { return !m.hit(s) }) }
+
+// dispensable returns the servers that can fail without taking etcd's majority or their whole site with them.
+func (m *model) dispensable() []string {
+	return where(m.servers, func(s string) bool {
+		return !m.hit(m.at(siteOf(s))...) && !(slices.Contains(members, s) && m.hit("etcd"))
+	})
+}
+
+// accepting returns the servers that should accept mail.
+func (m *model) accepting() []string {
+	return where(m.sound(), func(s string) bool { return !m.requireCopies || !m.hit(m.at(siteOf(s))...) })
+}
+
+// cheapest returns the cost between two sites, of which there are three.
+func (m *model) cheapest(from, to string) int {
+	direct := m.costs[min(from, to)+" "+max(from, to)]
+	return min(direct, m.costs[lines[0]]+m.costs[lines[1]]+m.costs[lines[2]]-direct)
+}
+
+// action is one kind of step.
+type action struct {
+	name   string
+	weight int
+	// alone keeps the action out of double steps, and mixed allows it while old servers run.
+	alone, mixed bool
+	// choices lists the arguments that make sense now.
+	choices func(m *model) []string
+	// begin changes the model, and returns the same change of the world.
+	begin func(m *model, args ...string) work
+}
+
+type work func(w *world)
+
+func (m *model) choices(a action, double bool) []string {
+	if double && (a.alone || m.hit(a.name)) || len(m.old) > 0 && !a.mixed || len(m.servers) == 0 && a.name != "install" {
+		return nil
+	}
+	return a.choices(m)
+}
+
+func actions() []action { return slices.Concat(changes, mailActions, hostActions, accidents) }
+
+// take applies a line such as "kill oslo-1 postroad & cost berlin oslo 5" to the model.
+func (m *model) take(line string) (all []work, err error) {
+	m.step++
+	defer func() { m.busy = nil }()
+	halves := strings.Split(line, "&")
+	for _, half := range halves {
+		name, args, _ := strings.Cut(strings.Join(strings.Fields(half), " "), " ")
+		known := where(actions(), func(a action) bool { return a.name == name })
+		if len(known) == 0 {
+			return nil, fmt.Errorf("step %d: there is no action %q", m.step, name)
+		}
+		if choices := m.choices(known[0], len(halves) > 1); !slices.Contains(choices, args) {
+			return nil, fmt.Errorf("step %d: %q cannot follow the earlier steps; the possible arguments are %q", m.step, half, choices)
+		}
+		all = append(all, m.begin(known[0], args))
+	}
+	return all, nil
+}
+
+func (m *model) begin(a action, args string) work {
+	m.busy = append(m.busy, a.name)
+	return a.begin(m, strings.Fields(args)...)
+}
+
+// draw returns the steps of a seed. About every fourth step does two things at once.
+func draw(seed uint64, count int, release string) []string {
+	m, random, steps := newModel(), rand.New(rand.NewPCG(seed, 0)), []string{"install " + release}
+	_, _ = m.take(steps[0])
+	for len(steps) <= count {
+		m.step, m.busy = m.step+1, nil
+		double := random.IntN(4) == 0
+		line := m.drawOne(random, double)
+		if double {
+			line += " & " + m.drawOne(random, double)
+		}
+		steps = append(steps, line)
+	}
+	if !m.calm() {
+		steps = append(steps, "mend")
+	}
+	return steps
+}
+
+func (m *model) drawOne(random *rand.Rand, double bool) string {
+	var urn []action
+	for _, a := range actions() {
+		if len(m.choices(a, double)) > 0 {
+			urn = append(urn, slices.Repeat([]action{a}, a.weight)...)
+		}
+	}
+	a := pick(random, urn)
+	args := pick(random, m.choices(a, double))
+	m.begin(a, args)
+	return strings.TrimSpace(a.name + " " + args)
+}
+
+func pick[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }
+
+func where[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !keep(v) })
+}
+
+func without(all []string, gone ...string) []string {
+	return where(all, func(s string) bool { return !slices.Contains(gone, s) })
+}
+
+// when returns the choices if a condition holds. An action without arguments has the one choice "".
+func when(condition bool, choices ...string) []string {
+	if !condition {
+		return nil
+	}
+	return choices
+}
+
+// pairs joins each first word with each second word.
+func pairs(firsts []string, seconds ...string) (all []string) {
+	for _, first := range firsts {
+		for _, second := range seconds {
+			all = append(all, first+" "+second)
+		}
+	}
+	return all
+}
+
+func (m *model) mailboxes() []string { return slices.Sorted(maps.Keys(m.homes)) }
