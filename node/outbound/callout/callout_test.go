@@ -48,7 +48,8 @@ func TestSlowDomainIsBoundedAndAnswersLater(t *testing.T) {
 			return mail.Outcome{Result: mail.Delivered}
 		})
 		first := mail.Address{Local: "ada", Domain: "slow.test"}
-		if first, second := v.Verify(t.Context(), first).Result != mail.Deferred, v.Verify(t.Context(), first).Result != mail.Deferred; first || second || asked.Load() != 1 {
+		one, other := v.Verify(t.Context(), first), v.Verify(t.Context(), first)
+		if one.Result != mail.Deferred || other.Result != mail.Deferred || asked.Load() != 1 {
 			t.Error("two clients must share one question, and must not wait for its end")
 		}
 		for i := range 2 * maxOpen {
