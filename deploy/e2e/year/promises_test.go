@@ -26,7 +26,7 @@ func (w *world) checkPromises() {
 	harness.Must(w.t, w.record.mistakes())
 }
 
-// checkEnd also makes sure that the year had mail of every kind.
+// checkEnd waits for the last mail, and fails if a kind of message was tried 30 times and never accepted.
 func (w *world) checkEnd() {
 	if w.stopTraffic(); w.calm() {
 		w.checkMail()
@@ -56,7 +56,7 @@ func (w *world) checkMail() {
 	})
 }
 
-// leeway is how far a node may be above the busiest node after the first step. Idle connections and caches need that much.
+// leeway is how far a node may be above the busiest node after the first step. It leaves room for idle connections and caches.
 var leeway = map[string]float64{"go_goroutines": 150, "process_open_fds": 60, "go_memstats_heap_alloc_bytes": 96 << 20}
 
 func (w *world) checkResources() {

@@ -3,10 +3,10 @@ package recode
 import "io"
 
 const (
-	// linesPerPart is the number of bytes that are read of each part, as with Postfix's body_checks_size_limit.
-	linesPerPart = 50 << 10
-	// linesInAll bounds the memory for the lines of one message. Each line also costs its string header.
-	linesInAll, lineCost = 8 << 20, 16
+	// bytesPerPart is the number of bytes that are read of each part, as with Postfix's body_checks_size_limit.
+	bytesPerPart = 50 << 10
+	// bytesInAll bounds the memory for the lines of one message. Each line also costs its string header.
+	bytesInAll, lineCost = 8 << 20, 16
 )
 
 // BodyLines returns the lines that Postfix shows to body_checks: the start of each part, not decoded and without
@@ -23,13 +23,13 @@ type lineCollector struct {
 }
 
 func (c *lineCollector) body(b []byte, crlf bool) error {
-	if len(b) > 0 && c.inPart < linesPerPart {
+	if len(b) > 0 && c.inPart < bytesPerPart {
 		c.lines, c.size = append(c.lines, string(b)), c.size+len(b)+lineCost
 	}
 	if c.inPart += len(b); crlf {
 		c.inPart++
 	}
-	if c.size > linesInAll {
+	if c.size > bytesInAll {
 		return refuse("the message has too many large parts")
 	}
 	return nil
