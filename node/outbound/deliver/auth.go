@@ -41,6 +41,7 @@ func (a *Agent) authenticate(ctx context.Context, p *peer, limit time.Duration) 
 	if !p.tls {
 		return refuse(mail.Defer(statusNeedTLS, "the connector has an account, and its password is not sent in the clear; the host must offer STARTTLS"))
 	}
+	p.until = a.opts.Clock().Add(loginLife)
 	if o.OAuth != nil {
 		return a.logInByToken(ctx, p, limit)
 	}
@@ -55,6 +56,10 @@ func (a *Agent) authenticate(ctx context.Context, p *peer, limit time.Duration) 
 	}
 	return p.withLoginCure(err)
 }
+
+// loginLife is how long one login is used, as in Postfix's smtp_connection_reuse_time_limit. A provider
+// may end a login without closing the connection, for example when the password changes.
+const loginLife = 5 * time.Minute
 
 // logIn uses the first mechanism that the host offers.
 func (p *peer) logIn(secret string, limit time.Duration) error {

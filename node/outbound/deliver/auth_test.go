@@ -6,7 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/postroad/postroad/node/mail"
 )
@@ -60,6 +62,36 @@ func TestPrompts(t *testing.T) {
 				t.Fatal(err)
 			}
 			feed.expect(map[string]string{"u0@x.example": "delivered 2.0.0"})
+		})
+	}
+}
+
+// Steady mail keeps a connection open, so a login that the host has ended must not be used for ever.
+func TestEndedLogin(t *testing.T) {
+	for _, c := range []struct {
+		name, refusal  string
+		accepted, want int // MAIL commands that the host accepts, and that it gets
+	}{
+		{"the host asks for a new login", "530 5.7.0 who are you?", 1, 2},
+		{"an unknown reply", "451 4.7.999 no", 1, 6},
+		{"a new login would not help", "530 5.7.0 who are you?", 0, 6},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var mails atomic.Int64
+			f := &tlsFake{conf: &tls.Config{Certificates: []tls.Certificate{certificate(t, "smart.example")}}, auth: "AUTH PLAIN"}
+			f.script = func(verb, _ string) string {
+				if verb == "MAIL" && mails.Add(1) > int64(c.accepted) {
+					return c.refusal
+				}
+				return map[string]string{"AUTH": "235 2.7.0 welcome"}[verb]
+			}
+			began, hop := time.Now(), withAccount(t, mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"smart.example"}})
+			err := serve(t, hop, newFeed(t, many(20)...), f.serve, func(o *Options) {
+				o.Window, o.Clock = 1, func() time.Time { return began.Add(time.Duration(mails.Load()) * time.Minute) }
+			})
+			if got := int(mails.Load()); err != nil || got < c.want || got > c.want+1 { // one more may be under way
+				t.Errorf("the connection has carried %d messages, want %d; error: %v", got, c.want, err)
+			}
 		})
 	}
 }

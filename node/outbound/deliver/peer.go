@@ -42,7 +42,7 @@ type peer struct {
 	tolerated *ProofError
 	// phase is how far the opening dialog has come.
 	phase Phase
-	// until is when the session must end because its token expires. It is zero without a token.
+	// until is when the session must end because its login is old. It is zero without an account.
 	until time.Time
 }
 

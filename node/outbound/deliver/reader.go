@@ -189,7 +189,10 @@ func (s *session) noteTrouble(at step, r *reply) {
 func (s *session) takeMail(f *flight, r *reply) *mail.Outcome {
 	switch {
 	case r.class() == 2:
+		s.admitted = true
 		return nil
+	case r.code == 530: // RFC 4954 section 4 allows a new login only on a new connection.
+		s.signedOut = s.admitted
 	case r.class() == 3 || confused(r):
 		return breach(fmt.Sprintf("the answer to MAIL is %s", r.keep()))
 	}

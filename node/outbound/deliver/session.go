@@ -49,6 +49,8 @@ type session struct {
 	ours          bool               // the failure is this node's own, not the peer's
 	hostInTrouble bool               // the peer has deferred mail for a fault of its own; see noteTrouble
 	refusedEarly  bool               // content was refused before its end, so a stray reply may follow
+	admitted      bool               // the peer has accepted a MAIL command
+	signedOut     bool               // the peer has asked for a login after that
 	draining      bool               // a write has failed; replies that have arrived are still read
 	paced         bool               // the writer waits for bandwidth
 	scanning      bool               // the writer waits for a filter, or for room to unpack
@@ -277,7 +279,7 @@ func (s *session) healthy() bool {
 func (s *session) state() (healthy, expects bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.failed == nil && !s.closing && !s.refusedEarly && len(s.unconfirmed) == 0 && len(s.carry) == 0, len(s.flights) > 0
+	return s.failed == nil && !s.closing && !s.refusedEarly && !s.signedOut && len(s.unconfirmed) == 0 && len(s.carry) == 0, len(s.flights) > 0
 }
 
 // awaitReply sets the deadline once for each reply, so that a peer cannot gain time by sending it octet by

@@ -34,7 +34,9 @@ func (a *Agent) logInByToken(ctx context.Context, p *peer, limit time.Duration) 
 	if problem != nil {
 		return refuse(mail.Defer(statusCredentials, problem.Text)).withCure(problem.Cure)
 	}
-	p.until = token.Until
+	if token.Until.Before(p.until) { // No provider promises that a session outlives its token.
+		p.until = token.Until
+	}
 	err := p.showToken(token.Value, limit)
 	if e, ok := err.(*ConnectError); ok && e.Outcome.Reply != nil && e.Outcome.Reply.Code >= 500 &&
 		!a.checking && !p.at.newToken && a.opts.Tokens.Refused(*o.OAuth, o.Account, token) {

@@ -60,7 +60,7 @@ func (s *session) next() *delivery {
 // spent reports whether the connection may carry no more messages. Our own limit does not apply to nodes.
 func (s *session) spent() bool {
 	if until := s.peer.until; !until.IsZero() && s.taken > 0 && s.agent.opts.Clock().After(until) {
-		return true // No provider promises that a session outlives its token.
+		return true
 	}
 	limit := s.peer.set.MaxTransactions
 	return !s.peer.node && limit > 0 && s.taken >= limit || s.exhausted()
