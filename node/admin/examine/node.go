@@ -3,6 +3,7 @@ package examine
 import (
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/postroad/postroad/node/admin/doctor"
@@ -30,6 +31,8 @@ type Node struct {
 	sourceLogins    logins[doctor.SourceAnswer]
 	// refusedUsers holds the set of addresses that the mailbox store has refused in the last run.
 	refusedUsers atomic.Value
+	// hardPasswords has, by name, the keys of each account whose password has withstood the guesses.
+	hardPasswords sync.Map
 }
 
 // Examine runs the node's checks with these codes, or all of them if there is no code.

@@ -79,7 +79,14 @@ func (w *world) rateLimits(context.Context) []doctor.Finding {
 func (w *world) passwords(ctx context.Context) []doctor.Finding {
 	accounts, until, guessed := w.conf.Accounts(), time.Now().Add(guessFor), false
 	for _, i := range rand.Perm(len(accounts)) {
-		guessed = !accounts[i].Spec.GetDisabled() && directory.HasGuessablePassword(accounts[i])
+		a := accounts[i]
+		keys := a.Spec.GetKeys().String()
+		if tried, _ := w.hardPasswords.Load(a.Name); tried == keys || a.Spec.GetDisabled() {
+			continue
+		}
+		if guessed = directory.HasGuessablePassword(a); !guessed {
+			w.hardPasswords.Store(a.Name, keys)
+		}
 		if guessed || ctx.Err() != nil || time.Now().After(until) {
 			break
 		}
