@@ -24,12 +24,12 @@ func (r *twoBridgeheads) Hop(_ mail.Destination, _ mail.Class, visited []mail.GU
 	return smartHost("out", 1)
 }
 
-// refusedHere starts a bridgehead whose smart host refuses all mail for one cause.
+// refusedHere starts a bridgehead whose smart host refuses all mail for one cause, except that for welcome@.
 func refusedHere(cause string) (*rig, *twoBridgeheads) {
 	g := slowToOpen(newRig())
 	r := &twoBridgeheads{Router: g.router}
-	g.agent.answer = func(h mail.Hop, _ *mail.Transaction, _ mail.Target) mail.Outcome {
-		if h.Kind == mail.HopNode {
+	g.agent.answer = func(h mail.Hop, _ *mail.Transaction, to mail.Target) mail.Outcome {
+		if h.Kind == mail.HopNode || to.Address.Local == "welcome" {
 			return delivered
 		}
 		return mail.FromReply(mail.Reply{Code: 550}, h.Name)
@@ -98,4 +98,23 @@ func TestMailThatIsRefusedEverywhereMovesOnceADay(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFrozenMailKeepsNoAlarmOnceOtherMailPasses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, _ := refusedHere("quota")
+		defer g.stop()
+		g.send(1, "b@x")
+		pass(time.Minute)
+		if _, err := g.Act(t.Context(), Selection{}, Action{Verb: VerbFreeze, Hold: schedule.HoldByHand}, false); err != nil {
+			t.Fatal(err)
+		}
+		if pass(2 * watchEvery); len(g.Alarms()) != 1 {
+			t.Errorf("while the smart host refuses, the alarms are %+v", g.Alarms())
+		}
+		g.send(2, "welcome@x")
+		if pass(2 * watchEvery); len(g.Alarms()) > 0 {
+			t.Errorf("after a delivery, the alarms are %+v", g.Alarms())
+		}
+	})
 }

@@ -157,6 +157,9 @@ func (p *policies) endAlarms(over func(*alarm) bool) {
 // sweepAlarms ends outdated alarms, streaks and longer lifetimes, and retries one message of each resting alarm.
 func (s *Scheduler) sweepAlarms(now int64) {
 	s.endAlarms(func(a *alarm) bool {
+		if s.spareUntil[a.Connector] <= now+drainFor { // The smart host takes mail again, and frozen mail cannot show otherwise.
+			maps.DeleteFunc(a.held, func(e heldEntry, _ struct{}) bool { q := s.queues[e.queue]; return q != nil && q.key.Hold != "" })
+		}
 		// After a crash, the saved alarm may name entries that had left already.
 		if maps.DeleteFunc(a.held, s.hasLeft); a.emptied() {
 			return true
