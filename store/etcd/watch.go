@@ -9,6 +9,7 @@ import (
 	"time"
 
 	mvccpb "go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
@@ -126,8 +127,11 @@ func (f *follower) session(ctx context.Context) error {
 	// A member that is cut off from the others must not keep us waiting. The watch
 	// begins with the revision that is known already: etcd answers no progress
 	// request while a watcher's first revision lies in the future.
-	watching := f.d.client.Watch(clientv3.WithRequireLeader(ctx), f.d.keys.Objects(),
-		clientv3.WithPrefix(), clientv3.WithRev(f.at.Revision), clientv3.WithFragment(), clientv3.WithCreatedNotify())
+	watch := func() clientv3.WatchChan {
+		return f.d.client.Watch(clientv3.WithRequireLeader(ctx), f.d.keys.Objects(),
+			clientv3.WithPrefix(), clientv3.WithRev(f.at.Revision), clientv3.WithFragment(), clientv3.WithCreatedNotify())
+	}
+	watching, tries := watch(), 2*len(f.d.client.Endpoints())
 	tick := time.NewTicker(f.d.heartbeat)
 	defer tick.Stop()
 	f.stream, f.missed = 0, 0
@@ -137,6 +141,10 @@ func (f *follower) session(ctx context.Context) error {
 			switch {
 			case !ok:
 				return errors.New("the watch ended")
+			case errors.Is(resp.Err(), rpctypes.ErrNoLeader) && f.stream == 0 && tries > 0:
+				// The members take turns. In a new session, the check would use up the turn of the working member again.
+				watching, tries = watch(), tries-1
+				continue
 			case resp.Err() != nil: // told below
 			case resp.Created:
 				err = f.opened(ctx, resp.Header.MemberId, anew)
