@@ -138,7 +138,6 @@ cover: ## statement coverage of the unit tests
 	$(GO) test -coverprofile $(BIN)/cover.out $(UNIT)
 	$(GO) tool cover -func $(BIN)/cover.out | tail -1
 
-YEAR ?= -script testdata/short.steps
 year: build $(TOOLS)/nfpm peers ## changes and accidents on hosts with systemd; see docs/contributing/year.md
 	$(LONG) ./deploy/e2e/year -run TestYear -v $(YEAR)
 
@@ -148,15 +147,26 @@ ACCIDENTS ?= 20
 CHECKS ?= 5000
 SITES ?= 200
 REFUSALS ?= 200
+YEARS ?= 24
+STEPS ?= 100
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
-NIGHTLY := $(addprefix nightly-,kills notices accidents properties worlds explain movein renewal secondcopy refusals moves certificates faults compose)
+NIGHTLY := $(addprefix nightly-,year kills notices accidents properties worlds explain movein renewal secondcopy refusals moves certificates faults compose)
 LONG = $(TEST) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
 nightly: $(NIGHTLY) release-check ## random worlds, killed processes and cut lines, many more than in test; a failing seed is in the text
 $(NIGHTLY): build peers
 
+# Every fourth year begins with the package of this commit, which is version 0.4.0.
+PREVIOUS := 9f436889
+$(BIN)/$(PREVIOUS).deb:
+	rm -rf $(BIN)/_previous && git clone -q . $(BIN)/_previous && git -C $(BIN)/_previous checkout -q $(PREVIOUS)
+	$(MAKE) -C $(BIN)/_previous deb VERSION=0.4.0
+	mv $(BIN)/_previous/bin/postroad_*.deb $@ && rm -rf $(BIN)/_previous
+
+nightly-year: $(TOOLS)/nfpm $(BIN)/$(PREVIOUS).deb
+	$(LONG) ./deploy/e2e/year -run TestYear -v -parallel 2 -years $(YEARS) -steps $(STEPS) -previous $(CURDIR)/$(BIN)/$(PREVIOUS).deb
 nightly-kills:
 	$(LONG) ./store/spool -run TestKilledAgainAndAgain -v -args -kills $(KILLS)
 nightly-accidents:

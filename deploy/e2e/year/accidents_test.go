@@ -97,9 +97,15 @@ var accidents = []action{
 			}
 		}},
 	{name: "empty", weight: 2,
-		choices: func(m *model) []string { return when(m.calm(), m.services()...) },
+		choices: func(m *model) []string {
+			return where(m.services(), func(s string) bool { return m.calm() && !(m.rotated && strings.HasPrefix(s, m.issuer)) })
+		},
 		begin: func(m *model, args ...string) work {
-			m.add(&fault{hits: append(whole(args[0]), "dns"), causes: pairs([]string{"mail-lost", "issuer-broken"}, args[0]), hidden: true})
+			f := &fault{hits: append(whole(args[0]), "dns"), causes: pairs([]string{"mail-lost", "issuer-broken"}, args[0]), hidden: true}
+			if m.add(f); m.rotated {
+				f.hits, f.causes = append(f.hits, m.issuer, "etcd"), pairs([]string{"mail-lost", "node-silent", "etcd-member-down"}, args[0])
+				f.repair = func(w *world) { w.destroy(w.hosts[args[0]]); w.replace(args[0]) }
+			}
 			return func(w *world) {
 				defer w.record.disturb()()
 				defer w.record.losePickup(args[0])

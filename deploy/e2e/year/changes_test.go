@@ -85,7 +85,8 @@ var changes = []action{
 		}},
 	{name: "rotate-root", weight: 1, alone: true,
 		choices: func(m *model) []string { return when(m.calm(), "") },
-		begin: func(*model, ...string) work {
+		begin: func(m *model, _ ...string) work {
+			m.rotated = true
 			return func(w *world) {
 				defer w.record.disturb()()
 				w.ctl("ca replace ca-%d", w.step)

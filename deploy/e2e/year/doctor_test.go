@@ -32,9 +32,10 @@ func explained(faults []*fault, found finding) []*fault {
 }
 
 // doctor returns the failures, and the warnings that this organisation has not chosen to live with.
+// provider-hold is a warning while one bridgehead sends for the other, which lasts for 15 minutes.
 func (w *world) doctor() ([]finding, error) {
-	accepted := slices.Concat([]string{"internal-certificate", "mail-failed", "old-authority", "dkim-rotation"}, when(w.frozen, "mail-frozen"),
-		when(len(w.old) > 0, "no-channel", "no-recovery-key", "failed-mail-not-kept", "etcd-key-shared"))
+	accepted := slices.Concat([]string{"internal-certificate", "mail-failed", "old-authority", "dkim-rotation", "provider-hold"},
+		when(w.frozen, "mail-frozen"), when(len(w.old) > 0, "no-channel", "no-recovery-key", "failed-mail-not-kept", "etcd-key-shared"))
 	var report struct{ Findings []finding }
 	err := w.ask("doctor", &report)
 	found := where(report.Findings, func(f finding) bool {
@@ -123,6 +124,9 @@ var serverName = regexp.MustCompile(`(paris|berlin|oslo)-\d`)
 // paste types the commands of a cure, and answers their questions with yes. Their exit codes do not count, because some only show the fault.
 func (w *world) paste(f finding) {
 	w.note("curing %v", f)
+	if f.Code == "mail-lost" { // This command stands in the text, because it is right only if the disk is gone.
+		f.Paste = regexp.MustCompile("postroadctl [^`]*").FindString(f.Text) + " --yes"
+	}
 	for line := range strings.Lines(f.Paste) {
 		if command, ok := strings.CutPrefix(line, "postroadctl "); ok {
 			w.try("y\n", command)

@@ -32,6 +32,7 @@ const (
 )
 
 // No unit of this machine may start on a host, because some of them would configure the shared kernel.
+// dpkg forgets this machine's packages, because reading their lists takes longer than the installation.
 const formatScript = `mount -t tmpfs -o size=$2 disk "$1"
 cd "$1"
 mkdir upper work root
@@ -39,6 +40,7 @@ mount -t overlay -o lowerdir=/,upperdir=upper,workdir=work root root
 cd root
 rm -rf etc/systemd/system/* usr/lib/systemd/system/*.wants usr/lib/systemd/system-generators etc/rc?.d etc/fstab \
 	etc/hosts etc/hostname etc/resolv.conf etc/postroad var/lib/postroad* .dockerenv
+: >var/lib/dpkg/status
 mkdir -p var/log/year home/ada .` + maildirRoot
 
 const bootScript = `mount --make-rprivate /

@@ -97,7 +97,7 @@ func (w *world) provide(h *host, pack string) {
 
 func (w *world) installPackage(h *host, pack string) {
 	harness.Command(w.t, "", "cp", pack, h.path("/home/ada/postroad.deb")).OK(w.t)
-	h.run("dpkg --force-confold --no-triggers -i postroad.deb && rm postroad.deb")
+	h.run("dpkg --force-confold,depends --no-triggers -i postroad.deb && rm postroad.deb")
 }
 
 func (w *world) join(name, flags string) {

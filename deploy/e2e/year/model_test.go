@@ -28,10 +28,12 @@ type model struct {
 	// old are the servers that run the previous release.
 	old    []string
 	issuer string
-	fqdn   map[string]string
-	costs  map[string]int    // by line
-	homes  map[string]string // by mailbox
-	hired  []string
+	// rotated says that the root was replaced, so a host that loses a data folder has to join again.
+	rotated bool
+	fqdn    map[string]string
+	costs   map[string]int    // by line
+	homes   map[string]string // by mailbox
+	hired   []string
 	// undo takes the change of step undoStep out of the model.
 	undo     func()
 	undoStep int

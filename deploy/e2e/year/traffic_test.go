@@ -141,7 +141,8 @@ func (w *world) collect() {
 	for _, h := range w.hosts {
 		files, _ := filepath.Glob(h.maildirs + "/*/new/*")
 		for _, file := range files {
-			w.record.arrive(filepath.Base(filepath.Join(file, "../..")), harness.ReadFile(w.t, file))
+			mailbox, _, _ := strings.Cut(filepath.Base(filepath.Join(file, "../..")), "~") // A second holder of an address gets "~2".
+			w.record.arrive(mailbox, harness.ReadFile(w.t, file))
 			harness.Must(w.t, os.Remove(file))
 		}
 	}

@@ -65,7 +65,9 @@ const (
 	password     = "Correct-Horse-7"
 )
 
+// The timer slack saves CPU, because Go's monitor thread polls less often.
 const serviceSettings = `[Service]
+TimerSlackNSec=2ms
 StandardOutput=append:/var/log/year/%N.log
 Environment=POSTROAD_TEST_NOTICE_SPEED=10 SSL_CERT_FILE=/etc/year/public.crt SSL_CERT_DIR=/nonexistent
 `
@@ -195,11 +197,14 @@ func (w *world) ctl(format string, args ...any) string {
 	return w.feed("", fmt.Sprintf(format, args...))
 }
 
+// someNodesSilent is the exit code of a command that has done its work on the nodes that answered.
+const someNodesSilent = 6
+
 func (w *world) feed(stdin, command string) (output string) {
 	w.t.Helper()
 	w.eventually(func() error {
 		r := w.try(stdin, command)
-		if output = r.Stdout; r.Code != 0 {
+		if output = r.Stdout; r.Code != 0 && (r.Code != someNodesSilent || w.calm()) {
 			w.note("repeating %s: %s", command, harness.OneLine(r.Stderr))
 			return fmt.Errorf("%s: %w", command, r.Err())
 		}

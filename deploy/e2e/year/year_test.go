@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	script   = flag.String("script", "", "run the steps in the files that match this pattern")
+	script   = flag.String("script", "testdata/short.steps", "run the steps in the files that match this pattern")
 	years    = flag.Int("years", 0, "run this many years of random steps instead")
 	length   = flag.Int("steps", 100, "the number of steps in a random year")
 	seed     = flag.Uint64("seed", 0, "the seed of the first random year; 0 draws one")
@@ -27,9 +27,6 @@ var (
 func TestMain(m *testing.M) { harness.Isolate(m, "nameserver 127.0.0.1\n") }
 
 func TestYear(t *testing.T) {
-	if *script == "" && *years == 0 {
-		t.Skip("`make year` runs this test")
-	}
 	packages := t.TempDir()
 	harness.Command(t, "", "env", "COMPRESSION=none", filepath.Join(harness.Root(t), "deploy/package/build.sh"), "99.0.0", packages, "deb").OK(t)
 	current := glob(t, packages+"/postroad_*.deb")[0]
