@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -15,7 +16,7 @@ import (
 // answered whenever it hears from the member, which then has the time of one more request. A call
 // is tried again only while it was never answered.
 func (d *Directory) Call(ctx context.Context, try func(ctx context.Context, conn grpc.ClientConnInterface, answered func()) error) (served bool, err error) {
-	attempt := func(conn grpc.ClientConnInterface) error {
+	attempt := func(ctx context.Context, conn grpc.ClientConnInterface) error {
 		ctx, stop := context.WithCancelCause(ctx)
 		defer stop(nil)
 		silence := time.AfterFunc(d.requestTimeout, func() { stop(context.DeadlineExceeded) })
@@ -33,12 +34,19 @@ func (d *Directory) Call(ctx context.Context, try func(ctx context.Context, conn
 	within, cancel := context.WithTimeout(ctx, d.requestTimeout)
 	defer cancel()
 	temporary := func(err error) bool { return !served && status.Code(err) == codes.Unavailable }
-	err = pace.Retry(within, firstPause, temporary, func(context.Context) error { return attempt(d.client.ActiveConnection()) })
+	tries := 0
+	err = pace.Retry(within, firstPause, temporary, func(context.Context) error {
+		// A member that is cut off cannot write, so it gets the call only after all others have had their turn.
+		if tries++; tries < 2*len(d.client.Endpoints()) {
+			return attempt(clientv3.WithRequireLeader(ctx), d.client.ActiveConnection())
+		}
+		return attempt(ctx, d.client.ActiveConnection())
+	})
 	if status.Code(err) == codes.Unimplemented {
 		// During an upgrade another member may serve it, and would refuse the older way.
 		for _, endpoint := range d.client.Endpoints() {
 			if conn, dialErr := d.client.Dial(endpoint); dialErr == nil {
-				err = attempt(conn)
+				err = attempt(ctx, conn)
 				conn.Close()
 			}
 			if served {

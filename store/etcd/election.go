@@ -31,6 +31,8 @@ func needsLeader(req any) bool {
 	switch r := req.(type) {
 	case *pb.RangeRequest:
 		return !r.GetSerializable()
+	case *pb.MemberListRequest:
+		return r.GetLinearizable()
 	case *pb.TxnRequest:
 		return true
 	}

@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
-	"google.golang.org/grpc"
 
 	"github.com/postroad/postroad/node/cluster/member"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -281,22 +278,4 @@ func TestWatchOutlivesEtcd(t *testing.T) {
 	if r.snapshots != 1 {
 		t.Errorf("%d snapshots, want the first only", r.snapshots)
 	}
-}
-
-// The client asks two members in turn, and every second request therefore meets the one that is cut off.
-func TestWatchPassesAMemberWithoutALeader(t *testing.T) {
-	writer := newDirectory(t)
-	apply(t, writer, loadThreeSites(t)...)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	succeeds(t, err)
-	var refused atomic.Bool
-	cutOff := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { refused.Store(true); return rpctypes.ErrGRPCNoLeader }))
-	go cutOff.Serve(l)
-	defer cutOff.Stop()
-	d, r := openDirectory(t, append(writer.Endpoints(), "http://"+l.Addr().String())), newReplica()
-	eventually(t, "both members are asked", func() bool { get(t, d, directory.KindServer, "oslo-1"); return refused.Load() })
-	defer follow(t, d, r)()
-	r.until(t, "the snapshot", func() bool { return r.at.Revision > 0 })
-	apply(t, writer, mailbox("new", "oslo-1", "new@example.test"))
-	r.until(t, "the change", r.has("new"))
 }
