@@ -32,6 +32,9 @@ func TestFilters(t *testing.T) {
 		{"aliases on neither side", aliases + services, "", "receive_override_options"},
 		{"Received is removed before the filter", amavis + "header_checks = regexp:{{/^Received:/ IGNORE}}\n" + back, "spec:\n  action: rewrite", ""},
 		{"a refusal behind the filter", amavis + "header_checks = regexp:{{/^X-Spam:/ REJECT}}\n" + strings.Replace(back, "no_header_body_checks", "", 1), "action: bounce", ""},
+		{"attachments are checked only behind the filter", amavis + "mime_header_checks = regexp:{{/name=.*exe/ REJECT}}\n" +
+			"receive_override_options = no_header_body_checks\n" + strings.Replace(back, "no_header_body_checks", "", 1), "only behind the content filter", "mime_header_checks"},
+		{"attachments are checked before the filter", amavis + "mime_header_checks = regexp:{{/name=.*exe/ REJECT}}\n" + back, "mime-header", ""},
 		{"a table that holds mail after warn_if_reject", "smtpd_helo_restrictions = warn_if_reject check_helo_access inline:{pc.test=HOLD}\n" + services, "action: HOLD}", ""},
 		{"a socket in the chroot", "smtpd_milters = unix:/dkim/sock\n" + services, "unix:/var/spool/postfix/dkim/sock", ""},
 		{"a milter for sendmail", "non_smtpd_milters = unix:/dkim/sock\n" + strings.Replace(services, "n - y - 0", "n - n - 0", 1), `localMilters: [{address: "unix:/dkim/sock"}]`, ""},

@@ -315,8 +315,8 @@ func (c *converter) smtpClient(s *service) *smtpClient {
 		c.outbound().PreferIpv4 = true
 		client.converted("inet_protocols", "outbound.preferIpv4, which applies to all mail and still uses IPv6 if IPv4 fails")
 	}
-	client.convertMTASTS()
 	client.policies = client.lookupTables("smtp_tls_policy_maps")
+	client.convertMTASTS(level == "dane")
 	if client.yes("smtp_sasl_auth_enable") {
 		client.passwords, client.bySender = client.lookupTables("smtp_sasl_password_maps"), client.yes("smtp_sender_dependent_authentication")
 	}
@@ -377,7 +377,7 @@ func (c *converter) transportLimits(transport string) (recipients, perMinute int
 			delay = time.Minute
 		} else if d > 0 {
 			delay = max(delay, d)
-			c.main.converted(name, "limits.maxMessagesPerMinute of the connectors")
+			c.main.converted(name, "limits.maxMessagesPerMinute of the connectors, rounded down and for all their recipients together")
 		}
 	}
 	if delay > 0 {

@@ -163,6 +163,9 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 		{"the usual value", "soft_bounce = no\nqueue_run_delay = 5m\nsmtp_line_length_limit = 998", ""},
 		{"a limit that changes mail", "smtp_line_length_limit = 200\nheader_size_limit = 100", "smtp_line_length_limit; header_size_limit"},
 		{"a limit that only bounds memory", "header_size_limit = 51200", ""},
+		{"only IPv6", "inet_protocols = ipv6", "inet_protocols"},
+		{"a source address for IPv6 alone", "smtp_bind_address6 = 2001:db8::1", "smtp_bind_address6"},
+		{"subdomains without MTA-STS", "smtp_tls_policy_maps = inline:{.a.test=may} socketmap:inet:127.0.0.1:8461:postfix", "inline table"},
 		{"a port in an address", "smtp_bind_address = 0.0.0.0:2525", "smtp_bind_address"},
 		{"a name like that of a service", "submission_checks = permit_mynetworks, reject\n-- master.cf --\nsmtp unix - - n - - smtp\n" +
 			"submission inet n - n - - smtpd -o smtpd_client_restrictions=$submission_checks", ""},
@@ -222,19 +225,29 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 	}
 }
 
-// These settings need a later Postfix than the differential test has, its PCRE module, a web server, IPv6, or minutes.
-func TestSettingsWithoutADifferentialCase(t *testing.T) {
+func TestReportNamesTheDifferencesThatRemain(t *testing.T) {
 	for source, want := range map[string]string{
-		"smtpd_hide_client_session = yes":                                                 "replace: Received",
-		"smtp_tls_policy_maps = socketmap:inet:127.0.0.1:8461:postfix":                    "mtaSts: true",
-		`header_checks = pcre:{{/^\s*(Received: from)[^\n]*(.*)/ REPLACE $$1 hidden$$2}}`: "from hidden${1}",
-		`body_checks = pcre:{{/a [ b] ( c | d )/x REJECT}}`:                               "a[ b](c|d)",
-		"smtp_destination_rate_delay = 2s":                                                "maxMessagesPerHour: 1800",
-		"-- master.cf --\nsmtp unix - - n - - smtp -o inet_protocols=ipv4":                "preferIpv4: true",
+		"inet_protocols = ipv4": "still uses IPv6",
+		"-- master.cf --\nsmtp unix - - n - - smtp -o inet_protocols=ipv4":           "still uses IPv6",
+		"body_checks = regexp:{{/pills/ REJECT}}":                                    "not mail from sendmail",
+		"header_checks = regexp:{{/^Received:/ IGNORE}}":                             "your own mailboxes keep them",
+		"smtpd_use_tls = yes\nsmtpd_tls_protocols = TLSv1.2":                         "does not name 1.3",
+		"smtp_use_tls = yes\nsmtp_tls_protocols = TLSv1.2":                           "does not name 1.3",
+		"smtp_tls_policy_maps = inline:{{a.test=encrypt protocols=TLSv1.2}}":         "also TLS 1.3",
+		"smtp_destination_rate_delay = 7s":                                           "rounded down",
+		"smtp_tls_security_level = dane\nsmtp_tls_policy_maps = inline:{a.test=may}": "exemptDomains",
 	} {
-		if r := converted(t, folderOf(t, usual+source+"\n")); missing(r) != nil || !strings.Contains(r.File(), want) {
-			t.Errorf("%q misses %q, or lacks %q:\n%s", source, missing(r), want, r.File())
+		if r := converted(t, folderOf(t, usual+source+"\n")); missing(r) != nil || !strings.Contains(fmt.Sprint(r.Findings), want) {
+			t.Errorf("%q misses %q, or lacks %q:\n%s", source, missing(r), want, r.Report())
 		}
+	}
+}
+
+// The parameter needs a later Postfix than the differential test has.
+func TestHiddenClientIsNotClaimed(t *testing.T) {
+	r := converted(t, folderOf(t, usual+"smtpd_hide_client_session = yes\n"))
+	if !slices.Contains(missing(r), "smtpd_hide_client_session") || !strings.Contains(r.File(), "replace: Received") {
+		t.Error(r.File())
 	}
 }
 

@@ -36,7 +36,8 @@ func (c *converter) hideClientSessions() {
 				"Write a rewrite rule with the stage departure, whose pattern selects the fields with ESMTPSA.")
 		default:
 			match = or(match, is(filter.VirtualServer, l.name))
-			l.converted(name, tracesAtDeparture)
+			l.notPossible(name, "The rule hide-client shortens the Received field of mail that leaves by SMTP, but its result was never compared with Postfix's. "+
+				"The copies in your own mailboxes still name the client.", "Send a message, and check its Received field.")
 		}
 	}
 	c.rule("hide-client", name, match, &directoryv1.MailRule{Action: actionRewrite, Stage: departure, Headers: []*directoryv1.HeaderEdit{

@@ -44,9 +44,16 @@ func (c *converter) convertSending() {
 			v.converted(name, "outbound.sourceAddresses; an IP version without an address there is not used")
 		}
 	}
-	if v.get("inet_protocols") == "ipv4" {
+	protocols := strings.ToLower(v.get("inet_protocols"))
+	if protocols == "ipv6" {
+		v.notPossible("inet_protocols", "Postroad uses IPv4 too.", "List only IPv6 addresses in bindings and outbound.sourceAddresses.")
+	} else if len(out.SourceAddresses) == 1 && strings.Contains(out.SourceAddresses[0], ":") {
+		v.notPossible("smtp_bind_address6", "Mail for hosts without IPv6 waits, because Postroad has no IPv4 address to send from.",
+			"Add the host's IPv4 address to outbound.sourceAddresses.")
+	}
+	if protocols == "ipv4" {
 		out.PreferIpv4 = true
-		v.converted("inet_protocols", "outbound.preferIpv4, and no IPv6 client may relay")
+		v.converted("inet_protocols", "outbound.preferIpv4, which still uses IPv6 if IPv4 fails; IPv6 clients can connect, but are not in relay.networks")
 	} else if v.get("smtp_address_preference") == "ipv4" {
 		out.PreferIpv4 = true
 		v.converted("smtp_address_preference", "outbound.preferIpv4")

@@ -64,14 +64,28 @@ func (l *listener) convertVersions(tls *directoryv1.ServerTLS) {
 // mtaSTSResolver matches the table that the manual of postfix-mta-sts-resolver gives.
 var mtaSTSResolver = regexp.MustCompile(`^socketmap:(inet:(localhost|127\.0\.0\.1):8461|unix:.*mta-sts.*):postfix$`)
 
-// convertMTASTS replaces that resolver by Postroad's own.
-func (v view) convertMTASTS() {
+// convertMTASTS replaces that resolver by Postroad's own. An entry of an earlier table overrides it, as any entry overrides the level dane.
+func (v *smtpClient) convertMTASTS(dane bool) {
 	const name = "smtp_tls_policy_maps"
-	if slices.ContainsFunc(v.list(name), mtaSTSResolver.MatchString) {
-		v.outbound().MtaSts = true
-		v.router.requiresTLS = true
+	overriding := v.policies
+	if i := slices.IndexFunc(v.list(name), mtaSTSResolver.MatchString); i >= 0 {
+		v.outbound().MtaSts, v.router.requiresTLS, overriding = true, true, overriding[:i]
 		v.trustedAuthorities()
 		v.converted(name, "outbound.mtaSts in place of the MTA-STS resolver; it applies to all mail for MX hosts, and DANE takes precedence")
+	} else if !dane {
+		return
+	}
+	for _, t := range overriding {
+		for _, e := range t.entries {
+			switch out := v.outbound(); {
+			case strings.HasPrefix(strings.ToLower(e.value), "dane"), t.form == indexed && strings.ContainsAny(e.key, "[:"), slices.Contains(out.ExemptDomains, e.key):
+			case t.form == indexed && isDomain(e.key) && v.service.options[name] == nil:
+				out.ExemptDomains = append(out.ExemptDomains, e.key)
+				v.converted(name, "outbound.exemptDomains for the domains whose entries override DANE and MTA-STS")
+			default:
+				v.NotPossible(e.where, "DANE or MTA-STS applies in spite of this entry, so mail may wait.", "List the domains in outbound.exemptDomains.")
+			}
+		}
 	}
 }
 
@@ -101,6 +115,8 @@ func (v view) tlsPolicy(setting, policy string) (_ directoryv1.TLSPolicy, names 
 	for _, attribute := range list(attributes) {
 		if protocols, ok := strings.CutPrefix(attribute, "protocols="); ok && level != "none" && !allowsModernTLS(protocols) {
 			v.NotPossible(setting, "Postroad uses both TLS 1.2 and TLS 1.3.", "Check that your rules for TLS allow that.")
+		} else if ok && level != "none" && !allowsTLS(protocols, "tlsv1.3") {
+			v.Converted(setting, "TLS 1.2 and also TLS 1.3, which the list does not name")
 		}
 	}
 	v.router.requiresTLS = v.router.requiresTLS || !slices.Contains([]string{"", "may", "none"}, level)
