@@ -26,7 +26,7 @@ installed="$installed amavisd-new rspamd opendkim opendkim-tools clamav-milter c
 # Policy services.
 installed="$installed postgrey postfix-policyd-spf-python"
 # The comparison with Postfix needs its users' delivery program, its passwords and its tables.
-installed="$installed procmail sasl2-bin postfix-ldap postfix-sqlite sqlite3"
+installed="$installed procmail sasl2-bin postfix-ldap postfix-pcre postfix-mta-sts-resolver postfix-sqlite sqlite3"
 # Backups are encrypted in its format.
 installed="$installed age"
 # Unpacked rich text is compared with its files.

@@ -5,16 +5,21 @@ import (
 	"crypto/ed25519"
 	"crypto/x509"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"net"
 	"os/exec"
+	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/emersion/go-msgauth/dkim"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
+	"github.com/postroad/postroad/node/border/milter/miltertest"
 )
 
 // The cases name amavis on one port. Postfix's copy of them names another, so that amavis knows where to return the mail.
@@ -52,6 +57,44 @@ func (p *pair) startFilters() {
 			}
 			return err
 		})
+	}
+}
+
+// startMacroMilter runs a milter that asks for no macros, and writes some of those that it gets into the field X-Relayed.
+func startMacroMilter(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:8892")
+	harness.Must(t, err)
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go echoMacros(c)
+		}
+	}()
+}
+
+func echoMacros(c net.Conn) {
+	defer c.Close()
+	say := func(packet string) { fmt.Fprint(c, miltertest.Number(uint32(len(packet))), packet) }
+	got := map[string]string{}
+	for size := uint32(0); binary.Read(c, binary.BigEndian, &size) == nil; {
+		packet := make([]byte, size)
+		if _, err := io.ReadFull(c, packet); err != nil {
+			return
+		}
+		switch packet[0] {
+		case 'O':
+			say(miltertest.Options(6, 0))
+		case 'D':
+			for f := strings.Split(string(packet[2:]), "\x00"); len(f) > 1; f = f[2:] {
+				got[strings.Trim(f[0], "{}")] = f[1]
+			}
+		case 'E':
+			say("hX-Relayed\x00" + strings.Join([]string{got["client_addr"], got["client_name"], got["mail_addr"], got["if_name"], got["if_addr"]}, ",") + "\x00")
+			say("c")
+		case 'A', 'Q':
+		default:
+			say("c")
+		}
 	}
 }
 

@@ -2,17 +2,21 @@ package movein
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"log"
 	"net"
+	"net/http"
 	"net/mail"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/emersion/go-sasl"
 	"github.com/emersion/go-smtp"
@@ -29,7 +33,7 @@ func TestMain(m *testing.M) {
 // hosts take mail on the ports 25, 465, 587 and 2526. Only providers offer AUTH.
 var (
 	providers = []string{"smtp.provider", "out.isp", "smtp.cloud", "bulk", "smtp.pager", "mx.isp"}
-	hosts     = append([]string{"mbx.corp", "mbx.lab", "gate.partner", "mx.corp", "mx.world"}, providers...)
+	hosts     = append([]string{"mbx.corp", "mbx.lab", "gate.partner", "mx.corp", "mx.world", "mx.dual"}, providers...)
 )
 
 const zone = `
@@ -55,6 +59,12 @@ partner.example.test. TXT "v=spf1 ip4:203.0.113.20 -all"
 out.world.example.test. A 203.0.113.20
 20.113.0.203.in-addr.arpa. PTR out.world.example.test.
 21.113.0.203.in-addr.arpa. PTR liar.example.test.
+dual.example.test. MX 10 mx.dual.example.test.
+mx.dual.example.test. AAAA 2001:db8::2
+strict.example.test. MX 10 mx.world.example.test.
+forged.example.test. MX 10 mx.isp.example.test.
+excused.example.test. MX 10 mbx.lab.example.test.
+trial.example.test. MX 10 mx.corp.example.test.
 `
 
 // worldDomains have the same MX host.
@@ -70,12 +80,13 @@ type delivery struct {
 
 // internet is every host that mail can go to.
 type internet struct {
-	mu   sync.Mutex
-	mail map[string][]delivery // by the field X-Probe
+	mu    sync.Mutex
+	mail  map[string][]delivery // by the field X-Probe
+	first map[string]time.Time  // when a host got the first mail from each of the two servers
 }
 
 func startInternet(t *testing.T) *internet {
-	in := &internet{mail: map[string][]delivery{}}
+	in := &internet{mail: map[string][]delivery{}, first: map[string]time.Time{}}
 	ca, records, configs := newAuthority(t), zone, map[string]*tls.Config{}
 	for _, domain := range worldDomains {
 		records += domain + ".example.test. MX 10 mx.world.example.test.\n"
@@ -84,7 +95,17 @@ func startInternet(t *testing.T) *internet {
 		records += fmt.Sprint(host, ".example.test. A 198.51.100.", 10+i, "\n")
 		configs[host] = &tls.Config{Certificates: []tls.Certificate{ca.issue(t, host+".example.test")}, ClientAuth: tls.RequestClientCert}
 	}
+	web := &tls.Config{}
+	for _, domain := range []string{"strict", "forged", "excused", "trial"} {
+		records += fmt.Sprintf("_mta-sts.%[1]s.example.test. TXT \"v=STSv1; id=1\"\nmta-sts.%[1]s.example.test. A 198.51.100.2\n", domain)
+		web.Certificates = append(web.Certificates, ca.issue(t, "mta-sts."+domain+".example.test"))
+	}
 	elsewhere(t, func() error {
+		policies, err := tls.Listen("tcp", "198.51.100.2:443", web)
+		if err != nil {
+			return err
+		}
+		go http.Serve(policies, http.HandlerFunc(servePolicy))
 		for i, host := range hosts {
 			for _, port := range []string{"25", "465", "587", "2526"} {
 				l, err := net.Listen("tcp", fmt.Sprint("198.51.100.", 10+i, ":", port))
@@ -101,6 +122,12 @@ func startInternet(t *testing.T) *internet {
 				server.Domain, server.TLSConfig, server.AllowInsecureAuth = host+".example.test", configs[host], true
 				server.ErrorLog = log.New(io.Discard, "", 0)
 				go server.Serve(l)
+				if host == "mx.dual" && port == "25" {
+					if l, err = net.Listen("tcp", "[2001:db8::2]:25"); err != nil {
+						return err
+					}
+					go server.Serve(l)
+				}
 			}
 		}
 		return nil
@@ -111,6 +138,14 @@ func startInternet(t *testing.T) *internet {
 	go (&dns.Server{PacketConn: packets, Handler: harness.StartDNS(t, records)}).ActivateAndServe()
 	t.Cleanup(func() { packets.Close() })
 	return in
+}
+
+func servePolicy(w http.ResponseWriter, r *http.Request) {
+	mode := "enforce"
+	if strings.Contains(r.Host, "trial") {
+		mode = "testing"
+	}
+	fmt.Fprintf(w, "version: STSv1\r\nmode: %s\r\nmx: mx.world.example.test\r\nmax_age: 86400\r\n", mode)
 }
 
 func (in *internet) got(probe string) []delivery {
@@ -192,6 +227,9 @@ func (s *session) Data(r io.Reader) error {
 	id := strings.TrimPrefix(string(regexp.MustCompile(`X-Probe: \S+`).Find(text)), "X-Probe: ") // a journal report has it in an attachment
 	s.in.mu.Lock()
 	defer s.in.mu.Unlock()
+	way := path.Dir(id) + d.Host
+	s.in.first[way] = cmp.Or(s.in.first[way], time.Now())
+	d.Shown["paced"] = fmt.Sprint(time.Since(s.in.first[way]) > 3*time.Second)
 	for _, d.Recipient = range s.recipients {
 		s.in.mail[id] = append(s.in.mail[id], d)
 	}

@@ -142,7 +142,7 @@ func elsewhere(t *testing.T, listen func() error) {
 		if err == nil {
 			cmd := exec.Command("sh", "-ec", `ip link add inside type veth peer name outside netns /proc/self/fd/3
 				ip link set lo up; ip link set inside up; ip address add 198.51.100.1/24 dev lo
-				ip address add 192.0.2.2/30 dev inside; ip route add default via 192.0.2.1`)
+				ip address add 192.0.2.2/30 dev inside; ip route add default via 192.0.2.1; ip address add 2001:db8::2/64 dev inside nodad`)
 			cmd.ExtraFiles, cmd.Stderr = []*os.File{here}, os.Stderr
 			err = cmd.Run()
 		}
@@ -153,4 +153,5 @@ func elsewhere(t *testing.T, listen func() error) {
 	}()
 	harness.Must(t, <-done)
 	harness.Command(t, "", "sh", "-ec", "ip link set outside up; ip address add 192.0.2.1/30 dev outside; ip route add 198.51.100.0/24 via 192.0.2.2").OK(t)
+	harness.Command(t, "", "ip", "address", "add", "2001:db8::1/64", "dev", "outside", "nodad").OK(t)
 }

@@ -20,6 +20,13 @@ func startPolicyServices(t *testing.T) {
 	harness.AwaitPort(t, "127.0.0.1:10024")
 }
 
+// startResolver runs Debian's postfix-mta-sts-resolver.
+func startResolver(t *testing.T) {
+	t.Setenv("SSL_CERT_FILE", "/etc/ssl/certs/ca-certificates.crt")
+	harness.Start(t, exec.Command(harness.Program(t, "/usr/bin/mta-sts-daemon")))
+	harness.AwaitPort(t, "127.0.0.1:8461")
+}
+
 // startUnits does what systemd does with the socket units that the converter has written.
 func startUnits(t *testing.T) {
 	sockets, err := filepath.Glob("/etc/postroad/*.socket")

@@ -16,7 +16,8 @@ import (
 
 // peers start the programs that a site needs besides Postfix, after its files are in place.
 var peers = map[string]func(t *testing.T){
-	"checks":    startPolicyServices,
+	"checks":    func(t *testing.T) { startPolicyServices(t); startMacroMilter(t) },
+	"direct":    startResolver,
 	"dovecot":   startDovecot,
 	"pam":       startSaslauthd,
 	"maildir":   makeSasldb,
