@@ -59,3 +59,18 @@ func TestChecksThatALogCannotSettle(t *testing.T) {
 		}
 	}
 }
+
+func TestChecksThatAreLeftOutAreNamed(t *testing.T) {
+	for check, want := range map[string]string{
+		"refuse: [unverified-recipient]":                       "The address verification of VirtualServer/smtp",
+		"refuse: [unverified-sender]":                          "The address verification of VirtualServer/smtp",
+		"stage: end, match: body-line ~ pills, action: REJECT": "body lines of VirtualServer/smtp",
+		"stage: end, match: mime-header ~ exe, action: REJECT": "The checks of attachments",
+	} {
+		r := start(t, organization(t, "{kind: VirtualServer, name: smtp, spec: {server: relay, defaultSender: true, checks: [{"+check+"}]}}"), Options{})
+		r.Add(t.Context(), logOf("10.1.0.1", "a@example.test", "x@example.com", sent("smtp.provider.example", 587)))
+		if got := strings.Join(r.Report(maillog.Summary{}).Unchecked, " "); !strings.Contains(got, want) {
+			t.Errorf("%s: the report has %q, want %q", check, got, want)
+		}
+	}
+}

@@ -167,7 +167,7 @@ func (e *entrance) unchecked(dns bool) (list []string) {
 	add(!dns && e.Spec.GetSenderPolicy().GetRefuseNullMx(), "check for a null MX", needsDNS)
 	add(!dns && vserver.ChecksNeedDNS(e.Spec), "checks of names in DNS", needsDNS)
 	add(e.hasCheck(func(k *directoryv1.Check) bool { return k.GetPolicyService() != nil }), "policy services", "they would remember the questions")
-	add(e.hasCheck(directory.ReadsContent), "checks of attachments", needsContent)
+	add(e.hasCheck(directory.ReadsContent), "checks of attachments and body lines", needsContent)
 	add(e.hasCheck(callsOut), "address verification", "a replay asks no mail server")
 	add(e.hasCheck(testsPregreet), "pregreet test", "a log does not tell when a client spoke")
 	add(len(e.Spec.GetMilters()) > 0, "milters", needsContent)
