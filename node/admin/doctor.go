@@ -97,7 +97,7 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		c.Organization = objs[0]
 	}
 	c.Servers, _, _, _ = d.s.cfg.Catalog.Objects(directory.KindServer, "") // without them, their checks find nothing
-	for _, kind := range []string{directory.KindVirtualServer, directory.KindMailRule} {
+	for _, kind := range []string{directory.KindVirtualServer, directory.KindMailRule, directory.KindForeignConnector} {
 		objs, _, _, _ := d.s.cfg.Catalog.Objects(kind, "")
 		c.Filters = append(c.Filters, objs...)
 	}

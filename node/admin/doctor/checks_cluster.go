@@ -76,7 +76,8 @@ var clusterChecks = []Check{
 			"An etcd that is not `postroad etcd` always ignores it."},
 	{Code: FilterIgnored, Area: Cluster, Limit: LongestLimit, Passed: "No node is too old for its mail filters.",
 		Explanation: "A node of 0.4.0 or older ignores `checks` of a virtual server, a redirect rule that names a socket, and `scanner` in " +
-			"`localSenders`. Its mail passes without these filters."},
+			"`localSenders`. Its mail passes without these filters. It also ignores `tls.onlyTls13`, `ndrCopyHeadersOnly`, and " +
+			"`allowRelay` of a ForeignConnector."},
 	{Code: EtcdUnreachable, Area: Cluster, Limit: localLimit, Cheap: true,
 		Causes: []string{EtcdDown, CertExpired, CertWithdrawn}, Passed: "The nodes are connected to etcd.",
 		Explanation: "A node has not heard from etcd for 15 seconds. It goes on with its own copy of the configuration and receives no " +

@@ -37,7 +37,7 @@ type ClusterFacts struct {
 	Validated      []verify.Check
 	// Servers are the objects of that kind.
 	Servers []*directoryv1.Object
-	// Filters are the objects that may filter mail: all virtual servers and mail rules.
+	// Filters are the objects that may filter mail: all virtual servers, mail rules and foreign connectors.
 	Filters []*directoryv1.Object
 	// Organization is nil while the asked node has no configuration.
 	Organization *directoryv1.Object

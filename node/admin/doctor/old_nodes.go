@@ -14,14 +14,14 @@ const FilterIgnored = "filter-ignored"
 // beforeFilters matches the releases that know neither checks nor filters behind a socket.
 var beforeFilters = regexp.MustCompile(`^v?0\.([0-3]\.\d+|4\.0)$`)
 
-// ignoredFilters reports the settings that an older node skips, and so lets mail pass that should be refused or scanned.
+// ignoredFilters reports the settings that an older node skips, although they decide which mail passes.
 func (c ClusterFacts) ignoredFilters() (found []Finding) {
 	for _, n := range c.Nodes {
 		if !beforeFilters.MatchString(n.GetVersion()) {
 			continue
 		}
 		for _, o := range slices.Concat(c.Servers, c.Filters) {
-			if effect := filterIgnoredBy(n.GetName(), o); effect != "" {
+			for _, effect := range ignoredBy(n.GetName(), o) {
 				found = append(found, Finding{Code: FilterIgnored, Result: Warn, Nodes: []string{n.GetName()}, Object: directory.KeyOf(o).String(),
 					Text: "The node's version is too old for " + effect + ".", Cure: "Upgrade the package on its host."})
 			}
@@ -30,15 +30,23 @@ func (c ClusterFacts) ignoredFilters() (found []Finding) {
 	return Shortened(found)
 }
 
-// filterIgnoredBy names the setting of an object that an older node ignores, and the result. It is empty if there is none.
-func filterIgnoredBy(node string, o *directoryv1.Object) string {
-	switch rule, listener := o.GetMailRule(), o.GetVirtualServer(); {
-	case directory.IsSocket(rule.GetTo()) && (len(rule.GetServers()) == 0 || slices.Contains(rule.GetServers(), node)):
-		return "a redirect to a socket, so it delivers the mail unfiltered"
-	case len(listener.GetChecks()) > 0 && listener.GetServer() == node:
-		return "checks, so it accepts the mail that they would refuse"
-	case o.GetMetadata().GetName() == node && directory.HasLocalScanner(o.GetServer()):
-		return "scanner in localSenders, so it trusts the mail that the filter hands back like a local user's own"
+// ignoredBy names the settings of an object that an older node ignores, each with its result.
+func ignoredBy(node string, o *directoryv1.Object) (effects []string) {
+	add := func(has bool, effect string) {
+		if has {
+			effects = append(effects, effect)
+		}
 	}
-	return ""
+	rule, gateway := o.GetMailRule(), o.GetForeignConnector()
+	add(directory.IsSocket(rule.GetTo()) && (len(rule.GetServers()) == 0 || slices.Contains(rule.GetServers(), node)),
+		"a redirect to a socket, so it delivers the mail unfiltered")
+	add(o.GetMetadata().GetName() == node && directory.HasLocalScanner(o.GetServer()),
+		"scanner in localSenders, so it trusts the mail that the filter hands back like a local user's own")
+	add(gateway.GetAllowRelay() && !gateway.GetDisabled(), "allowRelay, so it refuses mail of untrusted clients for this connector")
+	if v := o.GetVirtualServer(); v.GetServer() == node {
+		add(len(v.GetChecks()) > 0, "checks, so it accepts the mail that they would refuse")
+		add(v.GetTls().GetOnlyTls13(), "tls.onlyTls13, so it accepts TLS 1.2 too")
+		add(v.GetNdrCopyHeadersOnly(), "ndrCopyHeadersOnly, so its copies of bounces include the message's body")
+	}
+	return effects
 }

@@ -16,13 +16,16 @@ func TestFiltersThatAnOlderNodeIgnores(t *testing.T) {
 		"{kind: MailRule, name: all, spec: {to: 'unix:/scan'}}",
 		"{kind: MailRule, name: one, spec: {to: 'unix:/scan', servers: [a]}}",
 		"{kind: MailRule, name: smtp, spec: {to: scan.test}}",
+		"{kind: VirtualServer, name: two, spec: {server: b, tls: {onlyTls13: true}, ndrCopyHeadersOnly: true}}",
+		"{kind: ForeignConnector, name: fax, spec: {allowRelay: true}}",
+		"{kind: ForeignConnector, name: idle, spec: {allowRelay: true, disabled: true}}",
 	}, "\n---\n")), "test")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ node, version, want string }{
-		{"a", "v0.4.0", "Server/a VirtualServer/mx MailRule/all MailRule/one"},
-		{"b", "0.3.2", "MailRule/all"},
+		{"a", "v0.4.0", "Server/a VirtualServer/mx MailRule/all MailRule/one ForeignConnector/fax"},
+		{"b", "0.3.2", "MailRule/all VirtualServer/two VirtualServer/two ForeignConnector/fax"},
 		{"a", "v0.4.0-57-g1234567", ""},
 		{"a", "0.5.0", ""},
 	} {
