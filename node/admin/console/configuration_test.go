@@ -223,6 +223,8 @@ func TestAVirtualServerShowsItsChecks(t *testing.T) {
 	c.stored.Metadata.Kind, c.stored.Metadata.Name = directory.KindVirtualServer, "mx"
 	c.stored.Spec = &directoryv1.Object_VirtualServer{VirtualServer: &directoryv1.VirtualServer{Server: "paris-1", Checks: []*directoryv1.Check{
 		{Refuse: []directoryv1.Defect{directoryv1.Defect_DEFECT_NON_FQDN_HELO}}, {PolicyService: &directoryv1.PolicyService{Address: "inet:127.0.0.1:10023"}},
+		{Refuse: []directoryv1.Defect{directoryv1.Defect_DEFECT_UNVERIFIED_RECIPIENT}}, {Match: "body-line ~ pills", Action: "REJECT"},
 	}}}
-	c.get(trust.RoleViewer, "/configuration/object?kind=VirtualServer&name=mx").is(http.StatusOK).has("checks", "non-fqdn-helo", "inet:127.0.0.1:10023")
+	c.get(trust.RoleViewer, "/configuration/object?kind=VirtualServer&name=mx").is(http.StatusOK).has("checks", "non-fqdn-helo", "inet:127.0.0.1:10023",
+		"unverified-recipient", "body-line ~ pills")
 }

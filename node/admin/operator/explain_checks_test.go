@@ -59,6 +59,7 @@ func TestExplainLeavesOpenWhatItCannotSee(t *testing.T) {
 {kind: MailRule, name: scan, spec: {match: recipient = ada@firm.test, action: redirect, to: "unix:/run/scan"}}
 {kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], checks: [`+
 		`{refuse: [pregreet, unlisted-sender]}, {refuse: [listed-client], zones: [{zone: bl.test}]}, {match: sender-mx = 10.0.0.0/8, action: REJECT}, `+
+		`{refuse: [unverified-recipient, unverified-sender]}, {stage: end, match: body-line ~ pills, action: REJECT}, `+
 		`{zone: allow.test, action: OK}, {action: REJECT}, {stage: end, match: mime-header ~ *.exe, action: REJECT}]}}`)
 	m, err := op.Explain(&topologyv1.ExplainRequest{Address: "ada@firm.test", Sender: "a@partner.test", Client: "192.0.2.1", VirtualServer: "gate"})
 	if err != nil || m.GetRefusal() != "" {
@@ -66,6 +67,7 @@ func TestExplainLeavesOpenWhatItCannotSee(t *testing.T) {
 	}
 	text := strings.Join(strings.Fields(view.Route(m)), " ")
 	for _, want := range []string{"will test for pregreet, unlisted-sender", "will test for listed-client", "REJECT, if sender-mx",
+		"will test for unverified-recipient, unverified-sender", "REJECT, if body-line",
 		"OK for clients that allow.test lists", "REJECT, if mime-header", "rule scan redirects it to unix:/run/scan"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)
