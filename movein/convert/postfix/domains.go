@@ -1,6 +1,7 @@
 package postfix
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -131,7 +132,8 @@ func (c *converter) domainsIn(name string, it item) (domains []string, complete 
 	}
 	for _, e := range t.entries {
 		switch {
-		case mixed != "" && (t.form != indexed || !isDomainEntry(e, used)):
+		case mixed != "" && t.form == indexed && !isDomainEntry(e, used):
+		case mixed != "" && t.form != indexed && (t.form != patterns || len(e.within) > 0 || !e.pattern.takesDomains()):
 		case t.form == indexed:
 			domains = append(domains, e.key)
 		case e.pattern.domain() != "" && len(e.within) == 0:
@@ -141,7 +143,7 @@ func (c *converter) domainsIn(name string, it item) (domains []string, complete 
 				Cure: "List your own domains in your copy of main.cf, and convert again"})
 		default:
 			complete = false
-			c.skip(e, "The converter cannot list the domains that a pattern matches, so they are left out of "+name+".",
+			c.NotPossible(e.where, "The converter cannot list the domains that a pattern matches, so they are left out of "+cmp.Or(mixed, name)+".",
 				"List the domains in your copy of main.cf, and convert again.")
 		}
 	}

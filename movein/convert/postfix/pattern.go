@@ -144,3 +144,8 @@ func (p pattern) domain() string {
 	}
 	return ""
 }
+
+// takesDomains says whether a pattern in a table of addresses also matches all domains, or some that it spells out.
+func (p pattern) takesDomains() bool {
+	return p.matches("some.invalid") || !strings.Contains(p.text, "@") && strings.Contains(p.text, `\.`)
+}

@@ -314,6 +314,12 @@ func (r *recipients) build(a *alias) {
 			others = append(others, to)
 		}
 	}
+	for _, to := range others {
+		if e, next := r.main.lookupTables("virtual_alias_maps").find(strings.ToLower(to)); e != nil && e.pattern.re != nil && !strings.EqualFold(r.qualified(next), to) {
+			r.NotPossible(a.origin+", "+a.addresses[0], "Postfix looked its target "+to+" up again, in "+e.where+". Postroad applies no pattern to the targets of aliases.",
+				"Write the final address into your copy of the alias.")
+		}
+	}
 	spec.KeepTag = len(others) > 0 && r.propagates(map[string]string{"virtual_alias_maps": "virtual", "alias_maps": "alias", "mydestination": "forward"}[a.origin])
 	owner := r.ownerOf(a)
 	// Postroad takes mail from untrusted clients for a group in any domain, but for a contact only in its own.

@@ -43,8 +43,14 @@ func (r *recipients) readAliases() {
 		}
 		return
 	}
-	for _, t := range r.main.lookupTables("alias_maps") {
+	known := r.main.get("local_recipient_maps")
+	for i, t := range r.main.lookupTables("alias_maps") {
+		listed := known == "" || strings.Contains(known, r.main.list("alias_maps")[i])
 		for _, e := range t.entries {
+			if !listed && e.key != "postmaster" && e.key != "mailer-daemon" && (!r.isUser(e.key) || !strings.Contains(known, "passwd.byname")) {
+				r.main.notPossible("local_recipient_maps", "It lacks "+t.name+", so Postfix may have refused those aliases to SMTP clients. Postroad accepts them.",
+					"Refuse the private aliases with a MailRule. If none is private, add $alias_maps in your copy of main.cf.")
+			}
 			addresses := inDomains(e.key, domains)
 			if t.form != indexed || !isAddress(addresses[0]) {
 				r.skip(e, "The alias is a pattern or no valid name, and is left out.", "Add a Recipient, or a rewrite rule for the field recipient.")
