@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 // hosts take mail on the ports 25, 465, 587 and 2526. Only providers offer AUTH.
 var (
 	providers = []string{"smtp.provider", "out.isp", "smtp.cloud", "bulk", "smtp.pager", "mx.isp"}
-	hosts     = append([]string{"mbx.corp", "mbx.lab", "gate.partner", "mx.corp", "mx.world", "mx.dual"}, providers...)
+	hosts     = slices.Concat([]string{"mbx.corp", "mbx.lab", "gate.partner", "mx.corp", "mx.world"}, providers, []string{"mx.dual"})
 )
 
 const zone = `
