@@ -315,8 +315,10 @@ func (r *recipients) build(a *alias) {
 		}
 	}
 	for _, to := range others {
-		if e, next := r.main.lookupTables("virtual_alias_maps").find(strings.ToLower(to)); e != nil && e.pattern.re != nil && !strings.EqualFold(r.qualified(next), to) {
-			r.NotPossible(a.origin+", "+a.addresses[0], "Postfix looked its target "+to+" up again, in "+e.where+". Postroad applies no pattern to the targets of aliases.",
+		e, next := r.main.lookupTables("virtual_alias_maps").find(strings.ToLower(to))
+		if e != nil && e.pattern.re != nil && !strings.EqualFold(r.qualified(next), to) {
+			r.NotPossible(a.origin+", "+a.addresses[0],
+				"Postfix looked its target "+to+" up again, in "+e.where+". Postroad applies no pattern to the targets of aliases.",
 				"Write the final address into your copy of the alias.")
 		}
 	}
