@@ -220,3 +220,14 @@ func TestCommandThatFailsKeepsItsOutputFromTheStatus(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestEachFileOfAListIsNamed(t *testing.T) {
+	got := filesOf(&directoryv1.Object{
+		Metadata: &directoryv1.Metadata{Name: "shop"},
+		Spec:     &directoryv1.Object_Webhook{Webhook: &directoryv1.Webhook{UrlFile: "/url", SecretFiles: []string{"/old", "/new"}}},
+	})
+	want := []File{{"Webhook/shop", "urlFile", "/url"}, {"Webhook/shop", "secretFiles", "/old"}, {"Webhook/shop", "secretFiles", "/new"}}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -12,7 +12,6 @@ import (
 
 	"google.golang.org/protobuf/reflect/protopath"
 	"google.golang.org/protobuf/reflect/protorange"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/postroad/postroad/node/cluster/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -148,8 +147,12 @@ func (m *manifest) addConfiguration(w io.Writer, c Contents) error {
 func filesOf(o *directoryv1.Object) (files []File) {
 	_ = protorange.Options{Stable: true}.Range(o.ProtoReflect(), func(v protopath.Values) error {
 		last := v.Index(-1)
-		if f := last.Step.FieldDescriptor(); f != nil && f.Kind() == protoreflect.StringKind && !f.IsList() && strings.HasSuffix(f.JSONName(), "File") {
-			files = append(files, File{directory.KeyOf(o).String(), f.JSONName(), last.Value.String()})
+		f := last.Step.FieldDescriptor()
+		if last.Step.Kind() == protopath.ListIndexStep {
+			f = v.Index(-2).Step.FieldDescriptor()
+		}
+		if path, ok := last.Value.Interface().(string); ok && f != nil && strings.HasSuffix(strings.TrimSuffix(f.JSONName(), "s"), "File") {
+			files = append(files, File{directory.KeyOf(o).String(), f.JSONName(), path})
 		}
 		return nil
 	}, nil) // it fails only if the function does
