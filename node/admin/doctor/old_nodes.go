@@ -11,8 +11,8 @@ import (
 // FilterIgnored is the code of the check that finds nodes which are too old for their mail filters.
 const FilterIgnored = "filter-ignored"
 
-// beforeFilters matches the releases that know neither checks nor filters behind a socket.
-var beforeFilters = regexp.MustCompile(`^v?0\.([0-3]\.\d+|4\.0)$`)
+// beforeFilters matches the releases that know neither checks nor filters behind a socket. Without a tag, they name their commit.
+var beforeFilters = regexp.MustCompile(`^(v?0\.([0-3]\.\d+|4\.0)$|9f43688|dc95e90)`)
 
 // ignoredFilters reports the settings that an older node skips, although they decide which mail passes.
 func (c ClusterFacts) ignoredFilters() (found []Finding) {

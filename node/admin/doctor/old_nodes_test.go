@@ -25,6 +25,7 @@ func TestFiltersThatAnOlderNodeIgnores(t *testing.T) {
 	}
 	for _, c := range []struct{ node, version, want string }{
 		{"a", "v0.4.0", "Server/a VirtualServer/mx MailRule/all MailRule/one ForeignConnector/fax"},
+		{"a", "9f436889", "Server/a VirtualServer/mx MailRule/all MailRule/one ForeignConnector/fax"},
 		{"b", "0.3.2", "MailRule/all VirtualServer/two VirtualServer/two ForeignConnector/fax"},
 		{"a", "v0.4.0-57-g1234567", ""},
 		{"a", "0.5.0", ""},
