@@ -57,7 +57,7 @@ func (w *world) checkMail() {
 }
 
 // leeway is how far a node may be above the busiest node after the first step. It leaves room for idle connections and caches.
-var leeway = map[string]float64{"go_goroutines": 150, "process_open_fds": 60, "go_memstats_heap_alloc_bytes": 96 << 20}
+var leeway = map[string]float64{"go_goroutines": 100, "process_open_fds": 40, "go_memstats_heap_alloc_bytes": 64 << 20}
 
 func (w *world) checkResources() {
 	for _, name := range w.servers {
