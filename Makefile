@@ -80,7 +80,6 @@ PACKAGES := linkstate routing filter
 
 packages-check: $(TOOLS)/apidiff ## Go packages for others: compatible with the last release
 	@rm -rf $(BIN)/_released && mkdir -p $(BIN)/_released && tar -xzf proto/released.tar.gz -C $(BIN)/_released
-	@sed -i 's,postroad/syntax",postroad/internal/syntax",' $(BIN)/_released/*/*.go # that package was never released, and has moved
 	@for p in $(PACKAGES); do \
 		broken=$$($(TOOLS)/apidiff -incompatible ./$(BIN)/_released/$$p ./$$p) || exit 1; \
 		if [ -n "$$broken" ]; then echo "package $$p breaks those who import it:"; echo "$$broken"; exit 1; fi; \
