@@ -56,7 +56,7 @@ func (w *world) install() {
 	}
 	w.ctl("user remove ada --reason moved --yes")
 	first.run("postroadctl context remove ada@example --yes")
-	w.edit("Organization example", shortTimers)
+	w.edit("Organization example", shortTimers+", reports: {perSender: 5000, perSource: 5000}") // One sender gets all bounces.
 	w.edit("VirtualServer mx", shortRetries)
 	w.edit("VirtualServer submission", shortRetries)
 	w.join("berlin-1", "--group berlin --connect paris")
