@@ -16,8 +16,11 @@ var passing = map[string]bool{
 	"expires_unix_ms": true, "delay_notice_unix_ms": true, "connection_window": true, "looked_at": true, "checked_unix_ms": true, "catalog_age_ms": true,
 }
 
-// growing are lists to which a node adds while it runs.
-var growing = map[string]bool{"changes": true, "events": true, "entries": true}
+// grows reports whether a field is a list to which a node adds while it runs. Some counts have the same names.
+func grows(name string, value any) bool {
+	_, isList := value.([]any)
+	return isList && slices.Contains([]string{"changes", "events", "entries"}, name)
+}
 
 // reworded turns the sentences of earlier releases into those of today.
 var reworded = strings.NewReplacer(" octets", " bytes", "deferred by itself", "this message was deferred",
@@ -36,7 +39,7 @@ func compare(at string, want, got any) (all []error) {
 				all = append(all, fmt.Errorf("%s.%s is missing, was %v", at, k, want[k]))
 			case k == "waiting_for": // older versions said of frozen messages that they expire
 				all = append(all, compare(at+"."+k, withoutExpiry(want[k]), withoutExpiry(value))...)
-			case growing[k], k == "category": // a later version may explain more
+			case grows(k, want[k]), k == "category": // a later version may explain more
 				all = append(all, missing(at+"."+k, want[k].([]any), value)...)
 			default:
 				all = append(all, compare(at+"."+k, want[k], value)...)

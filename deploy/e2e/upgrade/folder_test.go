@@ -156,7 +156,7 @@ func kept(doc any, packed time.Time) any {
 				delete(doc, k)
 				continue
 			}
-			if growing[k] {
+			if grows(k, v) {
 				var before []any
 				for _, e := range v.([]any) {
 					if earlier(e.(map[string]any), packed) {
