@@ -175,16 +175,16 @@ nightly-properties:
 nightly-worlds:
 	$(LONG) ./linkstate/sim ./node/cluster/topo/mailsim ./node/secondcopy/custody -seeds $(SEEDS)
 nightly-notices:
-	$(LONG) ./node/notice -seeds 500
+	$(LONG) ./node/notice -seeds $$(($(SEEDS) / 100 + 1))
 	$(LONG) ./deploy/e2e/doctor -run TestNotices -notice-speed 10
 nightly-explain:
-	$(LONG) ./node/admin/operator -run TestExplainTellsWhatHappens -organizations 1000
+	$(LONG) ./node/admin/operator -run TestExplainTellsWhatHappens -organizations $$(($(CHECKS) / 5 + 1))
 nightly-movein:
 	$(LONG) ./deploy/e2e/movein -sites $(SITES)
 nightly-renewal:
 	$(LONG) ./deploy/e2e/renewal -long
 nightly-secondcopy:
-	$(LONG) ./deploy/e2e/secondcopy -long -kills 100
+	$(LONG) ./deploy/e2e/secondcopy -long -kills $$(($(KILLS) / 50 + 1))
 nightly-refusals:
 	$(LONG) ./deploy/e2e/accounts -run TestRandomRefusalsLoseNoMail -rounds $(REFUSALS) -seed 0
 nightly-moves:
