@@ -108,6 +108,8 @@ func TestLostMemberOpensNothing(t *testing.T) {
 	harness.Must(d.t, d.askPeer(lost.EtcdTLS(), "a"))
 	harness.Must(d.t, d.read(d.open(late, "a", patience)))
 
+	// A certificate is dated to the second, so it is older only than a removal in a later second.
+	time.Sleep(time.Until(trust.IssuedAt(late.Certificate().Leaf).Add(time.Second)))
 	d.kill("c")
 	harness.Eventually(t, patience, func() error {
 		_, _, err := ada.RemoveMember(t.Context(), "c")
