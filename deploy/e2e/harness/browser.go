@@ -77,7 +77,9 @@ func startChromium(t testing.TB, prepare func(home string) []string) *Browser {
 	}
 	cmd := exec.Command(Program(t, "chromium"), "--headless", "--no-sandbox", "--remote-debugging-pipe", "--user-data-dir="+home,
 		"--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking", "--disable-component-update",
-		"--disable-extensions", "--hide-scrollbars", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1")
+		"--disable-extensions", "--hide-scrollbars", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1",
+		// Even without a screen, each window would load its own controls as web pages, and start a spare process.
+		"--disable-features=InitialWebUI,WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,SpareRendererForSitePerProcess,RenderDocument")
 	cmd.Args = append(cmd.Args, prepare(home)...)
 	cmd.Env = append(os.Environ(), "HOME="+home, "TMPDIR="+home)
 	cmd.ExtraFiles = []*os.File{theirIn, theirOut}

@@ -51,17 +51,17 @@ func newPostfix(t testing.TB, port int) *Postfix {
 	}
 	p := &Postfix{t: t, Port: port, dir: dir}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	if err := os.Chmod(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for _, d := range []string{"etc", "queue", "data", "mail"} {
-		if err := os.MkdirAll(p.path(d), 0o755); err != nil {
-			t.Fatal(err)
-		}
-	}
-	Command(t, "", "chown", "postfix", p.path("data")).OK(t)
+	Command(t, "", "sh", "-ec", postfixFolders, "folders", dir).OK(t)
 	return p
 }
+
+// postfixFolders gives the queues the owners and modes that Postfix lists in postfix-files.
+const postfixFolders = `cd "$1"
+install -d -m 755 . etc mail queue queue/pid
+cd queue
+install -d -m 700 -o postfix ../data active bounce corrupt defer deferred flush hold incoming private saved trace
+install -d -m 730 -o postfix -g postdrop maildrop
+install -d -m 710 -o postfix -g postdrop public`
 
 // launch runs Postfix until the test ends.
 func (p *Postfix) launch() *Postfix {
@@ -92,13 +92,8 @@ func (p *Postfix) launch() *Postfix {
 
 // start waits until Postfix takes connections, and says in its log that it does.
 func (p *Postfix) start(within time.Duration) (err error) {
-	// What "start" does by itself, without the search for files of wrong owners: that starts a
-	// process for every file of the package, and takes minutes on a starved machine.
-	Command(p.t, "", "/usr/sbin/postfix", "-c", p.path("etc"), "check-fatal").OK(p.t)
-	if err := os.WriteFile(p.path("queue", "quick-start"), nil, 0o644); err != nil {
-		return err
-	}
-	Command(p.t, "", "/usr/sbin/postfix", "-c", p.path("etc"), "start").OK(p.t)
+	// `postfix start` would first check the installation, which takes hundreds of processes.
+	Command(p.t, "", "/usr/lib/postfix/sbin/master", "-c", p.path("etc"), "-w").OK(p.t)
 	for deadline := time.Now().Add(within); time.Now().Before(deadline); time.Sleep(25 * time.Millisecond) {
 		var c net.Conn
 		if c, err = net.Dial("tcp", p.Address()); err == nil {

@@ -27,8 +27,9 @@ func Eventually(t testing.TB, within time.Duration, check func() error) {
 			t.Fatalf("after %v: %v", passed.Round(time.Second), err)
 		}
 		// Many checks start a program. Without a longer pause after such a check, a test that
-		// only waits would keep a processor busy.
-		time.Sleep(min(max(3*time.Since(began), 25*time.Millisecond), 150*time.Millisecond))
+		// only waits would keep a processor busy. The longer a wait has lasted, the less a pause adds to it.
+		longest := min(150*time.Millisecond+time.Since(start)/4, 750*time.Millisecond)
+		time.Sleep(min(max(10*time.Since(began), 25*time.Millisecond), longest))
 	}
 }
 
