@@ -40,8 +40,11 @@ run: build ## a cluster on this machine, until Ctrl-C; data in ./data
 peers: ## the Debian packages that the end-to-end folders talk to
 	deploy/e2e/peers.sh
 
-test: build $(TOOLS)/grpcurl $(TOOLS)/pebble $(TOOLS)/nfpm peers ## every test; installs the Debian peers that the end-to-end folders need
-	$(TEST) -p $(JOBS) -timeout 20m ./...
+# The compiler works while packages and modules are fetched. The timer slack of a millisecond makes the
+# monitor thread of each Go process poll less often.
+test: ## every test; installs the Debian peers that the end-to-end folders need
+	$(MAKE) -j2 peers build $(TOOLS)/grpcurl $(TOOLS)/pebble $(TOOLS)/nfpm
+	echo 1000000 >/proc/self/timerslack_ns; $(TEST) -p $(JOBS) -timeout 20m ./...
 
 unit: ## tests that need no other program
 	$(TEST) -timeout 10m $(UNIT)
@@ -105,7 +108,7 @@ $(TOOLS)/%: proto/tools/go.mod proto/tools/go.sum
 
 man: ## the manual pages, in bin/man
 	rm -rf $(BIN)/man && mkdir -p $(BIN)/man
-	$(GO) test ./cmd/postroad ./cmd/postroadctl -run '^TestManPages' -args -man $(CURDIR)/$(BIN)/man
+	$(TEST) ./cmd/postroad ./cmd/postroadctl -run '^TestManPages' -args -man $(CURDIR)/$(BIN)/man
 
 deb: build man $(TOOLS)/nfpm ## bin/postroad_VERSION_ARCH.deb, with units for systemd and manual pages
 	deploy/package/build.sh $(VERSION) $(BIN) deb
