@@ -41,8 +41,10 @@ fi
 find "$stage" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 
 cd "$stage"
+compression="s/compression: xz/compression: ${COMPRESSION:-xz}/"
+[ "${COMPRESSION:-}" != none ] || compression="$compression; s/compression: zstd/compression: gzip:0/"
 pack() { # CONFIGURATION FORMAT FILE
-	sed "s/compression: xz/compression: ${COMPRESSION:-xz}/" "deploy/package/$1" | "$root/bin/tools/nfpm" package -f - -p "$2" -t "$out/$3"
+	sed "$compression" "deploy/package/$1" | "$root/bin/tools/nfpm" package -f - -p "$2" -t "$out/$3"
 }
 for format; do
 	case $format in

@@ -20,6 +20,7 @@ mkdir upper work root
 mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
 mount -t proc proc root/proc
 mount --rbind /dev root/dev
+rm -f root/var/lib/man-db/auto-update # dpkg would index all manual pages after each step
 mkdir -p root/packages
 cp "$2"/* root/packages
 exec chroot root /bin/sh -ec "$3"
