@@ -9,7 +9,9 @@ section: mail
 priority: optional
 depends: ["postroad (= ${VERSION})"]
 provides: [mail-transport-agent]
-conflicts: [mail-transport-agent]
+# Apt removes conflicting packages in this order. The packages for Postfix's tables come first,
+# because their removal fails once Postfix is gone.
+conflicts: [postfix-cdb, postfix-ldap, postfix-lmdb, postfix-mongodb, postfix-mysql, postfix-pcre, postfix-pgsql, postfix-sqlite, mail-transport-agent]
 replaces: [mail-transport-agent]
 description: |
   sendmail, mailq and newaliases by way of a Postroad node
