@@ -34,9 +34,14 @@ func (c *Conn) mayHaveParams(ps *params) reply {
 
 func (c *Conn) parseRecipient(s string) (p path, rest string, err error) {
 	p, rest, err = parsePath(s, c.cfg.StrictPaths, c.cfg.LocalDomain)
-	if domain := c.cfg.Old.RecipientDomain; err != nil && domain != "" {
+	if err == nil {
+		return p, rest, nil
+	}
+	if domain := c.cfg.Old.RecipientDomain; domain != "" {
 		p, rest, err = parsePath(s, c.cfg.StrictPaths, domain)
 		p.allowed = NoRecipientDomain
+	} else if _, _, other := parsePath(s, c.cfg.StrictPaths, "domain.invalid"); other == nil {
+		c.watch.lacks = NoRecipientDomain
 	}
 	return p, rest, err
 }

@@ -76,3 +76,15 @@ func TestEveryRefusalOfADeviceIsShownOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestRecipientWithoutADomainNamesItsAllowance(t *testing.T) {
+	rows, events := refusalsUntilTheEnd(t, "", func(p *typist) {
+		p.say("EHLO mfp", "250")
+		p.say("MAIL FROM:<a@outside.test>", "250")
+		p.say("RCPT TO:<root>", "501")
+		p.say("RCPT TO:<root@>", "501")
+	})
+	if rows != "127.0.0.1: recipientDomain\n127.0.0.1: 501 5.1.3 at RCPT\n" || strings.Count(events, "recipientDomain: DOMAIN") != 1 {
+		t.Errorf("rows:\n%sevents:\n%s", rows, events)
+	}
+}
