@@ -37,9 +37,9 @@ func NoQueues(req *queuev1.ListRequest, m *queuev1.ListResponse) string {
 	case req.GetPageToken() != "" || m.GetNextPageToken() != "":
 		return "the queues of this page are empty"
 	case req.GetFilter() != "":
-		return "no queue is like the filter"
+		return "no queue matches the filter"
 	case !req.GetAllNodes():
-		return "the queues of this node are empty; without --one and --node all are asked"
+		return "the queues of this node are empty; 'postroadctl queue list' asks all nodes"
 	}
 	return "no mail waits; --empty shows the empty queues"
 }
