@@ -38,7 +38,12 @@ func (d *directoryService) applyContext(ctx context.Context, req *directoryv1.Ap
 
 // applyWarnings adds the side effects of an apply to the warnings of its validation.
 func (d *directoryService) applyWarnings(ctx context.Context, warnings []directory.Problem, changes []directory.Change) []directory.Problem {
-	return slices.Concat(warnings, directory.Resets(changes), directory.Stranded(changes, d.server),
+	var resets []directory.Problem
+	// An edit starts from the whole object, so a missing field was removed on purpose.
+	if author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author); !author.Apply.GetEdited() {
+		resets = directory.Resets(changes)
+	}
+	return slices.Concat(warnings, resets, directory.Stranded(changes, d.server),
 		directory.Weakenings(changes), directory.PublicDevices(changes), d.strictWarnings(ctx, changes))
 }
 

@@ -20,6 +20,10 @@ func TestApplyNamesResetFields(t *testing.T) {
 	if got := resp.GetWarnings(); err != nil || len(got) != 1 || !strings.HasPrefix(got[0], "Account/alice: resets sendAs to its default") {
 		t.Errorf("warnings %q, error %v", got, err)
 	}
+	resp, err = directoryv1.NewDirectoryServiceClient(w.local(r)).Apply(t.Context(), &directoryv1.ApplyRequest{DryRun: true, Edited: true})
+	if got := resp.GetWarnings(); err != nil || len(got) != 0 {
+		t.Errorf("a field that was removed in an editor: warnings %q, error %v", got, err)
+	}
 }
 
 func TestApplyRecordsItsFiles(t *testing.T) {
