@@ -90,7 +90,6 @@ as_node touch /var/lib/postroad/mail
 dpkg -i /packages/postroad_1.0.1_*.deb >/dev/null
 say upgraded "$(dpkg-query -W -f '${Version}' postroad) $(tail -n 1 /etc/postroad/node.yaml)"
 say sums "$(dpkg -V postroad)"
-dpkg -P postfix-ldap postfix-pcre postfix-sqlite >/dev/null 2>&1 # their scripts fail once apt has removed postfix
 apt-get install -y -q /packages/postroad-mta_1.0.1_all.deb >/dev/null 2>&1 # in place of postfix
 say mta "$(dpkg-query -W -f '${db:Status-Status}' postfix 2>/dev/null | grep -cx installed) $(readlink -f /usr/sbin/sendmail /usr/lib/sendmail | tr '\n' ' ')"
 printf 'Subject: disk\n\nfull\n' | setpriv --reuid=nobody --regid=nogroup --clear-groups /usr/sbin/sendmail -i root 2>&1
