@@ -381,10 +381,7 @@ func (o *Action) words(detail string) string {
 	if o.Note.By != "" {
 		detail = join(detail, "by "+o.Note.By)
 	}
-	if o.Note.Reason != "" {
-		detail = join(detail, o.Note.Reason)
-	}
-	return detail
+	return join(detail, o.Note.Reason)
 }
 
 // deletedText returns the reason that the bounce gives.
@@ -396,8 +393,8 @@ func deletedText(o *Action) string {
 }
 
 func join(a, b string) string {
-	if a == "" {
-		return b
+	if a == "" || b == "" {
+		return a + b
 	}
 	return a + "; " + b
 }
