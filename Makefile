@@ -179,7 +179,7 @@ nightly-worlds:
 	$(LONG) ./linkstate/sim ./node/cluster/topo/mailsim ./node/secondcopy/custody -seeds $(SEEDS)
 nightly-notices:
 	$(LONG) ./node/notice -seeds $$(($(SEEDS) / 100 + 1))
-	$(LONG) ./deploy/e2e/doctor -run TestNotices -notice-speed 10
+	$(LONG) ./deploy/e2e/doctor -run TestNotices -v -parallel 5 -notice-speed 10
 nightly-explain:
 	$(LONG) ./node/admin/operator -run TestExplainTellsWhatHappens -organizations $$(($(CHECKS) / 5 + 1))
 nightly-movein:

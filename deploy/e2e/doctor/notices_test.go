@@ -26,6 +26,7 @@ func TestNotices(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := healthy(t)
+			t.Parallel() // The sites start one by one, because five starts at once starve etcd on a small machine.
 			channel := s.addChannel()
 			for _, b := range list {
 				s.subtest(b.name, func() { b.isTold(s, channel) })
