@@ -553,6 +553,18 @@ func (c *Configuration) namesHost(domain string) bool {
 	return isServer || c.formerNames[DomainKey(domain)] || strings.EqualFold(first, "localhost")
 }
 
+// IsHostAddress says whether an address is at a server's present or former name, or is a recipient's address at a form of localhost.
+func (c *Configuration) IsHostAddress(a mail.Address, lookup func(key string) (*Object, bool, error)) (bool, error) {
+	if _, isServer := c.ServerByDomain(a.Domain); isServer || c.formerNames[DomainKey(a.Domain)] {
+		return true, nil
+	}
+	if !c.namesHost(a.Domain) {
+		return false, nil
+	}
+	_, found, err := c.Find(a, lookup)
+	return found, err
+}
+
 // CatchAll is the key of the address that gets what nobody else in a domain does.
 func CatchAll(domain string) string { return "*@" + DomainKey(domain) }
 

@@ -200,13 +200,17 @@ func (p part) unqualified(a mail.Address, completed bool) finding {
 // unknownDomain does not look up the organisation's own names, which need not be in DNS.
 func (in *inspection) unknownDomain(p part, a mail.Address, unknown mail.Status, nullCode int, null mail.Status) finding {
 	conf := in.s.v.deps.Directory.Config()
-	if ours, _ := conf.Domain(a.Domain); ours || a.IsZero() || strings.HasPrefix(a.Domain, "[") || isServer(conf, a.Domain) {
+	if ours, _ := conf.Domain(a.Domain); ours || a.IsZero() || strings.HasPrefix(a.Domain, "[") {
+		return finding{}
+	}
+	own, lookupErr := conf.IsHostAddress(a, in.s.v.deps.Directory.Lookup)
+	if own {
 		return finding{}
 	}
 	records, err := in.mailRecords(mail.DomainKey(a.Domain))
 	switch {
 	case len(records) == 0:
-		return p.refusal(450, unknown, "Domain not found").unsure(err, access.DeferIfPermit)
+		return p.refusal(450, unknown, "Domain not found").unsure(cmp.Or(err, lookupErr), access.DeferIfPermit)
 	case cmp.Or(records...) == "":
 		return refusing(reasonNullMX, nullCode, null, p.rejected("Domain "+a.Domain+" does not accept mail (nullMX)"))
 	}
