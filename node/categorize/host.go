@@ -47,7 +47,8 @@ func HostRecipient(dir Directory, server string, a mail.Address) mail.Address {
 		return a
 	}
 	if origin := self.Spec.GetSendmailDomain(); origin != "" {
-		if _, found, err := dir.Lookup(a.Key()); !found && err == nil || a.Domain == "localhost" { // sendmail writes that for a bare name
+		_, found, err := conf.Find(a, dir.Lookup)
+		if !found && err == nil && !conf.PassesOn(a.Domain) || a.Domain == "localhost" { // sendmail writes that for a bare name
 			a.Domain = origin
 		}
 		return a
