@@ -17,7 +17,7 @@ func (r *routes) mxPort() string {
 	ports := map[string]bool{}
 	for _, route := range r.list {
 		for host := range strings.SplitSeq(route.hosts, " ") {
-			if _, port, _ := strings.Cut(host, ":"); !strings.HasPrefix(host, "[") {
+			if _, port, _ := strings.Cut(host, ":"); !strings.HasPrefix(host, "[") && route.lmtp == "" {
 				ports[port] = true
 			}
 		}

@@ -173,6 +173,7 @@ func TestSettings(t *testing.T) {
 		{"defaults", "", "maxMessageSize: 10000KiB", ""},
 		{"short lifetime", "maximal_queue_lifetime = 5m\ndelay_warning_time = 1", "retry: {first: 5m, delayNotice: 1h, expiration: 5m}", ""},
 		{"MX name with a port", "relayhost = example.net:587", "outbound: {port: 587}", ""},
+		{"MX name with a port, and LMTP", "relayhost = example.net:587\ntransport_maps = inline:{example.org=lmtp:[192.0.2.1]}", "outbound: {port: 587}", ""},
 		{"MX names with two ports", "relayhost = example.net:587\ntransport_maps = inline:{example.org=smtp:}", "'[example.net]:587'", "relayhost, example.net:587"},
 		{"several hosts", "relayhost = [a.example.net], [2001:db8::1]:smtp\nsmtp_fallback_relay = 192.0.2.1", "['[a.example.net]', '[2001:db8::1]', '[192.0.2.1]']", ""},
 		{"static password", "relayhost = [example.net]\n" + login + "smtp_sasl_password_maps = static:me:invented$$1", "user: me", ""},
