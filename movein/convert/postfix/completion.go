@@ -10,6 +10,7 @@ import (
 
 // convertCompletion converts what Postfix adds to incomplete addresses and headers, before any table sees them.
 func (c *converter) convertCompletion() {
+	c.ServerSpec().SendmailDomain = c.origin
 	if domain := strings.ToLower(c.main.get("mydomain")); c.main.yes("append_dot_mydomain") && isDomain(domain) {
 		c.rewriteOnArrival("append_dot_mydomain", "", []*directoryv1.AddressRewrite{{Pattern: `^(.+@[^.@\[]+)$`, To: "${1}." + domain}})
 	}

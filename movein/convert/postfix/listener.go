@@ -362,8 +362,7 @@ func (l *listener) convertProtocol() {
 	}
 	l.spec.Protocol = orNil(p)
 	l.spec.OldDevices = &directoryv1.OldDevices{SenderDomain: l.origin, RecipientDomain: l.origin}
-	l.converted("myorigin", "oldDevices.senderDomain and recipientDomain, and the domain of names without one in the tables; "+
-		"sendmail uses your first mail domain instead, unless the Server has sendmailDomain")
+	l.converted("myorigin", "oldDevices.senderDomain and recipientDomain, sendmailDomain of the Server, and the domain of names without one in the tables")
 }
 
 // convertNULs converts the only value that these two parameters have in practice.

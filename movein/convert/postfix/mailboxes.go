@@ -21,7 +21,6 @@ func (r *recipients) convertMailboxes() {
 		return
 	}
 	server := r.ServerSpec()
-	server.SendmailDomain = r.origin
 	if r.classes.of(r.host) != foreign && !strings.EqualFold(server.Fqdn, r.host) && !slices.Contains(server.FormerNames, r.host) {
 		server.FormerNames = append(server.FormerNames, r.host)
 		r.main.converted("myhostname", "formerNames of the Server, so that addresses with a tag still work at that name")
