@@ -14,7 +14,7 @@ import (
 // File is the organisation file. Its objects follow the way of a message: where it comes in, whom
 // it is for, what rules it meets, and where it leaves. Long lists of recipients come last.
 func (r *Result) File() string {
-	order := []string{directory.KindRoutingGroup, directory.KindServer, directory.KindVirtualServer, directory.KindRecipientPolicy,
+	order := []string{directory.KindOrganization, directory.KindRoutingGroup, directory.KindServer, directory.KindVirtualServer, directory.KindRecipientPolicy,
 		directory.KindMessageFilter, directory.KindMailRule, directory.KindSMTPConnector, directory.KindForeignConnector, directory.KindMessageFormat}
 	rank := func(item Item) int {
 		if i := slices.Index(order, directory.KindOf(item.Object)); i >= 0 {

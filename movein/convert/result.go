@@ -59,6 +59,8 @@ func New(product, host string, target Target) (*Result, error) {
 	for _, o := range r.place.existing {
 		if o.GetServer() != nil && o.GetMetadata().GetName() == r.Server() && o.GetMetadata().GetLabel() == r.Label() { // or --prune would delete it
 			r.ServerSpec()
+		} else if o.GetOrganization() != nil && o.GetMetadata().GetLabel() == r.Label() {
+			r.OrganizationSpec()
 		}
 	}
 	return r, nil
@@ -72,6 +74,15 @@ func (r *Result) ServerSpec() *directoryv1.Server {
 		r.add(r.Server(), "The existing server, with the settings for the users of its host.", proto.Clone(old.GetServer()))
 	}
 	return r.Items[slices.IndexFunc(r.Items, func(i Item) bool { return isServer(i.Object) })].Object.GetServer()
+}
+
+// OrganizationSpec is like ServerSpec, for the Organization. The target must have one.
+func (r *Result) OrganizationSpec() *directoryv1.Organization {
+	old := r.place.existing[slices.IndexFunc(r.place.existing, func(o *directory.Object) bool { return o.GetOrganization() != nil })]
+	if name := old.GetMetadata().GetName(); !r.taken(directory.KindOrganization, name) {
+		r.add(name, "The existing organisation, with a size limit that lets the old server's mail pass.", proto.Clone(old.GetOrganization()))
+	}
+	return r.Items[slices.IndexFunc(r.Items, func(i Item) bool { return i.Object.GetOrganization() != nil })].Object.GetOrganization()
 }
 
 // Step records something that the administrator has to do, as whole sentences.

@@ -86,7 +86,7 @@ func (p *place) owns(o *directory.Object) bool {
 		return slices.Contains(spec.SmtpConnector.GetLocalBridgeheads(), p.server)
 	case *directoryv1.Object_MailRule:
 		return slices.Contains(spec.MailRule.GetServers(), p.server)
-	case *directoryv1.Object_Server, *directoryv1.Object_RoutingGroup:
+	case *directoryv1.Object_Server, *directoryv1.Object_RoutingGroup, *directoryv1.Object_Organization:
 		return false
 	}
 	return true
@@ -206,8 +206,8 @@ func (r *Result) noteLeftovers() {
 
 // noteSizeLimit reports virtual servers whose size limit the existing Organization lowers.
 func (r *Result) noteSizeLimit() {
-	for _, old := range r.place.existing {
-		limit := old.GetOrganization().GetMaxMessageSize()
+	for _, o := range r.place.with(r.Objects()) {
+		limit := o.GetOrganization().GetMaxMessageSize()
 		if limit == 0 {
 			continue
 		}

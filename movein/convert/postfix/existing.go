@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/movein/convert"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -14,8 +15,28 @@ func (c *converter) readExisting(target convert.Target) {
 		if o.GetServer() != nil {
 			c.servers++
 		}
-		if o.GetMetadata().GetLabel() != c.Label() {
+		if o.GetMetadata().GetLabel() != c.Label() || o.GetOrganization() != nil {
 			c.existing = append(c.existing, o)
+		}
+	}
+}
+
+// convertSizeLimit raises the organisation's size limit to that of Postfix, unless other servers share it. Zero means no limit.
+func (c *converter) convertSizeLimit() {
+	i := slices.IndexFunc(c.existing, func(o *directory.Object) bool { return o.GetOrganization() != nil })
+	if i < 0 {
+		return
+	}
+	const name = "message_size_limit"
+	limit := c.existing[i].GetOrganization().GetMaxMessageSize()
+	for _, l := range c.listeners {
+		switch size := l.number(name); {
+		case limit == 0 || size != 0 && size <= limit:
+		case c.servers == 1:
+			limit, c.OrganizationSpec().MaxMessageSize = size, size
+			l.converted(name, "maxMessageSize of the Organization, which was lower")
+		case size == 0: // Finish reports the other sizes
+			l.notPossible(name, "The Organization refuses messages above "+syntax.FormatSize(limit)+".", "Remove its maxMessageSize.")
 		}
 	}
 }
@@ -27,6 +48,17 @@ func (r *recipients) keepExisting() {
 		holder := &alias{name: o.GetMetadata().GetName()}
 		for _, address := range o.GetRecipient().GetAddresses() {
 			r.existingHolders[strings.ToLower(address)] = holder
+		}
+	}
+}
+
+// checkPostmaster warns if the organisation's postmaster is unknown in a domain whose recipients are now listed.
+func (r *recipients) checkPostmaster() {
+	for _, o := range r.existing {
+		address := strings.ToLower(o.GetOrganization().GetPostmaster())
+		if domain := domainOf(address); isAddress(address) && r.canHavePolicy(domain) && !r.acceptsAll(domain) && r.find(address) == nil {
+			r.Step("The organisation's postmaster is " + address + ", which no converted Recipient has. Mail for the postmaster waits until " +
+				"a Recipient has that address, or until you change postmaster in the Organization.")
 		}
 	}
 }
@@ -45,7 +77,7 @@ func (r *recipients) compareDomains() {
 			case !d.GetShared() && (!own || r.acceptsAll(domain) && r.classes.of(domain) == relayed):
 				r.NotPossible(setting, "Postfix passed on all mail for this domain, but the organisation refuses unknown recipients in it.",
 					"Mark the domain as shared if another system has mailboxes in it.")
-			case !d.GetShared() || r.acceptsAll(domain):
+			case !d.GetShared() || own && r.acceptsAll(domain):
 			case own || r.servers > 1:
 				r.NotPossible(setting, "The domain is shared, so any client may send to any address in it. Postfix took less.",
 					"Remove shared, or refuse that mail with a MailRule.")

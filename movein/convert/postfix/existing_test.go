@@ -11,7 +11,7 @@ import (
 
 // The organisation is like the one that `postroad init --type relay` makes.
 const organization = `
-{kind: Organization, name: corp}
+{kind: Organization, name: corp, spec: {maxMessageSize: 50MiB, postmaster: admin@corp.example.test}}
 ---
 {kind: RecipientPolicy, name: default, spec: {domains: [{domain: corp.example.test, shared: %v}]}}
 ---
@@ -50,6 +50,26 @@ func TestIntoAnOrganization(t *testing.T) {
 		}
 		if got := strings.Join(missing(r), "; "); !strings.Contains(r.File(), c.want) || got != c.missing {
 			t.Errorf("%+v: %q is missing:\n%s", c, got, r.File())
+		}
+	}
+}
+
+func TestWhatInitHasLeft(t *testing.T) {
+	relay := fmt.Sprintf(organization, true)
+	second := relay + "---\n{kind: Server, name: other, spec: {routingGroup: office, fqdn: other.corp.example.test}}"
+	for _, c := range []struct{ name, existing, source, want string }{
+		{"a catch-all in a foreign domain", relay, "virtual_alias_maps = inline:{@corp.example.test=a@example.net}", "submitter = stranger and recipient ~ *@corp"},
+		{"a postmaster without a recipient", relay, "virtual_alias_domains = corp.example.test", "postmaster is admin@corp.example.test"},
+		{"no size limit", relay, "message_size_limit = 0", "kind: Organization"},
+		{"a limit that other servers share", second, "message_size_limit = 0", "refuses messages above 50MiB"},
+		{"a second conversion", strings.Replace(relay, "name: corp,", "name: corp, label: from-postfix,", 1), "", "maxMessageSize: 50MiB"},
+	} {
+		existing, err := document.DecodeYAML(strings.NewReader(c.existing), "organization")
+		must(t, err)
+		r, err := Convert(folderOf(t, usual+c.source+"\n"), convert.Target{Existing: existing, Server: "new"})
+		must(t, err)
+		if must(t, r.Finish()); !strings.Contains(r.File(), c.want) {
+			t.Errorf("%s: the file lacks %q:\n%s", c.name, c.want, r.File())
 		}
 	}
 }

@@ -166,7 +166,7 @@ func TestNeverSilentlyDifferent(t *testing.T) {
 		{"aliases that only sendmail reaches", "mydestination = localhost\nlocal_recipient_maps = inline:{a=OK}\nalias_maps = hash:/etc/aliases\n-- aliases --\nb: b@isp.test",
 			"local_recipient_maps"},
 		{"a pattern that makes every domain virtual", "virtual_alias_maps = regexp:{{/.*/ a@isp.test}}", "regexp table, line 1"},
-		{"an alias that leads to a pattern", "virtual_alias_maps = inline:{a@isp.test=b1@isp.test} regexp:{{/^b.@/ c@isp.test}}", "virtual_alias_maps, a@isp.test"},
+		{"a domain that is renamed twice", "virtual_alias_maps = inline:{@a.test=@b.test, @b.test=@c.test}", "virtual_alias_maps, @a.test"},
 		{"only IPv6", "inet_protocols = ipv6", "inet_protocols"},
 		{"a source address for IPv6 alone", "smtp_bind_address6 = 2001:db8::1", "smtp_bind_address6"},
 		{"subdomains without MTA-STS", "smtp_tls_policy_maps = inline:{.a.test=may} socketmap:inet:127.0.0.1:8461:postfix", "inline table"},

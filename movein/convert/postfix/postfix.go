@@ -65,6 +65,7 @@ func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c.readNames()
 	c.readClasses()
 	c.convertListeners()
+	c.convertSizeLimit()
 	c.findFilters()
 	c.convertLocalMilters()
 	c.convertSending()

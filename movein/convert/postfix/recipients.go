@@ -31,6 +31,7 @@ type recipients struct {
 	shared          map[string]bool   // domains of ours in which every address is accepted
 	refusals        drafts            // of addresses that Postroad would accept only because they have become recipients
 	stores          map[string]bool   // the programs of Postfix that filled the mailboxes
+	rewriting       tables            // the entries of virtual_alias_maps that become a rewrite rule
 	hostNames
 }
 
@@ -59,6 +60,7 @@ func (c *converter) convertRecipients() {
 	r.addPolicy()
 	r.convertSRS()
 	r.compareDomains()
+	r.checkPostmaster()
 	r.refuseUnknown()
 	r.refusals.finish(c)
 }
@@ -133,7 +135,7 @@ func (r *recipients) readVirtual() {
 			byRule = append(byRule, t)
 			continue
 		}
-		moved := &table{name: t.name}
+		moved := &table{name: t.name, index: map[string]*entry{}}
 		for _, e := range t.entries {
 			_, isDomain := r.classes.class[e.key]
 			switch {
@@ -141,7 +143,7 @@ func (r *recipients) readVirtual() {
 			case len(byRule) > 0 && r.patternTakes(byRule, e.key):
 				r.NotNeeded(e.where, "A pattern in an earlier table takes this address.")
 			case strings.HasPrefix(e.value, "@") || strings.HasPrefix(e.key, "@") && !r.canHavePolicy(e.key[1:]):
-				moved.entries = append(moved.entries, e)
+				moved.entries, moved.index[e.key] = append(moved.entries, e), e
 			case strings.HasPrefix(e.key, "@"):
 				domains = append(domains, e)
 			case strings.Contains(e.key, "@"):
@@ -162,6 +164,11 @@ func (r *recipients) readVirtual() {
 		if !isAddress(addresses[0]) {
 			r.NotNeeded(e.where, "The key is no valid address, so no mail matches it.")
 		} else if targets := r.targets(e, addresses); targets != nil {
+			// Postroad's catch-all leaves postmaster to the organisation.
+			if postmaster := "postmaster" + e.key; e.key[0] == '@' && r.find(postmaster) == nil && !slices.Contains(targets, postmaster) &&
+				!r.patternTakes(byRule, postmaster) {
+				r.add(name, []string{postmaster}, targets)
+			}
 			r.add(name, addresses, targets)
 		}
 	}
@@ -179,7 +186,14 @@ func (r *recipients) rewriteVirtual(ts tables) {
 		return
 	}
 	domains, anywhere := map[string]bool{}, false
+	r.rewriting = ts
 	for _, e := range entries {
+		if sample := example(group.ReplaceAllString(e.To, "x")); sample == e.To {
+			e.To = r.rewritten(e.To)
+		} else if r.rewritten(sample) != sample {
+			r.NotPossible("virtual_alias_maps, "+e.Address+e.Pattern, "Postfix looked the result "+e.To+" up again. The rewrite rule changes an address once.",
+				"Write the final address into your copy of the table.")
+		}
 		domains[domainOf(e.Address)], anywhere = true, anywhere || e.Address == ""
 		if domain, whole := strings.CutPrefix(e.Address, "@"); whole {
 			r.shared[domain] = true
@@ -194,6 +208,33 @@ func (r *recipients) rewriteVirtual(ts tables) {
 	r.rule("virtual", "virtual_alias_maps", always,
 		r.withTags("virtual", &directoryv1.MailRule{Action: actionRewrite, Fields: []string{"recipient"}, Addresses: append(kept, entries...)}))
 	r.main.converted("virtual_alias_maps", "a rewrite rule")
+}
+
+// rewritten follows an address through the entries of the rewrite rule, until a virtual alias takes it.
+// Postfix looks each result up again, but the rule sees only the address that the client has sent.
+func (r *recipients) rewritten(address string) string {
+	for range longestChain {
+		next := r.lookUpAgain(r.rewriting, address)
+		if a := r.byAddress[strings.ToLower(address)]; a != nil && a.origin == "virtual_alias_maps" || !isAddress(next) {
+			break
+		}
+		address = next
+	}
+	return address
+}
+
+// finalTargets are the targets of an alias after the lookups that Postfix makes for them.
+func (r *recipients) finalTargets(a *alias) (targets []string) {
+	for _, to := range r.throughLocal(a) {
+		virtual := a.origin == "virtual_alias_maps" && slices.Contains(a.targets, to)
+		if !virtual && r.isLocal(to) {
+			to = r.shadowed(a, to)
+		} else if virtual || r.find(to) != a {
+			to = r.rewritten(to)
+		}
+		targets = append(targets, to)
+	}
+	return targets
 }
 
 func (r *recipients) canHavePolicy(domain string) bool {
@@ -292,10 +333,15 @@ func (r *recipients) member(from *alias, target string) *alias {
 		return nil
 	}
 	if domain := strings.ToLower(domainOf(target)); r.canHavePolicy(domain) && !r.acceptsAll(domain) && !r.isDelivered(target) {
-		r.refusals.add(draft{name: "only-by-alias", setting: from.origin, verdict: verdict{action: actionRefuse, reason: "user unknown"}},
-			r.addressCondition(strings.ToLower(target)), nil)
+		r.onlyByAlias(from, target)
 	}
 	return r.add(from.origin, []string{target}, []string{target})
+}
+
+// onlyByAlias refuses SMTP clients an address that is a recipient only because an alias leads to it.
+func (r *recipients) onlyByAlias(from *alias, address string) {
+	r.refusals.add(draft{name: "only-by-alias", setting: from.origin, verdict: verdict{action: actionRefuse, reason: "user unknown"},
+		guard: not(is(filter.Submitter, "local"))}, r.addressCondition(strings.ToLower(address)), nil)
 }
 
 func (r *recipients) build(a *alias) {
@@ -307,19 +353,11 @@ func (r *recipients) build(a *alias) {
 	defer func() { a.building = false }()
 	var self string
 	var others []string
-	for _, to := range r.throughLocal(a) {
+	for _, to := range r.finalTargets(a) {
 		if r.find(to) == a {
 			self = to
 		} else if !slices.Contains(others, to) {
 			others = append(others, to)
-		}
-	}
-	for _, to := range others {
-		e, next := r.main.lookupTables("virtual_alias_maps").find(strings.ToLower(to))
-		if e != nil && e.pattern.re != nil && !strings.EqualFold(r.qualified(next), to) {
-			r.NotPossible(a.origin+", "+a.addresses[0],
-				"Postfix looked its target "+to+" up again, in "+e.where+". Postroad applies no pattern to the targets of aliases.",
-				"Write the final address into your copy of the alias.")
 		}
 	}
 	spec.KeepTag = len(others) > 0 && r.propagates(map[string]string{"virtual_alias_maps": "virtual", "alias_maps": "alias", "mydestination": "forward"}[a.origin])
@@ -397,8 +435,8 @@ func (r *recipients) buildGroup(a *alias, spec *directoryv1.Recipient, targets [
 			group.Members = append(group.Members, m.name)
 		}
 	}
-	if r.classes.of(domainOf(a.addresses[0])) == foreign {
-		for _, address := range a.addresses {
+	for _, address := range a.addresses {
+		if r.classes.of(domainOf(address)) == foreign {
 			r.refusals.add(draft{name: "no-relay", setting: a.origin, verdict: verdict{action: actionRefuse, reason: "relay access denied"},
 				guard: is(filter.Submitter, "stranger")}, is(filter.Recipient, address), nil)
 		}

@@ -203,20 +203,23 @@ func (c *converter) findAddress(ts tables, address string) (*entry, string) {
 	return ts.find(address, address[at:])
 }
 
+const longestChain = 10
+
+// lookUpAgain returns the address that tables put in the place of an address, or else that address.
+func (c *converter) lookUpAgain(ts tables, address string) string {
+	e, to := c.findAddress(ts, address)
+	if e == nil || c.unconverted[e] {
+		return address
+	}
+	if strings.HasPrefix(to, "@") {
+		return strings.TrimSuffix(address, "@"+domainOf(address)) + to
+	}
+	return c.qualified(to)
+}
+
 // followChains makes up for Postfix's looking each result up again. It replaces a fixed result by
 // the end of its chain, and says whether a result that depends on the address may go on.
 func (c *converter) followChains(ts tables, entries []*directoryv1.AddressRewrite) (again bool) {
-	const longestChain = 10
-	next := func(address string) string {
-		e, to := c.findAddress(ts, address)
-		if e == nil || c.unconverted[e] {
-			return address
-		}
-		if strings.HasPrefix(to, "@") {
-			return strings.TrimSuffix(address, "@"+domainOf(address)) + to
-		}
-		return c.qualified(to)
-	}
 	domains := map[string]bool{}
 	for _, e := range entries {
 		if e.Address != "" && !strings.EqualFold(e.Address, e.To) {
@@ -226,11 +229,11 @@ func (c *converter) followChains(ts tables, entries []*directoryv1.AddressRewrit
 	for _, e := range entries {
 		if strings.HasPrefix(e.To, "@") || strings.Contains(e.To, "$") {
 			example := "x" + strings.TrimPrefix(group.ReplaceAllString(e.To, "x"), "x")
-			again = again || domains[strings.ToLower(domainOf(example))] || next(example) != example
+			again = again || domains[strings.ToLower(domainOf(example))] || c.lookUpAgain(ts, example) != example
 			continue
 		}
 		for range longestChain {
-			e.To = next(e.To)
+			e.To = c.lookUpAgain(ts, e.To)
 		}
 	}
 	return again

@@ -167,6 +167,25 @@ func (r *recipients) pastVirtual(address string) string {
 	return address
 }
 
+// shadowed gives a local target an address of its own if virtual aliases send the mail for all its addresses elsewhere.
+func (r *recipients) shadowed(from *alias, target string) string {
+	const domain = "localhost.invalid"
+	name, v := localPart(target), r.find(target)
+	if v == nil || v == from || v.origin != "virtual_alias_maps" ||
+		!slices.ContainsFunc(v.targets, func(to string) bool { return localPart(to) != name || !r.isLocal(to) }) {
+		return target
+	}
+	own := name + "@" + domain
+	if r.classes.class[domain] = local; !r.isLocal(own) || r.main.get("mailbox_transport") != "" || !r.isUser(name) && name != "root" && r.aliases[name] == nil {
+		r.NotPossible(from.origin+", "+from.addresses[0], "Postfix applied no virtual alias to its local target "+name+", but Postroad does.",
+			"Write the final address into your copy of the alias.")
+		return target
+	}
+	r.add("mydestination", []string{own}, []string{own})
+	r.onlyByAlias(from, own)
+	return own
+}
+
 // readUsers makes recipients of the host's users, and reads their .forward files.
 func (r *recipients) readUsers() {
 	known, users := r.main.get("local_recipient_maps"), r.source.host.Users
