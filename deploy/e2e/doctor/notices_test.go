@@ -83,6 +83,10 @@ func (b breakage) isTold(s *site, channel *harness.Notices) {
 	}
 	harness.Eventually(s.t, within, allOver)
 	before := len(news(channel))
+	// The ends of a partition come in one notice or in two, so the second may arrive during the next accident.
+	told := func() []harness.Notice {
+		return slices.DeleteFunc(news(channel)[before:], func(n harness.Notice) bool { return n.Ended && n.Code == "network-partition" })
+	}
 	b.harm(s)
 	// A change of the configuration makes the daily checks run.
 	s.pipe(fmt.Sprintf("{kind: Schedule, name: unused, spec: {open: ['Mon 00:00-%02d:00']}}", 1+before%23), "apply", "-f", "-", "--timeout", "2s")
@@ -91,7 +95,7 @@ func (b breakage) isTold(s *site, channel *harness.Notices) {
 		sides = 2
 	}
 	harness.Eventually(s.t, within, func() error {
-		if got := news(channel)[before:]; len(got) < sides {
+		if got := told(); len(got) < sides {
 			return fmt.Errorf("want a notice of %s from %d sides, got %+v", b.code, sides, got)
 		}
 		return nil
@@ -99,7 +103,7 @@ func (b breakage) isTold(s *site, channel *harness.Notices) {
 	b.findAndCure(s)
 	harness.Eventually(s.t, within, allOver)
 	s.well()
-	got := news(channel)[before:]
+	got := told()
 	s.t.Logf("told: %+v", got)
 	began := slices.DeleteFunc(slices.Clone(got), func(n harness.Notice) bool { return n.Ended })
 	if len(began) != sides || sides == 2 && slices.Equal(began[0].Nodes, began[1].Nodes) || slices.ContainsFunc(got, func(n harness.Notice) bool {
