@@ -26,6 +26,7 @@ done
 
 git clone --quiet . "$work/clone"
 cp -RL bin/tools "$work/tools" && mkdir "$work/clone/bin" && mv "$work/tools" "$work/clone/bin"
-(umask 077 && make -C "$work/clone" release VERSION="$version" >/dev/null)
+# With the -O of an outer make, this one would wait for a lock on /dev/null, which any process may hold.
+(umask 077 && make --output-sync=none -C "$work/clone" release VERSION="$version" >/dev/null)
 diff "$release/SHA256SUMS" "$work/clone/bin/release/SHA256SUMS"
 echo "the release is whole, runs on both architectures and is reproducible"
