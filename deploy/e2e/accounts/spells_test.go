@@ -85,6 +85,8 @@ func TestRandomRefusalsLoseNoMail(t *testing.T) {
 	r := newRelay(t)
 	for round := range *rounds {
 		random, killed, first := rand.New(rand.NewPCG(*seed, uint64(round))), round%5 == 4, len(r.sent)
+		log := harness.File(r.Node("oslo-1").Log)
+		logged := len(log())
 		r.provider.Follow(spells(rand.New(rand.NewPCG(random.Uint64(), 0))))
 		for i := range 40 {
 			r.scan(1 + random.IntN(3))
@@ -116,9 +118,13 @@ func TestRandomRefusalsLoseNoMail(t *testing.T) {
 		r.waitMissing(0)
 		// after a kill, an outdated alarm may stand for a minute
 		harness.Shows(t, 2*patience, r.Prints("doctor", "--check", "provider-hold", "--check", "mail-failed"), "0 failed, 0 warnings")
+		most := 1
+		if strings.Contains(log()[logged:], "does not keep to the protocol") { // docs/limits.md has this case
+			most = 2
+		}
 		// A node that is killed may not have noted the provider's last 250.
-		if copies := r.copies(); !killed && slices.ContainsFunc(r.sent[first:], func(to string) bool { return copies[to] > 1 }) {
-			t.Fatalf("a scan has arrived twice: %v", copies)
+		if copies := r.copies(); !killed && slices.ContainsFunc(r.sent[first:], func(to string) bool { return copies[to] > most }) {
+			t.Fatalf("a scan has more copies than %d: %v", most, copies)
 		}
 	}
 }

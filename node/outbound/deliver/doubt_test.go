@@ -125,3 +125,36 @@ func TestOddNumbers(t *testing.T) {
 		}
 	}
 }
+
+// With PIPELINING and CHUNKING, the content has left before the reply to RCPT arrives. A host that gives one
+// recipient an odd reply each time must not get another copy for the other recipients at each attempt.
+func TestOddReplyDoesNotMultiplyMail(t *testing.T) {
+	contents := 0
+	d := &pipeDialer{tcp: true, server: func(_ int, conn net.Conn) {
+		s := &raw{conn, bufio.NewReader(conn)}
+		s.greet("fake.example", "PIPELINING", "CHUNKING")
+		for {
+			line, err := s.r.ReadString('\n')
+			switch {
+			case err != nil:
+				return
+			case strings.HasPrefix(line, "RCPT TO:<odd"):
+				s.say("503 sign in first\r\n")
+			case strings.HasPrefix(line, "MAIL"), strings.HasPrefix(line, "RCPT"):
+				s.say("250 ok\r\n")
+			case strings.HasPrefix(line, "BDAT"), line == "DATA\r\n":
+				contents++
+			}
+		}
+	}}
+	agent := New(Options{Hostname: "me.example", Dialer: d})
+	for range 5 {
+		feed := newFeed(t, message(body, "one@x.example", "odd@x.example"))
+		connectError(t, agent.Serve(t.Context(), smartHost(), feed))
+		d.wg.Wait()
+		feed.expect(map[string]string{"one@x.example": "deferred 4.5.0", "odd@x.example": "deferred 4.5.0"})
+	}
+	if contents > 1 {
+		t.Errorf("the host got the content %d times", contents)
+	}
+}

@@ -156,10 +156,11 @@ func (s *session) end(o mail.Outcome) (first bool) {
 		return false
 	}
 	s.failed = &o
-	if o.Status == outOfStep && o.Reply == nil && len(s.flights) > 0 {
+	breached := o.Status == outOfStep && o.Reply == nil && len(s.flights) > 0
+	if breached {
 		s.revokeFailures(s.flights[0])
 	}
-	if len(s.unconfirmed) > 0 {
+	if len(s.unconfirmed) > 0 || breached && s.peer.ext.pipelining && s.peer.ext.chunking {
 		s.agent.unreliable.ambiguous.note(s.peer.at.address, s.agent.opts.Clock())
 	}
 	for _, d := range s.unconfirmed {

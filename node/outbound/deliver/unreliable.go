@@ -40,9 +40,10 @@ type unreliableHosts struct {
 	mu    sync.Mutex
 	until map[unreliableHost]time.Time
 
-	// ambiguous has the hosts whose final replies could not be confirmed (see takeQuit). Their mail must
-	// be sent again, or it might be lost. With pipelining, every retry could end the same way and deliver
-	// another copy. So these hosts get one command at a time, and a message arrives at most twice.
+	// ambiguous has the hosts whose final replies could not be confirmed (see takeQuit), or that broke the
+	// protocol while whole messages were on their way. Their mail must be sent again, or it might be lost.
+	// With pipelining, every retry could end the same way and deliver another copy. So these hosts get one
+	// command at a time, and a message arrives at most twice.
 	ambiguous  *quirk
 	brokenTLS  *quirk // STARTTLS failed and mail went in the clear
 	weakSuites *quirk // the host has only weak cipher suites
