@@ -167,7 +167,8 @@ $(BIN)/$(PREVIOUS).deb:
 	$(MAKE) -C $(BIN)/_previous deb VERSION=0.4.0
 	mv $(BIN)/_previous/bin/postroad_*.deb $@ && rm -rf $(BIN)/_previous
 
-nightly-year: $(TOOLS)/nfpm $(BIN)/$(PREVIOUS).deb
+# The year packs the manual pages, so `make -j` must not write them for the release at that moment.
+nightly-year: man $(TOOLS)/nfpm $(BIN)/$(PREVIOUS).deb
 	$(LONG) ./deploy/e2e/year -run TestYear -v -parallel 2 -years $(YEARS) -steps $(STEPS) -previous $(CURDIR)/$(BIN)/$(PREVIOUS).deb
 nightly-kills:
 	$(LONG) ./store/spool -run TestKilledAgainAndAgain -v -args -kills $(KILLS)
