@@ -14,6 +14,7 @@ await() { # three minutes at most
 ip link set lo up
 hostname mail
 echo '127.0.0.1 mail.example.test mail localhost' >/etc/hosts
+dpkg -P postfix-ldap postfix-pcre postfix-sqlite >/dev/null 2>&1 # dpkg, unlike apt, does not remove what conflicts
 dpkg -P --force-depends postroad-mta postroad postfix >/dev/null 2>&1
 rm -rf /etc/postroad /var/lib/postroad /etc/mailname /etc/crontab /etc/cron.d/* /var/spool/cron/crontabs/* /run/crond.*
 dpkg -i /packages/*.deb >/dev/null
