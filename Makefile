@@ -152,23 +152,26 @@ REFUSALS ?= 200
 YEARS ?= 24
 STEPS ?= 100
 
+# Every fourth year begins with the package of this commit, which is version 0.4.0.
+PREVIOUS := 9f436889
+YEAR_NEEDS := man $(TOOLS)/nfpm $(BIN)/$(PREVIOUS).deb
+
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
 NIGHTLY := $(addprefix nightly-,year kills notices accidents properties worlds explain movein renewal secondcopy refusals moves certificates faults compose)
 LONG = $(TEST) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
 nightly: $(NIGHTLY) release-check ## random worlds, killed processes and cut lines, many more than in test; a failing seed is in the text
-$(NIGHTLY): build peers
+# The year packs the manual pages, so `make -j` must not write them for the release at that moment.
+# All parts wait for what the year needs, because make would otherwise start this longest part last.
+$(NIGHTLY): build peers $(if $(filter nightly,$(MAKECMDGOALS)),$(YEAR_NEEDS))
 
-# Every fourth year begins with the package of this commit, which is version 0.4.0.
-PREVIOUS := 9f436889
 $(BIN)/$(PREVIOUS).deb:
 	rm -rf $(BIN)/_previous && git clone -q . $(BIN)/_previous && git -C $(BIN)/_previous checkout -q $(PREVIOUS)
 	$(MAKE) -C $(BIN)/_previous deb VERSION=0.4.0
 	mv $(BIN)/_previous/bin/postroad_*.deb $@ && rm -rf $(BIN)/_previous
 
-# The year packs the manual pages, so `make -j` must not write them for the release at that moment.
-nightly-year: man $(TOOLS)/nfpm $(BIN)/$(PREVIOUS).deb
+nightly-year: $(YEAR_NEEDS)
 	$(LONG) ./deploy/e2e/year -run TestYear -v -parallel 2 -years $(YEARS) -steps $(STEPS) -previous $(CURDIR)/$(BIN)/$(PREVIOUS).deb
 nightly-kills:
 	$(LONG) ./store/spool -run TestKilledAgainAndAgain -v -args -kills $(KILLS)
