@@ -32,7 +32,7 @@ installed="$installed age"
 # Unpacked rich text is compared with its files.
 installed="$installed tnef"
 # The browser for the web console, and the tool that gives it a client certificate.
-installed="$installed chromium libnss3-tools"
+installed="$installed chromium chromium-headless-shell libnss3-tools"
 # The RPM package is installed with it. The arguments name further packages.
 installed="$installed rpm $*"
 

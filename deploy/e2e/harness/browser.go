@@ -39,16 +39,17 @@ type devtoolsMessage struct {
 type params = map[string]any
 
 // Chromium starts a browser that runs until the test ends. It can resolve no host name but localhost.
+// The headless shell has Chromium's engine without its windows, and opens a tab much faster.
 func Chromium(t testing.TB) *Browser {
 	t.Helper()
-	return startChromium(t, func(string) []string { return nil })
+	return startChromium(t, "chromium-headless-shell", func(string) []string { return nil })
 }
 
 // ChromiumWith starts a browser that has imported a client certificate, as the manual describes it. The browser
 // chooses the certificate without asking if it finds it suitable, and accepts the certificate of any server.
 func ChromiumWith(t testing.TB, cert, key string) *Browser {
 	t.Helper()
-	return startChromium(t, func(home string) []string {
+	return startChromium(t, "chromium", func(home string) []string {
 		store, bundle := filepath.Join(home, ".pki", "nssdb"), filepath.Join(home, "user.p12")
 		Must(t, errors.Join(os.MkdirAll(store, 0o700), os.Mkdir(filepath.Join(home, "Default"), 0o700)))
 		Command(t, "", Program(t, "openssl"), "pkcs12", "-export", "-in", cert, "-inkey", key, "-out", bundle, "-passout", "pass:secret").OK(t)
@@ -61,7 +62,7 @@ func ChromiumWith(t testing.TB, cert, key string) *Browser {
 }
 
 // startChromium lets prepare fill the browser's home folder and add flags.
-func startChromium(t testing.TB, prepare func(home string) []string) *Browser {
+func startChromium(t testing.TB, program string, prepare func(home string) []string) *Browser {
 	t.Helper()
 	theirIn, ourOut, err := os.Pipe()
 	if err != nil {
@@ -75,7 +76,7 @@ func startChromium(t testing.TB, prepare func(home string) []string) *Browser {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(Program(t, "chromium"), "--headless", "--no-sandbox", "--remote-debugging-pipe", "--user-data-dir="+home,
+	cmd := exec.Command(Program(t, program), "--headless", "--no-sandbox", "--remote-debugging-pipe", "--user-data-dir="+home,
 		"--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking", "--disable-component-update",
 		"--disable-extensions", "--hide-scrollbars", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1",
 		// Even without a screen, each window would load its own controls as web pages, and start a spare process.
