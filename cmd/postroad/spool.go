@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/postroad/postroad/cmd/postroad/setup"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue"
 	"github.com/postroad/postroad/node/secondcopy"
@@ -70,10 +71,11 @@ be opened.`,
 }
 
 // repairSpool heals what can be healed of a spool that is there.
-func repairSpool(dir string) error {
+func repairSpool(dir string) (err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return err // it would be made
 	}
+	defer func() { err = errors.Join(err, setup.ReturnToOwner(dir)) }()
 	s, err := spool.Open(dir, spool.Options{Verify: true, Recipients: queue.Recipients})
 	if err != nil {
 		return err

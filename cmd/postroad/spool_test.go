@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -167,7 +170,15 @@ func TestSpoolCheckRepairs(t *testing.T) {
 	if out, err := runSpool("check", "--data", data); err == nil {
 		t.Errorf("nothing is wrong: %q", out)
 	}
+	// Root usually repairs the spool of another user, who must be able to use the new files.
+	owner := cmp.Or(os.Geteuid(), 4711)
+	if err := os.Chown(dir, owner, -1); err != nil {
+		t.Fatal(err)
+	}
 	out, err := runSpool("check", "--repair", "--data", data)
+	if foreign, err := exec.Command("find", dir, "!", "-uid", strconv.Itoa(owner)).Output(); err != nil || len(foreign) > 0 {
+		t.Errorf("not of the spool's owner: %s %v", foreign, err)
+	}
 	if err != nil && strings.Contains(out, "checksum") {
 		t.Errorf("%q, %v", out, err)
 	}

@@ -81,6 +81,15 @@ func (h *Host) takeVolumes(path string) error {
 	return err
 }
 
+// ReturnToOwner gives all files in a folder to the folder's owner, after root has written there.
+func ReturnToOwner(folder string) error {
+	info, err := os.Stat(folder)
+	if err != nil || os.Geteuid() != 0 || ownerOf(info).uid == 0 {
+		return err
+	}
+	return chownTree(folder, ".", ownerOf(info))
+}
+
 func (h *Host) notOurs(err error) error {
 	if h.inImage {
 		return fmt.Errorf("%w; mount a volume at %s that the user %d can write to", err, h.data(), h.uid)
