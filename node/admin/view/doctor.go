@@ -92,6 +92,8 @@ func HostDiagnosis(m *doctorv1.ExamineResponse, user string, runs, all bool) str
 	text := Findings(m.GetFindings(), all) + fmt.Sprintf("Checked this host as the user %s: %s.\n", user, Results(m.GetFindings()))
 	if runs {
 		text += "The node is running, so its ports were not tried. `postroadctl doctor` checks much more.\n"
+	} else {
+		text += "The spool and the catalog were not opened. If one of them is damaged, the last line of the node's log says so.\n"
 	}
 	return text
 }
