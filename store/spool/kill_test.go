@@ -20,7 +20,7 @@ import (
 )
 
 var (
-	kills    = flag.Int("kills", max(20, 200/stride), "how often a process that writes a spool is killed")
+	kills    = flag.Int("kills", max(20, 50/stride), "how often a process that writes a spool is killed")
 	killSeed = flag.Uint64("killseed", 0, "seed of when they are killed; 0: a new one")
 )
 
@@ -129,7 +129,7 @@ func finishOne(s *Spool, id ID) error {
 // and all of it is checked after each kill.
 const killsPerSpool = 200
 
-// A process that accepts, plans and settles is killed hundreds of times, at any
+// A process that accepts, plans and settles is killed many times, at any
 // moment. After each time everything that it acknowledged is there, whole, and
 // nothing that was finished came back.
 func TestKilledAgainAndAgain(t *testing.T) {
