@@ -9,6 +9,10 @@ LDFLAGS := -X main.version=$(VERSION)
 # Static binaries; and one build cache for building, testing and vetting alike.
 export CGO_ENABLED = 0
 
+# The compiler is faster without the tables for debuggers. `make release` and `make build DWARF=true` write them.
+DWARF ?= false
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=$(DWARF)
+
 # One commit, one verdict: property tests draw the same cases here. `make nightly` and a plain
 # `go test` draw new ones.
 test unit race: export RAPID_SEED ?= 1
@@ -41,10 +45,11 @@ peers: ## the Debian packages that the end-to-end folders talk to
 	deploy/e2e/peers.sh
 
 # The compiler works while packages and modules are fetched. The timer slack of a millisecond makes the
-# monitor thread of each Go process poll less often.
+# monitor thread of each Go process poll less often. The stores come first, because their tests wait long and
+# would leave the processors idle at the end.
 test: ## every test; installs the Debian peers that the end-to-end folders need
 	$(MAKE) -j2 peers build $(TOOLS)/grpcurl $(TOOLS)/pebble $(TOOLS)/nfpm
-	echo 1000000 >/proc/self/timerslack_ns; $(TEST) -p $(JOBS) -timeout 20m ./...
+	echo 1000000 >/proc/self/timerslack_ns; $(TEST) -p $(JOBS) -timeout 20m ./store/... ./...
 
 unit: ## tests that need no other program
 	$(TEST) -timeout 10m $(UNIT)
@@ -103,8 +108,11 @@ $(TOOLS)/pebble: deploy/e2e/tools/go.mod deploy/e2e/tools/go.sum
 $(TOOLS)/nfpm: deploy/package/tools/go.mod deploy/package/tools/go.sum
 	cd deploy/package/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ tool
 
+# These tools are large and run for seconds, so optimising them would cost more time than it saves.
+$(TOOLS)/grpcurl $(TOOLS)/buf: UNOPTIMISED = -gcflags='all=-N -l -dwarf=false' -gcflags=std=-dwarf=$(DWARF)
+
 $(TOOLS)/%: proto/tools/go.mod proto/tools/go.sum
-	cd proto/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ $$($(GO) list tool | grep '/$*$$')
+	cd proto/tools && $(GO) build $(UNOPTIMISED) -o $(CURDIR)/$(TOOLS)/ $$($(GO) list tool | grep '/$*$$')
 
 man: ## the manual pages, in bin/man
 	rm -rf $(BIN)/man && mkdir -p $(BIN)/man
@@ -116,7 +124,7 @@ deb: build man $(TOOLS)/nfpm ## bin/postroad_VERSION_ARCH.deb, with units for sy
 release: build man $(TOOLS)/nfpm ## bin/release: Debian and RPM packages and archives for amd64 and arm64, with checksums
 	rm -rf $(BIN)/release
 	for arch in amd64 arm64; do \
-		GOOS=linux GOARCH=$$arch $(GO) build -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" -o $(BIN)/linux-$$arch/ ./cmd/postroad ./cmd/postroadctl && \
+		GOOS=linux GOARCH=$$arch $(GO) build -gcflags=all= -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" -o $(BIN)/linux-$$arch/ ./cmd/postroad ./cmd/postroadctl && \
 		ARCH=$$arch PROGRAMS=$(BIN)/linux-$$arch deploy/package/build.sh $(VERSION) $(BIN)/release deb rpm tar || exit 1; \
 	done
 	cd $(BIN)/release && LC_ALL=C sha256sum $$(LC_ALL=C ls) >../SHA256SUMS && mv ../SHA256SUMS .
