@@ -172,6 +172,9 @@ func TestMailPortRefusals(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			here, there := net.Pipe()
 			defer here.Close()
+			if err := here.SetReadDeadline(time.Now().Add(patience)); err != nil {
+				t.Fatal(err)
+			}
 			served := make(chan struct{})
 			go func() { d.ServeMail(t.Context(), k.peer, there); close(served) }()
 			go func() {
@@ -180,9 +183,6 @@ func TestMailPortRefusals(t *testing.T) {
 					here.Close()
 				}
 			}()
-			if err := here.SetReadDeadline(time.Now().Add(patience)); err != nil {
-				t.Fatal(err)
-			}
 			got, err := io.ReadAll(here)
 			if after := strings.Contains(name, "after"); !after && len(got) > 0 {
 				t.Errorf("it was answered with %q (%v)", got, err)
