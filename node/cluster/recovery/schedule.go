@@ -18,6 +18,7 @@ type schedule struct {
 	seen, saved   int64     // the revisions of the last change that was seen, and of the last that is backed up
 	unsaved, last time.Time // when the first and the last change since that backup were seen
 	made, rested  time.Time
+	failed        bool // the last attempt has failed
 }
 
 func (s *schedule) due(revision int64, now time.Time) bool {
@@ -38,10 +39,14 @@ func (s *schedule) idle() { s.saved, s.made = s.seen, time.Time{} }
 // tried notes an attempt that began when due had returned true.
 func (s *schedule) tried(began, ended time.Time, succeeded bool) {
 	rest := restFactor * ended.Sub(began)
-	if succeeded {
+	switch {
+	case succeeded:
 		s.saved, s.made = s.seen, began
-	} else {
+	case s.failed:
 		rest = max(rest, retryAfter)
+	default: // a single failure may have spent all its time waiting for etcd
+		rest = retryAfter
 	}
+	s.failed = !succeeded
 	s.rested = ended.Add(max(rest, time.Second)) // names tell only seconds apart
 }

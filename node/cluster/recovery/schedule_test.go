@@ -34,6 +34,22 @@ func TestSchedule(t *testing.T) {
 	}
 }
 
+// The first failure may only have waited for etcd, and doctor warns until the next attempt succeeds.
+func TestOnlyRepeatedFailuresRestLong(t *testing.T) {
+	var s schedule
+	now := noon
+	for i, step := range []struct {
+		succeeds bool
+		rest     time.Duration
+	}{{false, 10 * time.Second}, {false, 5 * time.Minute}, {true, 5 * time.Minute}, {false, 10 * time.Second}} {
+		ended := now.Add(30 * time.Second)
+		s.tried(now, ended, step.succeeds)
+		if now = s.rested; now.Sub(ended) != step.rest {
+			t.Errorf("attempt %d rests for %v, want %v", i+1, now.Sub(ended), step.rest)
+		}
+	}
+}
+
 func TestBurstDoesNotFlushOlderBackups(t *testing.T) {
 	var kept []string
 	add := func(at time.Time) {
