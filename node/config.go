@@ -12,13 +12,13 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"strings"
 	"time"
 
 	yamlv2 "go.yaml.in/yaml/v2"
 	"sigs.k8s.io/yaml"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/store/directory/document"
@@ -154,7 +154,7 @@ func LoadConfig(path string) (Config, error) {
 		return Config{}, fmt.Errorf("node configuration %s: %w", path, err)
 	}
 	var c Config
-	b = directive.ReplaceAll(b, nil)
+	b = directive().ReplaceAll(b, nil)
 	if err := document.CheckYAML(b); err != nil {
 		return Config{}, fmt.Errorf("node configuration %s: %w", path, err)
 	}
@@ -207,7 +207,7 @@ func secondDocument(text []byte) bool {
 }
 
 // directive: the library refuses %YAML 1.2, of which we need no more than of 1.1.
-var directive = regexp.MustCompile(`(?m)^%YAML .*`)
+var directive = lazyregexp.New(`(?m)^%YAML .*`)
 
 // locate reads a path of the file in dir, "~" as a shell would. What exists as it is written is
 // meant so, however odd: an earlier version has put mail there.

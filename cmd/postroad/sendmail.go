@@ -11,13 +11,13 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/inbound/pickup"
 	"github.com/postroad/postroad/node/mail"
 )
@@ -298,7 +298,7 @@ func calledAs(args []string) []string {
 	return args
 }
 
-var hopCount = regexp.MustCompile(`^-h[0-9]+$`)
+var hopCount = lazyregexp.New(`^-h[0-9]+$`)
 
 // withoutHopCount takes -h NUMBER out, which would ask for help and leave the message unsent.
 func withoutHopCount(args []string) []string {
@@ -306,9 +306,9 @@ func withoutHopCount(args []string) []string {
 		switch {
 		case a == "--":
 			return args
-		case hopCount.MatchString(a):
+		case hopCount().MatchString(a):
 			return slices.Concat(args[:i], args[i+1:])
-		case a == "-h" && i+1 < len(args) && hopCount.MatchString(a+args[i+1]):
+		case a == "-h" && i+1 < len(args) && hopCount().MatchString(a+args[i+1]):
 			return slices.Concat(args[:i], args[i+2:])
 		}
 	}

@@ -45,7 +45,7 @@ var layers = [][]string{
 	{"store/"},
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
-	{"internal/syntax", "internal/container", "internal/journald", "internal/pace", "internal/phrase", "proto/", "deploy/scenarios"},
+	{"internal/syntax", "internal/container", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "proto/", "deploy/scenarios"},
 }
 
 // rules is the whole import graph. A new edge needs a new entry here, and a reason in the commit.
@@ -216,6 +216,7 @@ var rules = []rule{
 	{pkg: "deploy/", imports: []string{"cmd/endpoints", "deploy/"}},
 	{pkg: "docs/reference"},
 	{pkg: "internal/conventions"},
+	{pkg: "internal/lazyregexp", not: impure},
 	{pkg: "internal/phrase", not: impure},
 }
 
@@ -286,8 +287,8 @@ func allowed(r rule, name, imp string) error {
 		if err := downwards(name, own); err != nil {
 			return err
 		}
-		// Every package may use the fixed phrases, and a package that may use a context may wait for it.
-		if own == "internal/phrase" || own == "internal/pace" && !slices.Contains(r.not, "context") || slices.ContainsFunc(r.imports, func(a string) bool { return within(own, a) }) {
+		// Every package may use the fixed phrases and lazy expressions, and a package that may use a context may wait for it.
+		if own == "internal/phrase" || own == "internal/lazyregexp" || own == "internal/pace" && !slices.Contains(r.not, "context") || slices.ContainsFunc(r.imports, func(a string) bool { return within(own, a) }) {
 			return nil
 		}
 		return fmt.Errorf("its rule allows %v only", r.imports)

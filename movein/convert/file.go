@@ -2,11 +2,11 @@ package convert
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
 )
@@ -39,8 +39,8 @@ func (r *Result) File() string {
 }
 
 var (
-	matchLines = regexp.MustCompile(`(?m)^  match: .*\n(?:   .*\n)*`)
-	joiners    = regexp.MustCompile(`\S (and|or) \S`)
+	matchLines = lazyregexp.New(`(?m)^  match: .*\n(?:   .*\n)*`)
+	joiners    = lazyregexp.New(`\S (and|or) \S`)
 )
 
 // foldMatch breaks a long condition before each "and", and before an "or" where a line is full. YAML joins
@@ -56,7 +56,7 @@ func foldMatch(object, match string) string {
 			text, start = text+indent+match[start:blank]+"\n", blank+1
 		}
 	}
-	for _, at := range joiners.FindAllStringSubmatchIndex(match, -1) {
+	for _, at := range joiners().FindAllStringSubmatchIndex(match, -1) {
 		if at[2]-start > lineWidth {
 			breakAt(last)
 		}
@@ -67,7 +67,7 @@ func foldMatch(object, match string) string {
 	if len(match)-start > lineWidth {
 		breakAt(last)
 	}
-	return matchLines.ReplaceAllLiteralString(object, text+indent+match[start:]+"\n")
+	return matchLines().ReplaceAllLiteralString(object, text+indent+match[start:]+"\n")
 }
 
 // preface says how to use the file, and repeats what it lacks: the file outlives the report.

@@ -1,12 +1,13 @@
 package maillog
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // prefix matches what a tool has put before the line that Postfix wrote.
-var prefix = regexp.MustCompile(`^(?:` + strings.Join([]string{
+var prefix = lazyregexp.New(`^(?:` + strings.Join([]string{
 	`\S+ +\| `,                // docker compose logs
 	`\[pod/\S+\] `,            // kubectl logs --prefix
 	`\[[ \d.<>*]+\] `,         // journalctl -o short-monotonic and short-delta
@@ -15,7 +16,7 @@ var prefix = regexp.MustCompile(`^(?:` + strings.Join([]string{
 	`(?:[A-Z]:\\)?[^\s:\[]+:`, // a file name or a line number of grep
 }, "|") + `)`)
 
-var colour = regexp.MustCompile("\x1b\\[[0-9;]*[mK]")
+var colour = lazyregexp.New("\x1b\\[[0-9;]*[mK]")
 
 // maxWrappers bounds the work for a line that consists of prefixes.
 const maxWrappers = 5
@@ -23,7 +24,7 @@ const maxWrappers = 5
 // parseLine reads a line of a system log, after it has taken off the wrappers of the tools that collected it.
 func parseLine(line string, wrappers int) (rec record, ok bool) {
 	if strings.IndexByte(line, '\x1b') >= 0 {
-		line = colour.ReplaceAllString(line, "")
+		line = colour().ReplaceAllString(line, "")
 	}
 	line = strings.ReplaceAll(line, "\u00a0", " ") // as in text that was copied from a web page
 	var inner string
@@ -38,7 +39,7 @@ func parseLine(line string, wrappers int) (rec record, ok bool) {
 	case ok:
 		return rec.ofContainer(), true
 	case inner == "":
-		if n := len(prefix.FindString(line)); n > 0 {
+		if n := len(prefix().FindString(line)); n > 0 {
 			inner = line[n:]
 		}
 	}

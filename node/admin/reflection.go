@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +16,8 @@ import (
 
 	schema "github.com/postroad/postroad/proto"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // registerReflection is reflection.Register with the comments of the schemas.
@@ -92,13 +93,13 @@ func commentOf(d protoreflect.Descriptor, comments map[protoreflect.FullName]str
 		return text
 	}
 	text = comments[f.Message().FullName()]
-	if end := sentenceEnd.FindStringIndex(text); end != nil {
+	if end := sentenceEnd().FindStringIndex(text); end != nil {
 		return text[:end[0]+1]
 	}
 	return text
 }
 
-var sentenceEnd = regexp.MustCompile(`\.\s`)
+var sentenceEnd = lazyregexp.New(`\.\s`)
 
 // declarations visits all that is declared within parent. A path consists of field numbers of
 // descriptor.proto and indexes, as in its message SourceCodeInfo.

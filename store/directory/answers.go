@@ -2,20 +2,21 @@ package directory
 
 import (
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // AnswerPattern is a set of answers of a DNS list in Postfix's notation, such as 127.0.[0..255].[1;3].
 // It has the values that each octet may have.
 type AnswerPattern [4][256]bool
 
-var answerPattern = regexp.MustCompile(`^(127)` + strings.Repeat(`\.(\d+|\[[\d.;]+\])`, 3) + `$`)
+var answerPattern = lazyregexp.New(`^(127)` + strings.Repeat(`\.(\d+|\[[\d.;]+\])`, 3) + `$`)
 
 // ParseAnswerPattern returns nil if the text is no pattern within 127.0.0.0/8.
 func ParseAnswerPattern(text string) *AnswerPattern {
-	m := answerPattern.FindStringSubmatch(text)
+	m := answerPattern().FindStringSubmatch(text)
 	if m == nil {
 		return nil
 	}

@@ -2,13 +2,13 @@ package directory
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/syntax"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -80,18 +80,18 @@ func AddressPattern(s string) string {
 }
 
 var (
-	dayNames  = regexp.MustCompile(`\b(?i:mon|tue|wed|thu|fri|sat|sun)\b`)
-	shortHour = regexp.MustCompile(`(^|[\s-])([0-9]:[0-9])`)
-	loose     = regexp.MustCompile(`\s*([-–,])\s*`)
+	dayNames  = lazyregexp.New(`\b(?i:mon|tue|wed|thu|fri|sat|sun)\b`)
+	shortHour = lazyregexp.New(`(^|[\s-])([0-9]:[0-9])`)
+	loose     = lazyregexp.New(`\s*([-–,])\s*`)
 )
 
 // openingHours gives "mon - fri 8:00-17:00" as "Mon-Fri 08:00-17:00".
 func openingHours(s string) string {
-	s = loose.ReplaceAllStringFunc(strings.Join(strings.Fields(s), " "), func(sign string) string {
+	s = loose().ReplaceAllStringFunc(strings.Join(strings.Fields(s), " "), func(sign string) string {
 		return strings.Replace(strings.TrimSpace(sign), "–", "-", 1)
 	})
-	s = dayNames.ReplaceAllStringFunc(s, func(day string) string { return strings.ToUpper(day[:1]) + strings.ToLower(day[1:]) })
-	return shortHour.ReplaceAllString(s, "${1}0$2")
+	s = dayNames().ReplaceAllStringFunc(s, func(day string) string { return strings.ToUpper(day[:1]) + strings.ToLower(day[1:]) })
+	return shortHour().ReplaceAllString(s, "${1}0$2")
 }
 
 // PrimaryFirst obeys Exchange, which writes "SMTP:" before the primary address and "smtp:"

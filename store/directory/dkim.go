@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // States of a DKIMKey, in ascending order.
@@ -177,11 +178,11 @@ func completeKey(k, current *directoryv1.DKIMKey) (err error) {
 }
 
 // selectorForm is that of RFC 6376 section 3.1, and the underscore that sites have in theirs.
-var selectorForm = regexp.MustCompile(`^[A-Za-z0-9][\w-]{0,62}(\.[A-Za-z0-9][\w-]{0,62})*$`)
+var selectorForm = lazyregexp.New(`^[A-Za-z0-9][\w-]{0,62}(\.[A-Za-z0-9][\w-]{0,62})*$`)
 
 // CheckSelector says why a key's selector cannot be used.
 func CheckSelector(k *directoryv1.DKIMKey) error {
-	if !selectorForm.MatchString(k.GetSelector()) || len(RecordName(k)) > 253 {
+	if !selectorForm().MatchString(k.GetSelector()) || len(RecordName(k)) > 253 {
 		return errors.New(`must be a name in DNS, of letters, digits and "-"; write only what stands before "._domainkey"`)
 	}
 	return nil

@@ -182,7 +182,7 @@ func (h History) Unrecorded(ch Change, seen int64) []Problem {
 	last := h.lastEdits()
 	for _, d := range differences(ch.Before, ch.After) {
 		if !d.is && strings.HasSuffix(d.field, "]") && last(d.field, true) == nil {
-			return []Problem{NewProblem(ch.Key(), userInfo.ReplaceAllLiteralString(d.field, "://[hidden]@"),
+			return []Problem{NewProblem(ch.Key(), userInfo().ReplaceAllLiteralString(d.field, "://[hidden]@"),
 				"is removed by this file, and nobody is on record for adding it; check that the file is up to date")}
 		}
 	}
@@ -268,7 +268,7 @@ func TakenBack(changes []Change) (problems []Problem) {
 				by = fmt.Sprintf("%s by %s at %s (%s)", c.GetAction(), cmp.Or(c.GetWho(), "somebody"), c.GetTime(), c.GetHow())
 			}
 			key := ch.Key()
-			problems = append(problems, Problem{key.Kind, key.Name, userInfo.ReplaceAllLiteralString(c.GetField(), "://[hidden]@"),
+			problems = append(problems, Problem{key.Kind, key.Name, userInfo().ReplaceAllLiteralString(c.GetField(), "://[hidden]@"),
 				"was " + by + ", and this file takes that back"})
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/textfile"
 )
@@ -68,7 +68,7 @@ func KeyPair(text string) (private, public string, err error) {
 }
 
 // armoured also finds a key that was indented or put on one line, which package pem does not.
-var armoured = regexp.MustCompile(`PRIVATE\sKEY-----([^-]+)-----END`)
+var armoured = lazyregexp.New(`PRIVATE\sKEY-----([^-]+)-----END`)
 
 var errNoKey = errors.New(`is no private key of RSA or Ed25519; take the file that has "PRIVATE KEY" in its first line, such as SELECTOR.private of OpenDKIM`)
 
@@ -76,7 +76,7 @@ func parsePrivateKey(text string) (crypto.Signer, error) {
 	if strings.Contains(text, "BEGIN ENCRYPTED") || strings.Contains(text, ",ENCRYPTED") {
 		return nil, errors.New("has a passphrase; take it off with `openssl pkey -in FILE`")
 	}
-	if m := armoured.FindStringSubmatch(text); m != nil {
+	if m := armoured().FindStringSubmatch(text); m != nil {
 		text = m[1]
 	}
 	der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(text), ""))

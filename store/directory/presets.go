@@ -2,11 +2,11 @@ package directory
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -133,7 +133,7 @@ func (c *checker) tenantDomain(s *directoryv1.SMTPConnector) {
 	}
 }
 
-var awsRegion = regexp.MustCompile(`(?i)^[a-z]{2,4}(-[a-z]+){1,2}-[0-9]{1,2}$`)
+var awsRegion = lazyregexp.New(`(?i)^[a-z]{2,4}(-[a-z]+){1,2}-[0-9]{1,2}$`)
 
 func (c *checker) region(s *directoryv1.SMTPConnector) {
 	switch region := s.GetRegion(); {
@@ -145,7 +145,7 @@ func (c *checker) region(s *directoryv1.SMTPConnector) {
 		if len(s.GetSmartHosts()) == 0 {
 			c.failf("region", "is missing; write the AWS region of your SES account, like eu-west-1")
 		}
-	case !awsRegion.MatchString(region):
+	case !awsRegion().MatchString(region):
 		c.failf("region", "is %q, must be the code of an AWS region; write it like eu-west-1", shown(region))
 	}
 }

@@ -2,10 +2,10 @@ package directory
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/lazyregexp"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -98,11 +98,11 @@ func aliasOf(o *Object) string {
 }
 
 // ldapFilter is what would be refused in other words, or would fit nobody: a pattern needs "~".
-var ldapFilter = regexp.MustCompile(`^\s*\(([&|!]|\w+=[^()@~]*\*[^()@]*\)\s*$)`)
+var ldapFilter = lazyregexp.New(`^\s*\(([&|!]|\w+=[^()@~]*\*[^()@]*\)\s*$)`)
 
 func (c *checker) query(field, text string) Query {
 	q, err := ParseQuery(text)
-	if ldapFilter.MatchString(text) {
+	if ldapFilter().MatchString(text) {
 		c.failf(field, "is written as for LDAP; write it like `department ~ Sal* and not office = Oslo`")
 	} else if err != nil {
 		c.failf(field, "%s", err)

@@ -1,10 +1,10 @@
 package directory
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -67,13 +67,13 @@ func (c *checker) refusal(r *directoryv1.MailRule, f *filter.Filter) {
 }
 
 // doubledBackslash finds "\\." and "\\d" behind an even number of backslashes.
-var doubledBackslash = regexp.MustCompile(`(?:^|[^\\])(?:\\\\)+[.dws]`)
+var doubledBackslash = lazyregexp.New(`(?:^|[^\\])(?:\\\\)+[.dws]`)
 
 // ruleExpressions warns of backslashes that were doubled as in a programming language. Addresses
 // have none, so the comparison would never hold.
 func (c *checker) ruleExpressions(f *filter.Filter) {
 	for _, is := range f.Comparisons() {
-		if is.Op == filter.Regexp && (is.Field == filter.Sender || is.Field == filter.Recipient) && doubledBackslash.MatchString(is.Text) {
+		if is.Op == filter.Regexp && (is.Field == filter.Sender || is.Field == filter.Recipient) && doubledBackslash().MatchString(is.Text) {
 			c.warnf("match", `%s looks for a backslash in the address; write single backslashes, as in \. and \d`, is)
 		}
 	}

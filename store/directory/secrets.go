@@ -2,12 +2,13 @@ package directory
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // hiddenValue stands in an error for a value that may hold a password. Errors are logged.
@@ -15,13 +16,13 @@ const hiddenValue = "(hidden: it may hold a password)"
 
 // onlyAddress is what a mistyped host, socket or milter looks like while it has no room for a
 // password: an optional scheme, then a path, or one host with a numeric port.
-var onlyAddress = regexp.MustCompile(`(?i)^((unix|local):[^@]*|/[^@]*|` +
+var onlyAddress = lazyregexp.New(`(?i)^((unix|local):[^@]*|/[^@]*|` +
 	`(inet6?:|tcp:|\w+://)?(\d*@)?([^\s@=?/:]*|\[?(ipv6:)?[\da-f.]*(:[\da-f.]*){2,}\]?)(:[^\pL\pN]*\d{0,5}[^\pL\pN]*)?)$`)
 
 // mayHoldPassword says whether an address is written like "user:password@host", like a line of
 // Postfix's sasl_passwd, or in any other way that has more than an address.
 func mayHoldPassword(address string) bool {
-	return !onlyAddress.MatchString(strings.TrimSpace(address))
+	return !onlyAddress().MatchString(strings.TrimSpace(address))
 }
 
 // shown is a refused address as an error may repeat it.
@@ -33,7 +34,7 @@ func shown(address string) string {
 }
 
 // userInfo is the user and password of a URL.
-var userInfo = regexp.MustCompile(`://.*@`)
+var userInfo = lazyregexp.New(`://.*@`)
 
 // HideSecrets takes out of an object what only nodes and backups may have. The keys of accounts
 // are among it: they allow guessing offline.

@@ -95,7 +95,7 @@ func NewProblem(at Key, field, format string, args ...any) Problem {
 	texts := []string{at.Kind, at.Name, field}
 	for i, a := range args {
 		if s, ok := a.(string); ok {
-			s = userInfo.ReplaceAllLiteralString(s, "://[hidden]@")
+			s = userInfo().ReplaceAllLiteralString(s, "://[hidden]@")
 			args[i], texts = s, append(texts, s)
 		}
 	}

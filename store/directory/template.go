@@ -3,13 +3,13 @@ package directory
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -27,7 +27,7 @@ type templatePart struct {
 	letters int    // 0: all
 }
 
-var templateParts = regexp.MustCompile(`^(?s:%[rR](..)|%([1-9][0-9]?)?([gisdmGISDM])|[^%]+)`)
+var templateParts = lazyregexp.New(`^(?s:%[rR](..)|%([1-9][0-9]?)?([gisdmGISDM])|[^%]+)`)
 
 func parseTemplate(text string) (t template, err error) {
 	if typ, rest := AddressType(text); typ == TypeSMTP {
@@ -45,7 +45,7 @@ func parseTemplate(text string) (t template, err error) {
 		return t, fmt.Errorf("%q is no type of address", typ)
 	}
 	for text != "" {
-		m := templateParts.FindStringSubmatch(text)
+		m := templateParts().FindStringSubmatch(text)
 		switch {
 		case m == nil:
 			return t, errors.New("% must be followed by g, i, s, d or m, with or without a number before, or by r and two characters")

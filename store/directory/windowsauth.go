@@ -2,16 +2,17 @@ package directory
 
 import (
 	"path"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // principalForm matches NAME@REALM and DOMAIN\NAME.
-var principalForm = regexp.MustCompile(`^([^\\@*\pC]+@[^\\@*\pC ]+|[^\\@*\pC ]+\\[^\\@*\pC]+)$`)
+var principalForm = lazyregexp.New(`^([^\\@*\pC]+@[^\\@*\pC ]+|[^\\@*\pC ]+\\[^\\@*\pC]+)$`)
 
 // AccountOfPrincipal finds the Account that lists a name of Kerberos or NTLM, in any case.
 func (c *Configuration) AccountOfPrincipal(principal string) (Account, bool) {
@@ -71,7 +72,7 @@ func (c *checker) principals() {
 	each(c, KindAccount, (*Object).GetAccount, func(a *directoryv1.Account) {
 		for i, p := range a.GetPrincipals() {
 			switch owner, taken := owners[foldPrincipal(p)]; {
-			case !principalForm.MatchString(p) || p != strings.TrimSpace(p):
+			case !principalForm().MatchString(p) || p != strings.TrimSpace(p):
 				c.failf(item("principals", i), `is %q, must name one user or computer; write it like APP01$@CORP.EXAMPLE or CORP\scanner`, p)
 			case taken:
 				c.failf(item("principals", i), "is %s, which Account/%s lists already; remove one of the two", p, owner)

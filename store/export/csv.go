@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/store/people"
 )
 
@@ -74,12 +74,12 @@ type header struct {
 }
 
 // separatorLine is how Excel is told.
-var separatorLine = regexp.MustCompile(`(?i)^"?sep=([\t!#-~])`)
+var separatorLine = lazyregexp.New(`(?i)^"?sep=([\t!#-~])`)
 
 // findHeader takes the row and the separator that give the most names of columns.
 func findHeader(text string, headers *people.Headers) (best header) {
 	separators := ",;\t|"
-	if m := separatorLine.FindStringSubmatch(text); m != nil {
+	if m := separatorLine().FindStringSubmatch(text); m != nil {
 		separators = m[1]
 	}
 	for _, separator := range separators {

@@ -3,10 +3,10 @@ package export
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/store/people"
 )
 
@@ -82,10 +82,10 @@ func Read(data []byte, opt Options) (*File, error) {
 const sample = 50
 
 var (
-	ldifLine    = regexp.MustCompile(`(?i)^dn:(:|.*=)`)
-	aliasesLine = regexp.MustCompile(`^("[^"]+"|[^\s,;:"{\[<]+)\s*:`)
+	ldifLine    = lazyregexp.New(`(?i)^dn:(:|.*=)`)
+	aliasesLine = lazyregexp.New(`^("[^"]+"|[^\s,;:"{\[<]+)\s*:`)
 	// Two columns of names and addresses are not to pass for it.
-	virtualLine = regexp.MustCompile(`^([^\s,;"]*@[^\s,;"]+|[a-z0-9._+-]+)(\s+|$)(([^\s,;"]*@[^\s,;"]+|[a-z0-9._+-]+)([\s,]+|$))+(#.*)?$`)
+	virtualLine = lazyregexp.New(`^([^\s,;"]*@[^\s,;"]+|[a-z0-9._+-]+)(\s+|$)(([^\s,;"]*@[^\s,;"]+|[a-z0-9._+-]+)([\s,]+|$))+(#.*)?$`)
 )
 
 // recognise goes by most lines, so that a bad one costs only itself.
@@ -93,13 +93,13 @@ func recognise(text string, head header) string {
 	var lines, aliases, virtual int
 	for _, line := range logicalLines(text) {
 		switch {
-		case ldifLine.MatchString(line):
+		case ldifLine().MatchString(line):
 			return LDIF
 		case strings.HasPrefix(line, "kind:"): // objects for apply
 			return CSV
-		case aliasesLine.MatchString(line) && !strings.HasPrefix(strings.ToLower(line), "smtp:"):
+		case aliasesLine().MatchString(line) && !strings.HasPrefix(strings.ToLower(line), "smtp:"):
 			aliases++
-		case virtualLine.MatchString(line) && strings.Contains(text, "@"):
+		case virtualLine().MatchString(line) && strings.Contains(text, "@"):
 			virtual++
 		}
 		if lines++; lines == sample {

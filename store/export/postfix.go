@@ -3,10 +3,10 @@ package export
 import (
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/syntax"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -38,7 +38,7 @@ func logicalLines(text string) iter.Seq2[int, string] {
 
 // target is one on the right side: a comment to the end of the line or in parentheses, a command
 // or a file to include, an address behind a name, or a word.
-var target = regexp.MustCompile(`#.*|\([^()]*\)|(?:\||:include:)(?:"[^"]*"|[^,])*|(?:"[^"]*"\s*|(?:[\pL.'-]+\s+){1,6})?<([^<>]*)>|(?:"[^"]*"|[^\s\pZ,(])+`)
+var target = lazyregexp.New(`#.*|\([^()]*\)|(?:\||:include:)(?:"[^"]*"|[^,])*|(?:"[^"]*"\s*|(?:[\pL.'-]+\s+){1,6})?<([^<>]*)>|(?:"[^"]*"|[^\s\pZ,(])+`)
 
 // alias is a line of aliases(5) or virtual(5).
 type alias struct {
@@ -52,10 +52,10 @@ func parseAlias(format string, n int, line string) alias {
 	if format == Virtual {
 		a.name = strings.Fields(line)[0]
 		line = line[len(a.name):]
-	} else if m := aliasesLine.FindStringSubmatch(line); m != nil {
+	} else if m := aliasesLine().FindStringSubmatch(line); m != nil {
 		a.name, line = unquote(m[1]), line[len(m[0]):]
 	}
-	for _, m := range target.FindAllStringSubmatch(line, -1) {
+	for _, m := range target().FindAllStringSubmatch(line, -1) {
 		if m[1] != "" {
 			a.targets = append(a.targets, m[1])
 		} else if m[0][0] != '#' && m[0][0] != '(' {

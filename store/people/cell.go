@@ -6,10 +6,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // typeName is what Export-Csv writes for a list that was not joined.
-var typeName = regexp.MustCompile(`^(Deserialized\.)?(Microsoft\.(Exchange|ActiveDirectory)\.|System\.(Collections\.|\w+\[\]))[^@]*$`)
+var typeName = lazyregexp.New(`^(Deserialized\.)?(Microsoft\.(Exchange|ActiveDirectory)\.|System\.(Collections\.|\w+\[\]))[^@]*$`)
 
 func unjoined(column string) string {
 	return column + " has the name of a type in place of its values; export it with -join ';'"
@@ -18,11 +20,11 @@ func unjoined(column string) string {
 // Scripts join lists by whatever they like, and values have these characters too. So a list is
 // cut where the next value can be seen to begin: at the first group of these.
 var (
-	beforeType    = regexp.MustCompile(`([;,+|\s])[A-Za-z][A-Za-z0-9]+:`)
-	beforeDN      = regexp.MustCompile(`(?i)dc=[\w-]+([,|\s]+)(?:cn|uid)=`)
-	beforePath    = regexp.MustCompile(`([,|\s]+)[\w-]+(?:\.[\w-]+)+/`)
-	betweenValues = regexp.MustCompile(`[^\\]([;\n]+)`)
-	surnameFirst  = regexp.MustCompile(`^\p{Lu}[^ ,@]*, \p{Lu}[^,@]*$`)
+	beforeType    = lazyregexp.New(`([;,+|\s])[A-Za-z][A-Za-z0-9]+:`)
+	beforeDN      = lazyregexp.New(`(?i)dc=[\w-]+([,|\s]+)(?:cn|uid)=`)
+	beforePath    = lazyregexp.New(`([,|\s]+)[\w-]+(?:\.[\w-]+)+/`)
+	betweenValues = lazyregexp.New(`[^\\]([;\n]+)`)
+	surnameFirst  = lazyregexp.New(`^\p{Lu}[^ ,@]*, \p{Lu}[^,@]*$`)
 	csvdeEscapes  = strings.NewReplacer(`\\`, `\`, `\;`, `;`)
 )
 
@@ -32,14 +34,14 @@ func values(f field, cell string, csvde bool) []string {
 	switch f {
 	case address, addresses:
 		if csvde && strings.Contains(cell, "X'") {
-			list = cut(cell, betweenValues)
+			list = cut(cell, betweenValues())
 		} else {
 			list = addressList(unbraced(cell))
 		}
 	case members, owner, acceptFrom, rejectFrom, forwardTo:
 		list = referenceList(unbraced(cell))
 	case kind:
-		list = cut(cell, betweenValues)
+		list = cut(cell, betweenValues())
 	}
 	if csvde {
 		for i, v := range list {
@@ -89,7 +91,7 @@ func split(s, separators string) []string {
 }
 
 func addressList(cell string) (list []string) {
-	for _, typed := range cut(cell, beforeType) {
+	for _, typed := range cut(cell, beforeType()) {
 		if typ, _ := addressType(typed); typ != "" && !strings.EqualFold(typ, "smtp") {
 			list = append(list, strings.TrimSuffix(typed, ","))
 			continue
@@ -118,16 +120,16 @@ func plainAddresses(s string) (list []string) {
 }
 
 func referenceList(cell string) (list []string) {
-	parts := cut(cell, betweenValues)
+	parts := cut(cell, betweenValues())
 	for _, part := range parts {
 		switch addresses := plainAddresses(part); {
 		case isDN(part):
-			list = append(list, cut(part, beforeDN)...)
+			list = append(list, cut(part, beforeDN())...)
 		case !slices.Equal(addresses, []string{part}):
 			list = append(list, addresses...)
 		case strings.Contains(part, "/"):
-			list = append(list, cut(part, beforePath)...)
-		case len(parts) > 1 || surnameFirst.MatchString(part):
+			list = append(list, cut(part, beforePath())...)
+		case len(parts) > 1 || surnameFirst().MatchString(part):
 			list = append(list, part)
 		default:
 			list = append(list, split(part, ",|")...)

@@ -2,12 +2,13 @@ package people
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/google/uuid"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // Headers knows what the columns of tables are called.
@@ -40,14 +41,14 @@ func NewHeaders(overrides []string) (*Headers, error) {
 }
 
 // remark is what templates and Active Directory add to the name of a column.
-var remark = regexp.MustCompile(`(?i)\[(.*)\].*|\((?:required|optional)\)|;range=.*`)
+var remark = lazyregexp.New(`(?i)\[(.*)\].*|\((?:required|optional)\)|;range=.*`)
 
 // word is the known name of a column: that of "Email Address [Required]", of "User name
 // [userPrincipalName] Required" and of "Alias 2". It is empty if there is none.
 func (h *Headers) word(header string) string {
 	words := []string{fold(header)}
-	if m := remark.FindStringSubmatch(header); m != nil {
-		words = append(words, fold(m[1]), fold(remark.ReplaceAllString(header, "")))
+	if m := remark().FindStringSubmatch(header); m != nil {
+		words = append(words, fold(m[1]), fold(remark().ReplaceAllString(header, "")))
 	}
 	if stem := strings.TrimRight(words[0], "0123456789"); len(stem) > 2 {
 		words = append(words, stem)
@@ -121,7 +122,7 @@ func (t *table) plausible(f field, c column) bool {
 		return !t.some(c, func(v string) bool { return uuid.Validate(v) != nil })
 	case c.word == "group" || c.word == "list": // or a team
 		return t.hasAddresses(c) || slices.ContainsFunc(t.all, func(c column) bool { return strings.HasPrefix(c.word, "member") })
-	case f != members && !restricts(f) && t.some(c, typeName.MatchString):
+	case f != members && !restricts(f) && t.some(c, typeName().MatchString):
 		t.warnings = append(t.warnings, unjoined(c.name))
 		return false
 	}

@@ -3,12 +3,13 @@ package people
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // Record is an entry of a directory.
@@ -33,7 +34,7 @@ type source struct {
 }
 
 // attributeName is a description of RFC 4512 section 2.5. Nothing in it is special in a filter.
-var attributeName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]*(;[A-Za-z0-9-]+)*$`)
+var attributeName = lazyregexp.New(`^[A-Za-z][A-Za-z0-9_-]*(;[A-Za-z0-9-]+)*$`)
 
 // NewMapping gives the usual mapping but for the overrides: "FIELD=ATTRIBUTE,ATTRIBUTE", or
 // "FIELD=" to read none.
@@ -56,7 +57,7 @@ func NewMapping(overrides []string) (*Mapping, error) {
 			names = meanings[f].attributes
 		}
 		for name := range strings.FieldsSeq(names) {
-			if !attributeName.MatchString(name) {
+			if !attributeName().MatchString(name) {
 				return nil, fmt.Errorf("%q is no name of an attribute, which has letters, digits and hyphens; correct it", name)
 			}
 			m.sources[f] = append(m.sources[f], source{name, strings.ToLower(name)})

@@ -31,7 +31,7 @@ func NormalDN(s string) string {
 // isDN tells one from an address or a name, which may have a "=" too.
 func isDN(s string) bool {
 	typ, rest, ok := strings.Cut(s, "=")
-	return ok && strings.Contains(rest, ",") && attributeName.MatchString(strings.TrimSpace(typ))
+	return ok && strings.Contains(rest, ",") && attributeName().MatchString(strings.TrimSpace(typ))
 }
 
 // reference spells what an entry calls another as that one's DN, key or address is spelled.

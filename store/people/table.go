@@ -115,7 +115,7 @@ func (t *table) reading(row Row) (r *reading, problem string) {
 			}
 			switch {
 			case v == "":
-			case typeName.MatchString(v):
+			case typeName().MatchString(v):
 				problem = unjoined(c.name) + ", or do without it by --column " + meanings[f].name + "="
 			case strings.HasSuffix(v, "...}"):
 				problem = c.name + " was cut short by PowerShell; export it with -join ';'"

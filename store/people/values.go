@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/syntax"
 )
 
@@ -46,14 +46,14 @@ func (r *reading) first(f field) (source, string) {
 }
 
 // localPart matches the local part of an address that needs no quotes.
-var localPart = regexp.MustCompile(`^[^\s.@"(),:;<>\[\]\\]+(\.[^\s.@"(),:;<>\[\]\\]+)*$`)
+var localPart = lazyregexp.New(`^[^\s.@"(),:;<>\[\]\\]+(\.[^\s.@"(),:;<>\[\]\\]+)*$`)
 
 // value cleans a value, and makes an address of a user name. It is empty for a name that makes no address.
 func (m *Mapping) value(f field, v string) string {
 	if v = clean(v); m.domain == "" || f != address && f != routingAddress {
 		return v
 	}
-	if !localPart.MatchString(v) || v == "*" { // * would be a catch-all
+	if !localPart().MatchString(v) || v == "*" { // * would be a catch-all
 		return ""
 	}
 	return v + "@" + m.domain
@@ -118,7 +118,7 @@ func (r *reading) flag(f field) bool {
 func unlimited(v string) bool { return v == "" || strings.EqualFold(v, "unlimited") }
 
 // exactSize is how Exchange prints one: "35 MB (36,700,160 bytes)".
-var exactSize = regexp.MustCompile(`\(([\d,.'\pZ]+) bytes\)$`)
+var exactSize = lazyregexp.New(`\(([\d,.'\pZ]+) bytes\)$`)
 
 // size is in octets; a bare number is KB. A limit of 0 shuts a mailbox there and is none here, so
 // it becomes the least one.
@@ -128,7 +128,7 @@ func (r *reading) size(f field) int64 {
 		return 0
 	}
 	text := v
-	if m := exactSize.FindStringSubmatch(v); m != nil {
+	if m := exactSize().FindStringSubmatch(v); m != nil {
 		text = fold(m[1])
 	} else if isNumber(v) {
 		text += "KiB"

@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"golang.org/x/net/idna"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/syntax"
 )
 
@@ -209,12 +209,12 @@ func firstLabel(name string) string {
 }
 
 var (
-	labelForm = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	nameForm  = regexp.MustCompile(`^[a-z0-9]+([._-][a-z0-9]+)*$`)
+	labelForm = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	nameForm  = lazyregexp.New(`^[a-z0-9]+([._-][a-z0-9]+)*$`)
 )
 
 func label(s string) (string, error) {
-	if s = strings.ToLower(s); !labelForm.MatchString(s) {
+	if s = strings.ToLower(s); !labelForm().MatchString(s) {
 		return "", errors.New("must be at most 63 letters, digits and hyphens")
 	}
 	return s, nil
@@ -222,7 +222,7 @@ func label(s string) (string, error) {
 
 // plainName checks a name that is also the part of an address before the @.
 func plainName(s string) (string, error) {
-	if s = strings.ToLower(s); !nameForm.MatchString(s) || len(s) > 64 {
+	if s = strings.ToLower(s); !nameForm().MatchString(s) || len(s) > 64 {
 		return "", errors.New("must be a user name such as ada or ada.lovelace, without @ and domain")
 	}
 	return s, nil
@@ -232,7 +232,7 @@ func hostName(s string) (string, bool) {
 	s, err := idna.Lookup.ToASCII(strings.TrimSuffix(s, "."))
 	_, notAddress := netip.ParseAddr(s)
 	return s, err == nil && notAddress != nil && len(s) <= 253 &&
-		!slices.ContainsFunc(strings.Split(s, "."), func(l string) bool { return !labelForm.MatchString(l) })
+		!slices.ContainsFunc(strings.Split(s, "."), func(l string) bool { return !labelForm().MatchString(l) })
 }
 
 func domainName(s string) (string, error) {

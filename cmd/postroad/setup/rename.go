@@ -4,11 +4,12 @@ import (
 	"bytes"
 	"context"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // readdress gives the host's member the addresses for which it has just got a certificate. They
@@ -46,12 +47,12 @@ func (h *Host) readdress(ctx context.Context, to *issuerv1.MemberAddresses) erro
 }
 
 // endpointsLine matches the line of node.yaml as writeNodeConfig has written it.
-var endpointsLine = regexp.MustCompile(`(?m)^  endpoints: \[".*"\]$`)
+var endpointsLine = lazyregexp.New(`(?m)^  endpoints: \[".*"\]$`)
 
 // renewEndpoints replaces the members that an unfinished join was told of. Their names may be why it failed.
 func (h *Host) renewEndpoints(ctx context.Context, endpoints []string) error {
 	old, err := os.ReadFile(h.etc("node.yaml"))
-	config := endpointsLine.ReplaceAllLiteral(old, []byte(`  endpoints: ["`+strings.Join(endpoints, `", "`)+`"]`))
+	config := endpointsLine().ReplaceAllLiteral(old, []byte(`  endpoints: ["`+strings.Join(endpoints, `", "`)+`"]`))
 	if err != nil || bytes.Equal(config, old) {
 		return err
 	}

@@ -1,12 +1,12 @@
 package exchange
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"go4.org/netipx"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/movein/convert"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -19,7 +19,7 @@ const (
 
 // anonymousUser matches NT AUTHORITY\ANONYMOUS LOGON in the languages of Windows, and its SID. It
 // must match no account of a domain, whatever that is called.
-var anonymousUser = regexp.MustCompile(`(?i)^(S-1-5-7|(NT[ -]\pL+|\pL+ NT)\\(\pL+[ -])*(an[oóô]n[iy]m|аноним)[\pL -]*)$`)
+var anonymousUser = lazyregexp.New(`(?i)^(S-1-5-7|(NT[ -]\pL+|\pL+ NT)\\(\pL+[ -])*(an[oóô]n[iy]m|аноним)[\pL -]*)$`)
 
 // rights are the permissions on one connector.
 type rights []*object
@@ -36,7 +36,7 @@ func (c *conversion) rightsOn(connector *object) (list rights) {
 // anonymous says whether a right is granted to clients that do not sign in.
 func (list rights) anonymous(right string) bool {
 	return slices.ContainsFunc(list, func(p *object) bool {
-		return p.has("ExtendedRights", right) && !p.is("Deny", "true") && anonymousUser.MatchString(p.text("User"))
+		return p.has("ExtendedRights", right) && !p.is("Deny", "true") && anonymousUser().MatchString(p.text("User"))
 	})
 }
 

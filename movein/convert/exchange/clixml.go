@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -214,12 +214,12 @@ func textOf(e *element) string {
 	return unescape(string(e.text))
 }
 
-var escapes = regexp.MustCompile(`(_x[0-9A-Fa-f]{4}_)+`)
+var escapes = lazyregexp.New(`(_x[0-9A-Fa-f]{4}_)+`)
 
 // unescape decodes runs of "_xHHHH_", each of which is one unit of UTF-16.
 func unescape(s string) string {
 	const size = len("_xHHHH_")
-	return escapes.ReplaceAllStringFunc(s, func(run string) string {
+	return escapes().ReplaceAllStringFunc(s, func(run string) string {
 		var units []uint16
 		for ; run != ""; run = run[size:] {
 			n, _ := strconv.ParseUint(run[2:size-1], 16, 16) // the pattern has checked it

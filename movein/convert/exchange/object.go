@@ -2,11 +2,12 @@ package exchange
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // object is an exported object. It remembers which properties were read, so that the others can be
@@ -62,12 +63,12 @@ func (o *object) number(property string) int32 {
 	return int32(n)
 }
 
-var exactSize = regexp.MustCompile(`\((\d[^()]*) bytes\)$`)
+var exactSize = lazyregexp.New(`\((\d[^()]*) bytes\)$`)
 
 // size reads "35 MB (36,700,160 bytes)", with the digit separators of any language. It is 0 for no limit.
 func (o *object) size(property string) int64 {
 	digits := ""
-	if m := exactSize.FindStringSubmatch(o.text(property)); m != nil {
+	if m := exactSize().FindStringSubmatch(o.text(property)); m != nil {
 		digits = strings.Join(strings.FieldsFunc(m[1], func(c rune) bool { return c < '0' || c > '9' }), "")
 	}
 	n, err := strconv.ParseInt(digits, 10, 64)
@@ -77,11 +78,11 @@ func (o *object) size(property string) int64 {
 	return n
 }
 
-var timeSpan = regexp.MustCompile(`^(?:(\d{1,4})\.)?(\d\d):(\d\d):(\d\d)(?:\.\d+)?$`)
+var timeSpan = lazyregexp.New(`^(?:(\d{1,4})\.)?(\d\d):(\d\d):(\d\d)(?:\.\d+)?$`)
 
 // duration reads "[days.]hh:mm:ss". It is 0 if the property is absent.
 func (o *object) duration(property string) (d time.Duration) {
-	m := timeSpan.FindStringSubmatch(o.text(property))
+	m := timeSpan().FindStringSubmatch(o.text(property))
 	if m == nil {
 		if !o.unlimited(property) {
 			o.fail(property, `a time such as "00:10:00"`)

@@ -3,11 +3,11 @@ package postfix
 import (
 	"cmp"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail/access"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -19,15 +19,15 @@ type verdict struct {
 	reason, to string
 }
 
-var replyCodes = regexp.MustCompile(`^([45]\d\d\b\s*)?([45]\.\d+\.\d+\b\s*)?`)
+var replyCodes = lazyregexp.New(`^([45]\d\d\b\s*)?([45]\.\d+\.\d+\b\s*)?`)
 
 // parseVerdict reads the right side of an entry.
 func parseVerdict(value string) (v verdict, ok bool) {
 	word, text := cutWord(value)
 	switch word = strings.ToUpper(word); {
 	case word == "REJECT", word == "DEFER", word == "DEFER_IF_PERMIT":
-		v.action, v.temporary = actionRefuse, word != "REJECT" || strings.HasPrefix(replyCodes.FindString(text), "4")
-	case len(word) == 3 && replyCodes.FindString(word) == word && text != "":
+		v.action, v.temporary = actionRefuse, word != "REJECT" || strings.HasPrefix(replyCodes().FindString(text), "4")
+	case len(word) == 3 && replyCodes().FindString(word) == word && text != "":
 		v.action, v.temporary = actionRefuse, word[0] == '4'
 	case word == "DISCARD":
 		v.action = actionDiscard
@@ -45,7 +45,7 @@ func parseVerdict(value string) (v verdict, ok bool) {
 // reason makes the text of a reply fit for a rule.
 func reason(text string) string {
 	const longest = 200
-	text = strings.Join(strings.Fields(group.ReplaceAllString(replyCodes.ReplaceAllString(text, ""), "")), " ")
+	text = strings.Join(strings.Fields(group().ReplaceAllString(replyCodes().ReplaceAllString(text, ""), "")), " ")
 	return strings.ToValidUTF8(text[:min(len(text), longest)], "")
 }
 
@@ -191,7 +191,7 @@ func (r *restrictionReader) result(e *entry, s step) bool {
 // isAction says whether a check can take the right side of an entry as it is.
 func isAction(value string) bool {
 	_, err := access.Parse(value)
-	return err == nil && !group.MatchString(value)
+	return err == nil && !group().MatchString(value)
 }
 
 // changesOnArrival says whether a table may replace the addresses of a key.

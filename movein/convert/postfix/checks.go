@@ -1,7 +1,6 @@
 package postfix
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/lazyregexp"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -132,7 +132,7 @@ func (c *converter) replacedSenders() (each []condition) {
 }
 
 // onlyRefuses matches the addresses of postgrey and policyd-spf, which neither hold nor redirect mail.
-var onlyRefuses = regexp.MustCompile(`postgrey|spf|:10023$`)
+var onlyRefuses = lazyregexp.New(`postgrey|spf|:10023$`)
 
 // addPolicyService reads "inet:HOST:PORT" or "unix:PATH", which may stand in braces with options.
 func (r *restrictionReader) addPolicyService(argument string, s step) {
@@ -169,7 +169,7 @@ func (r *restrictionReader) addPolicyService(argument string, s step) {
 		r.NotPossible(s.setting, "The converter cannot read the address, so the service is not asked.", "Add a policyService to checks of the virtual server.")
 		return
 	}
-	if s.trial && !onlyRefuses.MatchString(p.Address) {
+	if s.trial && !onlyRefuses().MatchString(p.Address) {
 		r.NotPossible(s.setting, "After warn_if_reject, Postfix still obeyed the service's answers HOLD, DISCARD, REDIRECT and BCC. A dry run ignores them.",
 			"If the service gives none of these answers, nothing changes. Otherwise remove dryRun from the check.")
 	}

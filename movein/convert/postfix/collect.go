@@ -13,12 +13,12 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/movein/convert"
 )
 
@@ -203,16 +203,16 @@ func readForward(name string, uid, room int) ([]byte, error) {
 }
 
 // tableFile finds the tables that have a file. Those of databases have the query.
-var tableFile = regexp.MustCompile(`\b(hash|btree|lmdb|cdb|dbm|sdbm|texthash|regexp|pcre|cidr|ldap|mysql|pgsql|sqlite|memcache):(/[^\s,{}]+)`)
+var tableFile = lazyregexp.New(`\b(hash|btree|lmdb|cdb|dbm|sdbm|texthash|regexp|pcre|cidr|ldap|mysql|pgsql|sqlite|memcache):(/[^\s,{}]+)`)
 
 // tables keeps the file of each table that a setting names, even if this version does not convert it.
 func (c *collector) tables() error {
 	_, _ = c.keep("/etc/mailname")
 	_, _ = c.keep("/etc/hosts")
 	values := c.view(nil).get("alias_maps")
-	aliases := tableFile.FindAllString(values, -1)
+	aliases := tableFile().FindAllString(values, -1)
 	c.host.Owners = map[string]int{}
-	for _, m := range tableFile.FindAllStringSubmatch(values, -1) {
+	for _, m := range tableFile().FindAllStringSubmatch(values, -1) {
 		if info, err := os.Stat(m[2] + databaseEnding(m[1])); err == nil {
 			c.host.Owners[m[0]] = int(info.Sys().(*syscall.Stat_t).Uid)
 		}
@@ -220,21 +220,21 @@ func (c *collector) tables() error {
 	var withKeys []string // `postmap -F` has put the TLS keys themselves into these databases
 	for _, s := range c.source.settings {
 		if s.name == "tls_server_sni_maps" {
-			withKeys = append(withKeys, tableFile.FindAllString(c.view(s.service).get(s.name), -1)...)
+			withKeys = append(withKeys, tableFile().FindAllString(c.view(s.service).get(s.name), -1)...)
 		}
 		if !strings.HasSuffix(s.name, "_database") && !strings.Contains(s.name, "_cache") && s.name != "address_verify_map" {
 			values += " " + c.view(s.service).get(s.name)
 		}
 	}
 	c.host.Tables = map[string]string{}
-	for _, m := range tableFile.FindAllStringSubmatch(values, -1) {
+	for _, m := range tableFile().FindAllStringSubmatch(values, -1) {
 		_, _ = c.keep(path.Clean(m[2]))
 		if _, done := c.host.Tables[m[0]]; !done && !slices.Contains(withKeys, m[0]) && isStale(m[1], m[2]) {
 			program := map[bool]string{true: "postalias", false: "postmap"}[slices.Contains(aliases, m[0])]
 			if text, err := c.run(program, "-s", m[0]); err != nil {
 				c.Warnings = append(c.Warnings, err.Error())
 			} else {
-				c.host.Tables[m[0]] = databaseMarks.ReplaceAllString(text, "")
+				c.host.Tables[m[0]] = databaseMarks().ReplaceAllString(text, "")
 			}
 		}
 	}
@@ -242,7 +242,7 @@ func (c *collector) tables() error {
 }
 
 // databaseMarks are the entries that postalias adds by itself.
-var databaseMarks = regexp.MustCompile(`(?m)^(@|YP_LAST_MODIFIED|YP_MASTER_NAME):\s.*\n`)
+var databaseMarks = lazyregexp.New(`(?m)^(@|YP_LAST_MODIFIED|YP_MASTER_NAME):\s.*\n`)
 
 func databaseEnding(kind string) string {
 	return map[string]string{"hash": ".db", "btree": ".db", "lmdb": ".lmdb", "cdb": ".cdb"}[kind]

@@ -2,8 +2,9 @@ package postfix
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 const (
@@ -21,18 +22,18 @@ ExecStart=/lib/systemd/systemd-socket-proxyd %s
 `
 )
 
-var hostAndPort = regexp.MustCompile(`^\w[\w.-]*:\d+$`)
+var hostAndPort = lazyregexp.New(`^\w[\w.-]*:\d+$`)
 
 // proxyDovecot lets systemd connect a socket to a Dovecot on a TCP port, and returns that socket. The configuration
 // names only sockets, so that no change of it can send passwords to another host.
 func (l *listener) proxyDovecot(address string) (socket string) {
 	address = strings.NewReplacer("[", "", "]", "").Replace(address)
-	if !hostAndPort.MatchString(address) {
+	if !hostAndPort().MatchString(address) {
 		l.notPossible("smtpd_sasl_path", "The converter cannot read Dovecot's address, so no user can sign in yet.",
 			"Write it like inet:HOST:PORT in your copy, with a name or an IPv4 address, and convert again.")
 		return ""
 	}
-	unit := "dovecot-" + notInUnitName.ReplaceAllString(address, "-")
+	unit := "dovecot-" + notInUnitName().ReplaceAllString(address, "-")
 	socket = "/run/" + unit + ".sock"
 	l.Files[unit+".socket"], l.Files[unit+".service"] = fmt.Sprintf(proxySocketUnit, socket), fmt.Sprintf(proxyServiceUnit, address)
 	l.Step("Dovecot at " + address + " must let " + l.Server() + " connect, and offer the mechanism plain. Copy " + unit + ".socket and " + unit +

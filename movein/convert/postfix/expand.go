@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // maxExpansions bounds the work for one value. References that loop, or that double at each level, exceed it.
@@ -93,13 +94,13 @@ func (e *expansion) choose(holds bool, text string) (string, error) {
 	return e.expand(second)
 }
 
-var operator = regexp.MustCompile(`^(==|!=|<=|>=|<|>)(level)?`)
+var operator = lazyregexp.New(`^(==|!=|<=|>=|<|>)(level)?`)
 
 // comparison evaluates "{left} operator {right}" at the start of text.
 func (e *expansion) comparison(text string) (holds bool, rest string, err error) {
 	left, rest, _ := braced(text)
-	op := operator.FindStringSubmatch(rest)
-	right, rest, ok := braced(rest[len(operator.FindString(rest)):])
+	op := operator().FindStringSubmatch(rest)
+	right, rest, ok := braced(rest[len(operator().FindString(rest)):])
 	if op == nil || !ok {
 		return false, "", errors.New("a comparison is not of the form {value} == {value}; correct it")
 	}

@@ -2,9 +2,9 @@ package postfix
 
 import (
 	"path"
-	"regexp"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/movein/convert"
 )
 
@@ -58,8 +58,8 @@ func (v view) options(spec string) map[string]string {
 }
 
 var (
-	simpleQuery = regexp.MustCompile(`(?i)^SELECT\s+([^%]+?)\s+(FROM\s[^%]+?)\s+WHERE\s+((?:[^%]+\sAND\s+)?)([\w.` + "`" + `]+)\s*=\s*'%s'((?:\s+AND\s[^%]+?)?)\s*;?$`)
-	notSimple   = regexp.MustCompile(`(?i)\b(OR|UNION|LIMIT|DISTINCT|GROUP)\b`)
+	simpleQuery = lazyregexp.New(`(?i)^SELECT\s+([^%]+?)\s+(FROM\s[^%]+?)\s+WHERE\s+((?:[^%]+\sAND\s+)?)([\w.` + "`" + `]+)\s*=\s*'%s'((?:\s+AND\s[^%]+?)?)\s*;?$`)
+	notSimple   = lazyregexp.New(`(?i)\b(OR|UNION|LIMIT|DISTINCT|GROUP)\b`)
 )
 
 // exportCure says how to export a table.
@@ -70,7 +70,7 @@ func (v view) exportCure(spec string) string {
 		return "Export the entries into a text file, name it as texthash:FILE in your copy of main.cf, and convert again."
 	}
 	options := v.options(spec)
-	if m := simpleQuery.FindStringSubmatch(options["query"]); m != nil && !notSimple.MatchString(m[0]) && options["result_format"]+options["domain"] == "" {
+	if m := simpleQuery().FindStringSubmatch(options["query"]); m != nil && !notSimple().MatchString(m[0]) && options["result_format"]+options["domain"] == "" {
 		kind, _, _ := strings.Cut(spec, ":")
 		client := map[string]string{"mysql": "mysql -NB " + options["dbname"], "pgsql": "psql -AtF ' ' " + options["dbname"],
 			"sqlite": "sqlite3 -tabs " + options["dbpath"]}[kind]

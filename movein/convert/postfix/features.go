@@ -77,7 +77,7 @@ func (c *converter) features() map[string]bool {
 func (c *converter) asksOwnPolicy() bool {
 	return slices.ContainsFunc(c.listeners, func(l *listener) bool {
 		return slices.ContainsFunc(l.checks, func(d checkDraft) bool {
-			return d.spec.PolicyService != nil && !onlyRefuses.MatchString(d.spec.PolicyService.Address)
+			return d.spec.PolicyService != nil && !onlyRefuses().MatchString(d.spec.PolicyService.Address)
 		})
 	})
 }

@@ -1,21 +1,21 @@
 package postfix
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail/recode"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-var lineStart = regexp.MustCompile(`^(?:\(\?-i\))?\^(?:\\s\*|\[\[:space:\]\]\*)?(?:([\w-]+)|\((?:\?:)?([\w|-]+)\))([?*{]?)`)
+var lineStart = lazyregexp.New(`^(?:\(\?-i\))?\^(?:\\s\*|\[\[:space:\]\]\*)?(?:([\w-]+)|\((?:\?:)?([\w|-]+)\))([?*{]?)`)
 
 // parseLineCheck reads a pattern that names no field, and so has to be matched against whole lines.
 func parseLineCheck(e *entry) (h headerCheck, ok bool) {
 	h = headerCheck{names: []string{filter.AnyField}, pattern: e.pattern.text, starts: []string{""}}
-	switch m := lineStart.FindStringSubmatch(h.pattern); {
+	switch m := lineStart().FindStringSubmatch(h.pattern); {
 	case m == nil || alternates(h.pattern):
 	case m[3] == "":
 		h.starts = strings.Split(strings.ToLower(m[1]+m[2]), "|")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail/recode"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -23,14 +24,14 @@ type headerCheck struct {
 }
 
 var (
-	headerLine = regexp.MustCompile(`^(\(\?-i\))?\^?(?:\\s\*|\[\[:space:\]\]\*)?(?:([\w\\-]+)|\((\?:)?([\w\\|-]+)\))(?::|\\:|$)(.*)$`)
-	someBlanks = regexp.MustCompile(`^(?:\\s|\\ | |\[\[:(?:space|blank):\]\]|\[ \\*t\])[*+?]?`)
-	anyText    = regexp.MustCompile(`^(?:\.[*+]\$?)?$`)
-	openEnded  = regexp.MustCompile(`^\(?\.[*+]`)
+	headerLine = lazyregexp.New(`^(\(\?-i\))?\^?(?:\\s\*|\[\[:space:\]\]\*)?(?:([\w\\-]+)|\((\?:)?([\w\\|-]+)\))(?::|\\:|$)(.*)$`)
+	someBlanks = lazyregexp.New(`^(?:\\s|\\ | |\[\[:(?:space|blank):\]\]|\[ \\*t\])[*+?]?`)
+	anyText    = lazyregexp.New(`^(?:\.[*+]\$?)?$`)
+	openEnded  = lazyregexp.New(`^\(?\.[*+]`)
 )
 
 func parseHeaderCheck(e *entry) (h headerCheck, ok bool) {
-	m := headerLine.FindStringSubmatch(e.pattern.text)
+	m := headerLine().FindStringSubmatch(e.pattern.text)
 	if m == nil || e.pattern.negated || len(e.within) > 0 || !strings.Contains(e.pattern.text, ":") {
 		return h, false
 	}
@@ -38,13 +39,13 @@ func parseHeaderCheck(e *entry) (h headerCheck, ok bool) {
 	if m[4] != "" && m[3] == "" {
 		h.first = 1
 	}
-	value := someBlanks.ReplaceAllString(m[5], "")
+	value := someBlanks().ReplaceAllString(m[5], "")
 	switch {
 	case slices.ContainsFunc(h.names, func(name string) bool { return name == "" || strings.Contains(name, `\`) }):
 		return h, false
-	case anyText.MatchString(value):
+	case anyText().MatchString(value):
 		return h, true
-	case value == m[5] && !openEnded.MatchString(value), alternates(value):
+	case value == m[5] && !openEnded().MatchString(value), alternates(value):
 		return h, false
 	}
 	h.blank = value == m[5] && value[0] == '('
@@ -55,17 +56,17 @@ func parseHeaderCheck(e *entry) (h headerCheck, ok bool) {
 	return h, err == nil
 }
 
-var groupedName = regexp.MustCompile(`^(\^?(?:\\s\*)?)\(([\w-]+:[\w ]*)\)($|[^?*+{].*)`)
+var groupedName = lazyregexp.New(`^(\^?(?:\\s\*)?)\(([\w-]+:[\w ]*)\)($|[^?*+{].*)`)
 
 // withPlainName turns an entry like /^(From:).*/ REPLACE $1 text into one whose pattern and result spell the field's name out.
 func withPlainName(e *entry) *entry {
-	m := groupedName.FindStringSubmatch(e.pattern.text)
+	m := groupedName().FindStringSubmatch(e.pattern.text)
 	if m == nil {
 		return e
 	}
 	plain := *e
 	plain.pattern.text = m[1] + m[2] + m[3]
-	plain.value = group.ReplaceAllStringFunc(e.value, func(reference string) string {
+	plain.value = group().ReplaceAllStringFunc(e.value, func(reference string) string {
 		if n, _ := strconv.Atoi(strings.Trim(reference, "${}()")); n == 1 {
 			return m[2]
 		} else if n > 1 {
@@ -84,7 +85,7 @@ func alternates(pattern string) bool {
 		case '\\':
 			i++
 		case '[':
-			i += max(len(bracketExpression.FindString(pattern[i:]))-1, 0)
+			i += max(len(bracketExpression().FindString(pattern[i:]))-1, 0)
 		case '(':
 			depth++
 		case ')':
@@ -113,7 +114,7 @@ func (h headerCheck) condition() condition {
 // newLine splits the line that REPLACE or PREPEND writes for a field of the given name.
 func (h headerCheck) newLine(text, matched string) (name, value string, ok bool) {
 	ok = true
-	text = group.ReplaceAllStringFunc(template(text), func(reference string) string {
+	text = group().ReplaceAllStringFunc(template(text), func(reference string) string {
 		digit := strings.Trim(reference, "${}")
 		n := strings.Index("0123456789", digit) - h.first
 		switch {
@@ -248,10 +249,10 @@ func (c *headerChecks) missesOwnTrace(h headerCheck) bool {
 			}
 		}
 	}
-	return postfixWords.MatchString(h.pattern)
+	return postfixWords().MatchString(h.pattern)
 }
 
-var postfixWords = regexp.MustCompile(`(?i)postfix|authenticated.{1,3}sender|using.{1,3}TLS|localhost.{1,4}\[`)
+var postfixWords = lazyregexp.New(`(?i)postfix|authenticated.{1,3}sender|using.{1,3}TLS|localhost.{1,4}\[`)
 
 func (c *headerChecks) convert(e *entry) {
 	action, text := cutWord(e.value)

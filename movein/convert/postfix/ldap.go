@@ -4,17 +4,18 @@ import (
 	"cmp"
 	"net"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // These match a part of an LDAP filter that compares an attribute with the whole address, or with its local part.
 var (
-	addressTest = regexp.MustCompile(`\(([\w-]+)=(?i:smtp:)?%[sS]\)`)
-	userTest    = regexp.MustCompile(`\(([\w-]+)=%[uU]\)`)
+	addressTest = lazyregexp.New(`\(([\w-]+)=(?i:smtp:)?%[sS]\)`)
+	userTest    = lazyregexp.New(`\(([\w-]+)=%[uU]\)`)
 )
 
 // unreadFields would make an entry anything but a known address whose mail is passed on.
@@ -58,20 +59,20 @@ func (c *converter) ldapSearch(o map[string]string, of class) *directoryv1.Direc
 		query = "(" + query + ")"
 	}
 	domains, all := c.askedDomains(o["domain"], of)
-	if users := userTest.FindAllStringSubmatch(query, -1); len(users) == 1 && len(domains) == 1 && c.isMailDomain(domains[0]) && of != local {
+	if users := userTest().FindAllStringSubmatch(query, -1); len(users) == 1 && len(domains) == 1 && c.isMailDomain(domains[0]) && of != local {
 		attribute := users[0][1]
-		return &directoryv1.DirectorySource{Filter: withResult(userTest.ReplaceAllString(query, "($1=*)"), o, attribute), AddressDomain: domains[0],
+		return &directoryv1.DirectorySource{Filter: withResult(userTest().ReplaceAllString(query, "($1=*)"), o, attribute), AddressDomain: domains[0],
 			Attributes: []string{"address=" + attribute, "addresses=", "routingAddress=" + attribute}}
 	}
 	var attributes []string
-	for _, m := range addressTest.FindAllStringSubmatch(query, -1) {
+	for _, m := range addressTest().FindAllStringSubmatch(query, -1) {
 		attributes = append(attributes, m[1])
 	}
 	// One attribute must hold the plain address to which the entry's mail is sent.
 	if !all || !slices.ContainsFunc(attributes, func(a string) bool { return strings.EqualFold(a, "mail") }) {
 		return nil
 	}
-	return &directoryv1.DirectorySource{Filter: withResult(addressTest.ReplaceAllString(query, "($1=*)"), o, attributes...),
+	return &directoryv1.DirectorySource{Filter: withResult(addressTest().ReplaceAllString(query, "($1=*)"), o, attributes...),
 		Attributes: []string{"addresses=" + strings.Join(attributes, ","), "routingAddress=mail"}}
 }
 

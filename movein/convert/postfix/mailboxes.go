@@ -5,12 +5,12 @@ import (
 	"maps"
 	"net"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/outbound/hostusers"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -113,7 +113,7 @@ func (r *recipients) configureAgent() {
 }
 
 // dovecotLDA matches the arguments of a pipe that delivers to the recipient's own mailbox in Dovecot.
-var dovecotLDA = regexp.MustCompile(`argv=\S*dovecot/(deliver|dovecot-lda) .*-d \$\{?(recipient|user\}@\$\{(domain|nexthop))`)
+var dovecotLDA = lazyregexp.New(`argv=\S*dovecot/(deliver|dovecot-lda) .*-d \$\{?(recipient|user\}@\$\{(domain|nexthop))`)
 
 // storeAddress is the LMTP address that takes the place of a transport, or empty.
 func (c *converter) storeAddress(s *service, next string) string {

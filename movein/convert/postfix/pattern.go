@@ -4,6 +4,8 @@ import (
 	"errors"
 	"regexp"
 	"strings"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // pattern is the left side of an entry in a regexp or pcre table.
@@ -32,7 +34,7 @@ func cutPattern(text string, posix bool) (p pattern, rest string, err error) {
 		p.text = fromPOSIX(p.text)
 	}
 	if !posix && strings.Count(flags, "x") == 1 && !strings.Contains(p.text, "#") {
-		p.text, flags = layout.ReplaceAllString(p.text, "$1"), strings.Replace(flags, "x", "", 1)
+		p.text, flags = layout().ReplaceAllString(p.text, "$1"), strings.Replace(flags, "x", "", 1)
 	}
 	if strings.Trim(flags, "im") != "" {
 		return p, "", errors.New("its pattern has a flag other than i and m, or a second pattern")
@@ -51,7 +53,7 @@ func cutPattern(text string, posix bool) (p pattern, rest string, err error) {
 func fromPOSIX(text string) string {
 	var out strings.Builder
 	for i := 0; i < len(text); i++ {
-		switch set := bracketExpression.FindString(text[i:]); {
+		switch set := bracketExpression().FindString(text[i:]); {
 		case set != "":
 			out.WriteString(strings.ReplaceAll(set, `\`, `\\`))
 			i += len(set) - 1
@@ -72,31 +74,31 @@ func fromPOSIX(text string) string {
 }
 
 // layout matches the blanks that PCRE's flag x ignores. Its group has the escapes and sets, in which blanks count.
-var layout = regexp.MustCompile(`(\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\])|\s+`)
+var layout = lazyregexp.New(`(\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]])*\])|\s+`)
 
-var bracketExpression = regexp.MustCompile(`^\[\^?\]?(\[:\w+:\]|[^\]])*\]`)
+var bracketExpression = lazyregexp.New(`^\[\^?\]?(\[:\w+:\]|[^\]])*\]`)
 
 func (p pattern) matches(text string) bool { return p.re.MatchString(text) != p.negated }
 
 // matchesAll says whether the pattern is one of the ways to write "every address".
-func (p pattern) matchesAll() bool { return !p.negated && everything.MatchString(p.text) }
+func (p pattern) matchesAll() bool { return !p.negated && everything().MatchString(p.text) }
 
 var (
-	everything = regexp.MustCompile(`^\^?(\(?\.[*+]\)?(@\(?\.[*+]\)?)?\$?)?$|^[.@]$`)
-	literal    = regexp.MustCompile(`^(?:\^((?:[\w=-]|\\[.+-])+)|\^?\(?\.[*+]\)?|)\\?@((?:[\w-]|\\?\.|\\-)+)\$$`)
-	group      = regexp.MustCompile(`\$(?:(\d+)|\{(\d+)\}|\((\d+)\)|\$)`)
+	everything = lazyregexp.New(`^\^?(\(?\.[*+]\)?(@\(?\.[*+]\)?)?\$?)?$|^[.@]$`)
+	literal    = lazyregexp.New(`^(?:\^((?:[\w=-]|\\[.+-])+)|\^?\(?\.[*+]\)?|)\\?@((?:[\w-]|\\?\.|\\-)+)\$$`)
+	group      = lazyregexp.New(`\$(?:(\d+)|\{(\d+)\}|\((\d+)\)|\$)`)
 )
 
 // key is the address or "@domain" that the pattern spells out, if it is that simple.
 func (p pattern) key() (key string, ok bool) {
-	m := literal.FindStringSubmatch(p.text)
+	m := literal().FindStringSubmatch(p.text)
 	if m == nil || p.negated {
 		return "", false
 	}
 	return strings.ToLower(strings.ReplaceAll(m[1]+"@"+m[2], `\`, "")), true
 }
 
-var choices = regexp.MustCompile(`\((?:\?:)?((?:[\w.|-]|\\[.-])+)\)`)
+var choices = lazyregexp.New(`\((?:\?:)?((?:[\w.|-]|\\[.-])+)\)`)
 
 // keys is key for a pattern with choices, such as /@(gmail|yahoo)\.com$/. It is nil unless each choice spells a key out.
 func (p pattern) keys() (keys []string) {
@@ -104,7 +106,7 @@ func (p pattern) keys() (keys []string) {
 	if key, ok := p.key(); ok {
 		return []string{key}
 	}
-	m := choices.FindStringSubmatch(p.text)
+	m := choices().FindStringSubmatch(p.text)
 	if m == nil {
 		return nil
 	}
@@ -119,7 +121,7 @@ func (p pattern) keys() (keys []string) {
 
 // template writes the references $1, ${1} and $(1) of a result as ${1}.
 func template(result string) string {
-	return group.ReplaceAllStringFunc(result, func(reference string) string {
+	return group().ReplaceAllStringFunc(result, func(reference string) string {
 		if reference == "$$" {
 			return reference
 		}
@@ -135,11 +137,11 @@ func (c *converter) recipientKey(p pattern) (key string, ok bool) {
 	return p.key()
 }
 
-var literalDomain = regexp.MustCompile(`^\^((?:[a-z0-9-]|\\[.-])+)\$$`)
+var literalDomain = lazyregexp.New(`^\^((?:[a-z0-9-]|\\[.-])+)\$$`)
 
 // domain is the only domain that a pattern matches, or empty.
 func (p pattern) domain() string {
-	if m := literalDomain.FindStringSubmatch(p.text); m != nil && !p.negated {
+	if m := literalDomain().FindStringSubmatch(p.text); m != nil && !p.negated {
 		return strings.ReplaceAll(m[1], `\`, "")
 	}
 	return ""

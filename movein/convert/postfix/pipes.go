@@ -5,17 +5,17 @@ import (
 	"fmt"
 	"os"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/outbound/hostusers"
 )
 
 // addTransport gives postroad-local a transport unless it has an equal one, and returns its LMTP address.
 func (c *converter) addTransport(s *service, t hostusers.Transport) string {
 	t.TagSeparators = c.main.get("recipient_delimiter")
-	base := fmt.Sprintf("%.40s", notInUnitName.ReplaceAllString(s.name, "-"))
+	base := fmt.Sprintf("%.40s", notInUnitName().ReplaceAllString(s.name, "-"))
 	for name, n := base, 2; ; name, n = fmt.Sprint(base, "-", n), n+1 {
 		if other, taken := c.transports[name]; !taken || reflect.DeepEqual(other, t) {
 			s.used, c.transports[name] = true, t
@@ -31,7 +31,7 @@ func (c *converter) pipeAddress(s *service, next string) string {
 	case lacks == "":
 		c.Converted(s.String(), "a transport in "+hostusers.ConfigFile+", whose program runs once for each recipient and gets no X-Original-To field")
 		return c.addTransport(s, t)
-	case dovecotLDA.MatchString(strings.Join(s.arguments, " ")):
+	case dovecotLDA().MatchString(strings.Join(s.arguments, " ")):
 		c.Step("Postroad reaches Dovecot by LMTP, and not by dovecot-lda. Install dovecot-lmtpd, and give protocol lmtp the plugins of protocol lda.")
 		return c.main.lmtpAddress("unix:private/dovecot")
 	}
@@ -44,12 +44,12 @@ func (c *converter) reportPipe(s *service, lacks string) {
 		"Change that in your copy of master.cf, and convert again.")
 }
 
-var joinedSender = regexp.MustCompile(`^-\w+\$\{?sender\}?$`)
+var joinedSender = lazyregexp.New(`^-\w+\$\{?sender\}?$`)
 
 // pipe reads the attributes of pipe(8). It also names the first one that postroad-local lacks.
 func (s *service) pipe(next string, filter bool) (t hostusers.Transport, lacks string) {
 	// A filter hands a bounce back, and that must keep its null sender. But an empty -f${sender} would swallow the next argument.
-	if !filter || slices.ContainsFunc(s.arguments, joinedSender.MatchString) {
+	if !filter || slices.ContainsFunc(s.arguments, joinedSender().MatchString) {
 		t.NullSender = "MAILER-DAEMON"
 	}
 	for i, word := range s.arguments {

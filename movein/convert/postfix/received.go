@@ -1,20 +1,19 @@
 package postfix
 
 import (
-	"regexp"
-
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/lazyregexp"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
 const tracesAtDeparture = "a rule that changes Received fields when mail leaves by SMTP; the copies in your own mailboxes keep them"
 
 // firstTraceLine matches the usual pattern that hides a client, whose name Postfix writes into the first line of the field.
-var firstTraceLine = regexp.MustCompile(`(?i)^(\^?(?:\\s\*)?Received:(?: from)?)\[\^\\n\]\*\(\.\*\)\$?$`)
+var firstTraceLine = lazyregexp.New(`(?i)^(\^?(?:\\s\*)?Received:(?: from)?)\[\^\\n\]\*\(\.\*\)\$?$`)
 
 // withoutFolding rewrites that pattern for rules, which see unfolded fields.
 func (v view) withoutFolding(e *entry) *entry {
-	m := firstTraceLine.FindStringSubmatch(e.pattern.text)
+	m := firstTraceLine().FindStringSubmatch(e.pattern.text)
 	if m == nil {
 		return e
 	}

@@ -188,7 +188,7 @@ func (r *recipients) rewriteVirtual(ts tables) {
 	domains, anywhere := map[string]bool{}, false
 	r.rewriting = ts
 	for _, e := range entries {
-		if sample := example(group.ReplaceAllString(e.To, "x")); sample == e.To {
+		if sample := example(group().ReplaceAllString(e.To, "x")); sample == e.To {
 			e.To = r.rewritten(e.To)
 		} else if r.rewritten(sample) != sample {
 			r.NotPossible("virtual_alias_maps, "+e.Address+e.Pattern, "Postfix looked the result "+e.To+" up again. The rewrite rule changes an address once.",

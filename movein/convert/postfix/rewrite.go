@@ -170,7 +170,7 @@ func (c *converter) newAddress(e *entry, f form) (to string, ok bool) {
 		to = template(e.value)
 	}
 	to = c.qualified(to)
-	example := group.ReplaceAllString(to, "x")
+	example := group().ReplaceAllString(to, "x")
 	return to, !e.pattern.negated && len(e.within) == 0 && f != networks &&
 		mail.IsASCII(strings.TrimSuffix(to, domainOf(to))) && (isAddress(example) || isAddress("x"+example))
 }
@@ -228,7 +228,7 @@ func (c *converter) followChains(ts tables, entries []*directoryv1.AddressRewrit
 	}
 	for _, e := range entries {
 		if strings.HasPrefix(e.To, "@") || strings.Contains(e.To, "$") {
-			example := "x" + strings.TrimPrefix(group.ReplaceAllString(e.To, "x"), "x")
+			example := "x" + strings.TrimPrefix(group().ReplaceAllString(e.To, "x"), "x")
 			again = again || domains[strings.ToLower(domainOf(example))] || c.lookUpAgain(ts, example) != example
 			continue
 		}

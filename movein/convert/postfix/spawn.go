@@ -2,9 +2,10 @@ package postfix
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 const socketUnit = `[Socket]
@@ -39,14 +40,14 @@ const (
 )
 
 var (
-	notInUnitName = regexp.MustCompile(`[^A-Za-z0-9_]+`)
-	plainArgument = regexp.MustCompile(`^[\w/.,:=@+-]+$`)
+	notInUnitName = lazyregexp.New(`[^A-Za-z0-9_]+`)
+	plainArgument = lazyregexp.New(`^[\w/.,:=@+-]+$`)
 )
 
 // writeUnits lets systemd start a spawn service for each connection, and returns the service's new address.
 func (c *converter) writeUnits(s *service, setting string) (address string) {
 	s.used = true
-	unit := "policy-" + strings.Trim(notInUnitName.ReplaceAllString(s.name, "-"), "-")
+	unit := "policy-" + strings.Trim(notInUnitName().ReplaceAllString(s.name, "-"), "-")
 	listen := strings.Replace(s.name, "localhost:", "127.0.0.1:", 1) // systemd looks up no names
 	if s.kind == "unix" {
 		listen = "/run/" + unit + ".sock"
@@ -71,12 +72,12 @@ func (c *converter) writeUnits(s *service, setting string) (address string) {
 // unitLines turns the attributes of a spawn service into the lines of a systemd unit.
 func (s *service) unitLines() (lines string, ok bool) {
 	for i, word := range s.arguments {
-		if name, isUser := strings.CutPrefix(word, "user="); isUser && plainArgument.MatchString(name) {
+		if name, isUser := strings.CutPrefix(word, "user="); isUser && plainArgument().MatchString(name) {
 			lines = "User=" + strings.Replace(name, ":", "\nGroup=", 1) + "\n"
 		} else if program, isCommand := strings.CutPrefix(word, "argv="); isCommand {
 			command := append([]string{program}, s.arguments[i+1:]...)
 			for j, argument := range command {
-				if !plainArgument.MatchString(argument) { // systemd expands % and $ also in quotes
+				if !plainArgument().MatchString(argument) { // systemd expands % and $ also in quotes
 					command[j] = strconv.Quote(strings.NewReplacer("%", "%%", "$", "$$").Replace(unbrace(argument)))
 				}
 			}

@@ -1,22 +1,22 @@
 package postfix
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
 var (
 	// postsrsdTable matches the tables that the manuals of postsrsd 1 and 2 give.
-	postsrsdTable  = regexp.MustCompile(`^(tcp:(localhost|127\.0\.0\.1):1000[12]|socketmap:.*:(forward|reverse))$`)
-	postsrsdDomain = regexp.MustCompile(`(?m)^\s*(?:SRS_DOMAIN|srs-domain|domains)\s*=[\s{"']*([\w.-]+)`)
+	postsrsdTable  = lazyregexp.New(`^(tcp:(localhost|127\.0\.0\.1):1000[12]|socketmap:.*:(forward|reverse))$`)
+	postsrsdDomain = lazyregexp.New(`(?m)^\s*(?:SRS_DOMAIN|srs-domain|domains)\s*=[\s{"']*([\w.-]+)`)
 )
 
 func isPostsrsd(name, spec string) bool {
-	return (name == "sender_canonical_maps" || name == "recipient_canonical_maps") && postsrsdTable.MatchString(spec)
+	return (name == "sender_canonical_maps" || name == "recipient_canonical_maps") && postsrsdTable().MatchString(spec)
 }
 
 // convertSRS replaces postsrsd by Postroad's own Sender Rewriting Scheme.
@@ -30,7 +30,7 @@ func (r *recipients) convertSRS() {
 	domain := r.main.get("mydomain")
 	for _, name := range []string{"/etc/default/postsrsd", "/etc/postsrsd.conf"} {
 		file, _ := r.open(name)
-		for _, m := range postsrsdDomain.FindAllSubmatch(file, -1) {
+		for _, m := range postsrsdDomain().FindAllSubmatch(file, -1) {
 			domain = string(m[1])
 		}
 	}

@@ -2,11 +2,12 @@ package postfix
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // level reads a security level of main.cf or master.cf. Postfix does not start with one that it lacks.
@@ -62,13 +63,13 @@ func (l *listener) convertVersions(tls *directoryv1.ServerTLS) {
 }
 
 // mtaSTSResolver matches the table that the manual of postfix-mta-sts-resolver gives.
-var mtaSTSResolver = regexp.MustCompile(`^socketmap:(inet:(localhost|127\.0\.0\.1):8461|unix:.*mta-sts.*):postfix$`)
+var mtaSTSResolver = lazyregexp.New(`^socketmap:(inet:(localhost|127\.0\.0\.1):8461|unix:.*mta-sts.*):postfix$`)
 
 // convertMTASTS replaces that resolver by Postroad's own. An entry of an earlier table overrides it, as any entry overrides the level dane.
 func (v *smtpClient) convertMTASTS(dane bool) {
 	const name = "smtp_tls_policy_maps"
 	overriding := v.policies
-	if i := slices.IndexFunc(v.list(name), mtaSTSResolver.MatchString); i >= 0 {
+	if i := slices.IndexFunc(v.list(name), mtaSTSResolver().MatchString); i >= 0 {
 		v.outbound().MtaSts, v.router.requiresTLS, overriding = true, true, overriding[:i]
 		v.trustedAuthorities()
 		v.converted(name, "outbound.mtaSts in place of the MTA-STS resolver; it applies to all mail for MX hosts, and DANE takes precedence")

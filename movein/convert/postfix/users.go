@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/outbound/hostusers"
 )
 
@@ -101,19 +102,19 @@ func fileTargets(file []byte) string {
 }
 
 var (
-	includeTarget = regexp.MustCompile(`"?:include:\s*(/[^\s,"]+)"?`)
-	commandTarget = regexp.MustCompile(`(?:^|[\s,])(?:"\|([^"\\]*)"|\|"([^"\\]*)"|\|([^\s,"]+))\s*(?:,|$)`)
-	fileTarget    = regexp.MustCompile(`(?:^|[\s,])"?(/[^\s,"\\]+)"?\s*(?:,|$)`)
-	nullTarget    = regexp.MustCompile(`(?:^|[\s,])"?/dev/null"?\s*(?:,|$)`)
+	includeTarget = lazyregexp.New(`"?:include:\s*(/[^\s,"]+)"?`)
+	commandTarget = lazyregexp.New(`(?:^|[\s,])(?:"\|([^"\\]*)"|\|"([^"\\]*)"|\|([^\s,"]+))\s*(?:,|$)`)
+	fileTarget    = lazyregexp.New(`(?:^|[\s,])"?(/[^\s,"\\]+)"?\s*(?:,|$)`)
+	nullTarget    = lazyregexp.New(`(?:^|[\s,])"?/dev/null"?\s*(?:,|$)`)
 )
 
 // included gives an alias with the addresses of its :include: lists in their place. A list with commands or files stays unread.
 func (r *recipients) included(e *entry) *entry {
 	expanded := *e
-	expanded.value = includeTarget.ReplaceAllStringFunc(e.value, func(target string) string {
-		name := includeTarget.FindStringSubmatch(target)[1]
+	expanded.value = includeTarget().ReplaceAllStringFunc(e.value, func(target string) string {
+		name := includeTarget().FindStringSubmatch(target)[1]
 		file, err := r.open(name)
-		if err != nil || strings.Contains(string(file), "|") || fileTarget.MatchString(nullTarget.ReplaceAllString(fileTargets(file), ",")) {
+		if err != nil || strings.Contains(string(file), "|") || fileTarget().MatchString(nullTarget().ReplaceAllString(fileTargets(file), ",")) {
 			return target
 		}
 		r.Converted(name, "the members of an alias; later changes of the file have no effect")
@@ -126,13 +127,13 @@ func (r *recipients) included(e *entry) *entry {
 // and goes into commands. If that is nil, the command is reported.
 func (r *recipients) localTargets(e *entry, addresses []string, commands map[string]string) (targets []string) {
 	rest, command := *e, ""
-	if rest.value = nullTarget.ReplaceAllString(e.value, ","); len(list(rest.value)) == 0 && rest.value != e.value {
+	if rest.value = nullTarget().ReplaceAllString(e.value, ","); len(list(rest.value)) == 0 && rest.value != e.value {
 		if command = "cat >/dev/null"; commands == nil {
 			commands = r.aliasCommands // it needs no rights
 		}
-	} else if m := commandTarget.FindStringSubmatch(rest.value); m != nil && commands != nil {
+	} else if m := commandTarget().FindStringSubmatch(rest.value); m != nil && commands != nil {
 		command, rest.value = m[1]+m[2]+m[3], strings.Replace(rest.value, m[0], ",", 1)
-	} else if m := fileTarget.FindStringSubmatch(rest.value); m != nil && commands != nil && !r.main.changed("allow_mail_to_files") &&
+	} else if m := fileTarget().FindStringSubmatch(rest.value); m != nil && commands != nil && !r.main.changed("allow_mail_to_files") &&
 		!strings.HasSuffix(rest.value[:strings.Index(rest.value, m[0])], ":") { // ":include: /file" is a list that could not be read
 		command, rest.value = hostusers.AppendTo+" "+m[1], strings.Replace(rest.value, m[0], ",", 1)
 		r.Step("If " + m[1] + " is an mbox file, it must belong to the user who delivers there. Otherwise its mail waits.")

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/phrase"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -76,14 +76,14 @@ func Edit(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInterf
 	return sum, nil
 }
 
-var recipientKey = regexp.MustCompile(`\b` + directory.KindRecipient + `/[^,; ]+`)
+var recipientKey = lazyregexp.New(`\b` + directory.KindRecipient + `/[^,; ]+`)
 
 // SomeMailboxes names a few of the mailboxes whose home is a server, if it has any. The refusal of
 // a deletion lists them first, which saves reading all recipients.
 func SomeMailboxes(ctx context.Context, conn grpc.ClientConnInterface, server string) ([]string, error) {
 	_, err := directoryv1.NewDirectoryServiceClient(conn).Delete(ctx, &directoryv1.DeleteRequest{Kind: directory.KindServer, Name: server, DryRun: true})
 	if s := status.Convert(err); s.Code() == codes.InvalidArgument {
-		return recipientKey.FindAllString(s.Message(), -1), nil
+		return recipientKey().FindAllString(s.Message(), -1), nil
 	}
 	return nil, err
 }

@@ -1,9 +1,9 @@
 package doctor
 
 import (
-	"regexp"
 	"slices"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -12,12 +12,12 @@ import (
 const FilterIgnored = "filter-ignored"
 
 // beforeFilters matches the releases that know neither checks nor filters behind a socket. Without a tag, they name their commit.
-var beforeFilters = regexp.MustCompile(`^(v?0\.([0-3]\.\d+|4\.0)$|9f43688|dc95e90)`)
+var beforeFilters = lazyregexp.New(`^(v?0\.([0-3]\.\d+|4\.0)$|9f43688|dc95e90)`)
 
 // ignoredFilters reports the settings that an older node skips, although they decide which mail passes.
 func (c ClusterFacts) ignoredFilters() (found []Finding) {
 	for _, n := range c.Nodes {
-		if !beforeFilters.MatchString(n.GetVersion()) {
+		if !beforeFilters().MatchString(n.GetVersion()) {
 			continue
 		}
 		for _, o := range slices.Concat(c.Servers, c.Filters) {

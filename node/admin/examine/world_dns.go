@@ -6,11 +6,11 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
@@ -221,11 +221,11 @@ func answersAny(ctx context.Context, r *resolve.Resolver, names []string) error 
 	return errs[0]
 }
 
-var socketOperation = regexp.MustCompile(`(read|write|dial) (udp|tcp|unix) \S+ ((read|write|connect): )?`)
+var socketOperation = lazyregexp.New(`(read|write|dial) (udp|tcp|unix) \S+ ((read|write|connect): )?`)
 
 // withoutLocalPort shortens the errors of sockets, so that equal faults have equal words.
 func withoutLocalPort(text string) string {
-	return strings.Replace(socketOperation.ReplaceAllString(text, ""), "i/o timeout", "no answer", 1)
+	return strings.Replace(socketOperation().ReplaceAllString(text, ""), "i/o timeout", "no answer", 1)
 }
 
 func plainDNS(err error) string { return withoutLocalPort(errorText(err)) }

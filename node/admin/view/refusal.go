@@ -3,8 +3,8 @@ package view
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/dsn/codes"
@@ -20,11 +20,11 @@ func relayRefused(e *trackingv1.Event) bool {
 	return e.GetKind() == trackingv1.EventKind_EVENT_KIND_REFUSE && ("550 5.7.1 " + phrase.UnableToRelay).Begins(e.GetDetail())
 }
 
-var checkAtEnd = regexp.MustCompile(string(phrase.RefusedByCheck) + `(checks\[\d+\])$`)
+var checkAtEnd = lazyregexp.New(string(phrase.RefusedByCheck) + `(checks\[\d+\])$`)
 
 // refusingCheck is the name of the check that has caused a refusal, or "".
 func refusingCheck(e *trackingv1.Event) string {
-	if m := checkAtEnd.FindStringSubmatch(e.GetDetail()); m != nil {
+	if m := checkAtEnd().FindStringSubmatch(e.GetDetail()); m != nil {
 		return m[1]
 	}
 	return ""

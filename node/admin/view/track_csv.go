@@ -3,12 +3,13 @@ package view
 import (
 	"bytes"
 	"encoding/csv"
-	"regexp"
 	"strings"
 	"time"
 	"unicode"
 
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // SummariesCSV has a row for each outcome of each message. Each gap becomes a last row with the
@@ -45,11 +46,11 @@ func SummariesCSV(messages []*trackingv1.MessageSummary, gaps []string) []byte {
 const maxCell = 30_000
 
 // formulaStart also looks behind a semicolon, where a spreadsheet of many countries begins a new cell.
-var formulaStart = regexp.MustCompile(`(^|;)([ "]*[-=+@－＝＋＠])`)
+var formulaStart = lazyregexp.New(`(^|;)([ "]*[-=+@－＝＋＠])`)
 
 // csvText makes a stranger's text one line that no spreadsheet takes for a formula.
 func csvText(s string) string {
-	s = formulaStart.ReplaceAllString(strings.Map(func(r rune) rune {
+	s = formulaStart().ReplaceAllString(strings.Map(func(r rune) rune {
 		switch {
 		case unicode.IsSpace(r):
 			return ' '

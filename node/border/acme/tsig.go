@@ -9,6 +9,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -17,10 +18,10 @@ type tsigKey struct{ name, algorithm, secret string }
 
 var (
 	// A secret may contain "//", so a comment must begin a line or follow a space.
-	bindComment   = regexp.MustCompile(`(?m)(^|\s)(#|//).*$`)
-	bindName      = regexp.MustCompile(`\bkey\s+"?([^"\s{]+)"?\s*\{`)
-	bindAlgorithm = regexp.MustCompile(`\balgorithm\s+"?([\w.-]+)"?\s*;`)
-	bindSecret    = regexp.MustCompile(`\bsecret\s+"([^"]+)"\s*;`)
+	bindComment   = lazyregexp.New(`(?m)(^|\s)(#|//).*$`)
+	bindName      = lazyregexp.New(`\bkey\s+"?([^"\s{]+)"?\s*\{`)
+	bindAlgorithm = lazyregexp.New(`\balgorithm\s+"?([\w.-]+)"?\s*;`)
+	bindSecret    = lazyregexp.New(`\bsecret\s+"([^"]+)"\s*;`)
 )
 
 // readTSIG reads BIND's key statement, or the ALGORITHM:NAME:SECRET of nsupdate and Knot. Its errors
@@ -30,14 +31,14 @@ func readTSIG(path string) (tsigKey, error) {
 	if err != nil {
 		return tsigKey{}, problemf(causeFile, "tls.acme.dnsUpdate.tsigKeyFile: %v", err)
 	}
-	text := strings.TrimSpace(bindComment.ReplaceAllString(string(textfile.Unmark(file)), ""))
+	text := strings.TrimSpace(bindComment().ReplaceAllString(string(textfile.Unmark(file)), ""))
 	only := func(field *regexp.Regexp) string {
 		if m := field.FindAllStringSubmatch(text, -1); len(m) == 1 {
 			return m[0][1]
 		}
 		return ""
 	}
-	k := tsigKey{only(bindName), only(bindAlgorithm), only(bindSecret)}
+	k := tsigKey{only(bindName()), only(bindAlgorithm()), only(bindSecret())}
 	if parts := strings.Split(text, ":"); len(parts) == 3 {
 		k = tsigKey{parts[1], parts[0], parts[2]}
 	}

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/miekg/dns"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -121,11 +121,11 @@ func (s *spfCheck) delegate(ctx context.Context, domain string) (Result, error) 
 
 // mechanismParts splits a valid mechanism into name, argument and the two prefix lengths. A "/" may
 // also be a part of the domain.
-var mechanismParts = regexp.MustCompile(`^(\w+):?(.*?)(?:/(\d+))?(?://(\d+))?$`)
+var mechanismParts = lazyregexp.New(`^(\w+):?(.*?)(?:/(\d+))?(?://(\d+))?$`)
 
 // matches evaluates one mechanism (RFC 7208 section 5).
 func (s *spfCheck) matches(ctx context.Context, term, domain string) (bool, error) {
-	parts := mechanismParts.FindStringSubmatch(term)
+	parts := mechanismParts().FindStringSubmatch(term)
 	name, argument, length := strings.ToLower(parts[1]), parts[2], parts[3]
 	switch name {
 	case "all":

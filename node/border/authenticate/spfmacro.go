@@ -5,25 +5,26 @@ import (
 	"context"
 	"encoding/hex"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // macroParts finds a macro with its letter, digits, "r" and delimiters, or one of the three escapes.
-var macroParts = regexp.MustCompile(`%\{(\w)(\d*)([rR]?)([^}]*)\}|%.`)
+var macroParts = lazyregexp.New(`%\{(\w)(\d*)([rR]?)([^}]*)\}|%.`)
 
 var escapes = map[string]string{"%%": "%", "%_": " ", "%-": "%20"}
 
 // expand makes a name of a valid domain-spec in the record of a domain (RFC 7208 section 7).
 func (s *spfCheck) expand(ctx context.Context, spec, domain string) (name string, err error) {
-	name = macroParts.ReplaceAllStringFunc(spec, func(text string) string {
+	name = macroParts().ReplaceAllStringFunc(spec, func(text string) string {
 		if plain, ok := escapes[text]; ok {
 			return plain
 		}
-		m := macroParts.FindStringSubmatch(text)
+		m := macroParts().FindStringSubmatch(text)
 		letter := unicode.ToLower(rune(m[1][0]))
 		if letter == 'p' && err == nil {
 			err = s.validateNames(ctx)

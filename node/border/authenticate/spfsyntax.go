@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"strings"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // The grammar of RFC 7208 section 12, in lower case.
@@ -21,9 +22,9 @@ const (
 )
 
 var (
-	mechanism     = regexp.MustCompile(`^(all|(include|exists):` + domainSpec + `|(a|mx)(:` + domainSpec + `)?` + dualCIDR + `|ptr(:` + domainSpec + `)?)$`)
-	knownModifier = regexp.MustCompile(`^[a-z]+=` + domainSpec + `$`)
-	otherModifier = regexp.MustCompile(`^[a-z][a-z\d_.-]*=` + macroString + `$`)
+	mechanism     = lazyregexp.New(`^(all|(include|exists):` + domainSpec + `|(a|mx)(:` + domainSpec + `)?` + dualCIDR + `|ptr(:` + domainSpec + `)?)$`)
+	knownModifier = lazyregexp.New(`^[a-z]+=` + domainSpec + `$`)
+	otherModifier = lazyregexp.New(`^[a-z][a-z\d_.-]*=` + macroString + `$`)
 )
 
 // checkTerms finds a syntax error anywhere in a record (RFC 7208 section 4.6).
@@ -38,10 +39,10 @@ func checkTerms(terms string) error {
 		switch name, _, _ := strings.Cut(term, "="); {
 		case ok, len(term) > maxTerm:
 		case name == "redirect", name == "exp":
-			ok = !seen[name] && knownModifier.MatchString(term)
+			ok = !seen[name] && knownModifier().MatchString(term)
 			seen[name] = true
 		default:
-			ok = isDirective(term) || otherModifier.MatchString(term)
+			ok = isDirective(term) || otherModifier().MatchString(term)
 		}
 		if !ok {
 			return fmt.Errorf("syntax error at %.40s", term)
@@ -56,7 +57,7 @@ func isDirective(term string) bool {
 	}
 	name, network, _ := strings.Cut(term, ":")
 	if name != "ip4" && name != "ip6" {
-		return mechanism.MatchString(term)
+		return mechanism().MatchString(term)
 	}
 	if !strings.Contains(network, "/") {
 		network += "/0"

@@ -2,7 +2,6 @@ package judge
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -10,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -32,7 +32,7 @@ func exposure(ch directory.Change) string {
 	return ""
 }
 
-var fileField = regexp.MustCompile(`_(files?|socket)$`)
+var fileField = lazyregexp.New(`_(files?|socket)$`)
 
 // filesOf returns each setting of an object that names a file or a socket, as "passwordFile: PATH". It goes by
 // the names of the fields and the form of the values, so that it also covers settings that are added later.
@@ -44,7 +44,7 @@ func filesOf(o *directory.Object) (files []string) {
 			field = v.Index(-2).Step.FieldDescriptor()
 		}
 		path, ok := last.Value.Interface().(string)
-		if ok && field != nil && (directory.IsSocket(path) || fileField.MatchString(string(field.Name()))) {
+		if ok && field != nil && (directory.IsSocket(path) || fileField().MatchString(string(field.Name()))) {
 			files = append(files, field.JSONName()+": "+path)
 		}
 		return nil

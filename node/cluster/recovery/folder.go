@@ -6,9 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // Folder returns where the member with this data folder keeps its backups.
@@ -16,7 +17,7 @@ func Folder(data string) string { return filepath.Join(data, "backups") }
 
 const nameTime = "20060102T150405Z"
 
-var namePattern = regexp.MustCompile(`^[^.].*_(\d{8}T\d{6}Z)_.+\.zip\.age$`)
+var namePattern = lazyregexp.New(`^[^.].*_(\d{8}T\d{6}Z)_.+\.zip\.age$`)
 
 func fileName(organization, member string, created time.Time) string {
 	return organization + "_" + created.UTC().Format(nameTime) + "_" + member + ".zip.age"
@@ -24,7 +25,7 @@ func fileName(organization, member string, created time.Time) string {
 
 // TimeOf returns the time in the name of a backup, or the zero time for any other name.
 func TimeOf(path string) (created time.Time) {
-	if m := namePattern.FindStringSubmatch(filepath.Base(path)); m != nil {
+	if m := namePattern().FindStringSubmatch(filepath.Base(path)); m != nil {
 		created, _ = time.Parse(nameTime, m[1])
 	}
 	return created

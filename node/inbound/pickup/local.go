@@ -4,9 +4,9 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/header"
 )
@@ -49,7 +49,7 @@ func isAddressField(name string) bool {
 	return false
 }
 
-var domains = regexp.MustCompile(`@[A-Za-z0-9.-]+`)
+var domains = lazyregexp.New(`@[A-Za-z0-9.-]+`)
 
 // fromUser marks and completes the mail that a user of the host has left. The mail that a scanner
 // hands back may be a stranger's, so it gets none of a local user's rights.
@@ -86,7 +86,7 @@ func (p *Pickup) localize(l *Letter) error {
 	}
 	for i, f := range fields {
 		if name, value, ok := strings.Cut(f, ":"); ok && isAddressField(name) {
-			fields[i] = name + ":" + domains.ReplaceAllStringFunc(value, func(s string) string { return "@" + p.c.Domain(s[1:]) })
+			fields[i] = name + ":" + domains().ReplaceAllStringFunc(value, func(s string) string { return "@" + p.c.Domain(s[1:]) })
 		}
 	}
 	l.Content = io.MultiReader(strings.NewReader(strings.Join(fields, "")+end), in)

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	netmail "net/mail"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -279,10 +279,10 @@ func unquoted(name string) string {
 	if len(name) < 2 || name[0] != '"' || new(Ends).Quoted(name) != len(name) {
 		return name
 	}
-	return quotedPair.ReplaceAllString(name[1:len(name)-1], "$1")
+	return quotedPair().ReplaceAllString(name[1:len(name)-1], "$1")
 }
 
-var quotedPair = regexp.MustCompile(`\\(.)`)
+var quotedPair = lazyregexp.New(`\\(.)`)
 
 // opening is where the address in brackets begins with which text ends; -1: there is none.
 func opening(text string) int {

@@ -2,10 +2,10 @@ package header
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -15,7 +15,7 @@ func (f RawField) NamesAuthor() bool {
 }
 
 // addressLike finds each "@" with the text that a lenient reader would take for its address.
-var addressLike = regexp.MustCompile(`[^\s<>(),;:"'@]*@[^\s<>(),;:"'@]*`)
+var addressLike = lazyregexp.New(`[^\s<>(),;:"'@]*@[^\s<>(),;:"'@]*`)
 
 // Authors returns every address that a mail program might show for a field such as From. Programs
 // disagree about a field that breaks RFC 5322, so all that looks like an address counts in such a
@@ -38,7 +38,7 @@ func Authors(value string) ([]mail.Address, error) {
 	if exact {
 		return all, nil
 	}
-	for _, text := range addressLike.FindAllString(value+" "+Text(value), -1) {
+	for _, text := range addressLike().FindAllString(value+" "+Text(value), -1) {
 		a, err := mail.ParseAddress(text)
 		if err != nil {
 			return nil, errors.New(`it has an "@" that belongs to no address`)

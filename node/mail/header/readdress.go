@@ -74,7 +74,7 @@ func Author(value string) (m Mailbox, exact bool) {
 	if i := strings.LastIndexByte(name, '<'); i >= 0 {
 		address, _, _ = strings.Cut(name[i+1:], ">")
 		name = name[:i]
-	} else if found := addressLike.FindAllStringIndex(name, -1); found != nil {
+	} else if found := addressLike().FindAllStringIndex(name, -1); found != nil {
 		last := found[len(found)-1]
 		name, address = name[:last[0]]+name[last[1]:], name[last[0]:last[1]]
 	}

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"encoding/base64"
 	"mime"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"golang.org/x/net/idna"
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/header"
 )
@@ -140,13 +140,13 @@ func encodedWords(s string) string {
 }
 
 // atDomain is the domain of an address in a field, with its "@".
-var atDomain = regexp.MustCompile(`@[^\s<>()\[\]@,;:"\\]+`)
+var atDomain = lazyregexp.New(`@[^\s<>()\[\]@,;:"\\]+`)
 
 // asciiDomains writes the domains of addresses as A-labels (RFC 5890). A domain stays as it is
 // if IDNA would drop or replace one of its characters: a look-alike must not become the
 // name that it imitates.
 func asciiDomains(s string) string {
-	return atDomain.ReplaceAllStringFunc(s, func(at string) string {
+	return atDomain().ReplaceAllStringFunc(s, func(at string) string {
 		if mail.IsASCII(at) || !utf8.ValidString(at) {
 			return at
 		}
@@ -235,14 +235,14 @@ func asciiPhrase(s string) string {
 }
 
 // unquoted is a parameter whose value is not ASCII and lacks its quotes.
-var unquoted = regexp.MustCompile(`(;\s*[\w-]+=)([^";]*[^[:ascii:]][^";]*)`)
+var unquoted = lazyregexp.New(`(;\s*[\w-]+=)([^";]*[^[:ascii:]][^";]*)`)
 
 // asciiParameters writes names of files and the like as RFC 2231 does.
 func asciiParameters(s string) (string, bool) {
 	s = header.Raw(s)
 	typ, params, err := mime.ParseMediaType(s)
 	if err != nil {
-		typ, params, err = mime.ParseMediaType(unquoted.ReplaceAllString(s, `$1"$2"`))
+		typ, params, err = mime.ParseMediaType(unquoted().ReplaceAllString(s, `$1"$2"`))
 	}
 	text := mime.FormatMediaType(typ, params)
 	return text, err == nil && text != ""

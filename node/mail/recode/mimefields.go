@@ -3,10 +3,10 @@ package recode
 import (
 	"cmp"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail/header"
 )
 
@@ -58,12 +58,12 @@ func (*fieldCollector) end(bool) error            { return nil }
 func (*fieldCollector) frame([]byte) error        { return nil }
 func (*fieldCollector) filler([]byte, bool) error { return nil }
 
-var anyBoundary = regexp.MustCompile(`(?is)^content-type\s*:\s*multipart/.*?\bboundary\s*=\s*(?:"([^"]+)"|([^\s;]+))`)
+var anyBoundary = lazyregexp.New(`(?is)^content-type\s*:\s*multipart/.*?\bboundary\s*=\s*(?:"([^"]+)"|([^\s;]+))`)
 
 // guessBoundary keeps a malformed Content-Type from hiding attachments.
 func (e *entity) guessBoundary() {
 	for f := range fields(e.raw) {
-		if m := anyBoundary.FindSubmatch(f); m != nil {
+		if m := anyBoundary().FindSubmatch(f); m != nil {
 			e.kind, e.boundary = multipart, cmp.Or(string(m[1]), string(m[2]))
 			return
 		}

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // template is a text with places for captures. Each piece but the last is followed by one.
@@ -16,7 +18,7 @@ type piece struct {
 }
 
 // reference finds "$$", "${1}" and the mistakes "$1", "${name}" and "\1".
-var reference = regexp.MustCompile(`\$\$|\$\{[^}]*\}?|[$\\][0-9]`)
+var reference = lazyregexp.New(`\$\$|\$\{[^}]*\}?|[$\\][0-9]`)
 
 // parseTemplate reads a text in which ${1} stands for the first group of a pattern, and $$ for a
 // dollar sign. Without a pattern a dollar sign is text.
@@ -29,7 +31,7 @@ func parseTemplate(text string, pattern *regexp.Regexp) (template, error) {
 	}
 	var t template
 	literal, from := "", 0
-	for _, at := range reference.FindAllStringIndex(text, -1) {
+	for _, at := range reference().FindAllStringIndex(text, -1) {
 		ref := text[at[0]:at[1]]
 		literal, from = literal+text[from:at[0]], at[1]
 		if ref == "$$" {

@@ -3,10 +3,10 @@ package channel
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -69,13 +69,13 @@ func slack(m message) []byte {
 func ntfy(m message) []byte { return []byte(m.plain()) }
 
 // markup is the start of Slack's mentions and labelled links, and of the mentions of Teams.
-var markup = regexp.MustCompile(`(?i)<([!@#]|at(tag)?\b|[^<>\s]*\|)`)
+var markup = lazyregexp.New(`(?i)<([!@#]|at(tag)?\b|[^<>\s]*\|)`)
 
 // unbracket is a second guard, for a service that reads markup where it should not. It keeps the length,
 // on which the limit of a section depends.
 func unbracket(text string) string {
-	for markup.MatchString(text) { // a replacement can complete the markup around it
-		text = markup.ReplaceAllString(text, "($1")
+	for markup().MatchString(text) { // a replacement can complete the markup around it
+		text = markup().ReplaceAllString(text, "($1")
 	}
 	return text
 }

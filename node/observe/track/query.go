@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
 )
@@ -50,7 +50,7 @@ type Query struct {
 	Limit   int // 0: DefaultLimit; the latest are given
 }
 
-var codeForm = regexp.MustCompile(`(?i)^[2-5](\d\d|xx|\.x\.x|\.\d{1,3}\.\d{1,3})$`)
+var codeForm = lazyregexp.New(`(?i)^[2-5](\d\d|xx|\.x\.x|\.\d{1,3}\.\d{1,3})$`)
 
 // matcher is a query in the three forms that a search needs.
 type matcher struct {
@@ -90,7 +90,7 @@ func newMatcher(q Query) (*matcher, error) {
 		m.value(hostClass, host, host, eachHost)
 	}
 	if code := strings.ToLower(strings.TrimSpace(q.Code)); q.Code != "" {
-		if !codeForm.MatchString(code) {
+		if !codeForm().MatchString(code) {
 			return nil, fmt.Errorf("code %q: must be a reply code (550, 5xx) or an enhanced status code (5.1.1, 5.x.x)", q.Code)
 		}
 		digits, _, _ := strings.Cut(code, "x")

@@ -10,12 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -67,7 +67,7 @@ func (c Config) named(name string) (r recipient, err error) {
 }
 
 // unsafeText matches the characters that Postfix keeps out of a command's environment, because a shell may act on them.
-var unsafeText = regexp.MustCompile(`[^\w!@%=+:,./-]`)
+var unsafeText = lazyregexp.New(`[^\w!@%=+:,./-]`)
 
 // environment has the variables that Postfix's local(8) gives a command.
 func (r recipient) environment(sender string) []string {
@@ -78,7 +78,7 @@ func (r recipient) environment(sender string) []string {
 	env = append(env, "HOME="+r.home, "SHELL="+r.shell)
 	for name, value := range map[string]string{"USER": r.name, "LOGNAME": r.name, "SENDER": sender, "LOCAL": r.address.Local, "EXTENSION": r.tag,
 		"DOMAIN": r.address.Domain, "RECIPIENT": r.address.String()} {
-		env = append(env, name+"="+unsafeText.ReplaceAllString(value, "_"))
+		env = append(env, name+"="+unsafeText().ReplaceAllString(value, "_"))
 	}
 	return env
 }
@@ -138,7 +138,7 @@ func (a *Agent) deliver(r recipient, sender string, content *io.SectionReader) s
 		return "250 2.0.0 " + oneLine(done)
 	}
 	// 71, 75 and 78 are the temporary codes of sysexits.h. With 126 and above, the command is missing or was killed.
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && done == toCommand && !temporaryStatus.MatchString(output) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && done == toCommand && !temporaryStatus().MatchString(output) {
 		if code := exit.ExitCode(); code > 0 && code < 126 && code != 71 && code != 75 && code != 78 {
 			return "554 5.3.0 " + oneLine(fmt.Sprintf("the delivery command failed (%v): %s", err, output))
 		}
@@ -147,7 +147,7 @@ func (a *Agent) deliver(r recipient, sender string, content *io.SectionReader) s
 }
 
 // temporaryStatus matches the output with which a command asks Postfix to try again, whatever its exit code is.
-var temporaryStatus = regexp.MustCompile(`^4\.\d{1,3}\.\d{1,3}(\s|$)`)
+var temporaryStatus = lazyregexp.New(`^4\.\d{1,3}\.\d{1,3}(\s|$)`)
 
 // wasDeliveredTo finds a message that a user's command has forwarded, and that has come back.
 func wasDeliveredTo(a mail.Address, message io.Reader) bool {

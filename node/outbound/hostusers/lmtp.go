@@ -9,11 +9,11 @@ import (
 	"net"
 	"net/textproto"
 	"os"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -79,7 +79,7 @@ type session struct {
 }
 
 // pathArgument finds the address in MAIL and RCPT. A quoted local part may contain ">".
-var pathArgument = regexp.MustCompile(`<((?:"(?:[^"\\]|\\.)*")?[^>]*)>`)
+var pathArgument = lazyregexp.New(`<((?:"(?:[^"\\]|\\.)*")?[^>]*)>`)
 
 // reply also starts the time within which the node must go on.
 func (s *session) reply(text string) error {
@@ -95,7 +95,7 @@ func (s *session) run() {
 		}
 		line := string(mail.Visible(bytes.TrimRight(raw, "\r\n")))
 		verb, _, _ := strings.Cut(strings.ToUpper(line), " ")
-		path := pathArgument.FindStringSubmatch(line)
+		path := pathArgument().FindStringSubmatch(line)
 		switch reply = "250 2.0.0 OK"; {
 		case verb == "LHLO":
 			reply = "250-localhost\r\n250-8BITMIME\r\n250-SMTPUTF8\r\n250 ENHANCEDSTATUSCODES"

@@ -7,10 +7,10 @@ import (
 	"maps"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -42,11 +42,11 @@ func Macros() []string {
 // TransportSocket is the socket of a transport, beside the agent's main socket.
 func TransportSocket(socket, name string) string { return socket + "-" + name }
 
-var transportName = regexp.MustCompile(`^[\w-]{1,60}$`)
+var transportName = lazyregexp.New(`^[\w-]{1,60}$`)
 
 func (t Transport) check(name string) error {
 	switch {
-	case !transportName.MatchString(name):
+	case !transportName().MatchString(name):
 		return errors.New("its name becomes part of a socket's name; use at most 60 letters, digits, - and _")
 	case (len(t.Program) == 0) == (t.Mailboxes == nil):
 		return errors.New("it must have either program or mailboxes")

@@ -9,7 +9,6 @@ import (
 	"io"
 	"iter"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v2"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/syntax"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/textfile"
@@ -196,14 +196,14 @@ func atLine(err error, before int) error {
 	if !ok {
 		return err
 	}
-	return syntaxError{e.format, lineNumber.ReplaceAllStringFunc(e.text, func(m string) string {
+	return syntaxError{e.format, lineNumber().ReplaceAllStringFunc(e.text, func(m string) string {
 		at := strings.Index(m, "line ") + len("line ")
 		n, _ := strconv.Atoi(m[at : len(m)-1])
 		return m[:at] + strconv.Itoa(n+before) + ":"
 	})}
 }
 
-var lineNumber = regexp.MustCompile(`(?m)^\s*line [0-9]+:`)
+var lineNumber = lazyregexp.New(`(?m)^\s*line [0-9]+:`)
 
 // values gives what is between two markers: JSON values one behind the other, or YAML. An
 // empty text is nil.
@@ -221,7 +221,7 @@ func values(text []byte, aliases *aliasBudget) iter.Seq2[any, error] {
 			if errors.As(err, new(*json.SyntaxError)) {
 				// YAML has braces too, with fewer quotes.
 				yamlValues(text, aliases, func(v any, wrong error) bool {
-					if wrong != nil && !isExcess(wrong) && quotedKey.Match(text) {
+					if wrong != nil && !isExcess(wrong) && quotedKey().Match(text) {
 						wrong = r.fail("%v%s", err, syntax.Foreign(text))
 					}
 					return yield(v, wrong)
@@ -245,7 +245,7 @@ func values(text []byte, aliases *aliasBudget) iter.Seq2[any, error] {
 	}
 }
 
-var quotedKey = regexp.MustCompile(`^[\s[]*\{\s*"`)
+var quotedKey = lazyregexp.New(`^[\s[]*\{\s*"`)
 
 // jsonReader reads what encoding/json reads, and refuses what that would take for something else.
 type jsonReader struct {
@@ -264,7 +264,7 @@ func (r *jsonReader) value() (any, error) {
 	from := r.dec.InputOffset()
 	t, err := r.dec.Token()
 	if err != nil {
-		if m := notNumber.FindSubmatch(r.text[r.dec.InputOffset():]); m != nil {
+		if m := notNumber().FindSubmatch(r.text[r.dec.InputOffset():]); m != nil {
 			return nil, r.fail("%s is no value; leave the field out", m[1])
 		}
 		return nil, err
@@ -304,7 +304,7 @@ func (r *jsonReader) value() (any, error) {
 		_, err := r.inner()
 		return list, err
 	}
-	if s, ok := t.(string); ok && strings.ContainsRune(s, utf8.RuneError) && halfRune.Match(r.text[from:r.dec.InputOffset()]) {
+	if s, ok := t.(string); ok && strings.ContainsRune(s, utf8.RuneError) && halfRune().Match(r.text[from:r.dec.InputOffset()]) {
 		return nil, r.fail("a text has a half of a character, such as \\ud83d without its other half; write the whole text in UTF-8")
 	}
 	return t, nil
@@ -320,8 +320,8 @@ func (r *jsonReader) inner() (any, error) {
 }
 
 var (
-	notNumber = regexp.MustCompile(`^[\s:,]*(NaN|-?Infinity)\b`)
-	halfRune  = regexp.MustCompile(`\\u[dD][89a-fA-F]`)
+	notNumber = lazyregexp.New(`^[\s:,]*(NaN|-?Infinity)\b`)
+	halfRune  = lazyregexp.New(`\\u[dD][89a-fA-F]`)
 )
 
 func yamlValues(text []byte, aliases *aliasBudget, yield func(any, error) bool) {

@@ -2,12 +2,12 @@ package document
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	schema "github.com/postroad/postroad/proto"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -31,7 +31,7 @@ type Explanation struct {
 // Explain looks up "KIND" or "KIND.FIELD.FIELD". Letter case does not matter, and neither
 // do places in lists ("addresses[0]"), as errors name them, and a "spec" after the kind.
 func Explain(path string) (Explanation, error) {
-	parts := strings.Split(listPlace.ReplaceAllString(path, ""), ".")
+	parts := strings.Split(listPlace().ReplaceAllString(path, ""), ".")
 	if len(parts) > 2 && strings.EqualFold(parts[1], "spec") {
 		parts = slices.Delete(parts, 1, 2)
 	}
@@ -48,7 +48,7 @@ func Explain(path string) (Explanation, error) {
 	return at, nil
 }
 
-var listPlace = regexp.MustCompile(`\[\d+\]`)
+var listPlace = lazyregexp.New(`\[\d+\]`)
 
 // unknownName returns an error that suggests similar names: from the same block if there are
 // any, and otherwise from the whole schema.
@@ -142,7 +142,7 @@ func (c comments) fields(path string, message protoreflect.MessageDescriptor) []
 //
 // "Required." stands in place of a default.
 func ReadComment(comment string) (e Explanation) {
-	if i := facts.FindStringIndex(comment); i != nil {
+	if i := facts().FindStringIndex(comment); i != nil {
 		rest := " " + strings.Join(strings.Fields(comment[i[0]:]), " ")
 		for _, f := range []struct {
 			label string
@@ -159,7 +159,7 @@ func ReadComment(comment string) (e Explanation) {
 	return e
 }
 
-var facts = regexp.MustCompile(`(?m)^(Required\.|Default: |Range: |Example: )`)
+var facts = lazyregexp.New(`(?m)^(Required\.|Default: |Range: |Example: )`)
 
 func writtenType(fd protoreflect.FieldDescriptor) string {
 	one, many := "text", "texts"

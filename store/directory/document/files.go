@@ -5,17 +5,18 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // Stdin in place of a file's name means standard input.
 const Stdin = "-"
 
 // inFolder are the files that count in a folder. Notepad adds the ".txt".
-var inFolder = regexp.MustCompile(`(?i)\.(ya?ml|json|jsonl|ndjson)(\.txt)?$`)
+var inFolder = lazyregexp.New(`(?i)\.(ya?ml|json|jsonl|ndjson)(\.txt)?$`)
 
 // DecodeFiles reads all objects of files, of all files with YAML or JSON below folders, and of
 // in for [Stdin]. Origin is that of a backup, which is read alone. The error has the mistakes of all files.
@@ -104,7 +105,7 @@ func filesBelow(folder string, seen map[string]bool) (files []string, err error)
 				return nil, err
 			}
 			files = append(files, more...)
-		case inFolder.MatchString(path):
+		case inFolder().MatchString(path):
 			files = append(files, path)
 		}
 	}

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 
 	yamlv3 "go.yaml.in/yaml/v3"
+
+	"github.com/postroad/postroad/internal/lazyregexp"
 )
 
 // These limits keep the memory for a text in proportion to its length.
@@ -44,14 +45,14 @@ func CheckYAML(text []byte) error {
 // aliasBudget counts what the aliases of one file stand for.
 type aliasBudget struct{ written, repeated int }
 
-var anchor = regexp.MustCompile(`(^|[\s\x{85}\x{2028}\x{2029}\x{feff}\[{,:?])&[\w-]`)
+var anchor = lazyregexp.New(`(^|[\s\x{85}\x{2028}\x{2029}\x{feff}\[{,:?])&[\w-]`)
 
 // check measures the aliases of a text before they are expanded. The decoder's own guard counts
 // values and not their length, and starts anew with each document. Only version 3 of the library
 // shows aliases as they are written.
 func (b *aliasBudget) check(text []byte) error {
 	b.written += len(text)
-	if bytes.IndexByte(text, '*') < 0 || !anchor.Match(text) {
+	if bytes.IndexByte(text, '*') < 0 || !anchor().Match(text) {
 		return nil
 	}
 	for dec := yamlv3.NewDecoder(bytes.NewReader(text)); ; {

@@ -1,10 +1,10 @@
 package codes
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -116,7 +116,7 @@ var accountReplies = []accountReply{
 
 // repeatedAddress finds the addresses in a reply. A stranger chooses them, and could raise an alarm
 // and slow the account by writing to submissionquotaexceeded@ in a domain behind the smart host.
-var repeatedAddress = regexp.MustCompile(`<.*@[^>]*>|".*"@\S*|[^\s<"]*@\S*`)
+var repeatedAddress = lazyregexp.New(`<.*@[^>]*>|".*"@\S*|[^\s<"]*@\S*`)
 
 // AboutAccount says whether a smart host's refusal is about our account or its quota, and not
 // about the message. It goes by the reply alone, because providers have more host names than any
@@ -128,7 +128,7 @@ func AboutAccount(r mail.Reply) (Refusal, bool) {
 	status := r.Status.String()
 	// Providers break long replies into lines anywhere between two words.
 	text := strings.Join(strings.Fields(strings.ToLower(strings.Join(r.Lines, " "))), " ")
-	text = repeatedAddress.ReplaceAllLiteralString(text, "@")
+	text = repeatedAddress().ReplaceAllLiteralString(text, "@")
 	for _, known := range accountReplies {
 		says := func(phrase string) bool { return strings.Contains(text, phrase) }
 		if r.Code == known.code || slices.Contains(known.statuses, status) || slices.ContainsFunc(known.phrases, says) {

@@ -1,0 +1,19 @@
+package lazyregexp
+
+import "testing"
+
+func TestCompilesOnce(t *testing.T) {
+	digits := New(`^\d+$`)
+	if first := digits(); first != digits() || !first.MatchString("250") || first.MatchString("OK") {
+		t.Errorf("got %v, and then %v", first, digits())
+	}
+}
+
+func TestWrongExpressionFailsAnyTest(t *testing.T) {
+	defer func() {
+		if recover() == nil {
+			t.Error("a wrong expression waits for its first use")
+		}
+	}()
+	New(`(`)
+}
