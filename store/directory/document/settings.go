@@ -56,7 +56,11 @@ func valueText(fd protoreflect.FieldDescriptor, v protoreflect.Value) string {
 	}
 	items := make([]string, v.List().Len())
 	for i := range items {
-		items[i] = fmt.Sprint(written(fd, v.List().Get(i)))
+		item := written(fd, v.List().Get(i))
+		if _, isBlock := item.(mapping); isBlock {
+			item = flow(item)
+		}
+		items[i] = fmt.Sprint(item)
 	}
 	return strings.Join(items, ", ")
 }
