@@ -116,7 +116,7 @@ func recordsNoSubjects(r *request) bool {
 
 func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
 	found := foundMessage{Time: time.UnixMicro(s.GetTimeUnixUs()).Format(zonedTime), Sender: view.Sender(s.GetSender()), Subject: s.GetSubject(),
-		Recipients: view.Few(recipientsOf(s)), Device: s.GetDevice(), Account: s.GetAccount()}
+		Recipients: view.Few(view.Recipients(s.GetOutcomes())), Device: s.GetDevice(), Account: s.GetAccount()}
 	if s.GetOriginId() != "" { // a refused client has left no message, and so no story
 		found.Link = storyAddress(s.GetOriginId())
 	} else if s.GetSender() == "" {
@@ -164,13 +164,6 @@ func (f *csvFile) send(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 	w.Header().Set("Content-Disposition", `attachment; filename="`+f.name+`"`)
 	_, _ = w.Write(f.text) // an error means that the browser has gone
-}
-
-func recipientsOf(s *trackingv1.MessageSummary) (all []string) {
-	for _, o := range s.GetOutcomes() {
-		all = append(all, o.GetEvent().GetRecipients()...)
-	}
-	return all
 }
 
 func searchGaps(missing, incomplete map[string]string) []string {

@@ -91,7 +91,7 @@ func storyPage(r *request) (*content, error) {
 			summary = m
 		} else if len(s.Related) < maxStoryFates {
 			s.Related = append(s.Related,
-				relatedMessage{storyAddress(m.GetOriginId()), view.Sender(m.GetSender()), view.Few(recipientsOf(m)), fateOf(m.GetOutcomes()[0])})
+				relatedMessage{storyAddress(m.GetOriginId()), view.Sender(m.GetSender()), view.Few(view.Recipients(m.GetOutcomes())), fateOf(m.GetOutcomes()[0])})
 		}
 	}
 	if summary == nil {
@@ -131,7 +131,7 @@ func originIn(events []*trackingv1.Event, id string) string {
 // addSummary returns one event for each stay that has not ended.
 func (s *story) addSummary(m *trackingv1.MessageSummary, size int64) (waiting []*trackingv1.Event) {
 	s.MessageID, s.Sender, s.Subject, s.Client = m.GetMessageId(), view.Sender(m.GetSender()), m.GetSubject(), m.GetClient()
-	s.Recipients, s.Accepted = view.Some(recipientsOf(m), ", "), time.UnixMicro(m.GetTimeUnixUs()).Format(zonedTime)
+	s.Recipients, s.Accepted = view.Some(view.Recipients(m.GetOutcomes()), ", "), time.UnixMicro(m.GetTimeUnixUs()).Format(zonedTime)
 	if size > 0 {
 		s.Size = syntax.RoundSize(size)
 	}

@@ -85,11 +85,11 @@ func Summaries(messages []*trackingv1.MessageSummary) Table {
 	}
 	t := NewTable(slices.Delete(names, subjectColumn, hidden)...).Wide("ORIGIN ID", "CLIENT")
 	for _, m := range messages {
-		var recipients []string
 		var worst *trackingv1.Event
 		for _, o := range m.GetOutcomes() {
-			worst, recipients = cmp.Or(worst, o.GetEvent()), append(recipients, o.GetEvent().GetRecipients()...)
+			worst = cmp.Or(worst, o.GetEvent())
 		}
+		recipients := Recipients(m.GetOutcomes())
 		sender, reply, id := "<"+m.GetSender()+">", Dash(eventDetail(worst)), "-"
 		if worst.GetCommand() != "" {
 			sender = refusedSender(worst)
@@ -108,15 +108,28 @@ func Summaries(messages []*trackingv1.MessageSummary) Table {
 	return t
 }
 
+// Recipients names each recipient once, although a message that was delivered twice has two outcomes for it.
+func Recipients(outcomes []*trackingv1.Outcome) (all []string) {
+	seen := map[string]bool{}
+	for _, o := range outcomes {
+		for _, r := range o.GetEvent().GetRecipients() {
+			if !seen[r] {
+				seen[r], all = true, append(all, r)
+			}
+		}
+	}
+	return all
+}
+
 // states is "delivered", or "1 failed, 2 delivered". The outcomes are sorted by state.
 func states(outcomes []*trackingv1.Outcome) string {
 	var counted []string
 	var word string
-	n := 0
+	first := 0
 	for i, o := range outcomes {
-		word, n = Word(o.GetState().String(), "STATE_"), n+len(o.GetEvent().GetRecipients())
+		word = Word(o.GetState().String(), "STATE_")
 		if i == len(outcomes)-1 || outcomes[i+1].GetState() != o.GetState() {
-			counted, n = append(counted, fmt.Sprint(n, " ", word)), 0
+			counted, first = append(counted, fmt.Sprint(len(Recipients(outcomes[first:i+1])), " ", word)), i+1
 		}
 	}
 	if len(counted) == 1 {

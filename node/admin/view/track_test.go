@@ -44,3 +44,21 @@ func TestLater(t *testing.T) {
 		}
 	}
 }
+
+// A message can be delivered twice after a keeper has taken it over.
+func TestASummaryNamesEachRecipientOnce(t *testing.T) {
+	outcome := func(state trackingv1.State, recipients ...string) *trackingv1.Outcome {
+		return &trackingv1.Outcome{State: state, Event: &trackingv1.Event{Recipients: recipients, Detail: "reply"}}
+	}
+	const failed, sent = trackingv1.State_STATE_FAILED, trackingv1.State_STATE_SENT
+	for want, outcomes := range map[string][]*trackingv1.Outcome{
+		"x; sent; for x: reply":                {outcome(sent, "x"), outcome(sent, "x")},
+		"y, x; 1 failed, 1 sent; for y: reply": {outcome(failed, "y"), outcome(sent, "x"), outcome(sent, "x")},
+		"x; 1 failed, 1 sent; for x: reply":    {outcome(failed, "x"), outcome(sent, "x")},
+	} {
+		row := Summaries([]*trackingv1.MessageSummary{{Outcomes: outcomes}}).Rows[0]
+		if got := row[2] + "; " + row[3] + "; " + row[6]; got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
