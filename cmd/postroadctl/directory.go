@@ -215,7 +215,7 @@ object.`,
 				return refused(err)
 			}
 			c.warn(resp.GetWarnings())
-			return c.answerText(resp, view.ObjectChange(resp.GetChange())+"\n")
+			return c.answerText(resp, view.ObjectChange(resp.GetChange())+view.DryRunMark(req.GetDryRun())+"\n")
 		}),
 	}
 	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "change nothing; only check that the object can be deleted")
