@@ -72,7 +72,8 @@ func (p *peer) logIn(secret string, limit time.Duration) error {
 	case p.ext.offersAuth(cramMD5):
 		return p.auth(&cramClient{o.Account, secret}, limit)
 	}
-	return refuse(mail.Defer(statusCredentials, "the host offers none of AUTH PLAIN, LOGIN and CRAM-MD5, and the connector has an account"))
+	return refuse(mail.Defer(statusCredentials, "the host offers none of AUTH PLAIN, LOGIN and CRAM-MD5, and the connector has an account")).
+		withCure("name a port that takes passwords, usually 587, or remove the credentials")
 }
 
 // needsAccount reports whether to sign in at this host. The connector's account is for its smart hosts,

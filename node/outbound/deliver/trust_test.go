@@ -278,6 +278,7 @@ func TestAccount(t *testing.T) {
 		"PLAIN":       {"AUTH PLAIN LOGIN", file, mail.TLSRequired, "PLAIN AHVzZXIAczNjcmV0", true},
 		"a mark":      {"AUTH PLAIN", marked, mail.TLSRequired, "PLAIN AHVzZXIAczNjcmV0", true},
 		"neither":     {"AUTH GSSAPI", file, mail.TLSRequired, "none of AUTH PLAIN, LOGIN and CRAM-MD5", false},
+		"its cure":    {"AUTH GSSAPI", file, mail.TLSRequired, "name a port that takes passwords", false},
 		"no TLS":      {"AUTH PLAIN", file, mail.TLSNone, "not sent in the clear", false},
 		"empty file":  {"AUTH GSSAPI", os.DevNull, mail.TLSRequired, "the password file has no text", false},
 		"no password": {"AUTH PLAIN", file + "x", mail.TLSRequired, "cannot be read", false},
