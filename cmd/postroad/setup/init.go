@@ -169,7 +169,8 @@ func (h *Host) advise(ctx context.Context, a Answers) error {
 		h.say("Made a DKIM key.")
 	}
 	h.say("\nPublish these DNS records:\n")
-	if err := a.printRecords(h.Out, a.addresses(ctx), keys, a.published(ctx)); err != nil {
+	addresses, others := a.addresses(ctx)
+	if err := a.printRecords(h.Out, addresses, others, keys, a.published(ctx)); err != nil {
 		return err
 	}
 	h.say("\nWhat to do next:")

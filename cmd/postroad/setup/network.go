@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/postroad/postroad/node/admin/doctor"
 )
 
 // The ports of a host with the default settings.
@@ -65,7 +67,7 @@ func resolves(ctx context.Context, name string) error {
 	return err
 }
 
-// ownAddresses are the addresses of the host's interfaces, with public ones first.
+// ownAddresses are the addresses of the host's interfaces.
 func ownAddresses() (all []netip.Addr) {
 	of, _ := net.InterfaceAddrs() // without them, the records get a placeholder
 	for _, a := range of {
@@ -73,23 +75,42 @@ func ownAddresses() (all []netip.Addr) {
 			all = append(all, network.Addr())
 		}
 	}
-	rank := func(a netip.Addr) int {
-		if a.IsPrivate() {
-			return 1
-		}
-		return 0
-	}
-	slices.SortStableFunc(all, func(a, b netip.Addr) int { return rank(a) - rank(b) })
 	return all
 }
 
 // ownAddress is the likeliest address of this host; "" if it has none.
-func ownAddress() string {
-	all := ownAddresses()
+func ownAddress() string { return likeliest(ownAddresses(), routedAddress()) }
+
+// likeliest prefers IPv4, then a public address, and then the address of the default route.
+func likeliest(all []netip.Addr, routed netip.Addr) string {
 	if len(all) == 0 {
 		return ""
 	}
-	return all[max(0, slices.IndexFunc(all, netip.Addr.Is4))].String()
+	rank := func(at netip.Addr) (r int) {
+		if !at.Is4() {
+			r += 4
+		}
+		if doctor.Private(at) {
+			r += 2
+		}
+		if at != routed {
+			r++
+		}
+		return r
+	}
+	return slices.MinFunc(all, func(a, b netip.Addr) int { return rank(a) - rank(b) }).String()
+}
+
+// routedAddress is the source address of the default route for IPv4, and is invalid without such a route.
+// Connecting a UDP socket makes the kernel choose the route, and sends nothing.
+func routedAddress() netip.Addr {
+	c, err := net.Dial("udp4", "198.51.100.254:9") // an address for documentation, which no real network has a route of its own for
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer c.Close()
+	at, _ := netip.ParseAddrPort(c.LocalAddr().String())
+	return at.Addr()
 }
 
 // checkNames refuses names that do not resolve, and an address that is not this host's.

@@ -17,17 +17,18 @@ import (
 )
 
 // addresses are those that DNS should give for the host. Debian maps a host's own name to 127.0.1.1,
-// which is of no use to others.
-func (a Answers) addresses(ctx context.Context) []netip.Addr {
+// which is of no use to others. If the address is a guess, others are the addresses of its family that were not chosen.
+func (a Answers) addresses(ctx context.Context) (found, others []netip.Addr) {
 	if at, err := netip.ParseAddr(a.Address); err == nil {
-		return []netip.Addr{at}
+		return []netip.Addr{at}, nil
 	}
-	found, _ := lookup(ctx, a.Hostname)
+	found, _ = lookup(ctx, a.Hostname)
 	found = slices.DeleteFunc(found, func(at netip.Addr) bool { return !at.IsGlobalUnicast() })
 	if at, err := netip.ParseAddr(ownAddress()); err == nil && len(found) == 0 {
 		found = append(found, at)
+		others = slices.DeleteFunc(ownAddresses(), func(other netip.Addr) bool { return other == at || other.Is4() != at.Is4() })
 	}
-	return found
+	return found, others
 }
 
 // published says which records of a mail system the domain already has.
@@ -50,7 +51,7 @@ func (a Answers) published(ctx context.Context) published {
 }
 
 // printRecords prints the DNS records to publish, as lines of a zone file.
-func (a Answers) printRecords(out io.Writer, addresses []netip.Addr, keys []*directoryv1.KeyStatus, has published) error {
+func (a Answers) printRecords(out io.Writer, addresses, others []netip.Addr, keys []*directoryv1.KeyStatus, has published) error {
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	for _, at := range addresses {
 		kind := "A"
@@ -58,6 +59,13 @@ func (a Answers) printRecords(out io.Writer, addresses []netip.Addr, keys []*dir
 			kind = "AAAA"
 		}
 		fmt.Fprintf(w, "%s.\tIN %s\t%s\n", a.Hostname, kind, at)
+	}
+	if len(others) > 0 {
+		var texts []string
+		for _, at := range others {
+			texts = append(texts, at.String())
+		}
+		fmt.Fprintf(w, "; This host also has %s. The record above needs the address that other hosts connect to.\n", strings.Join(texts, ", "))
 	}
 	for _, k := range keys {
 		fmt.Fprintf(w, "%s.\tIN TXT\t%s\n", k.GetRecordName(), view.TXTValue(k.GetRecordValue()))
@@ -82,7 +90,7 @@ func (a Answers) printRecords(out io.Writer, addresses []netip.Addr, keys []*dir
 	if byDoctor && a.SmartHost == "" {
 		fmt.Fprintln(w, "; The domain must have one SPF record, which allows this host and all other senders. 'postroadctl doctor' prints it if it needs a change.")
 	}
-	if len(addresses) == 0 || slices.ContainsFunc(addresses, netip.Addr.IsPrivate) {
+	if len(addresses) == 0 || slices.ContainsFunc(addresses, doctor.Private) {
 		fmt.Fprintf(w, "; In public DNS, %s needs the address at which the Internet reaches this host.\n", a.Hostname)
 	}
 	if a.SmartHost != "" {
