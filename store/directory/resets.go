@@ -61,22 +61,43 @@ func resetFields(prefix string, before, after protoreflect.Message) (paths []str
 }
 
 // resetInEntries compares the entries that are in both lists, wherever they stand. An entry is
-// recognised by its first field, such as a domain or a zone, and a milter by its address.
+// recognised by its first field, such as a domain or a zone, and a milter by its address. Checks and
+// header edits may share that field, so an entry is compared only if no other changed entry has it.
 func resetInEntries(path string, before, after protoreflect.List) (paths []string) {
 	fields := before.Get(0).Message().Descriptor().Fields()
 	id := cmp.Or(fields.ByName("address"), fields.Get(0))
-	old := make(map[string]protoreflect.Message, before.Len())
-	for i := range before.Len() {
-		entry := before.Get(i).Message()
-		old[entry.Get(id).String()] = entry
-	}
+	old, now := indexesBy(id, before), indexesBy(id, after)
 	for i := range after.Len() {
-		entry := after.Get(i).Message()
-		if was, ok := old[entry.Get(id).String()]; ok {
-			paths = append(paths, resetFields(item(path, i)+".", was, entry)...)
+		key := after.Get(i).Message().Get(id).String()
+		if now[key][0] != i { // an earlier entry had this key
+			continue
+		}
+		gone, come := changedEntries(before, after, old[key], now[key])
+		if len(gone) == 1 && len(come) == 1 {
+			paths = append(paths, resetFields(item(path, come[0])+".", before.Get(gone[0]).Message(), after.Get(come[0]).Message())...)
 		}
 	}
 	return paths
+}
+
+func indexesBy(id protoreflect.FieldDescriptor, list protoreflect.List) map[string][]int {
+	indexes := make(map[string][]int, list.Len())
+	for i := range list.Len() {
+		key := list.Get(i).Message().Get(id).String()
+		indexes[key] = append(indexes[key], i)
+	}
+	return indexes
+}
+
+// changedEntries drops the equal entries at the start and at the end of two lists of indexes.
+func changedEntries(before, after protoreflect.List, old, now []int) (gone, come []int) {
+	for len(old) > 0 && len(now) > 0 && before.Get(old[0]).Equal(after.Get(now[0])) {
+		old, now = old[1:], now[1:]
+	}
+	for len(old) > 0 && len(now) > 0 && before.Get(old[len(old)-1]).Equal(after.Get(now[len(now)-1])) {
+		old, now = old[:len(old)-1], now[:len(now)-1]
+	}
+	return old, now
 }
 
 // IsBlock reports whether a field is written as a block of fields. Times and address spaces are

@@ -28,6 +28,10 @@ func TestResets(t *testing.T) {
 		"shorter list":   {"RecipientPolicy", "domains: [{domain: a.test, shared: true}, {domain: b.test}]", "domains: [{domain: b.test}]", ""},
 		"entry of list":  {"RecipientPolicy", "domains: [{domain: a.test, shared: true}]", "domains: [{domain: b.test}, {domain: a.test}]", "domains[1].shared to its default"},
 		"unnamed milter": {"VirtualServer", "milters: [{address: 'a:1', onFailure: accept}, {address: 'b:1'}]", "milters: [{address: 'b:1'}, {address: 'a:1'}]", "milters[1].onFailure to its default"},
+		"same entries":   {"MailRule", "headers: [{replace: From, value: a}, {remove: X}]", "headers: [{replace: From, value: a}, {remove: X}]", ""},
+		"one more entry": {"MailRule", "headers: [{remove: X}]", "headers: [{replace: From, value: a}, {remove: X}]", ""},
+		"twins":          {"VirtualServer", "checks: [{code: 550}, {dryRun: true}]", "checks: [{code: 554}, {dryRun: true, reply: a}]", ""},
+		"one twin":       {"VirtualServer", "checks: [{code: 550, dryRun: true}, {code: 554}]", "checks: [{code: 550}, {code: 554}]", "checks[0].dryRun to its default"},
 		"other choice":   {"Recipient", "mailbox: {homeServer: a}", "contact: {targetAddress: a@b.test}", ""},
 	} {
 		before, after := object(c.kind, c.before), object(c.kind, c.after)
