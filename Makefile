@@ -11,7 +11,14 @@ export CGO_ENABLED = 0
 
 # The compiler is faster without the tables for debuggers. `make release` and `make build DWARF=true` write them.
 DWARF ?= false
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=$(DWARF)
+
+# The checks compile more code than they run. For them the compiler inlines only in the standard library (-l), takes one
+# thread for a package (-c), and collects its garbage later. All other targets, `nightly` too, optimise as a release does.
+programs test unit race lint: QUICK = -l -c=1 -d=gcstart=384
+
+# The caller's flags come last, so that they win.
+GIVEN := $(shell $(GO) env GOFLAGS)
+export GOFLAGS = '-gcflags=all=-dwarf=$(DWARF) $(QUICK)' '-gcflags=std=-dwarf=$(DWARF) $(filter-out -l,$(QUICK))' $(GIVEN)
 
 # One commit, one verdict: property tests draw the same cases here. `make nightly` and a plain
 # `go test` draw new ones.
@@ -26,12 +33,12 @@ SERIAL := ./internal/conventions ./docs/reference ./linkstate/sim ./node/cluster
 RACE = $(filter-out $(shell $(GO) list $(SERIAL)),$(UNIT))
 
 # End-to-end tests mostly wait for timers, so more packages run at once than there are cores.
-JOBS ?= $(shell echo $$(($$(nproc) + 2)))
+JOBS ?= $(shell echo $$(($$(nproc) + 4)))
 
 # `make lint` vets everything. The vet of `go test` would analyze all dependencies a second time.
 TEST = $(GO) test -vet=off
 
-.PHONY: all build run peers test unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release release-check image screenshot
+.PHONY: all build run peers programs test unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release release-check image screenshot
 
 all: build
 
@@ -44,18 +51,19 @@ run: build ## a cluster on this machine, until Ctrl-C; data in ./data
 peers: ## the Debian packages that the end-to-end folders talk to
 	deploy/e2e/peers.sh
 
-# The compiler works while packages and modules are fetched. The timer slack of a millisecond makes the
-# monitor thread of each Go process poll less often. The stores come first, because their tests wait long and
-# would leave the processors idle at the end.
-test: ## every test; installs the Debian peers that the end-to-end folders need
-	$(MAKE) -j2 peers build $(TOOLS)/grpcurl $(TOOLS)/pebble $(TOOLS)/nfpm
-	echo 1000000 >/proc/self/timerslack_ns; $(TEST) -p $(JOBS) -timeout 20m ./store/... ./...
+# The compiler works while packages and modules are fetched.
+programs: ## all programs that the end-to-end folders start
+	deploy/e2e/tuned.sh $(MAKE) -j2 peers build $(TOOLS)/grpcurl $(TOOLS)/pebble $(TOOLS)/nfpm
+
+# The stores come first, because their tests wait long and would leave the processors idle at the end.
+test: programs ## every test; installs the Debian peers that the end-to-end folders need
+	deploy/e2e/tuned.sh $(TEST) -p $(JOBS) -timeout 20m ./store/... ./...
 
 unit: ## tests that need no other program
 	$(TEST) -timeout 10m $(UNIT)
 
 race: ## the unit tests under the race detector
-	CGO_ENABLED=1 $(TEST) -race -timeout 20m $(RACE)
+	CGO_ENABLED=1 deploy/e2e/tuned.sh $(TEST) -race -timeout 20m $(RACE)
 
 lint: $(TOOLS)/staticcheck proto-check packages-check module-check ## gofmt, vet, staticcheck, schemas, Go packages for others, docs/reference
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "not gofmt-clean:"; echo "$$out"; exit 1; fi
@@ -108,11 +116,8 @@ $(TOOLS)/pebble: deploy/e2e/tools/go.mod deploy/e2e/tools/go.sum
 $(TOOLS)/nfpm: deploy/package/tools/go.mod deploy/package/tools/go.sum
 	cd deploy/package/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ tool
 
-# These tools are large and run for seconds, so optimising them would cost more time than it saves.
-$(TOOLS)/grpcurl $(TOOLS)/buf: UNOPTIMISED = -gcflags='all=-N -l -dwarf=false' -gcflags=std=-dwarf=$(DWARF)
-
 $(TOOLS)/%: proto/tools/go.mod proto/tools/go.sum
-	cd proto/tools && $(GO) build $(UNOPTIMISED) -o $(CURDIR)/$(TOOLS)/ $$($(GO) list tool | grep '/$*$$')
+	cd proto/tools && $(GO) build -o $(CURDIR)/$(TOOLS)/ $$($(GO) list tool | grep '/$*$$')
 
 man: ## the manual pages, in bin/man
 	rm -rf $(BIN)/man && mkdir -p $(BIN)/man
