@@ -21,6 +21,8 @@ const (
 	warnBefore  = 30 * 24 * time.Hour
 )
 
+var errNoContext = errors.New("no administrator's context")
+
 // connect opens the member of this host as an administrator.
 func (h *Host) connect(ctx context.Context, a Answers, admin contexts.Context) (*etcd.Directory, error) {
 	id, err := admin.Identity()
@@ -75,7 +77,7 @@ func renewContext(a Answers, now time.Time) (*contexts.Context, error) {
 	}
 	c := cmp.Or(file.Find(contexts.NameFor(trust.Name{Organization: a.Organization, Name: a.Admin})), file.Find(file.Current))
 	if c == nil {
-		return nil, fmt.Errorf("%s has no administrator's context", path)
+		return nil, fmt.Errorf("%s has %w", path, errNoContext)
 	}
 	holder, cert, err := c.Holder()
 	if err != nil || cert.NotAfter.Sub(now) > renewBefore {

@@ -362,3 +362,16 @@ func TestContextOutlivesItsCertificate(t *testing.T) {
 		t.Errorf("without the CA's key: got %v, then %v; want an error only in the last month, and no new CA", early, late)
 	}
 }
+
+func TestLeavingTheFileAsksForAMovedContext(t *testing.T) {
+	h, a := newContainer(t), relayAnswers()
+	t.Setenv(contexts.PathVariable, h.etc("contexts.yaml"))
+	f := &follower{host: h, progress: progress{Init: &a, File: h.File}, answers: a,
+		open: func(ctx context.Context) (store, error) { return h.openAsAdministrator(ctx, a) }}
+	h.File = NoFile
+	f.run(t.Context())
+	reports(t, h, "has no administrator's context")
+	if cure := h.unapplied[0].Cure; !strings.Contains(cure, "Put the context back") {
+		t.Errorf("the cure is %q, and does not ask for the context", cure)
+	}
+}

@@ -55,7 +55,11 @@ func (f *follower) adopt(ctx context.Context) {
 	h := f.host
 	if f.progress.File != "" && f.progress.File != NoFile && h.File != f.progress.File {
 		err := f.with(ctx, func(d store) error { return f.leaveFile(ctx, d) })
-		if h.noteUnapplied("--file", err, "Restart the container when etcd works."); err != nil {
+		cure := "Restart the container when etcd works."
+		if errors.Is(err, errNoContext) {
+			cure = "Put the context back, and restart the container. With --file " + NoFile + ", you can take the context away again afterwards."
+		}
+		if h.noteUnapplied("--file", err, cure); err != nil {
 			return
 		}
 	}
