@@ -16,6 +16,9 @@ DWARF ?= false
 # thread for a package (-c), and collects its garbage later. All other targets, `nightly` too, optimise as a release does.
 programs test unit race lint: QUICK = -l -c=1 -d=gcstart=384
 
+# Most processes of the checks live for a moment, and need not collect garbage in that time.
+programs test unit race lint: export GOGC ?= 400
+
 # The caller's flags come last, so that they win.
 GIVEN := $(shell $(GO) env GOFLAGS)
 export GOFLAGS = '-gcflags=all=-dwarf=$(DWARF) $(QUICK)' '-gcflags=std=-dwarf=$(DWARF) $(filter-out -l,$(QUICK))' $(GIVEN)
