@@ -98,6 +98,7 @@ func (n *Node) followDirectory(ctx context.Context, p *parts, c *catalog.Catalog
 		return nil, err
 	}
 	p.add("directory", func() { n.closed("directory", d.Close()) })
+	d.KeepToCluster(n.cfg.Data, n.cfg.Etcd.Endpoints) // before the first request, which a foreign member might answer
 	p.run("catalog's following", func(ctx context.Context) error { return c.Follow(ctx, d) })
 	p.run("members of etcd", func(ctx context.Context) error {
 		d.FollowMembers(ctx, n.cfg.Data, n.cfg.Etcd.Endpoints)
