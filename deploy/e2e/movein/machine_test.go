@@ -68,9 +68,10 @@ const hostName = "relay.corp.example.test"
 // put writes a file of the machine. Postfix waits for as long as a file seems to be in the middle of being written.
 func put(t *testing.T, path, text string) {
 	harness.Must(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	harness.Must(t, os.RemoveAll(path)) // it may be a link that leads out of the overlay
-	harness.Must(t, os.WriteFile(path, []byte(text), 0o644))
-	harness.Must(t, os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour)))
+	harness.Must(t, os.WriteFile(path+".new", []byte(text), 0o644))
+	harness.Must(t, os.Chtimes(path+".new", time.Time{}, time.Now().Add(-time.Hour)))
+	// The old file may be a link that leads out of the overlay, and a running Postfix must never miss /etc/group.
+	harness.Must(t, os.Rename(path+".new", path))
 }
 
 // initRelay runs init as the guide does.
