@@ -5,8 +5,8 @@
 #
 # docs/contributing/performance.md has their effect. The tests also pass without them.
 
-# With a timer slack of a millisecond, the monitor thread of each Go process polls less often.
-echo 1000000 >/proc/self/timerslack_ns
+# With a timer slack of four milliseconds, the monitor thread of each Go process polls less often.
+echo 4000000 >/proc/self/timerslack_ns
 
 # Go never asks for huge pages. Debian's kernel gives them unasked, but on other kernels a compiler or a
 # node spends a fifth of its time in page faults. This setting holds for the whole machine, so it is put back.
