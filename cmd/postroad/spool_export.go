@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/inbound/pickup"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue"
@@ -74,7 +75,7 @@ func (x *exporter) run(ctx context.Context, dir string, ids []string) (err error
 		x.message(id)
 	}
 	err = errors.Join(err, safefile.SyncFolder(x.to))
-	fmt.Fprintf(x.out, "%d messages written to %s\n", x.written, x.to)
+	fmt.Fprintf(x.out, "%s written to %s\n", syntax.Count(x.written, "message"), x.to)
 	if len(ids) == 0 {
 		copies, unread := checkCopies(ctx, x.spool, func(spool.Problem) {})
 		printCopies(x.out, copies)
@@ -154,7 +155,7 @@ when it starts.`,
 					return fmt.Errorf("%s: %w; the %d files before it were left for the node", path, err, i)
 				}
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%d messages left in %s\n", len(args), dir)
+			fmt.Fprintf(cmd.OutOrStdout(), "%s left in %s\n", syntax.Count(len(args), "message"), dir)
 			return nil
 		},
 	}

@@ -105,7 +105,7 @@ func TestSpoolExportAndImport(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := runSpool("export", "--data", data, "--to", files); err != nil || !strings.Contains(out, "1 messages written") {
+	if out, err := runSpool("export", "--data", data, "--to", files); err != nil || !strings.Contains(out, "1 message written") {
 		t.Fatalf("%q, %v", out, err)
 	}
 	if _, err := runSpool("export", "--data", data, "--to", files); err == nil {
