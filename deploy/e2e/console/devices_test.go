@@ -13,6 +13,7 @@ import (
 )
 
 // scan sends a message from a printer with an address of its own.
+// Without an id, it hangs up after the recipient.
 func scan(server, printer, id, to string) error {
 	conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(printer)}}).Dial("tcp", server)
 	if err != nil {
@@ -23,7 +24,7 @@ func scan(server, printer, id, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(c.Hello("MFP3.local"), c.Mail("scan@mfp3.local"), c.Rcpt(to)); err != nil {
+	if err := errors.Join(c.Hello("MFP3.local"), c.Mail("scan@mfp3.local"), c.Rcpt(to)); err != nil || id == "" {
 		return err
 	}
 	w, err := c.Data()
@@ -32,6 +33,12 @@ func scan(server, printer, id, to string) error {
 	}
 	fmt.Fprintf(w, "Message-ID: <%s>\r\nSubject: Scan\r\n\r\n%[1]s\r\n", id)
 	return w.Close()
+}
+
+// scanWhenAllowed first waits without sending, because a node does not count a message that began before it knew the device.
+func scanWhenAllowed(t testing.TB, server, printer, id, to string) {
+	harness.Eventually(t, time.Minute, func() error { return scan(server, printer, "", to) })
+	harness.Must(t, scan(server, printer, id, to))
 }
 
 // relayPort opens a port on a node, with the settings that `postroad init --type relay` writes.
@@ -68,7 +75,7 @@ func (d demo) TestAllowARefusedPrinterInFourClicks(t *testing.T) {
 	if clicks > 4 {
 		t.Errorf("it took %d clicks, want at most 4", clicks)
 	}
-	harness.Eventually(t, time.Minute, func() error { return scan(relay, printer, "allowed@scan", to) })
+	scanWhenAllowed(t, relay, printer, "allowed@scan", to)
 
 	ctl := func(args ...string) func() string { return func() string { return d.Ctl(args...).Stdout } }
 	harness.Shows(t, time.Minute, ctl("device", "list", printer), "scanner-2", "active", "1 message", "!REFUSED")
@@ -104,7 +111,7 @@ func TestDevicesWhileANodeIsDown(t *testing.T) {
 	c := harness.Up(t, harness.Demo(t))
 	relay := relayPort(t, c, "oslo-1")
 	c.Ctl("device", "allow", "scanner-2", "127.0.9.40", "--owner", "Facilities").OK(t)
-	harness.Eventually(t, time.Minute, func() error { return scan(relay, "127.0.9.40", "before@scan", "antoine@example.test") })
+	scanWhenAllowed(t, relay, "127.0.9.40", "before@scan", "antoine@example.test")
 	c.Terminate(c.Node("oslo-1").PID)
 
 	harness.Shows(t, time.Minute, func() string {
@@ -115,5 +122,5 @@ func TestDevicesWhileANodeIsDown(t *testing.T) {
 
 	c.StartNode("oslo-1")
 	harness.Shows(t, time.Minute, func() string { return c.Ctl("device", "list", "facilities").Stdout }, "scanner-2", "active", "1 message", "!payroll")
-	harness.Eventually(t, time.Minute, func() error { return scan(relay, "127.0.9.41", "after@scan", "antoine@example.test") })
+	scanWhenAllowed(t, relay, "127.0.9.41", "after@scan", "antoine@example.test")
 }
