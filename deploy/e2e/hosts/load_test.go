@@ -23,7 +23,7 @@ type load struct {
 
 // pause is between two messages of a client; the load is there to be counted,
 // not to measure speed.
-const pause = 50 * time.Millisecond
+const pause = 100 * time.Millisecond
 
 // The bodies of letters: half a kilobyte, and four megabytes.
 var (
