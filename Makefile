@@ -54,9 +54,10 @@ run: build ## a cluster on this machine, until Ctrl-C; data in ./data
 peers: ## the Debian packages that the end-to-end folders talk to
 	deploy/e2e/peers.sh
 
-# The compiler works while packages and modules are fetched. grpcurl comes last, because it reuses much of the build.
+# The compiler works while packages and modules are fetched. It gives way to dpkg, which can use only one core and
+# would otherwise end last. grpcurl comes last, because it reuses much of the build.
 programs: ## all programs that the end-to-end folders start
-	deploy/e2e/tuned.sh $(MAKE) -j3 peers $(TOOLS)/pebble build $(TOOLS)/nfpm $(TOOLS)/grpcurl
+	deploy/e2e/tuned.sh $(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(TOOLS)/nfpm $(TOOLS)/grpcurl
 
 # The stores come first, because their tests wait long and would leave the processors idle at the end.
 test: programs ## every test; installs the Debian peers that the end-to-end folders need
