@@ -125,7 +125,7 @@ func TestSpoolExportAndImport(t *testing.T) {
 	if left, _ := os.ReadDir(filepath.Join(other, pickup.Folder)); len(left) > 0 {
 		t.Errorf("beside a bad file %v was left", left)
 	}
-	if out, err := runSpool("import", "--data", other, name); err != nil || !strings.Contains(out, "1 messages left") {
+	if out, err := runSpool("import", "--data", other, name); err != nil || !strings.Contains(out, "1 message left") {
 		t.Fatalf("%q, %v", out, err)
 	}
 	left, err := os.ReadDir(filepath.Join(other, pickup.Folder))
