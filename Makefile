@@ -41,7 +41,7 @@ JOBS ?= $(shell echo $$(($$(nproc) + 4)))
 # `make lint` vets everything. The vet of `go test` would analyze all dependencies a second time.
 TEST = $(GO) test -vet=off
 
-.PHONY: all build run peers programs test unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release release-check image screenshot
+.PHONY: all build run peers programs compiled-tests test unit race lint vuln proto proto-check packages-check module-check release-base reference bench cover fuzz year nightly clean man deb release release-check image screenshot
 
 all: build
 
@@ -55,13 +55,17 @@ peers: ## the Debian packages that the end-to-end folders talk to
 	deploy/e2e/peers.sh
 
 # The compiler works while packages and modules are fetched. It gives way to dpkg, which can use only one core and
-# would otherwise end last. grpcurl comes last, because it reuses much of the build.
+# would otherwise end last. grpcurl comes late, because it reuses much of the build.
 programs: ## all programs that the end-to-end folders start
-	deploy/e2e/tuned.sh $(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(TOOLS)/nfpm $(TOOLS)/grpcurl
+	deploy/e2e/tuned.sh $(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(TOOLS)/nfpm $(TOOLS)/grpcurl compiled-tests
 
-# The stores come first, because their tests wait long and would leave the processors idle at the end.
+# `go test` finds these in the build cache.
+compiled-tests: build
+	$(GO) list -test -export ./... >/dev/null
+
+# The folders that are named first wait long, and would leave the processors idle at the end.
 test: programs ## every test; installs the Debian peers that the end-to-end folders need
-	deploy/e2e/tuned.sh $(TEST) -p $(JOBS) -timeout 20m ./store/... ./...
+	deploy/e2e/tuned.sh $(TEST) -p $(JOBS) -timeout 20m ./deploy/e2e/setup ./store/... ./...
 
 unit: ## tests that need no other program
 	$(TEST) -timeout 10m $(UNIT)
