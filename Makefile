@@ -6,7 +6,7 @@ TOOLS   := $(BIN)/tools
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 LDFLAGS := -X main.version=$(VERSION)
 
-# Static binaries; and one build cache for building, testing and vetting alike.
+# The programs are static, and so are the tests.
 export CGO_ENABLED = 0
 
 # The compiler is faster without the tables for debuggers. `make release` and `make build DWARF=true` write them.
