@@ -325,7 +325,8 @@ func noteSuspect(fs vfs.FS, dir, name string) error {
 	if err := fs.MkdirAll(folder, 0o700); err != nil {
 		return err
 	}
-	f, err := fs.Create(fs.PathJoin(folder, name), vfs.WriteCategoryUnspecified)
+	// Create would first remove an existing note, which Open may be looking for at that moment.
+	f, err := fs.OpenReadWrite(fs.PathJoin(folder, name), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}

@@ -396,11 +396,11 @@ type slowNotes struct {
 	goOn chan struct{}
 }
 
-func (s slowNotes) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (s slowNotes) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
 	if strings.Contains(name, suspectFolder+"/") {
 		<-s.goOn
 	}
-	return s.FS.Create(name, c)
+	return s.FS.OpenReadWrite(name, c, o...)
 }
 
 // Two meet a broken table at once. The one who does not write the note must not go on, and
@@ -427,6 +427,25 @@ func TestSuspicionIsNotedBeforeAnybodyGoesOn(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Pebble meets a damaged table again in the background while Open lists the notes. If the note were
+// replaced then, Open could miss it, and would fail instead of repairing the table.
+func TestSecondSuspicionKeepsTheNote(t *testing.T) {
+	dir := t.TempDir()
+	if err := noteSuspect(vfs.Default, dir, "000012.sst"); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(dir, suspectFolder, "000012.sst")
+	if err := os.WriteFile(path, []byte("the first note"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := noteSuspect(vfs.Default, dir, "000012.sst"); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(path); err != nil || string(got) != "the first note" {
+		t.Errorf("the note was replaced: it holds %q, %v", got, err)
+	}
 }
 
 // The repair record is read by the version that opens the spool next: its names stay.
