@@ -33,6 +33,8 @@ installed="$installed age"
 installed="$installed tnef"
 # The browser for the web console, and the tool that gives it a client certificate.
 installed="$installed chromium chromium-headless-shell libnss3-tools"
+# Power cuts need a real file system.
+installed="$installed e2fsprogs mount"
 # The RPM package is installed with it. The arguments name further packages.
 installed="$installed rpm $*"
 
