@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/admin"
 	"github.com/postroad/postroad/node/admin/operator"
 	"github.com/postroad/postroad/node/cluster/changes"
@@ -88,6 +89,9 @@ type Node struct {
 	// diskTimeout is that of the spool; 0: its default.
 	diskTimeout time.Duration
 
+	// memory is shared by all work whose size somebody else chooses.
+	memory *budget.Budget
+
 	// hosts connects to other nodes and to etcd; the boot opens it.
 	hosts *reach.Dialer
 	// connections are those to holders of certificates, which a withdrawal ends.
@@ -154,6 +158,7 @@ func New(c Config, d Deps) (*Node, error) {
 		cfg: c, deps: d, identity: identity, etcdClient: etcdClient, ready: make(chan struct{}), diskTimeout: timeout,
 		log: log.With(zap.String("node", c.Name)), flushLog: flush, liveLog: live,
 		connections: cutoff.New(identity, log.With(zap.String("node", c.Name))),
+		memory:      budget.New(pressure.MemoryLimit()),
 	}, nil
 }
 
@@ -321,6 +326,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 		Self: with.self, Version: n.deps.Version, Data: n.cfg.Data, Spool: with.spool, Pressure: with.pressure, Catalog: with.catalog,
 		Tracking: with.tracking, Top: n.top.Add, Devices: n.devices, Identity: n.identity, Connections: n.connections,
 		Gossip: l, Dial: n.hosts.Dial, Metrics: with.metrics, Logger: n.log,
+		Memory:         n.memory,
 		Listen:         n.deps.ListenSMTP,
 		HearsDirectory: func() bool { return time.Since(with.directory.LastContact()) < connectedWithin },
 	})

@@ -45,7 +45,7 @@ var layers = [][]string{
 	{"store/"},
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
-	{"internal/syntax", "internal/container", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "proto/", "deploy/scenarios"},
+	{"internal/syntax", "internal/budget", "internal/container", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "proto/", "deploy/scenarios"},
 }
 
 // rules is the whole import graph. A new edge needs a new entry here, and a reason in the commit.
@@ -197,6 +197,7 @@ var rules = []rule{
 	{pkg: "filter", imports: []string{"internal/syntax"}, not: impure},
 	{pkg: "internal/syntax", not: impure},
 	{pkg: "internal/pace"},
+	{pkg: "internal/budget"},
 	{pkg: "internal/container"},
 	{pkg: "internal/journald"},
 	{pkg: "proto/", imports: []string{"proto/"}},
@@ -288,7 +289,8 @@ func allowed(r rule, name, imp string) error {
 			return err
 		}
 		// Every package may use the fixed phrases and lazy expressions, and a package that may use a context may wait for it.
-		if own == "internal/phrase" || own == "internal/lazyregexp" || own == "internal/pace" && !slices.Contains(r.not, "context") || slices.ContainsFunc(r.imports, func(a string) bool { return within(own, a) }) {
+		waits := own == "internal/pace" || own == "internal/budget"
+		if own == "internal/phrase" || own == "internal/lazyregexp" || waits && !slices.Contains(r.not, "context") || slices.ContainsFunc(r.imports, func(a string) bool { return within(own, a) }) {
 			return nil
 		}
 		return fmt.Errorf("its rule allows %v only", r.imports)

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/border/acme"
 	"github.com/postroad/postroad/node/border/authenticate"
@@ -70,6 +71,8 @@ type Config struct {
 	Catalog  *catalog.Catalog
 	Tracking *track.Log
 	Identity *trust.Identity
+	// Memory is the node's budget for requests and for the content of messages. It may be nil.
+	Memory *budget.Budget
 	// Top adds to a row of `postroadctl top`. It may be nil.
 	Top func(table trackingv1.TopTableKind, name string, counts *trackingv1.TopCounts)
 	// Devices records the mail of relay clients. It may be nil.

@@ -27,6 +27,9 @@ func InodesFree(dir string) int64 {
 // percent; Unknown where /proc does not say.
 func MemoryUsed() int64 { return memoryUsed("/") }
 
+// MemoryLimit is the memory that the process may use, in octets; 0 where /proc does not say.
+func MemoryLimit() int64 { return memoryLimit("/") }
+
 func memoryUsed(root string) int64 {
 	used := resident(root)
 	limit := memoryLimit(root)
