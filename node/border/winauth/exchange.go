@@ -45,6 +45,8 @@ type Exchange struct {
 	// Principal is NAME@REALM or DOMAIN\NAME. It is proven only when Next has returned done. After an
 	// error it may hold the name that the client claimed.
 	Principal string
+	// WrongTicket is the ticket that no key has opened, if that has ended the exchange.
+	WrongTicket []byte
 
 	acceptor *Acceptor
 	ctx      context.Context

@@ -82,6 +82,7 @@ func (e *Exchange) openTicket(t *messages.Ticket) error {
 			return nil
 		}
 	}
+	e.WrongTicket = t.EncPart.Cipher
 	return Refusal(fmt.Sprintf("no key in %s opens the ticket for %.100q with key version %d; export the keytab of that service again",
 		e.policy.KeytabFile, t.SName.PrincipalNameString()+"@"+t.Realm, t.EncPart.KVNO))
 }

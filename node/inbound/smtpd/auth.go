@@ -130,7 +130,7 @@ func (c *Conn) converse(name string, server sasl.Server, response []byte) reply 
 	for {
 		challenge, done, r := c.authStep(server, response)
 		if r.code/100 == 4 {
-			return r // no wrong password
+			return c.unless(c.wasted(), r) // no wrong password
 		}
 		if r.code != 0 {
 			return c.authFailed(name, r)

@@ -164,11 +164,16 @@ func (g *AuthGuard) wrong(k guess, now time.Time, window time.Duration) {
 	}
 }
 
-// failed counts a failure of a client that has named no account.
-func (g *AuthGuard) failed(client netip.Addr, now time.Time, window time.Duration) {
+// wrongTicket counts a ticket once against its client. Such a ticket names no account.
+func (g *AuthGuard) wrongTicket(client netip.Addr, ticket []byte, now time.Time, window time.Duration) {
+	clientKey := g.clientKey(client)
+	ticketKey := maphash.Comparable(g.seed, [...]uint64{clientKey, maphash.Bytes(g.seed, ticket)})
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.failures.add(g.clientKey(client), now, window)
+	if g.failures.count(ticketKey, now) == 0 {
+		g.failures.add(ticketKey, now, window)
+		g.failures.add(clientKey, now, window)
+	}
 }
 
 // passed remembers that a client has signed in to an account.

@@ -32,11 +32,13 @@ type attempt struct {
 	guess
 	named    bool // Guess was called
 	checking bool // the guard waits for the result
+	counted  bool // the guard has counted a wrong secret
 }
 
 // Guess asks whether a password for an account may be checked now. A mechanism calls it from
 // [sasl.Server.Next] right before it checks, also for an account that does not exist, and returns
-// its error. The engine learns the result from that call of Next.
+// its error. The engine learns the result from that call of Next. A mechanism that fails without a
+// call of Guess, GuessUnseen or WrongTicket has tried no secret, so its failure is not counted.
 func (c *Conn) Guess(account, password string) error {
 	return c.admitGuess(account, c.authGuard().guessOf(c.client, account, password))
 }
@@ -44,6 +46,13 @@ func (c *Conn) Guess(account, password string) error {
 // GuessUnseen is [Conn.Guess] for a mechanism that does not show the password, so that each failure counts.
 func (c *Conn) GuessUnseen(account string) error {
 	return c.admitGuess(account, c.authGuard().scramGuessOf(c.client, account))
+}
+
+// WrongTicket counts a Kerberos ticket that no key opens, because its maker may have guessed at the
+// password of the service. A client keeps its ticket for hours, so a repeated ticket counts once.
+func (c *Conn) WrongTicket(ticket []byte) {
+	c.authGuard().wrongTicket(c.client, ticket, time.Now(), c.cfg.AuthFailureWindow)
+	c.attempt.counted = true
 }
 
 func (c *Conn) admitGuess(account string, k guess) error {
@@ -83,13 +92,10 @@ func (c *Conn) authStep(server sasl.Server, response []byte) (challenge []byte, 
 	if err == nil {
 		return challenge, done, reply{}
 	}
-	if r = c.authError(err); r.code/100 == 4 {
-		return nil, false, r
-	}
-	if c.attempt.named {
+	r = c.authError(err)
+	if c.attempt.named && r.code/100 != 4 {
 		g.wrong(c.attempt.guess, time.Now(), c.cfg.AuthFailureWindow)
-	} else {
-		g.failed(c.client, time.Now(), c.cfg.AuthFailureWindow)
+		c.attempt.counted = true
 	}
 	return nil, false, r
 }
@@ -101,12 +107,16 @@ func (c *Conn) authError(err error) reply {
 	return r
 }
 
-// authFailed holds the answer to a failed attempt back, and ends the connection after too many.
+// authFailed holds the answer to a wrong secret back, and ends the connection after too many. Any
+// other failure is only an error in the protocol, of which [Config.MaxErrors] end the connection.
 func (c *Conn) authFailed(mechanism string, r reply) reply {
-	c.authFailures++
 	count := c.authGuard().failuresOf(c.client, time.Now())
 	c.log.Info("smtp_auth_refused", zap.Stringer("client", c.RemoteAddr()), zap.String("mechanism", mechanism),
 		zap.Int("code", r.code), zap.Int("failures", count))
+	if !c.attempt.counted {
+		return r
+	}
+	c.authFailures++
 	if d := c.cfg.AuthFailureDelay; d > 0 && count > 1 {
 		c.pause(d << min(count-2, 4))
 	}

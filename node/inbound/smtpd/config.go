@@ -105,7 +105,7 @@ type Config struct {
 	// before an unauthenticated connection is ended: who guesses addresses is to
 	// connect anew for each hundred. 0: 100; negative: no limit.
 	MaxRefusedRecipients int
-	// MaxAuthFailures is how many failed AUTH end a connection; 0: 5; negative: no limit.
+	// MaxAuthFailures is how many wrong passwords end a connection; 0: 5; negative: no limit.
 	MaxAuthFailures int
 	// MaxAuthFailuresPerClient is how many of an address (IPv6: of a /64) within
 	// AuthFailureWindow make AUTH answer 454 for the rest of the window; 0: 20;

@@ -202,7 +202,7 @@ func (b *backend) NewSession(c *smtpd.Conn) (smtpd.Session, error) {
 	} else {
 		b.log.add("session for %s", c.Hostname())
 	}
-	r := &recorder{log: b.log, passport: b.set.passport, size: b.set.size}
+	r := &recorder{conn: c, log: b.log, passport: b.set.passport, size: b.set.size}
 	if b.set.links != "" {
 		return linking{r, b.set.links}, nil
 	}

@@ -20,6 +20,7 @@ import (
 // recorder is a session that writes down what it is asked and lets the addresses
 // decide what it answers. It is a go-smtp session, so both engines can have it.
 type recorder struct {
+	conn     *smtpd.Conn // nil under another engine
 	log      *eventLog
 	message  []byte
 	sender   string
@@ -120,6 +121,11 @@ func (s *recorder) AuthMechanisms() []string { return []string{"PLAIN", "LOGIN",
 
 func (s *recorder) Auth(mech string) (sasl.Server, error) {
 	check := func(user, password string) error {
+		if s.conn != nil {
+			if err := s.conn.GuessUnseen(user); err != nil {
+				return err
+			}
+		}
 		switch {
 		case user == "away":
 			return &smtp.SMTPError{Code: 454, EnhancedCode: smtp.EnhancedCode{4, 7, 0}, Message: "Directory away"}

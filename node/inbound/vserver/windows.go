@@ -51,6 +51,9 @@ func (w windowsSignIn) Next(response []byte) (challenge []byte, done bool, err e
 	if _, limited := errors.AsType[*smtp.SMTPError](err); err == nil || limited {
 		return challenge, done, err
 	}
+	if w.WrongTicket != nil {
+		w.s.conn.WrongTicket(w.WrongTicket)
+	}
 	fields := []zap.Field{zap.String("account", w.Principal), zap.String("source", "windows")}
 	_, byDomain := errors.AsType[winauth.Refusal](err)
 	if _, byLDAP := errors.AsType[ldap.Refusal](err); byDomain || byLDAP {
