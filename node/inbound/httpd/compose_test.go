@@ -42,7 +42,7 @@ func TestWrongRequestsNameTheirField(t *testing.T) {
 		`{"from":"=?utf-8?q?a=0D=0ABcc=3A_e?= <a@x.test>","to":["b@x"]}`: "the name has a line end",
 		`{` + ok + `"envelopeFrom":"a@x.test> AUTH=<>"}`:                 "envelopeFrom: ",
 		`{` + ok + `"subject":"a\nBcc: e@x.test"}`:                       "subject has a line end",
-		`{` + ok + `"subjekt":"a"}`:                                      `unknown field "subjekt"`,
+		`{` + ok + `"subjekt":"a"}`:                                      "subjekt: is an unknown field",
 		`{` + ok + `"headers":{"X-A":"1\r\nFrom: e@x.test"}}`:            "headers: X-A has a line end",
 		`{` + ok + `"headers":{"From: e@x.test\r\nX":"1"}}`:              "is no name of a header field",
 		`{` + ok + `"headers":{"fRoM":"e@x.test"}}`:                      "fRoM cannot be set",

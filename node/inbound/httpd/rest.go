@@ -95,14 +95,6 @@ func (c *call) post(r *http.Request) (proto.Message, *failure) {
 	return c.send(r.Context(), req)
 }
 
-func parseJSON(content []byte) (*submissionv1.SendRequest, error) {
-	req := &submissionv1.SendRequest{}
-	if err := protojson.Unmarshal(bytes.TrimPrefix(content, []byte(byteOrderMark)), req); err != nil {
-		return nil, fmt.Errorf("body: is not the JSON that /v1/openapi.yaml describes: %w", err)
-	}
-	return req, nil
-}
-
 // parseRaw refuses a query that it does not understand, because the mail would otherwise go to the
 // recipients in the header.
 func parseRaw(content []byte, query string) (*submissionv1.SendRequest, error) {
