@@ -17,6 +17,9 @@ import (
 const (
 	startMember = "systemctl start postroad-etcd"
 	ifGone      = "If the host is gone for good, use `postroadctl directory remove-member`."
+	// ifItStops is safe only while the other members have a majority.
+	ifItStops = "If it does not come up, `journalctl -u postroad-etcd` says why. If its data is damaged or outdated, stop it, move " +
+		"/var/lib/postroad-etcd/member away and start it again; it then fetches the data from the others. "
 )
 
 func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
@@ -56,7 +59,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		case fault.OfCertificate():
 			f.Cure, f.Paste = instruction(verify.CertificateAdvice(fault)), ""
 		case fault == phrase.FaultRefused || m.GetName() == "" && m.GetId() != "": // etcd has no name for a member that never ran
-			f.Cure, f.Paste, stopped = "Start it on its host, or open its ports. "+ifGone, startMember, true
+			f.Cure, f.Paste, stopped = "Start it on its host, or open its ports. "+ifItStops+ifGone, startMember, true
 		}
 		down, reasons, causes = append(down, f), append(reasons, m.GetAddress()+": "+m.GetError()), append(causes, object)
 	}
@@ -68,7 +71,8 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		f := Finding{Code: EtcdDown, Result: Fail, Object: Etcd, DependsOn: union(causes, hosts),
 			Text: sentence(fmt.Sprintf("The node %s reaches no majority of etcd, so mail flows but nothing can be changed. %s",
 				c.Asked, strings.Join(reasons, "; "))),
-			Cure: "Start the members on their hosts, or open their ports.", Paste: startMember}
+			Cure: "Start the members on their hosts, or open their ports. Do not move a member's data away while etcd has no majority. " +
+				"If most members are lost for good, run `postroad recover` on the host with the newest data.", Paste: startMember}
 		if !stopped {
 			f.Cure, f.Paste = "The members may be running. Check their hosts, their certificates, and the network and the firewalls on the way to them.", ""
 		}

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// keptPrefix begins the name of the copy that a member makes before it drops the other members.
+	// keptPrefix begins the name of the database that a member had before it dropped the others, or joined them anew.
 	keptPrefix = "member.before-"
 	// leaderlessFor is longer than an election, so that a member that has just started finds the others first.
 	leaderlessFor = 3 * time.Second
@@ -77,7 +77,8 @@ func (c Config) awaitForce(ctx context.Context, s *etcdserver.EtcdServer) {
 // keepData copies the database of a stopped member, because etcd discards the changes that no
 // majority had confirmed when it drops the other members.
 func (c Config) keepData(now time.Time) error {
-	kept, partial := filepath.Join(c.Dir, keptPrefix+now.UTC().Format("20060102T150405Z")), filepath.Join(c.Dir, "member"+safefile.Suffix)
+	kept := c.keptFolder(now)
+	partial := filepath.Join(c.Dir, "member"+safefile.Suffix)
 	if err := os.RemoveAll(partial); err != nil {
 		return err
 	}
@@ -95,6 +96,10 @@ func (c Config) keepData(now time.Time) error {
 	return nil
 }
 
+func (c Config) keptFolder(now time.Time) string {
+	return filepath.Join(c.Dir, keptPrefix+now.UTC().Format("20060102T150405Z"))
+}
+
 func syncFile(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -105,8 +110,9 @@ func syncFile(path string) error {
 
 // closeRequests removes the requests that a start has fulfilled.
 func (c Config) closeRequests() error {
+	err := errors.Join(foundRequest.remove(c.Dir), os.RemoveAll(filepath.Join(c.Dir, rejoinFile)))
 	if c.alone {
-		return errors.Join(forceRequest.remove(c.Dir), foundRequest.remove(c.Dir))
+		return errors.Join(err, forceRequest.remove(c.Dir))
 	}
-	return foundRequest.remove(c.Dir)
+	return err
 }

@@ -134,8 +134,8 @@ const (
 )
 
 // Start starts etcd and returns when it answers; one of several waits for a majority
-// until ctx ends, and takes its place in an etcd that runs if its own folder is empty. It
-// refuses a busy port or a damaged folder with an error that says so.
+// until ctx ends, and takes its place in an etcd that runs if its own folder is empty or has
+// been put back to an earlier state. It refuses a busy port or a damaged folder with an error that says so.
 func Start(ctx context.Context, c Config) (*Member, error) {
 	if err := c.useIdentity(); err != nil {
 		return nil, err
@@ -143,6 +143,12 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	cfg, scheme, err := c.server()
 	if err != nil {
 		return nil, fmt.Errorf("embedded etcd: %w", err)
+	}
+	if err := c.leaveRollback(ctx, cfg); err != nil {
+		return nil, fmt.Errorf("embedded etcd in %s: %w", c.Dir, err)
+	}
+	if c.Members == nil {
+		c.Join = slices.Concat(c.Join, rejoinURLs(c.Dir))
 	}
 	if err := c.join(ctx, cfg); err != nil {
 		return nil, fmt.Errorf("embedded etcd: %w", err)
