@@ -2,6 +2,7 @@ package year
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -77,6 +78,20 @@ var accidents = []action{
 			m.add(&fault{hits: whole(args[0]), causes: []string{"network-partition " + args[0]}, repair: func(w *world) { w.powerOn(w.hosts[args[0]]) }})
 			return func(w *world) { w.powerOff(w.hosts[args[0]]) }
 		}},
+	// A whole site loses its power, so that no second copy can make up for a missing sync.
+	{name: "power-cut", weight: 2, alone: true,
+		choices: func(m *model) []string { return when(m.calm(), append([]string{"everywhere"}, sites...)...) },
+		begin: func(m *model, args ...string) work {
+			struck := m.at(args[0])
+			if args[0] == "everywhere" {
+				struck = m.servers
+			}
+			return func(w *world) {
+				defer w.record.disturb()()
+				together(w.t, struck, func(name string) { w.powerOff(w.hosts[name]) })
+				together(w.t, struck, func(name string) { w.powerOn(w.hosts[name]) })
+			}
+		}},
 	{name: "lose", weight: 1, // The new host can join only where the issuer, etcd and DNS work.
 		choices: func(m *model) []string { return when(m.calm(), without(m.victims(), m.issuer)...) },
 		begin: func(m *model, args ...string) work {
@@ -89,11 +104,11 @@ var accidents = []action{
 		begin: func(m *model, args ...string) work {
 			var over func()
 			m.add(&fault{hits: whole(args[0]), causes: []string{"disk-full " + args[0]},
-				repair: func(w *world) { w.hosts[args[0]].leaveFree(diskSize); over() }})
+				repair: func(w *world) { harness.Must(w.t, os.Remove(w.hosts[args[0]].ballast())); over() }})
 			return func(w *world) {
 				free, _ := strconv.ParseInt(args[1], 10, 64)
 				over = w.record.disturb()
-				w.hosts[args[0]].leaveFree(free << 20)
+				w.hosts[args[0]].fill(free << 20)
 			}
 		}},
 	{name: "empty", weight: 2,
@@ -109,9 +124,15 @@ var accidents = []action{
 			return func(w *world) {
 				defer w.record.disturb()()
 				defer w.record.losePickup(args[0])
-				w.hosts[args[0]].run("systemctl kill -s KILL %s; systemctl stop %[1]s; "+
-					"find /var/lib/%[1]s -mindepth 1 -maxdepth 1 ! -name maildir -exec rm -rf {} +; systemctl start --no-block %[1]s", args[1])
+				w.hosts[args[0]].run(wipeScript+"systemctl start --no-block %[1]s", args[1])
 			}
+		}},
+	{name: "snapshot", weight: 2, alone: true,
+		choices: func(m *model) []string { return when(m.calm(), m.services()...) },
+		begin: func(m *model, args ...string) work {
+			m.rule, m.frozen = true, true
+			m.add(&fault{hits: append(whole(args[0]), "dns"), causes: []string{"mail-lost " + args[0]}, hidden: true})
+			return func(w *world) { w.goBackInTime(w.hosts[args[0]], args[1]) }
 		}},
 	{name: "cut", weight: 1,
 		choices: func(m *model) []string { return when(m.mayBreak() && !m.hit("etcd"), lines...) },
@@ -196,7 +217,7 @@ func (w *world) setLines(path wan.Path, site string, others ...string) {
 func (w *world) powerOff(h *host) {
 	defer w.record.disturb()()
 	h.Unplugged.Store(true)
-	h.powerOff()
+	h.cutPower()
 }
 
 func (w *world) powerOn(h *host) {
@@ -208,6 +229,18 @@ func (w *world) destroy(h *host) {
 	w.powerOff(h)
 	h.destroy()
 	w.record.losePickup(h.Name)
+}
+
+// goBackInTime puts the data folder of a service back to a snapshot that lacks a change and a held message.
+func (w *world) goBackInTime(h *host, unit string) {
+	defer w.record.disturb()()
+	h.takeSnapshot(unit)
+	w.edit("Recipient pat", "displayName: Pat of step %d", w.step)
+	w.sendHeld(h.Name)
+	h.restoreSnapshot(unit)
+	if unit == "postroad" {
+		w.record.losePickup(h.Name)
+	}
 }
 
 // shiftClock sets the clock of a host's running services.

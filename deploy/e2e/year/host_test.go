@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -17,13 +18,17 @@ import (
 	"github.com/postroad/postroad/deploy/e2e/wan"
 )
 
-// host boots systemd from a copy of this machine's root, whose changes go to a disk in memory. Its logs and
+// host boots systemd from a copy of this machine's root, whose changes go to a disk of its own. Its logs and
 // its mailboxes lie outside, so they survive the loss of that disk.
 type host struct {
 	*wan.Host
-	t                            *testing.T
-	disk, logs, maildirs, cgroup string
-	systemd                      atomic.Pointer[harness.Process]
+	t                      *testing.T
+	disk                   *harness.Disk
+	logs, maildirs, cgroup string
+	systemd                atomic.Pointer[harness.Process]
+	// sendmail is held for reading while a local program submits mail. Such a program is not in the
+	// host's control group, so it does not stand still with the host.
+	sendmail sync.RWMutex
 }
 
 const (
@@ -33,11 +38,7 @@ const (
 
 // No unit of this machine may start on a host, because some of them would configure the shared kernel.
 // dpkg forgets this machine's packages, because reading their lists takes longer than the installation.
-const formatScript = `mount -t tmpfs -o size=$2 disk "$1"
-cd "$1"
-mkdir upper work root
-mount -t overlay -o lowerdir=/,upperdir=upper,workdir=work root root
-cd root
+const formatScript = `cd "$1"
 rm -rf etc/systemd/system/* usr/lib/systemd/system/*.wants usr/lib/systemd/system-generators etc/rc?.d etc/fstab \
 	etc/hosts etc/hostname etc/resolv.conf etc/postroad var/lib/postroad* .dockerenv
 : >var/lib/dpkg/status
@@ -59,17 +60,24 @@ umount -l /mnt
 exec env -i container=year /usr/lib/systemd/systemd --unit=multi-user.target --log-target=null`
 
 func newHost(t *testing.T, on *wan.Host, logs, cgroups string) *host {
-	h := &host{Host: on, t: t, disk: t.TempDir(), logs: filepath.Join(logs, on.Name), maildirs: t.TempDir()}
+	h := &host{Host: on, t: t, disk: harness.NewDisk(t, diskSize), logs: filepath.Join(logs, on.Name), maildirs: t.TempDir()}
 	var err error
 	h.cgroup, err = os.MkdirTemp(cgroups, "postroad-year-")
 	harness.Must(t, errors.Join(err, os.MkdirAll(h.logs, 0o755)))
-	t.Cleanup(func() { h.destroy(); _ = os.Remove(h.cgroup) })
+	t.Cleanup(func() { h.powerOff(); _ = os.Remove(h.cgroup) })
 	return h
 }
 
-// format gives the host a new disk with these files.
+// mountRoot lays the host's disk over this machine's root.
+func (h *host) mountRoot() {
+	const script = `cd "$1" && mkdir -p upper work root && mount -t overlay -o lowerdir=/,upperdir=upper,workdir=work root root`
+	harness.Command(h.t, "", "sh", "-c", script, "mount", h.disk.Dir).OK(h.t)
+}
+
+// format puts a new system with these files on the host's empty disk.
 func (h *host) format(files map[string]string) {
-	harness.Command(h.t, "", "sh", "-ec", formatScript, "format", h.disk, fmt.Sprint(diskSize)).OK(h.t)
+	h.mountRoot()
+	harness.Command(h.t, "", "sh", "-ec", formatScript, "format", h.path("/")).OK(h.t)
 	h.write("/etc/hostname", h.Name)
 	h.write("/etc/hosts", fmt.Sprintf("127.0.0.1 localhost\n127.0.1.1 %s.%s %[1]s\n", h.Name, domain))
 	for path, text := range files {
@@ -109,24 +117,70 @@ func (h *host) powerOff() {
 	}
 }
 
-func (h *host) destroy() {
-	h.powerOff()
-	_ = syscall.Unmount(h.disk, syscall.MNT_DETACH) // a spare host may have no disk
+// whileFrozen calls f while all processes of the host stand still.
+func (h *host) whileFrozen(f func()) {
+	h.sendmail.Lock()
+	defer h.sendmail.Unlock()
+	freeze := filepath.Join(h.cgroup, "cgroup.freeze")
+	harness.Must(h.t, os.WriteFile(freeze, []byte("1"), 0))
+	defer func() { harness.Must(h.t, os.WriteFile(freeze, []byte("0"), 0)) }()
+	harness.Shows(h.t, time.Minute, harness.File(filepath.Join(h.cgroup, "cgroup.events")), "frozen 1")
+	f()
 }
 
-// leaveFree resizes the disk, so that it has this many free bytes.
-func (h *host) leaveFree(bytes int64) {
-	harness.Eventually(h.t, time.Minute, func() error { // the kernel refuses if a file has grown meanwhile
-		var s syscall.Statfs_t
-		harness.Must(h.t, syscall.Statfs(h.disk, &s))
-		return syscall.Mount("", h.disk, "", syscall.MS_REMOUNT, fmt.Sprint("size=", int64(s.Blocks-s.Bfree)*s.Bsize+bytes))
+// cutPower switches the host off, and loses all that it has written without a sync.
+func (h *host) cutPower() {
+	h.whileFrozen(func() {
+		h.disk.CutPower()
+		h.powerOff()
+	})
+	h.mountRoot()
+}
+
+func (h *host) destroy() {
+	h.powerOff()
+	h.disk.Erase()
+}
+
+// takeSnapshot copies the data folder of a running service, as it is at one moment.
+func (h *host) takeSnapshot(unit string) {
+	h.whileFrozen(func() {
+		harness.Command(h.t, "", "cp", "-a", h.path("/var/lib/"+unit), h.path("/var/lib/snapshot")).OK(h.t)
 	})
 }
 
-func (h *host) path(path string) string { return filepath.Join(h.disk, "root", path) }
+// wipeScript kills a service and empties its data folder, except for the mailboxes.
+const wipeScript = "systemctl kill -s KILL %[1]s; systemctl stop %[1]s; find /var/lib/%[1]s -mindepth 1 -maxdepth 1 ! -name maildir -exec rm -rf {} +; "
+
+// restoreSnapshot kills a service, and starts it with the data folder of the snapshot.
+func (h *host) restoreSnapshot(unit string) {
+	h.run(wipeScript+"rm -rf /var/lib/snapshot/maildir && cp -a /var/lib/snapshot/. /var/lib/%[1]s && rm -r /var/lib/snapshot && "+
+		"sync -f /var/lib && systemctl start --no-block %[1]s", unit)
+}
+
+// fill takes all space of the disk but this many bytes.
+func (h *host) fill(leave int64) {
+	ballast, err := os.Create(h.ballast())
+	harness.Must(h.t, err)
+	defer ballast.Close()
+	var size int64
+	for _, step := range []int64{256 << 20, 1 << 20, 4 << 10} {
+		for syscall.Fallocate(int(ballast.Fd()), 0, size, step) == nil {
+			size += step
+		}
+	}
+	if leave > 0 {
+		harness.Must(h.t, ballast.Truncate(size-leave))
+	}
+}
+
+func (h *host) ballast() string { return filepath.Join(h.disk.Dir, "ballast") }
+
+func (h *host) path(path string) string { return filepath.Join(h.disk.Dir, "root", path) }
 
 func (h *host) write(path, text string) {
 	harness.Must(h.t, errors.Join(os.MkdirAll(filepath.Dir(h.path(path)), 0o755), os.WriteFile(h.path(path), []byte(text), 0o644)))
+	h.disk.Sync()
 }
 
 // pipe runs a script as root, and adds it to the host's log of commands.

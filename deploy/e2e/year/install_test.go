@@ -93,6 +93,7 @@ func (w *world) provide(h *host, pack string) {
 	w.powerOn(h)
 	w.installPackage(h, pack)
 	h.run("chown -R postroad: /var/lib/postroad")
+	h.disk.Sync()
 }
 
 func (w *world) installPackage(h *host, pack string) {

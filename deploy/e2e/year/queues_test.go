@@ -21,11 +21,7 @@ var mailActions = []action{
 		choices: func(m *model) []string { return when(m.rule || m.calm(), m.accepting()...) }, // A new rule would hold released mail again.
 		begin: func(m *model, args ...string) work {
 			m.rule, m.frozen = true, true
-			return func(w *world) {
-				w.apply(holdRule)
-				w.awaitRoute(args[0], heldAddress, "held")
-				w.mustSend(letter{to: heldAddress, entry: args[0], hold: "rule/audit"})
-			}
+			return func(w *world) { w.sendHeld(args[0]) }
 		}},
 	{name: "delete-rule", weight: 3,
 		choices: func(m *model) []string { return when(m.rule, "") },
@@ -105,6 +101,13 @@ func (w *world) awaitQueued(queue string, l *letter, right func(queued) bool) {
 		}
 		return err
 	})
+}
+
+// sendHeld sends a message that a rule holds on the node that accepts it.
+func (w *world) sendHeld(entry string) {
+	w.apply(holdRule)
+	w.awaitRoute(entry, heldAddress, "held")
+	w.mustSend(letter{to: heldAddress, entry: entry, hold: "rule/audit"})
 }
 
 // sendDeferred sends a message, and waits until the provider has deferred it.

@@ -94,6 +94,8 @@ func (w *world) submit(l *letter) error {
 	}
 	text := harness.Letter(from, l.to, l.id, l.body())
 	if l.door == fromSendmail {
+		entry.sendmail.RLock()
+		defer entry.sendmail.RUnlock()
 		return entry.pipe(text, "postroad sendmail -i "+l.to).Err()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
