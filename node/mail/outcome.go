@@ -63,6 +63,9 @@ type Outcome struct {
 	// Stalled: the host answers, but this message's content does not get through. The message
 	// waits by itself, and the link goes on.
 	Stalled bool
+	// Follows qualifies Deferred: the host had no room for the recipient, who follows at once in another
+	// transaction. The queue sets it, and tells nobody of such a deferral.
+	Follows bool
 	At      time.Time
 	// Until is when a recipient whose sender is told of the delay is given up; zero: not
 	// said.

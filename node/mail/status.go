@@ -45,6 +45,7 @@ var (
 	StatusServerName     = Status{5, 4, 8}
 	StatusProtocol       = Status{5, 5, 0}
 	StatusTooMany        = Status{5, 5, 3}
+	StatusOverflow       = Status{4, 5, 3} // the transaction has no room for another recipient
 	StatusNoPermission   = Status{5, 7, 1}
 	StatusSenderNullMX   = Status{5, 7, 27} // RFC 7505 section 4.2
 )

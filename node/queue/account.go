@@ -1,8 +1,6 @@
 package queue
 
 import (
-	"slices"
-
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/pace"
@@ -13,18 +11,10 @@ import (
 // admit trims a delivery to the one transaction that its account's limits allow now, and returns the entries that were left
 // out to their queues. It reports whether any recipient remains.
 func (f *connection) admit(d *delivery) bool {
-	wanted := 0
-	for i := range d.parts {
-		p := &d.parts[i]
-		if done, _ := slices.BinarySearch(p.plan, int(p.ref.From)); done < len(p.plan) {
-			p.earlier, p.plan, p.from = p.plan[:done], p.plan[done:], p.from+done
-		}
-		wanted += len(p.plan)
-	}
 	all, targets := d.parts, d.Targets
 	d.parts, d.Targets = nil, nil
 	f.dispatcher.do(func(now int64) {
-		room := f.dispatcher.sched.Admit(f.id, wanted, now)
+		room := f.dispatcher.sched.Admit(f.id, len(targets), now)
 		for _, p := range all {
 			n := min(len(p.plan), room-len(d.Targets))
 			if n == 0 {

@@ -324,6 +324,9 @@ func (se *settler) assemble(taken []schedule.Taken) (*delivery, error) {
 		if p.plan, err = targetsOf(t.Ref, len(m.targets)); err != nil {
 			return nil, err
 		}
+		if done, _ := slices.BinarySearch(p.plan, int(p.ref.From)); done < len(p.plan) {
+			p.earlier, p.plan = p.plan[:done], p.plan[done:]
+		}
 		if len(taken) == 1 && len(p.plan) == len(m.targets) {
 			d.Targets = m.targets
 		} else {

@@ -14,7 +14,7 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		o := outcomes[i]
 		kind := mail.EventDefer
 		switch {
-		case o.Quarantine:
+		case o.Quarantine, o.Follows:
 			continue
 		case o.Result == mail.Failed:
 			kind = mail.EventFail

@@ -108,6 +108,7 @@ func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 		se.log.Error("report_not_written", zap.Stringer("id", d.Envelope.ID), zap.Error(err))
 		d.postpone(outcomes, err)
 	}
+	d.markOverflow(outcomes)
 	var batch []*settled
 	for _, p := range d.parts {
 		if s := se.settlement(d, p, outcomes, f.hop, now); s != nil {
@@ -291,6 +292,9 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 		}
 		index := p.plan[i-p.from]
 		left.Targets = append(left.Targets, index)
+		if o.Follows {
+			continue
+		}
 		s.why = o.Text
 		s.commit.Outcomes = append(s.commit.Outcomes, spool.OutcomeRecord{
 			Target: uint32(index),
@@ -299,10 +303,10 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 			}),
 		})
 	}
-	if len(p.later) > 0 { // the attempt goes on, and the entry keeps its place
+	if from, goesOn := p.goesOnAt(outcomes); goesOn { // the entry keeps its place
 		left.Attempts, left.Targets = p.ref.Attempts, append(left.Targets, p.later...)
 		s.requeue(left, p.ref.Due)
-		s.next.From = int32(p.later[0])
+		s.next.From = int32(from)
 	} else if len(left.Targets) > 0 {
 		left.Failed = cmp.Or(p.held.Failed, now.UnixMilli())
 		s.requeue(left, cmp.Or(p.held.Due, now.Add(se.dispatcher.retryPolicy(hop).Interval(attempts)).UnixMilli()))

@@ -65,6 +65,8 @@ func (c *Config) outcomeNotes(d *delivery, p part, outcomes []mail.Outcome, hop 
 	for i := p.from; i < p.to; i++ {
 		o, typ := outcomes[i], mail.DeliveryDelivered
 		switch {
+		case o.Follows:
+			continue
 		case o.Result == mail.Failed:
 			typ = mail.DeliveryBounced
 		case o.Quarantine:

@@ -227,7 +227,7 @@ func rcptOutcome(r *reply, remote string) mail.Outcome {
 	o.Command = mail.CommandRcpt
 	if r.code == 552 && (r.status.IsZero() || r.status == mail.Status{Class: 5, Subject: 5, Detail: 3}) {
 		// RFC 5321 section 4.5.3.1.10: 552 to RCPT means 452, too many recipients.
-		o.Result, o.Status = mail.Deferred, mail.Status{Class: 4, Subject: 5, Detail: 3}
+		o.Result, o.Status = mail.Deferred, mail.StatusOverflow
 	}
 	return o
 }

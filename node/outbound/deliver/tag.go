@@ -15,9 +15,9 @@ func (s *session) tagged(d *delivery, target int) bool {
 }
 
 // refusesTag reports whether a refusal of RCPT may be due to the tag, as at a store with another
-// delimiter.
+// delimiter. A 552 is about room, in the mailbox or in the transaction.
 func (s *session) refusesTag(f *flight, target int, r *reply) bool {
-	return r.class() == 5 && r.status.Subject <= 1 && s.tagged(f.d, target)
+	return r.class() == 5 && r.code != 552 && r.status.Subject <= 1 && s.tagged(f.d, target)
 }
 
 // retryUntagged takes a target out of its flight and leaves it to another connection, which

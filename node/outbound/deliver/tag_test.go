@@ -22,6 +22,7 @@ func TestTagsReachTheStore(t *testing.T) {
 		"LMTP":           {store, "+shop", "", "ada+shop bob", "delivered 2.0.0"},
 		"not understood": {store, "+shop", "550 5.1.1 User doesn't exist", "ada+shop bob ada", "delivered 2.0.0"},
 		"over quota":     {store, "+shop", "552 5.2.2 full", "ada+shop bob", "failed 5.2.2"},
+		"no room":        {store, "+shop", "552 too many recipients", "ada+shop bob", "deferred 4.5.3"},
 		"no SMTPUTF8":    {store, "+büro", "", "ada bob", "delivered 2.0.0"},
 		"a host outside": {smartHost(), "+shop", "", "ada bob", "delivered 2.0.0"},
 	} {
