@@ -293,6 +293,7 @@ func (p *Pipeline) wireOut() {
 	p.Sizes = sizes.Open(filepath.Join(c.Data, "sizes"), c.Logger.Named("queue"))
 	p.Table.Subscribe(func() { pace.Wake(p.Sizes.Changed) })
 	p.Agent = deliver.New(deliver.Options{
+		Memory:      c.Memory,
 		Hostname:    c.Self.Spec.GetFqdn(),
 		NodeTLS:     p.member.mailTLSTo,
 		DialNode:    c.Dial,

@@ -21,5 +21,5 @@
 // returns such a message is not refused: the message is encoded as a whole.
 //
 // [Unpack] uses the same walk to replace Outlook's winmail.dat by ordinary attachments. It holds
-// those in memory.
+// the winmail.dat in memory, but not what that becomes.
 package recode

@@ -1,6 +1,7 @@
 package recode
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"crypto/sha256"
@@ -8,12 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"mime/quotedprintable"
-	"path"
-	"slices"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/tnef"
@@ -33,34 +29,90 @@ type Unpacked struct {
 // splice replaces the octets of the original from start up to end.
 type splice struct {
 	start, end int64
-	with       []byte
+	with       replacement
 }
 
-// smallTNEF is how much encoded TNEF a message may have before its memory counts. Rich text can
-// grow to eight times its size.
-const smallTNEF = 128 << 10
+// These bound the TNEF of one message, beside tnef.MaxSize for its files.
+const (
+	maxEncodedTNEF = tnef.MaxSize / 5 * 7 // base64 with its line ends
+	maxTNEFParts   = 100
+	// smallTNEF is how much memory its parts may need before that counts.
+	smallTNEF = 128 << 10
+)
 
-// Unpack reads a message and unpacks its TNEF parts in memory. It calls reserve once before it
-// takes more than a few megabytes. An error is one of reading, or that of reserve.
-func Unpack(c mail.Content, reserve func() error) (*Unpacked, error) {
-	u := &unpacker{out: &Unpacked{Content: c}, room: tnef.MaxSize, reserve: reserve}
-	err := walk(c.Open, u, false)
+const tooLarge = "it is larger than 32 MiB"
+
+// Unpack reads a message and holds its TNEF parts in memory, without their transfer encoding. Their
+// files are made only while the result is read. Unless the parts are small, Unpack first calls
+// reserve, once, with their size. An error is one of reading, or that of reserve.
+func Unpack(c mail.Content, reserve func(octets int64) error) (*Unpacked, error) {
+	var f tnefFinder
+	err := walk(c.Open, &f, false)
+	u := &Unpacked{Content: c, Kept: f.kept}
 	if no, refused := errors.AsType[*Refusal](err); refused {
-		kept := u.out.Kept
-		if u.read > 0 {
-			kept = no.Reason
+		if len(f.parts) > 0 || f.open != nil {
+			u.Kept = no.Reason
 		}
-		return &Unpacked{Content: c, Kept: kept}, nil
+		return u, nil
 	}
-	u.out.Parts = len(u.out.splices)
-	return u.out, err
+	if err != nil || len(f.parts) == 0 {
+		return u, err
+	}
+	var memory int64
+	for _, p := range f.parts {
+		memory += p.body - p.start + p.maxDecoded()
+	}
+	if memory > smallTNEF {
+		if err := reserve(memory); err != nil {
+			return u, err
+		}
+	}
+	return u, u.replace(f.parts)
+}
+
+// replace reads the message again, and gives a splice to each part that can be unpacked.
+func (u *Unpacked) replace(parts []tnefPart) error {
+	original, err := u.Content.Open()
+	if err != nil {
+		return err
+	}
+	defer original.Close()
+	var at int64
+	room := int64(tnef.MaxSize)
+	for _, p := range parts {
+		if _, err := io.CopyN(io.Discard, original, p.start-at); err != nil {
+			return err
+		}
+		at = p.end
+		stream, digest, err := p.read(original)
+		if errors.Is(err, errEncoding) {
+			u.Kept = err.Error()
+			continue
+		} else if err != nil {
+			return err
+		}
+		files, err := tnef.Unpack(stream)
+		for _, f := range files {
+			room -= f.Size + maxContentLine
+		}
+		switch {
+		case err != nil:
+			u.Kept = err.Error()
+		case room < 0:
+			u.Kept = tooLarge
+		default:
+			u.splices = append(u.splices, splice{p.start, p.end, newReplacement(&p.entity, digest, files)})
+			u.Parts++
+		}
+	}
+	return nil
 }
 
 // Size is the length in octets of what Open gives.
 func (u *Unpacked) Size() int64 {
 	size := u.Content.Size()
 	for _, s := range u.splices {
-		size += int64(len(s.with)) - (s.end - s.start)
+		size += s.with.size() - (s.end - s.start)
 	}
 	return size
 }
@@ -74,7 +126,8 @@ func (u *Unpacked) Open() (io.ReadCloser, error) {
 	var pieces []io.Reader
 	var at int64
 	for _, s := range u.splices {
-		pieces = append(pieces, io.LimitReader(original, s.start-at), skipped{original, s.end - s.start}, bytes.NewReader(s.with))
+		pieces = append(pieces, io.LimitReader(original, s.start-at), skipped{original, s.end - s.start})
+		pieces = append(pieces, s.with.readers()...)
 		at = s.end
 	}
 	return struct {
@@ -96,146 +149,118 @@ func (s skipped) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-// unpacker collects the TNEF parts of a message.
-type unpacker struct {
-	out       *Unpacked
-	at, start int64   // the offsets of the next octet and of part
-	part      *entity // the TNEF part that is being read
-	encoded   []byte
-	room      int // the octets that unpacked files may still take
-	read      int // the octets of all TNEF parts so far
-	reserve   func() error
-	signed    bool
-	report    bool
+// tnefPart is the place of a TNEF part in its message.
+type tnefPart struct {
+	entity           // without raw until the part is read
+	start, body, end int64
 }
 
-func (u *unpacker) header(e *entity) error {
-	u.signed, u.report = u.signed || e.dkim, u.report || e.report
+// maxDecoded is the most that the body can have without its transfer encoding.
+func (p *tnefPart) maxDecoded() int64 {
+	if p.coding == base64Coding {
+		return (p.end - p.body) / 4 * 3
+	}
+	return p.end - p.body
+}
+
+var errEncoding = errors.New("its transfer encoding is damaged")
+
+// read takes the whole part from the message, also if it returns errEncoding. digest is that of the encoded body.
+func (p *tnefPart) read(message io.Reader) (stream, digest []byte, err error) {
+	p.raw = make([]byte, p.body-p.start)
+	if _, err := io.ReadFull(message, p.raw); err != nil {
+		return nil, nil, err
+	}
+	hash := sha256.New()
+	body := &exactReader{r: io.TeeReader(message, hash), left: p.end - p.body}
+	var decoded io.Reader = bufio.NewReader(body)
+	switch p.coding {
+	case base64Coding:
+		decoded = base64.NewDecoder(base64.StdEncoding, decoded)
+	case quotedPrintable:
+		decoded = quotedprintable.NewReader(decoded)
+	}
+	buffer := bytes.NewBuffer(make([]byte, 0, p.maxDecoded()+bytes.MinRead)) // so that it never grows
+	_, damage := buffer.ReadFrom(decoded)
+	if _, err := io.Copy(io.Discard, body); err != nil {
+		return nil, nil, err
+	}
+	if damage != nil {
+		return nil, nil, errEncoding
+	}
+	return buffer.Bytes(), hash.Sum(nil), nil
+}
+
+// exactReader reads a number of octets. It repeats an error, so that a failure of the disk is not
+// taken for a damaged encoding.
+type exactReader struct {
+	r    io.Reader
+	left int64
+	err  error
+}
+
+func (e *exactReader) Read(p []byte) (n int, _ error) {
+	if e.left == 0 || e.err != nil {
+		return 0, cmp.Or(e.err, io.EOF)
+	}
+	n, e.err = io.ReadFull(e.r, p[:min(int64(len(p)), e.left)])
+	e.left -= int64(n)
+	if e.err == io.EOF {
+		e.err = io.ErrUnexpectedEOF
+	}
+	return n, e.err
+}
+
+// tnefFinder notes where a message has TNEF parts that may be unpacked.
+type tnefFinder struct {
+	parts   []tnefPart
+	kept    string    // why another part may not
+	at      int64     // the offset of the next octet
+	open    *tnefPart // the part that is being read
+	encoded int64     // the size of parts
+	signed  bool
+	report  bool
+}
+
+func (f *tnefFinder) header(e *entity) error {
+	f.signed, f.report = f.signed || e.dkim, f.report || e.report
 	switch {
 	case !e.tnef || e.kind != leaf:
-	case u.signed || e.sealed:
-		u.out.Kept = "the message is signed"
-	case u.report:
-		u.out.Kept = "a report returns a message as it was"
+	case f.signed || e.sealed:
+		f.kept = "the message is signed"
+	case f.report:
+		f.kept = "a report returns a message as it was"
+	case len(f.parts) == maxTNEFParts:
+		f.kept = fmt.Sprintf("the message has more than %d of them", maxTNEFParts)
 	default:
-		u.part, u.start, u.encoded = e, u.at, nil
+		f.open = &tnefPart{entity: entity{coding: e.coding, top: e.top, version: e.version}, start: f.at, body: f.at + int64(len(e.raw))}
 	}
-	return u.frame(e.raw)
+	return f.frame(e.raw)
 }
 
-func (u *unpacker) body(b []byte, end bool) error {
-	if u.part == nil {
-		return u.filler(b, end)
-	}
-	if end { // the walker gives a line end by itself
-		b = crlf
-	}
-	if u.read += len(b); u.read > smallTNEF && u.read-len(b) <= smallTNEF {
-		if err := u.reserve(); err != nil {
-			return err
-		}
-	}
-	if u.encoded = append(u.encoded, b...); len(u.encoded) > u.room/5*7 { // base64 with its line ends
-		u.part, u.encoded, u.out.Kept = nil, nil, tooLarge
-	}
-	return u.frame(b)
-}
+func (f *tnefFinder) body(b []byte, end bool) error { return f.filler(b, end) }
 
-func (u *unpacker) frame(b []byte) error { return u.filler(b, false) }
+func (f *tnefFinder) frame(b []byte) error { return f.filler(b, false) }
 
-func (u *unpacker) filler(b []byte, end bool) error {
-	if u.at += int64(len(b)); end {
-		u.at += int64(len(crlf))
+func (f *tnefFinder) filler(b []byte, end bool) error {
+	if f.at += int64(len(b)); end {
+		f.at += int64(len(crlf))
 	}
 	return nil
 }
 
-const tooLarge = "it is larger than 32 MiB"
-
-func (u *unpacker) end(bool) error {
-	if u.part == nil {
+func (f *tnefFinder) end(bool) error {
+	p := f.open
+	if p == nil {
 		return nil
 	}
-	if files, err := u.files(); err != nil {
-		u.out.Kept = err.Error()
-	} else {
-		u.out.splices = append(u.out.splices, splice{u.start, u.at, attachments(u.part, u.encoded, files)})
+	f.open = nil
+	p.end = f.at
+	if f.encoded+p.end-p.start > maxEncodedTNEF {
+		f.kept = tooLarge
+		return nil
 	}
-	u.part = nil
+	f.encoded += p.end - p.start
+	f.parts = append(f.parts, *p)
 	return nil
-}
-
-func (u *unpacker) files() ([]tnef.File, error) {
-	var r io.Reader = bytes.NewReader(u.encoded)
-	switch u.part.coding {
-	case base64Coding:
-		r = base64.NewDecoder(base64.StdEncoding, r)
-	case quotedPrintable:
-		r = quotedprintable.NewReader(r)
-	}
-	stream, err := io.ReadAll(r)
-	if err != nil {
-		return nil, errors.New("its transfer encoding is damaged")
-	}
-	files, err := tnef.Unpack(stream)
-	for _, f := range files {
-		if u.room -= len(f.Data) + maxContentLine; u.room < 0 {
-			return nil, errors.New(tooLarge)
-		}
-	}
-	return files, err
-}
-
-// attachments writes the entity that takes the place of a TNEF part. It is a multipart, because the
-// part may be the whole message. The same part always gives the same octets.
-func attachments(part *entity, encoded []byte, files []tnef.File) (out []byte) {
-	for f := range fields(part.raw) {
-		if !bytes.HasPrefix(bytes.ToLower(f), []byte("content-")) {
-			out = append(out, f...)
-		}
-	}
-	if part.top && !part.version {
-		out = append(out, "MIME-Version: 1.0\r\n"...)
-	}
-	if len(files) == 0 { // a multipart must have a part
-		return append(out, "Content-Type: text/plain\r\n\r\n\r\n"...)
-	}
-	boundary := fmt.Sprintf("=_%.12x", sha256.Sum256(encoded))
-	out = fmt.Appendf(out, "Content-Type: multipart/mixed; boundary=%q\r\n\r\n", boundary)
-	for _, f := range files {
-		out = fmt.Appendf(out, "--%s\r\nContent-Type: %s\r\nContent-Transfer-Encoding: base64\r\nContent-Disposition:\r\n %s\r\n",
-			boundary, mediaType(f), disposition(f.Name))
-		if id := strings.Trim(f.ContentID, "<>"); id != "" && len(id) < 250 && !strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' }) {
-			out = fmt.Appendf(out, "Content-ID: <%s>\r\n", id)
-		}
-		out = append(out, crlf...)
-		for line := range slices.Chunk(f.Data, 57) {
-			out = append(base64.StdEncoding.AppendEncode(out, line), crlf...)
-		}
-		out = append(out, crlf...)
-	}
-	return fmt.Appendf(out, "--%s--\r\n", boundary)
-}
-
-// disposition names a file. A name that would be too long for a line loses its beginning.
-func disposition(name string) string {
-	const longest = 320 // RFC 2231 may write each octet as three
-	for len(name) > longest || name != "" && !utf8.RuneStart(name[0]) {
-		name = name[1:]
-	}
-	return mime.FormatMediaType("attachment", map[string]string{"filename": name})
-}
-
-// mediaType is the type that the sender gave, or that of the file's extension. Composite types must not
-// be encoded in base64 (RFC 2045 section 6.4), so such a file goes as plain octets.
-func mediaType(f tnef.File) string {
-	typ, params, _ := mime.ParseMediaType(f.Type)
-	if typ == "" {
-		typ, _, _ = strings.Cut(mime.TypeByExtension(path.Ext(f.Name)), ";") // without the charset, which is a guess
-	}
-	s := mime.FormatMediaType(typ, params)
-	if !strings.Contains(typ, "/") || strings.HasPrefix(typ, "multipart/") || strings.HasPrefix(typ, "message/") || len(s) > 250 {
-		s = ""
-	}
-	return cmp.Or(s, "application/octet-stream")
 }

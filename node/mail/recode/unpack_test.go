@@ -1,9 +1,11 @@
 package recode
 
 import (
+	"bytes"
 	"encoding/base64"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -32,7 +34,7 @@ func among(subtype string, parts ...string) string {
 }
 
 func unpacked(t *testing.T, in string) (*Unpacked, string) {
-	u, err := Unpack(stored(in), func() error { return nil })
+	u, err := Unpack(stored(in), func(int64) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,12 +61,16 @@ func TestUnpack(t *testing.T) {
 		"a stranger's texts": {in: winmail(dat.Stream("IPM.Note", hostile)), leaves: long[:4*80] + "=x;"},
 		"cut short":          {in: among("mixed", letter[:len(letter)-40]), kept: "damaged"},
 		"too large":          {in: letter + strings.Repeat(strings.Repeat("A", 76)+"\r\n", 620_000), kept: "larger than 32 MiB"},
-		"DKIM":               {in: "DKIM-Signature: v=1\r\n" + among("mixed", letter), kept: "signed"},
-		"S/MIME":             {in: among("signed", letter, "\r\nsignature"), kept: "signed"},
-		"bounce":             {in: among("report", "Content-Type: message/rfc822\r\n\r\n"+letter), kept: "report"},
-		"bad header":         {in: among("mixed", letter, strings.Repeat("x", maxLine)), kept: "too long"},
-		"only a bad header":  {in: among("mixed", strings.Repeat("x", maxLine))},
-		"ordinary mail":      {in: among("mixed", "\r\nhello")},
+		"too many": {in: among("mixed", slices.Repeat([]string{letter}, maxTNEFParts+1)...), kept: "more than 100",
+			leaves: strings.Repeat(files, maxTNEFParts) + "=" + string(dat.Letter()) + ";"},
+		"bad base64, then a good one": {in: among("mixed", "Content-Type: application/ms-tnef\r\nContent-Transfer-Encoding: base64\r\n\r\n=", letter), leaves: "=;" + files, kept: "encoding is damaged"},
+		"grows too large":             {in: winmail(dat.Stream("IPM.Note", dat.Properties(dat.Value(0x10090102, dat.GrowingRTF(33<<20))))), kept: "too large"},
+		"DKIM":                        {in: "DKIM-Signature: v=1\r\n" + among("mixed", letter), kept: "signed"},
+		"S/MIME":                      {in: among("signed", letter, "\r\nsignature"), kept: "signed"},
+		"bounce":                      {in: among("report", "Content-Type: message/rfc822\r\n\r\n"+letter), kept: "report"},
+		"bad header":                  {in: among("mixed", letter, strings.Repeat("x", maxLine)), kept: "too long"},
+		"only a bad header":           {in: among("mixed", strings.Repeat("x", maxLine))},
+		"ordinary mail":               {in: among("mixed", "\r\nhello")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			u, out := unpacked(t, c.in)
@@ -90,6 +96,37 @@ func TestUnpack(t *testing.T) {
 				t.Errorf("got %q (%v), want %q in 7 bits:\n%s", leaves, err, c.leaves, out)
 			}
 		})
+	}
+}
+
+// All that is ever allocated is counted, which is more than what is held at a time.
+func TestUnpackingTakesTheMemoryThatItReserves(t *testing.T) {
+	var unused []byte
+	for id := range uint32(0x3000) {
+		unused = append(unused, dat.Words((0x4000+id)<<16|3, 0)...)
+	}
+	crowded := append(dat.Attachment("a", "x"), dat.Attribute(2, 0x69005, append(dat.Words(0x3000), unused...))...)
+	for name, attributes := range map[string][]byte{
+		"rich text":          dat.Properties(dat.Value(0x10090102, dat.GrowingRTF(31<<20))),
+		"text that triples":  dat.Attribute(1, 0x2800c, bytes.Repeat([]byte{0x80}, 4<<20)),
+		"useless properties": bytes.Repeat(crowded, 40),
+	} {
+		in := stored("Content-Type: application/ms-tnef\r\n\r\n" + string(dat.Stream("IPM.Note", attributes)))
+		var before, after runtime.MemStats
+		var reserved int64
+		runtime.ReadMemStats(&before)
+		u, err := Unpack(in, func(octets int64) error { reserved += octets; return nil })
+		if err != nil || u.Parts != 1 {
+			t.Fatalf("%s: %v, %s", name, err, u.Kept)
+		}
+		r, _ := u.Open()
+		if n, err := io.Copy(io.Discard, r); err != nil || n != u.Size() {
+			t.Errorf("%s: read %d of %d octets: %v", name, n, u.Size(), err)
+		}
+		runtime.ReadMemStats(&after)
+		if took := int64(after.TotalAlloc - before.TotalAlloc); reserved > in.Size() || took > reserved+2<<20 {
+			t.Errorf("%s: %d octets reserved %d and took %d", name, in.Size(), reserved, took)
+		}
 	}
 }
 

@@ -3,8 +3,9 @@ package tnef
 import (
 	"bytes"
 	"fmt"
-	"strings"
+	"io"
 
+	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/unicode"
 )
@@ -69,12 +70,24 @@ func (p properties) read(list []byte) bool {
 			if size == 0 {
 				v.data = r.counted()
 			}
-			if id < firstNamedProperty && kind&multiValued == 0 {
-				p[id] = v
+			if kind&multiValued == 0 && !p.keep(id, v) {
+				return false
 			}
 		}
 	}
 	return !r.short
+}
+
+// keep stores a property that Unpack uses. The others would take more memory than their part of the stream.
+func (p properties) keep(id uint16, v property) (ok bool) {
+	switch id {
+	case propBody, propRTF, propHTML, propAttachData, propAttachMethod, propInternetCodePage:
+		p[id] = v
+	case propMessageClass, propDisplayName, propFileName, propLongFileName, propMediaType, propContentID:
+		p[id] = v
+		return len(v.data) <= maxName
+	}
+	return true
 }
 
 // sizeOf returns the padded size of a value of a type, or 0 if each value has its own.
@@ -94,21 +107,36 @@ func sizeOf(kind uint16) (size uint32, known bool) {
 
 func (p properties) number(id uint16) uint32 { return (&reader{rest: p[id].data}).uint32() }
 
-// text returns a string property in UTF-8.
-func (p properties) text(id uint16, page uint32) string {
-	if p[id].kind != typeUnicode {
-		return decode(p[id].data, page)
-	}
-	b, _ := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewDecoder().Bytes(p[id].data) // it replaces what is invalid
-	return strings.TrimRight(string(b), "\x00")
+// text returns a short string property in UTF-8.
+func (p properties) text(id uint16, page uint32) string { return p[id].text(page) }
+
+// decode returns a short string of a Windows code page in UTF-8.
+func decode(b []byte, page uint32) string { return property{data: b}.text(page) }
+
+func (v property) text(page uint32) string {
+	data, enc := v.encoded(page)
+	b, _ := enc.NewDecoder().Bytes(data) // it replaces what is invalid
+	return string(b)
 }
 
-// decode returns a string of a Windows code page in UTF-8.
-func decode(b []byte, page uint32) string {
-	b = bytes.TrimRight(b, "\x00")
-	enc, _ := htmlindex.Get(charset(page))
-	b, _ = enc.NewDecoder().Bytes(b) // it replaces what is invalid
-	return string(b)
+// utf8 returns a string of any length.
+func (v property) utf8(page uint32) Content {
+	data, enc := v.encoded(page)
+	c, _ := measured(func() io.Reader { return enc.NewDecoder().Reader(bytes.NewReader(data)) }) // it replaces what is invalid
+	return c
+}
+
+// encoded returns a string without the zeros that end it, and its encoding.
+func (v property) encoded(page uint32) ([]byte, encoding.Encoding) {
+	if v.kind != typeUnicode {
+		enc, _ := htmlindex.Get(charset(page))
+		return bytes.TrimRight(v.data, "\x00"), enc
+	}
+	data := v.data
+	for len(data)%2 == 0 && bytes.HasSuffix(data, []byte{0, 0}) {
+		data = data[:len(data)-2]
+	}
+	return data, unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
 }
 
 // charset returns the name of a code page. One that is not known counts as Western European.

@@ -19,12 +19,14 @@ type File struct {
 	Type string
 	// ContentID is the name by which the message's HTML refers to the file.
 	ContentID string
-	Data      []byte
+	Content
 }
 
 const (
 	signature = 0x223e9f78
 	maxFiles  = 1000
+	// maxName bounds the octets of a name, a class or a media type, which are held as text.
+	maxName = 2048
 
 	messageLevel, attachmentLevel = 1, 2
 )
@@ -109,7 +111,9 @@ func parse(stream []byte) ([]*object, error) {
 		if _, twice := o.attributes[id]; twice && (id == attAttachData || id == attBody) {
 			return nil, errDamaged
 		}
-		o.attributes[id] = data
+		if !o.keep(id, data) {
+			return nil, errDamaged
+		}
 		if (id == attMessageProps || id == attAttachProps) && !o.properties.read(data) {
 			return nil, errDamaged
 		}
@@ -118,6 +122,18 @@ func parse(stream []byte) ([]*object, error) {
 		return nil, errDamaged
 	}
 	return objects, nil
+}
+
+// keep stores an attribute that Unpack uses. The others would take more memory than their part of the stream.
+func (o *object) keep(id uint16, data []byte) (ok bool) {
+	switch id {
+	case attBody, attAttachData, attAttachRendering, attCodePage:
+		o.attributes[id] = data
+	case attMessageClass, attAttachTitle:
+		o.attributes[id] = data
+		return len(data) <= maxName
+	}
+	return true
 }
 
 func checksum(data []byte) (sum uint16) {
@@ -129,22 +145,26 @@ func checksum(data []byte) (sum uint16) {
 
 // bodies returns the text of the message. The part before winmail.dat has it too, but without formatting.
 func (o *object) bodies(page uint32) (files []File, err error) {
-	if text := cmp.Or(o.properties.text(propBody, page), decode(o.attributes[attBody], page)); strings.TrimSpace(text) != "" {
-		files = append(files, File{Name: "message.txt", Type: "text/plain; charset=utf-8", Data: []byte(text)})
+	text := o.properties[propBody].utf8(page)
+	if text.Size == 0 {
+		text = property{data: o.attributes[attBody]}.utf8(page)
+	}
+	if !text.blank() {
+		files = append(files, File{Name: "message.txt", Type: "text/plain; charset=utf-8", Content: text})
 	}
 	if html := o.properties[propHTML]; len(html.data) > 0 {
-		f := File{Name: "message.html", Type: "text/html; charset=" + charset(cmp.Or(o.properties.number(propInternetCodePage), page)), Data: html.data}
+		f := File{Name: "message.html", Type: "text/html; charset=" + charset(cmp.Or(o.properties.number(propInternetCodePage), page)), Content: plain(html.data)}
 		if html.kind != typeBinary {
-			f.Type, f.Data = "text/html; charset=utf-8", []byte(o.properties.text(propHTML, page))
+			f.Type, f.Content = "text/html; charset=utf-8", html.utf8(page)
 		}
 		files = append(files, f)
 	}
 	if packed := o.properties[propRTF].data; len(packed) > 0 {
-		rtf, err := expand(packed)
+		rtf, err := richText(packed)
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, File{Name: "message.rtf", Type: "application/rtf", Data: rtf})
+		files = append(files, File{Name: "message.rtf", Type: "application/rtf", Content: rtf})
 	}
 	return files, nil
 }
@@ -163,7 +183,7 @@ func (o *object) file(page uint32) (File, error) {
 		return File{}, errors.New("an attachment is not a file but an Outlook item, an OLE object or a link")
 	}
 	name := cmp.Or(p.text(propLongFileName, page), decode(o.attributes[attAttachTitle], page), p.text(propFileName, page), p.text(propDisplayName, page))
-	return File{Name: baseName(name), Type: p.text(propMediaType, page), ContentID: p.text(propContentID, page), Data: data}, nil
+	return File{Name: baseName(name), Type: p.text(propMediaType, page), ContentID: p.text(propContentID, page), Content: plain(data)}, nil
 }
 
 // baseName keeps a stranger's file name from naming a folder, and within the length that Windows allows.

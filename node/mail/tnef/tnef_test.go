@@ -3,6 +3,7 @@ package tnef
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +12,14 @@ import (
 )
 
 func note(attributes ...[]byte) []byte { return dat.Stream("IPM.Note", attributes...) }
+
+func data(t *testing.T, f File) []byte {
+	b, err := io.ReadAll(f.Open())
+	if err != nil || int64(len(b)) != f.Size {
+		t.Fatalf("%s has %d of %d bytes: %v", f.Name, len(b), f.Size, err)
+	}
+	return b
+}
 
 func TestUnpack(t *testing.T) {
 	guid := make([]byte, 16)
@@ -43,12 +52,13 @@ func TestUnpack(t *testing.T) {
 		"unknown type":       {note(dat.Properties(dat.Words(0x123400fe, 0))), "damaged"},
 		"huge count":         {note(dat.Properties(dat.Words(0x12341003, 1<<32-1))), "damaged"},
 		"too many files":     {note(bytes.Repeat(dat.Attachment("a", "x"), maxFiles+1)), "more than 1000"},
+		"endless name":       {note(dat.Attachment("a", "x", dat.Text(0x3707, strings.Repeat("n", maxName)))), "damaged"},
 		"something else":     {[]byte("PK\x03\x04"), "not TNEF"},
 	} {
 		files, err := Unpack(c.stream)
 		var got string
 		for _, f := range files {
-			got += fmt.Sprintf("%s|%s|%s|%s;", f.Name, f.Type, f.ContentID, f.Data)
+			got += fmt.Sprintf("%s|%s|%s|%s;", f.Name, f.Type, f.ContentID, data(t, f))
 		}
 		if err == nil && got != c.want || err != nil && (files != nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: got %q and %v, want %q", name, got, err, c.want)
@@ -63,8 +73,8 @@ func TestCutStreamGivesNoPartOfAFile(t *testing.T) {
 	for n := range letter {
 		files, _ := Unpack(letter[:n])
 		for i, f := range files {
-			if !bytes.Equal(f.Data, whole[i].Data) {
-				t.Fatalf("cut at %d, file %d is %q", n, i, f.Data)
+			if !bytes.Equal(data(t, f), data(t, whole[i])) {
+				t.Fatalf("cut at %d, file %d is %q", n, i, data(t, f))
 			}
 		}
 	}
@@ -80,8 +90,8 @@ func FuzzUnpack(f *testing.F) {
 			note(dat.Attachment("a", "x"), dat.Attribute(2, 0x69005, b))} {
 			files, _ := Unpack(stream)
 			for _, file := range files {
-				if file.Name == "" || strings.ContainsAny(file.Name, "/\\\r\n\x00") || len(file.Data) > 9*len(stream) {
-					t.Fatalf("the file %q has %d bytes", file.Name, len(file.Data))
+				if file.Name == "" || strings.ContainsAny(file.Name, "/\\\r\n\x00") || len(data(t, file)) > 9*len(stream) {
+					t.Fatalf("the file %q has %d bytes", file.Name, file.Size)
 				}
 			}
 		}

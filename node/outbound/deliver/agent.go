@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/border/signin"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/mail"
@@ -92,6 +93,9 @@ type Options struct {
 	// the body was re-encoded for that host.
 	Sign func(e *mail.Envelope, content mail.Content, converted bool) (mail.Content, error)
 
+	// Memory is the node's budget, from which a large winmail.dat is unpacked. It may be nil.
+	Memory *budget.Budget
+
 	// Announced gets the SIZE from the EHLO reply of a smart host, or 0 if the host names no limit. host
 	// is an entry of Hop.Hosts, and defaultPort is HopOptions.Port. It may be nil.
 	Announced func(host string, defaultPort int, limit int64)
@@ -143,7 +147,6 @@ type Agent struct {
 	dials      dialLog
 	dialer     Dialer
 	flowOf     func(net.Conn) (flow, bool)
-	unpacked   chan struct{} // has one entry for each large winmail.dat in memory
 
 	sessions tls.ClientSessionCache
 	// checking says that the agent only tests hosts.
@@ -175,7 +178,7 @@ func New(o Options) *Agent {
 	o.Timeouts.fill(outsideTimeouts)
 	o.NodeTimeouts.fill(nodeTimeouts)
 	return &Agent{opts: o, log: cmp.Or(o.Logger, zap.NewNop()), unreliable: newUnreliableHosts(), dialer: o.Dialer,
-		flowOf: tcpFlow, unpacked: make(chan struct{}, maxUnpacked), sessions: tls.NewLRUClientSessionCache(maxSessions)}
+		flowOf: tcpFlow, sessions: tls.NewLRUClientSessionCache(maxSessions)}
 }
 
 var (

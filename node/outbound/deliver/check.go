@@ -115,7 +115,7 @@ func inTime(ctx context.Context, o mail.Outcome) mail.Outcome {
 func (a *Agent) offer(p *peer, t *mail.Transaction) (o mail.Outcome, err error) {
 	s, d := &session{agent: a, peer: p, lmtp: p.hop.Kind == mail.HopLMTP}, newDelivery(t)
 	p.phase = PhaseMail
-	if d.plan, err = a.makePlan(t, p, a.opts.Clock(), func() error { return nil }); err != nil {
+	if d.plan, err = a.makePlan(t, p, a.opts.Clock(), func(int64) error { return nil }); err != nil {
 		return o, err
 	}
 	if d.plan.refusal != nil {

@@ -68,7 +68,7 @@ var (
 
 // makePlan compares what the message needs with what the peer offers. It also rewrites, converts and signs
 // the copy. It reads the content only if that is necessary. For reserve, see [recode.Unpack].
-func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time, reserve func() error) (plan, error) {
+func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time, reserve func(int64) error) (plan, error) {
 	env, ext := t.Envelope, &p.ext
 	pl := plan{body: env.Body, utf8: ext.utf8 && (env.UTF8 || needsUTF8(t)), content: t.Content, from: env.From, targets: t.Targets}
 	pl.ascii = !pl.utf8

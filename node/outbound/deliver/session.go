@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -23,16 +24,16 @@ type session struct {
 	feed  mail.Feed
 	lmtp  bool
 
-	cancelled <-chan struct{} // is closed when the connection is given up
+	ctx context.Context // ends when the connection is given up
 
 	// Only the writer uses these fields.
 	scratch  []byte
 	steps    []expectation
 	taken    int
-	mails    int         // MAIL commands
-	first    []*delivery // to be sent before the feed is asked
-	mustRset bool        // a transaction may be open at the peer
-	reserved bool        // the delivery in hand has an entry in Agent.unpacked
+	mails    int           // MAIL commands
+	first    []*delivery   // to be sent before the feed is asked
+	mustRset bool          // a transaction may be open at the peer
+	reserved *budget.Claim // the memory for the winmail.dat of the delivery in hand
 
 	midReply bool // only for the reader: a reply has begun
 
@@ -75,7 +76,7 @@ var errClosed = errors.New("the host has closed the idle connection")
 // runSession sends the deliveries in first and then those of the feed, and closes the connection. It
 // returns the deliveries that have to be carried over to another connection.
 func (a *Agent) runSession(ctx context.Context, p *peer, feed mail.Feed, first []*delivery) ([]*delivery, error) {
-	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, cancelled: ctx.Done()}
+	s := &session{agent: a, peer: p, feed: feed, first: first, lmtp: p.hop.Kind == mail.HopLMTP, ctx: ctx}
 	s.changed.L = &s.mu
 	_ = p.wire.SetDeadline(time.Time{})
 	if a.unreliable.ambiguous.holds(p.at.address, a.opts.Clock()) {

@@ -3,17 +3,10 @@ package deliver
 import (
 	"errors"
 	"slices"
-	"time"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/recode"
-)
-
-// Unpacked files are in memory until they are sent. Without a limit, one large winmail.dat to many
-// domains would be held once for each connection.
-const (
-	maxUnpacked  = 4
-	unpackWithin = time.Minute
 )
 
 var errUnpackBusy = errors.New("its winmail.dat waits to be unpacked until other large ones have been sent")
@@ -40,7 +33,7 @@ func (p *plan) of(target int) *plan {
 }
 
 // unpack finishes a plan in which some targets ask for ordinary attachments in place of winmail.dat.
-func (a *Agent) unpack(packed plan, env *mail.Envelope, p *peer, reserve func() error) (plan, error) {
+func (a *Agent) unpack(packed plan, env *mail.Envelope, p *peer, reserve func(int64) error) (plan, error) {
 	const kept = "winmail.dat was not unpacked: "
 	u, err := recode.Unpack(packed.content, reserve)
 	if err != nil {
@@ -65,25 +58,22 @@ func (a *Agent) unpack(packed plan, env *mail.Envelope, p *peer, reserve func() 
 	return pl, err
 }
 
-// reserve waits until the node has room for another large winmail.dat.
-func (s *session) reserve() error {
+// reserve waits until the node has memory for a large winmail.dat. The claim is in the name of the
+// next hop, so that a slow one cannot take the whole share.
+func (s *session) reserve(octets int64) (err error) {
 	s.flush() // the end of the message before must not wait too
 	s.setScanning(true)
 	defer s.setScanning(false)
-	select {
-	case s.agent.unpacked <- struct{}{}:
-		s.reserved = true
-		return nil
-	case <-time.After(unpackWithin):
-	case <-s.cancelled:
+	if s.reserved, err = s.agent.opts.Memory.Take(s.ctx, budget.Accepted, s.peer.hop.Name, octets); err != nil {
+		return errUnpackBusy
 	}
-	return errUnpackBusy
+	return nil
 }
 
-// release gives the room back once a delivery is written, because the host's reply may take minutes.
+// release gives the memory back once a delivery is written, because the host's reply may take minutes.
 func (s *session) release(d *delivery) {
-	if s.reserved {
-		s.reserved, d.plan.content = false, nil
-		<-s.agent.unpacked
+	if s.reserved != nil {
+		s.reserved.Release()
+		s.reserved, d.plan.content = nil, nil
 	}
 }

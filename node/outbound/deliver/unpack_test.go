@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/mail"
 	dat "github.com/postroad/postroad/node/mail/tnef/tneftest"
 )
@@ -53,19 +54,23 @@ func TestWinmailStaysIfItsFilesWouldBounce(t *testing.T) {
 
 func TestLargeWinmailWaitsForRoom(t *testing.T) {
 	large := winmail(dat.Stream("IPM.Note", dat.Attachment("a", strings.Repeat("x", 200_000))))
-	for others, want := range map[int]string{maxUnpacked - 1: "delivered 2.0.0", maxUnpacked: "deferred 4.3.0"} {
+	for busy, want := range map[bool]string{false: "delivered 2.0.0", true: "deferred 4.3.0"} {
 		synctest.Test(t, func(t *testing.T) {
 			d := &pipeDialer{server: (&fake{ext: []string{"PIPELINING"}}).serve}
-			o := Options{Hostname: "me.example", Dialer: d}
+			o := Options{Hostname: "me.example", Dialer: d, Memory: budget.New(1 << 20)} // so small that it has room for one large winmail.dat
 			unpackForX(&o)
 			a := New(o)
-			for range others {
-				a.unpacked <- struct{}{}
+			if busy {
+				other, _ := o.Memory.Take(t.Context(), budget.Accepted, "", 1<<20)
+				defer other.Release()
 			}
 			feed := newFeed(t, message(winmail(dat.Letter()), "small@x.example"), message(large, "one@x.example"), message(large, "two@x.example"),
 				message(body+strings.Repeat("long\r\n", 50_000), "plain@x.example"))
-			if err := a.Serve(t.Context(), smartHost(), feed); err != nil || len(a.unpacked) != others {
-				t.Errorf("%v, and %d places are taken in place of %d", err, len(a.unpacked), others)
+			if err := a.Serve(t.Context(), smartHost(), feed); err != nil {
+				t.Error(err)
+			}
+			if _, err := o.Memory.Take(t.Context(), budget.Accepted, "", 1<<20); (err != nil) != busy {
+				t.Errorf("after the session, a claim gets %v", err)
 			}
 			d.wg.Wait()
 			feed.expect(map[string]string{"small@x.example": "delivered 2.0.0", "one@x.example": want, "two@x.example": want, "plain@x.example": "delivered 2.0.0"})

@@ -4,6 +4,7 @@ package tneftest
 import (
 	"encoding/binary"
 	"encoding/hex"
+	"hash/crc32"
 	"slices"
 	"unicode/utf16"
 )
@@ -15,6 +16,27 @@ const RTF = "{\\rtf1\\ansi\\ansicpg1252\\pard hello world}\r\n"
 func PackedRTF() []byte {
 	b, _ := hex.DecodeString("2d0000002b0000004c5a4675f1c5c7a703000a007263706731323542320af32068656c090020627705b06c647d0a800fa0")
 	return b
+}
+
+// GrowingRTF is packed RTF that grows eightfold, to about size octets.
+func GrowingRTF(size int) []byte {
+	const window, preset, longest = 4096, 207, 17
+	var packed []byte
+	at, written := preset, 0
+	refer := func(from int) {
+		packed = binary.BigEndian.AppendUint16(packed, uint16(from%window<<4|(longest-2)))
+	}
+	for ; written < size; written += 8 * longest {
+		packed = append(packed, 0xff)
+		for range 8 {
+			refer(at - 100)
+			at += longest
+		}
+	}
+	packed = append(packed, 1)
+	refer(at) // the mark of the end
+	sum := ^crc32.Update(^uint32(0), crc32.IEEETable, packed)
+	return slices.Concat(Words(uint32(len(packed)+12), uint32(written)), []byte("LZFu"), Words(sum), packed)
 }
 
 // Words writes 32-bit numbers.
