@@ -45,4 +45,9 @@
 // A record may say that it does not know a field. [Filter.Judge] then answers
 // [Unknown] if that field decides, so that a search can rule out what it need not
 // read.
+//
+// # Long texts
+//
+// A [LineSearch] decides many comparisons in one pass over a message's lines. A [Limit] ends a
+// search that takes too long, whose verdict is then [Unknown].
 package filter

@@ -1,7 +1,6 @@
 package filter
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 )
@@ -57,8 +56,8 @@ type Compare struct {
 	// With other fields it is empty or "redacted", see [Filter.Redacted].
 	Name string
 
-	re    *regexp.Regexp // Text as Parse has compiled it, with [Regexp]
-	steps int            // the size of re's program
+	compiled *expression // Text as Parse has compiled it, with [Regexp]
+	limit    *Limit      // see [Filter.Within]
 }
 
 func (a And) String() string { return join(a, " and ") }

@@ -47,29 +47,45 @@ func (v *HeaderValues) Size() int { return v.size }
 // pattern, or "header.X-Spam ~ *" would mean every message.
 func (v *HeaderValues) Satisfy(c Compare) bool {
 	if c.Op == Regexp {
-		return slices.ContainsFunc(v.values, c.finds)
+		return v.mayMatch(c.expression()) && slices.ContainsFunc(v.values, c.finds)
 	}
 	if c.Op == Like {
 		w := compile(c.Text)
-		return v.mayMatch(w) && slices.ContainsFunc(v.folded, w.matches)
+		return c.limit.spend(c.Steps()*v.octets) && v.mayBeLike(w) && slices.ContainsFunc(v.folded, w.matches)
 	}
 	_, equal := slices.BinarySearch(v.folded, folded(c.Text))
 	equal = equal || len(v.folded) == 0 && c.Text == ""
 	return equal != (c.Op == NotEqual)
 }
 
-// mayMatch is false if the index shows that a piece of the pattern is in none of the values.
-func (v *HeaderValues) mayMatch(w wildcard) bool {
-	if v.index == nil {
-		if v.scans++; v.octets < indexFrom || v.scans <= indexAfter {
-			return true
-		}
-		v.index = suffixarray.New([]byte(strings.Join(v.folded, anyText)))
+// mayMatch is false if the values lack a word that the expression needs.
+func (v *HeaderValues) mayMatch(e *expression) bool {
+	if len(e.clues) > 0 && v.indexed() {
+		return e.clues.allow(v.inIndex)
+	}
+	return slices.ContainsFunc(v.folded, e.clues.allowText)
+}
+
+// mayBeLike is false if the index shows that a piece of the pattern is in none of the values.
+func (v *HeaderValues) mayBeLike(w wildcard) bool {
+	if !v.indexed() {
+		return true
 	}
 	for literal := range strings.SplitSeq(strings.ReplaceAll(string(w), anyRune, anyText), anyText) {
-		if literal != "" && v.index.Lookup([]byte(literal), 1) == nil {
+		if literal != "" && !v.inIndex(literal) {
 			return false
 		}
 	}
 	return true
 }
+
+// indexed counts a scan of the values, and builds the index once it pays.
+func (v *HeaderValues) indexed() bool {
+	v.scans++
+	if v.index == nil && v.octets >= indexFrom && v.scans > indexAfter {
+		v.index = suffixarray.New([]byte(strings.Join(v.folded, anyText)))
+	}
+	return v.index != nil
+}
+
+func (v *HeaderValues) inIndex(word string) bool { return v.index.Lookup([]byte(word), 1) != nil }

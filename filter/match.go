@@ -107,6 +107,19 @@ func (o Or) judge(r Record) Verdict {
 func (n Not) judge(r Record) Verdict { return Yes - n.Of.judge(r) }
 
 func (c Compare) judge(r Record) Verdict {
+	v := c.ask(r)
+	if c.limit.Reached() {
+		return Unknown
+	}
+	return v
+}
+
+func (c Compare) ask(r Record) Verdict {
+	if c.Field == BodyLine || c.Field == MIMEHeader {
+		if lines, ok := r.(LinesRecord); ok {
+			return lines.JudgeLines(c)
+		}
+	}
 	if c.Field == Header {
 		if h, ok := r.(HeaderRecord); ok {
 			return h.JudgeHeader(c)
@@ -158,6 +171,9 @@ func (c Compare) text(values []string) bool {
 		return slices.ContainsFunc(values, c.finds)
 	}
 	for _, v := range values {
+		if c.limit != nil && !c.limit.spend(len(c.Text)+(c.Steps()+1)*len(v)) {
+			break
+		}
 		if c.Op == Like && Glob(c.Text, v) || c.Op != Like && strings.EqualFold(c.Text, v) || c.domain(v) || c.network(v) {
 			return c.Op != NotEqual
 		}

@@ -12,27 +12,35 @@ import (
 // repetitions such as .{1000} make a short text a large program.
 const maxSteps = 10_000
 
+// expression is a compiled regular expression.
+type expression struct {
+	re    *regexp.Regexp // nil matches nothing
+	steps int            // the size of re's program
+	clues clues
+}
+
 // compileRegexp reads the value of "=~"; the error's column is 0.
-func compileRegexp(text string) (_ *regexp.Regexp, steps int, _ *SyntaxError) {
+func compileRegexp(text string) (*expression, *SyntaxError) {
 	if inner, ok := strings.CutPrefix(strings.TrimRight(text, "imx"), "/"); ok && len(inner) > 1 && strings.HasSuffix(inner, "/") {
-		return nil, 0, &SyntaxError{Rule: "the regular expression is written between slashes",
+		return nil, &SyntaxError{Rule: "the regular expression is written between slashes",
 			Cure: `leave them out; to match a slash at the beginning, write \/`}
 	}
 	tree, err := resyntax.Parse(text, resyntax.Perl|resyntax.FoldCase)
 	if err != nil {
-		return nil, 0, regexpError(text, err)
+		return nil, regexpError(text, err)
 	}
 	if backslashes := len(text) - len(strings.TrimRight(text, `\`)); backslashes%2 == 1 { // within \Q; no quote could close it
-		return nil, 0, &SyntaxError{Rule: "the regular expression ends with a backslash", Cure: `write \E behind it`}
+		return nil, &SyntaxError{Rule: "the regular expression ends with a backslash", Cure: `write \E behind it`}
 	}
-	if steps = programSize(tree); steps > maxSteps {
-		return nil, 0, &SyntaxError{Rule: "the regular expression is too large", Cure: "write * or + instead of large counts such as {1000}"}
+	steps := programSize(tree)
+	if steps > maxSteps {
+		return nil, &SyntaxError{Rule: "the regular expression is too large", Cure: "write * or + instead of large counts such as {1000}"}
 	}
 	re, err := regexp.Compile("(?i)" + text)
 	if err != nil {
-		return nil, 0, regexpError(text, err)
+		return nil, regexpError(text, err)
 	}
-	return re, steps, nil
+	return &expression{re, steps, pieceOf(tree.Simplify()).clues()}, nil
 }
 
 // programSize counts the instructions of a compiled regular expression.
@@ -54,13 +62,13 @@ func RegexpSteps(re *regexp.Regexp) int {
 // [RegexpSteps]. It is 0 for a comparison without a pattern. A stranger chooses the text, so a caller
 // can use Steps to refuse a text before searching it.
 func (c Compare) Steps() int {
-	switch {
-	case c.Op == Like:
+	switch c.Op {
+	case Like:
 		return 1 + strings.Count(c.Text, "?")
-	case c.Op == Regexp && c.re == nil: // the comparison was not made by Parse
-		_, c.steps, _ = compileRegexp(c.Text)
+	case Regexp:
+		return c.expression().steps
 	}
-	return c.steps
+	return 0
 }
 
 func regexpError(text string, err error) *SyntaxError {
@@ -81,13 +89,30 @@ func regexpError(text string, err error) *SyntaxError {
 	return bad
 }
 
-// finds says whether the regular expression of a comparison matches a part of a text.
-func (c Compare) finds(text string) bool {
-	re := c.re
-	if re == nil { // the comparison was not made by Parse
-		re, _, _ = compileRegexp(c.Text)
+// expression is the compiled Text of a comparison with [Regexp].
+func (c Compare) expression() *expression {
+	if c.compiled != nil {
+		return c.compiled
 	}
-	return re != nil && re.MatchString(text)
+	e, bad := compileRegexp(c.Text) // the comparison was not made by Parse
+	if bad != nil {
+		return &expression{}
+	}
+	return e
+}
+
+// finds says whether the regular expression of a comparison matches a part of a text. The answer
+// means nothing if the comparison's limit is reached.
+func (c Compare) finds(text string) bool {
+	e := c.expression()
+	steps := e.steps * (len(text) + 1)
+	switch {
+	case e.re == nil:
+		return false
+	case c.limit != nil && steps > stepsBetweenQuestions:
+		return e.re.MatchReader(limitedText{strings.NewReader(text), c.limit, e.steps})
+	}
+	return c.limit.spend(steps) && e.re.MatchString(text)
 }
 
 // quoteRegexp writes a regular expression in quotes. Its backslashes stay as they are.

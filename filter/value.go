@@ -35,7 +35,7 @@ func parseValue(f Field, op Op, text string) (Compare, *SyntaxError) {
 	}
 	if op == Regexp {
 		var bad *SyntaxError
-		c.re, c.steps, bad = compileRegexp(text)
+		c.compiled, bad = compileRegexp(text)
 		return c, bad
 	}
 	var ok bool

@@ -126,9 +126,14 @@ type Deps struct {
 	// calls that before Close, so that the port can stay open for the next process.
 	Listen func(address string) (net.Listener, error)
 	Logger *zap.Logger // nil logs nothing
+
+	searches *searchLane // shared by all virtual servers
 }
 
 func (d Deps) withDefaults() Deps {
+	if d.searches == nil {
+		d.searches = newSearchLane()
+	}
 	if d.Logger == nil {
 		d.Logger = zap.NewNop()
 	}

@@ -2,9 +2,7 @@ package vserver
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"sync"
 	"time"
@@ -17,7 +15,6 @@ import (
 	"github.com/postroad/postroad/node/mail/access"
 	"github.com/postroad/postroad/node/mail/draft"
 	"github.com/postroad/postroad/node/mail/header"
-	"github.com/postroad/postroad/node/mail/recode"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -37,12 +34,10 @@ type inspection struct {
 	nameless     bool // a client whose name DNS cannot tell counts as one without a name
 
 	// These are found once, and serve all checks and recipients.
-	listings   map[*restriction]*listing
-	mx         func() []string
-	mimeFields []string
-	bodyLines  []string
-	partsRead  bool
-	unreadable error // why the parts could not be read
+	listings map[*restriction]*listing
+	mx       func() []string
+	parts    partSearch // for the checks that count
+	dryParts partSearch // for dry runs, which must not use up the time of the others
 
 	// The actions for the whole message wait for its content.
 	fields   []header.RawField
@@ -77,15 +72,11 @@ func (in *inspection) Text(f filter.Field) ([]string, bool) {
 		return []string{in.s.client.host.reverse}, err == nil || in.nameless || in.s.client.host.reverse != ""
 	case filter.ClientIP:
 		return []string{in.s.client.ip.String()}, true
-	case filter.BodyLine:
-		return in.bodyLines, in.partsRead
 	case filter.SenderMX:
 		if in.s.v.deps.Resolver == nil {
 			return nil, false
 		}
 		return in.mx(), true
-	case filter.MIMEHeader:
-		return in.mimeFields, in.partsRead
 	case filter.Recipient:
 		return []string{in.Recipient.String()}, true
 	}
@@ -164,8 +155,8 @@ func (in *inspection) findings(r *restriction) (found []finding) {
 		case filter.No:
 			return nil
 		case filter.Unknown:
-			if r.readsParts && in.unreadable != nil { // or a sender could hide an attachment behind many others
-				return []finding{refusing(reasonContent, 554, mail.Status{Class: 5, Subject: 6}, "The attachments cannot be checked: "+in.unreadable.Error())}
+			if f, undecided := in.partsOf(r).failure(); r.readsParts && undecided {
+				return []finding{f}
 			}
 			if _, err := in.s.client.host.name(); err != nil {
 				return in.withoutName(r, err)
@@ -282,14 +273,8 @@ func (in *inspection) content(sub *mail.Submission, d *draft.Draft) error {
 	s, e := in.s, in.Envelope
 	in.size, e.MessageID = e.SentSize, messageIDOf(d.Header)
 	in.enter(stageEnd, mail.Address{})
-	if slices.ContainsFunc(in.restrictions, func(r restriction) bool { return r.readsParts && r.match.Judge(in) != filter.No }) {
-		in.mimeFields, in.unreadable = recode.MIMEFields(d.Reader())
-		if in.unreadable == nil && slices.ContainsFunc(in.restrictions, func(r restriction) bool { return r.readsBody && r.match.Judge(in) != filter.No }) {
-			in.bodyLines, in.unreadable = recode.BodyLines(d.Reader())
-		}
-		if in.partsRead = in.unreadable == nil; errors.As(in.unreadable, new(*fs.PathError)) {
-			return notHeld(in.unreadable)
-		}
+	if err := in.searchParts(d); err != nil {
+		return err
 	}
 	if err := in.run(stageEnd, mail.Address{}); err != nil {
 		return err

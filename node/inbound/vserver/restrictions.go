@@ -35,7 +35,6 @@ type restriction struct {
 	threshold     int
 	senderDomains []string
 	readsParts    bool
-	readsBody     bool
 
 	service *policyService
 	action  access.Action
@@ -47,7 +46,7 @@ func newRestrictions(checks []*directoryv1.Check) (all []restriction) {
 			name: fmt.Sprintf("checks[%d]", i), stage: cmp.Or(k.GetStage(), stageRcpt), list: k.GetList(), dry: k.GetDryRun(),
 			defects: k.GetRefuse(), zone: newList(k.GetZone(), k.GetAnswers()), code: int(k.GetCode()), reply: k.GetReply(),
 			weighted: weightedLists(k.GetZones()), threshold: max(int(k.GetThreshold()), 1),
-			senderDomains: k.GetSenderDomains(), readsParts: directory.ReadsContent(k), readsBody: directory.Compares(k, filter.BodyLine),
+			senderDomains: k.GetSenderDomains(), readsParts: directory.ReadsContent(k),
 			service: newPolicyService(k.GetPolicyService()),
 		}
 		var err error

@@ -5,26 +5,25 @@ import "io"
 const (
 	// bytesPerPart is the number of bytes that are read of each part, as with Postfix's body_checks_size_limit.
 	bytesPerPart = 50 << 10
-	// bytesInAll bounds the memory for the lines of one message. Each line also costs its string header.
+	// bytesInAll bounds the lines of one message. Each line also counts with lineCost.
 	bytesInAll, lineCost = 8 << 20, 16
 )
 
-// BodyLines returns the lines that Postfix shows to body_checks: the start of each part, not decoded and without
-// empty lines. A message beyond the bounds of this package is an error.
-func BodyLines(message io.Reader) ([]string, error) {
-	var c lineCollector
-	err := walkLax(message, &c)
-	return c.lines, err
+// BodyLines calls each with the lines that Postfix shows to body_checks: the start of each part, not decoded and
+// without empty lines. A message beyond the bounds of this package is an error.
+func BodyLines(message io.Reader, each func(line string)) error {
+	return walkLax(message, &lineCollector{each: each})
 }
 
 type lineCollector struct {
-	lines        []string
+	each         func(string)
 	inPart, size int
 }
 
 func (c *lineCollector) body(b []byte, crlf bool) error {
 	if len(b) > 0 && c.inPart < bytesPerPart {
-		c.lines, c.size = append(c.lines, string(b)), c.size+len(b)+lineCost
+		c.each(string(b))
+		c.size += len(b) + lineCost
 	}
 	if c.inPart += len(b); crlf {
 		c.inPart++

@@ -54,7 +54,7 @@ func parseEntity(raw []byte, message bool) (*entity, error) {
 		if !ok {
 			continue
 		}
-		value = strings.TrimSpace(strings.NewReplacer("\r\n", "").Replace(value))
+		value = strings.TrimSpace(strings.ReplaceAll(value, "\r\n", ""))
 		switch strings.ToLower(strings.TrimRight(name, " \t")) {
 		case "content-type":
 			contentType, e.mime = value, true

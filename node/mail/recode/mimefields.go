@@ -10,12 +10,10 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
-// MIMEFields returns the lines that Postfix shows to mime_header_checks: all header fields of the parts, and
+// MIMEFields calls each with the lines that Postfix shows to mime_header_checks: all header fields of the parts, and
 // the fields of MIME in the message and in attached messages. A message beyond the bounds of this package is an error.
-func MIMEFields(message io.Reader) ([]string, error) {
-	var c fieldCollector
-	err := walkLax(message, &c)
-	return c.lines, err
+func MIMEFields(message io.Reader, each func(line string)) error {
+	return walkLax(message, &fieldCollector{each: each})
 }
 
 // walkLax gives h a whole message, including the parts behind a malformed Content-Type.
@@ -37,14 +35,15 @@ func IsMIMEField(name string) bool {
 }
 
 type fieldCollector struct {
-	lines []string
-	size  int
+	each func(string)
+	size int
 }
 
 func (c *fieldCollector) header(e *entity) error {
 	for raw := range fields(e.raw) {
 		if f := header.RawField(raw); !e.top || IsMIMEField(f.Name()) {
-			c.lines, c.size = append(c.lines, f.Line()), c.size+len(raw)
+			c.each(f.Line())
+			c.size += len(raw)
 		}
 	}
 	if c.size > maxHeader {

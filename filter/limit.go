@@ -1,0 +1,80 @@
+package filter
+
+import (
+	"io"
+	"strings"
+)
+
+// stepsBetweenQuestions is about a millisecond of searching.
+const stepsBetweenQuestions = 100_000
+
+// Limit ends searches that take too long. A comparison that it has ended is [Unknown]. The nil
+// Limit ends nothing. A Limit is not safe for concurrent use.
+type Limit struct {
+	over    func() bool
+	steps   int // since over was last asked
+	reached bool
+}
+
+// NewLimit makes a limit that is reached when over returns true. A search calls over about once in
+// a millisecond, also in the middle of a long text.
+func NewLimit(over func() bool) *Limit { return &Limit{over: over} }
+
+// Reached says whether the limit has ended a search.
+func (l *Limit) Reached() bool { return l != nil && l.reached }
+
+// spend counts work, and reports whether the search may go on.
+func (l *Limit) spend(steps int) bool {
+	if l == nil {
+		return true
+	}
+	l.steps += steps
+	if l.steps >= stepsBetweenQuestions && !l.reached {
+		l.steps = 0
+		l.reached = l.over()
+	}
+	return !l.reached
+}
+
+// Within returns a copy of the filter whose comparisons of text keep to a limit.
+func (f *Filter) Within(l *Limit) *Filter {
+	if f == nil {
+		return nil
+	}
+	return &Filter{f.subject, within(f.expr, l)}
+}
+
+func within(e Expr, l *Limit) Expr {
+	each := func(parts []Expr) (limited []Expr) {
+		for _, part := range parts {
+			limited = append(limited, within(part, l))
+		}
+		return limited
+	}
+	switch e := e.(type) {
+	case And:
+		return And(each(e))
+	case Or:
+		return Or(each(e))
+	case Not:
+		return Not{within(e.Of, l)}
+	case Compare:
+		e.limit = l
+		return e
+	}
+	return e
+}
+
+// limitedText ends when its limit is reached, which is the only way to stop package regexp.
+type limitedText struct {
+	text  *strings.Reader
+	limit *Limit
+	steps int // for each character
+}
+
+func (t limitedText) ReadRune() (rune, int, error) {
+	if !t.limit.spend(t.steps) {
+		return 0, 0, io.EOF
+	}
+	return t.text.ReadRune()
+}
