@@ -2,8 +2,6 @@ package queue
 
 import (
 	"io"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/filter"
@@ -23,34 +21,25 @@ type details struct {
 	quick bool
 	steps int
 
-	fields   map[string]header.Fields        // by their name in lower case
-	values   map[string]*filter.HeaderValues // decoded values by field name; the key "" has the field names
-	err      error                           // why the header could not be read
-	verdicts map[filter.Compare]bool         // nil until the header was asked for
+	matcher *header.Matcher // nil until the header was asked for
+	err     error           // why the header could not be read
 }
 
 func (d *details) JudgeHeader(c filter.Compare) filter.Verdict {
 	if d == nil {
 		return filter.Unknown
 	}
-	if d.verdicts == nil {
-		d.verdicts, d.err = map[filter.Compare]bool{}, d.read()
+	if d.matcher == nil && d.err == nil {
+		d.err = d.read()
 	}
 	if d.err != nil {
 		return filter.Unknown
 	}
-	if _, ok := d.verdicts[c]; !ok {
-		values := d.valuesOf(strings.ToLower(c.Name))
-		if d.steps += c.Steps() * values.Size(); d.quick && d.steps > quickSteps {
-			d.err = errSlow
-			return filter.Unknown
-		}
-		d.verdicts[c] = values.Satisfy(c)
+	if d.steps += d.matcher.Steps(c); d.quick && d.steps > quickSteps {
+		d.err = errSlow
+		return filter.Unknown
 	}
-	if d.verdicts[c] {
-		return filter.Yes
-	}
-	return filter.No
+	return d.matcher.Judge(c)
 }
 
 func (d *details) read() error {
@@ -64,28 +53,8 @@ func (d *details) read() error {
 		content = body
 	}
 	fields, _, err := header.Read(content)
-	d.fields, d.values = map[string]header.Fields{}, map[string]*filter.HeaderValues{}
-	for _, f := range fields {
-		name := strings.ToLower(f.Name())
-		d.fields[name] = append(d.fields[name], f)
-	}
+	d.matcher = header.NewMatcher(fields)
 	return err
-}
-
-// valuesOf decodes the header fields with this name, once for all rules. For "" it returns the names of all fields.
-func (d *details) valuesOf(name string) *filter.HeaderValues {
-	if d.values[name] == nil {
-		var list []string
-		if name == "" {
-			list = slices.Collect(maps.Keys(d.fields))
-		} else {
-			for _, f := range d.fields[name] {
-				list = append(list, header.Text(f.Unfolded()))
-			}
-		}
-		d.values[name] = filter.NewHeaderValues(list)
-	}
-	return d.values[name]
 }
 
 // source returns a filter field about the origin of a message. A value that an older node has dropped is unknown, not empty.

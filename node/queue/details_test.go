@@ -48,6 +48,8 @@ func TestFiltersSeeTheHeader(t *testing.T) {
 		`header.subject = "grüße aus wien"`:     true,
 		`header.X-Tag = a and header.X-Tag = b`: true,
 		`header.X-Tag != b`:                     false,
+		`header.* =~ "^X-Tag: b$"`:              true,
+		`header.* =~ "^X-Body"`:                 false,
 		`header = X-Empty`:                      true,
 		`header ~ x-t*`:                         true,
 		`header != X-Body`:                      true,

@@ -30,6 +30,14 @@ func (m *Matcher) Judge(c filter.Compare) filter.Verdict {
 	return filter.No
 }
 
+// Steps is the most work that Judge can have with a comparison, as [filter.Compare.Steps] counts it.
+func (m *Matcher) Steps(c filter.Compare) int {
+	if _, judged := m.verdicts[c]; judged {
+		return 0
+	}
+	return c.Steps() * m.valuesOf(strings.ToLower(c.Name)).Size()
+}
+
 func (m *Matcher) valuesOf(name string) *filter.HeaderValues {
 	if m.values[name] == nil {
 		var list []string
