@@ -32,7 +32,10 @@ func compileRegexp(text string) (*expression, *SyntaxError) {
 	if backslashes := len(text) - len(strings.TrimRight(text, `\`)); backslashes%2 == 1 { // within \Q; no quote could close it
 		return nil, &SyntaxError{Rule: "the regular expression ends with a backslash", Cure: `write \E behind it`}
 	}
-	steps := programSize(tree)
+	steps := leastSize(tree)
+	if steps <= maxSteps {
+		steps = programSize(tree)
+	}
 	if steps > maxSteps {
 		return nil, &SyntaxError{Rule: "the regular expression is too large", Cure: "write * or + instead of large counts such as {1000}"}
 	}
@@ -41,6 +44,25 @@ func compileRegexp(text string) (*expression, *SyntaxError) {
 		return nil, regexpError(text, err)
 	}
 	return &expression{re, steps, pieceOf(tree.Simplify()).clues()}, nil
+}
+
+// leastSize is no more than programSize, and needs no compilation. A filter of a few kilobytes can
+// describe a program of hundreds of megabytes.
+func leastSize(tree *resyntax.Regexp) (n int) {
+	for _, sub := range tree.Sub {
+		n += leastSize(sub)
+	}
+	switch {
+	case tree.Op == resyntax.OpLiteral:
+		return len(tree.Rune)
+	case tree.Op == resyntax.OpRepeat:
+		return n * max(tree.Min, tree.Max)
+	case tree.Op == resyntax.OpCapture:
+		return n + 2
+	case len(tree.Sub) == 0 && tree.Op != resyntax.OpNoMatch:
+		return 1
+	}
+	return n
 }
 
 // programSize counts the instructions of a compiled regular expression.

@@ -1,8 +1,12 @@
 package filter
 
 import (
+	resyntax "regexp/syntax"
+	"runtime"
 	"strings"
 	"testing"
+
+	"pgregory.net/rapid"
 )
 
 func TestRegexp(t *testing.T) {
@@ -63,4 +67,24 @@ func TestRegexpErrors(t *testing.T) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
 	}
+}
+
+func TestHugeExpressionIsNotCompiled(t *testing.T) {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := Parse(Messages, `sender =~ "(?:`+strings.Repeat("ab", 1500)+`){1000}"`)
+	runtime.ReadMemStats(&after)
+	if took := after.TotalAlloc - before.TotalAlloc; err == nil || !strings.Contains(err.Error(), "too large") || took > 4<<20 {
+		t.Errorf("%v, after %d octets of memory", err, took)
+	}
+}
+
+// No expression that fits is refused for its estimate.
+func TestLeastSizeIsALowerBound(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		tree, err := resyntax.Parse(anyExpression(t, 4), resyntax.Perl|resyntax.FoldCase)
+		if err != nil || leastSize(tree) > programSize(tree) {
+			t.Fatalf("%s has %d steps, not %d (%v)", tree, programSize(tree), leastSize(tree), err)
+		}
+	})
 }
