@@ -3,6 +3,7 @@ package filter
 import (
 	"io"
 	"strings"
+	"time"
 )
 
 // stepsBetweenQuestions is about a millisecond of searching.
@@ -20,8 +21,23 @@ type Limit struct {
 // a millisecond, also in the middle of a long text.
 func NewLimit(over func() bool) *Limit { return &Limit{over: over} }
 
+// PageLimit gives a filter five seconds for one page of a list. A viewer may choose its patterns,
+// and strangers choose the texts.
+func PageLimit(now func() time.Time) *Limit {
+	end := now().Add(5 * time.Second)
+	return NewLimit(func() bool { return now().After(end) })
+}
+
 // Reached says whether the limit has ended a search.
 func (l *Limit) Reached() bool { return l != nil && l.reached }
+
+// Err is nil unless the limit is reached. It tells the author of a filter that there is no result.
+func (l *Limit) Err() error {
+	if !l.Reached() {
+		return nil
+	}
+	return &SyntaxError{Column: 1, Rule: "the filter takes too long", Cure: "use fewer or simpler patterns, or put a comparison before them that rules out most"}
+}
 
 // spend counts work, and reports whether the search may go on.
 func (l *Limit) spend(steps int) bool {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -163,5 +164,14 @@ func TestFilterWithinALimit(t *testing.T) {
 				t.Errorf("%s is %d, want %d", text, got, want)
 			}
 		}
+	}
+}
+
+func TestPageLimit(t *testing.T) {
+	var now time.Time
+	limit := PageLimit(func() time.Time { now = now.Add(time.Second); return now })
+	f, _ := Parse(Messages, `error =~ "(.?){1000}y"`)
+	if got := f.Within(limit).Judge(sameText{strings.Repeat("x", 1<<20)}); got != Unknown || limit.Err() == nil {
+		t.Errorf("the verdict is %d, with %v", got, limit.Err())
 	}
 }

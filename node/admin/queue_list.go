@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -66,7 +67,12 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 			}
 		}
 	}
+	limit := filter.PageLimit(time.Now)
+	f = f.Within(limit)
 	resp.Queues = slices.DeleteFunc(resp.Queues, func(q *queuev1.Queue) bool { return !f.Match(listed{q}) })
+	if limit.Reached() {
+		return nil, queueError(limit.Err(), "")
+	}
 	more := false
 	if req.GetAllNodes() {
 		var answers map[string]*queuev1.ListResponse

@@ -78,6 +78,7 @@ func few(queues int, messages, all int64) bool {
 func (rd *reader) Find(s Search) (Found, error) {
 	now := rd.c.Now()
 	f := &finder{reader: rd, search: s, now: now, queues: map[string]*place{}}
+	f.patterns = slices.ContainsFunc(s.Filter.Comparisons(), func(c filter.Compare) bool { return c.Steps() > 0 })
 	if f.search.Limit <= 0 {
 		f.search.Limit = 100
 	}
@@ -127,6 +128,7 @@ type finder struct {
 	found      Found
 	list       []placedEntry // the entries of the current message
 	recipients int           // total on the page
+	patterns   bool          // the filter has some, so a single message may take long
 }
 
 func (f *finder) add(q schedule.Info) {
@@ -334,7 +336,8 @@ func (f *finder) look(id mail.ID, st *spool.Stored) (more bool) {
 			return false
 		}
 	}
-	if f.found.Looked%128 == 0 && f.search.Budget > 0 && f.reader.c.Now().Sub(f.now) >= f.search.Budget {
+	mayBeLate := f.found.Looked%128 == 0 || f.patterns
+	if mayBeLate && f.search.Budget > 0 && f.reader.c.Now().Sub(f.now) >= f.search.Budget {
 		f.found.Next = &Cursor{id, lastQueue}
 		return false
 	}

@@ -168,6 +168,9 @@ func TestSearchBudget(t *testing.T) {
 		}
 		synctest.Wait()
 		each.Store(int64(time.Second))
+		if got, err := g.Find(Search{Filter: parse(t, `sender ~ nobody*`), Budget: time.Second, walk: true}); err != nil || got.Looked != 1 {
+			t.Errorf("a pattern looked at %d messages after its time (%v)", got.Looked, err)
+		}
 		s := Search{Filter: parse(t, `sender = nobody@x`), Budget: time.Second, walk: true}
 		for pages, looked := 1, 0; ; pages++ {
 			got, err := g.Find(s)

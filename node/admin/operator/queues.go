@@ -115,6 +115,15 @@ func queueState(s schedule.State) queuev1.State {
 const searchBudget = 120 * time.Millisecond
 
 func (qs *mailQueues) Messages(req *queuev1.MessagesRequest) (*queuev1.MessagesResponse, error) {
+	limit := filter.PageLimit(time.Now)
+	resp, err := qs.page(req, limit)
+	if limit.Reached() {
+		return nil, limit.Err()
+	}
+	return resp, err
+}
+
+func (qs *mailQueues) page(req *queuev1.MessagesRequest, limit *filter.Limit) (*queuev1.MessagesResponse, error) {
 	s := queue.Search{
 		Queue: req.GetQueue(), Limit: int(req.GetLimit()), Budget: searchBudget,
 		Node: qs.node, Destination: qs.orders.Destination,
@@ -124,6 +133,7 @@ func (qs *mailQueues) Messages(req *queuev1.MessagesRequest) (*queuev1.MessagesR
 		if s.Filter, err = filter.Parse(filter.Messages, req.GetFilter()); err != nil {
 			return nil, err
 		}
+		s.Filter = s.Filter.Within(limit)
 	}
 	if req.GetPageToken() != "" {
 		if s.After, err = queue.ParseCursor(req.GetPageToken()); err != nil {
