@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/deploy/scenarios"
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -43,6 +44,7 @@ type Parts struct {
 	Catalog        *catalog.Catalog
 	Tracking       *track.Log
 	Identity       *trust.Identity
+	Memory         *budget.Budget
 	Top            func(table trackingv1.TopTableKind, name string, counts *trackingv1.TopCounts)
 	Devices        vserver.DeviceRecorder
 	Listen         func(binding string) (net.Listener, error)
