@@ -67,7 +67,18 @@ func (c Config) named(name string) (r recipient, err error) {
 }
 
 // unsafeText matches the characters that Postfix keeps out of a command's environment, because a shell may act on them.
-var unsafeText = lazyregexp.New(`[^\w!@%=+:,./-]`)
+// It also matches a leading hyphen, which a program would take for an option. Postfix refuses such addresses
+// (allow_min_user), but this mail has been accepted already.
+var unsafeText = lazyregexp.New(`^-|[^\w!@%=+:,./-]`)
+
+// extension is the tag, unless that could lead out of a folder. Filters make file names of it, so Postfix also drops
+// a tag with a slash.
+func (r recipient) extension() string {
+	if strings.Contains(r.tag, "/") || r.tag == ".." {
+		return ""
+	}
+	return r.tag
+}
 
 // environment has the variables that Postfix's local(8) gives a command.
 func (r recipient) environment(sender string) []string {
@@ -76,7 +87,7 @@ func (r recipient) environment(sender string) []string {
 		return env
 	}
 	env = append(env, "HOME="+r.home, "SHELL="+r.shell)
-	for name, value := range map[string]string{"USER": r.name, "LOGNAME": r.name, "SENDER": sender, "LOCAL": r.address.Local, "EXTENSION": r.tag,
+	for name, value := range map[string]string{"USER": r.name, "LOGNAME": r.name, "SENDER": sender, "LOCAL": r.address.Local, "EXTENSION": r.extension(),
 		"DOMAIN": r.address.Domain, "RECIPIENT": r.address.String()} {
 		env = append(env, name+"="+unsafeText().ReplaceAllString(value, "_"))
 	}

@@ -88,6 +88,28 @@ func TestWhoseRights(t *testing.T) {
 	}
 }
 
+func TestNoVariableBecomesAnOptionOrAPath(t *testing.T) {
+	c := Config{TagSeparators: "-", Aliases: map[string]string{"ada": "x", "-ada": "x"}}
+	for _, test := range []struct{ sender, address, want string }{
+		{"-oQ/tmp/x@b", "ada@h", "SENDER=_oQ/tmp/x@b"},
+		{"a-b@c-d", "ada@h", "SENDER=a-b@c-d"},
+		{"", "ada@h", "SENDER="},
+		{"a@b", "ada+-x@h", "EXTENSION=_x"},
+		{"a@b", "ada--x@h", "EXTENSION=_x"},
+		{"a@b", "ada+a-b.c@h", "EXTENSION=a-b.c"},
+		{"a@b", "ada+/etc/x@h", "EXTENSION="},
+		{"a@b", `"ada+.."@h`, "EXTENSION="},
+		{"a@b", "-ada@h", "RECIPIENT=_ada@h"},
+	} {
+		r, err := c.recipient(test.address)
+		must(t, err)
+		env := r.environment(test.sender)
+		if !slices.Contains(env, test.want) || strings.Contains(strings.Join(env, " "), "=-") {
+			t.Errorf("from %s to %s: %q, want %s", test.sender, test.address, env, test.want)
+		}
+	}
+}
+
 func TestOnlyTheSpoolLendsItsGroup(t *testing.T) {
 	spool, ada := t.TempDir(), user{name: "ada", gid: 7001}
 	must(t, errors.Join(os.Chmod(spool, 0o775), os.Mkdir(spool+"/ada", 0o700), os.Symlink(spool, spool+"/ada/mail")))

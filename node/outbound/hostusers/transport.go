@@ -109,12 +109,20 @@ var errOption = errors.New("the program would take the address for an option, be
 func (t Transport) arguments(r recipient, sender string) (args []string, err error) {
 	values := map[string]string{"$": "$", "sender": cmp.Or(sender, t.NullSender), "recipient": r.address.String(), "mailbox": r.address.Local,
 		"user": r.name, "extension": r.tag, "domain": r.address.Domain}
-	for _, written := range t.Program {
+	for i, written := range t.Program {
 		arg := os.Expand(written, func(macro string) string { return values[macro] })
-		if strings.HasPrefix(arg, "-") && !strings.HasPrefix(written, "-") && !slices.Contains(args, "--") {
+		afterOptions := slices.Contains(t.Program[:i], "--")
+		if !afterOptions && choosesOption(written, arg) {
 			return nil, errOption
 		}
 		args = append(args, arg)
 	}
 	return args, nil
+}
+
+// choosesOption reports whether an address has put more hyphens at the start of an argument than were written.
+// "-${extension}" could otherwise become a long option, or the "--" that ends the options.
+func choosesOption(written, arg string) bool {
+	hyphens := func(s string) int { return len(s) - len(strings.TrimLeft(s, "-")) }
+	return hyphens(arg) > hyphens(written)
 }

@@ -76,3 +76,14 @@ func TestLimits(t *testing.T) {
 	must(t, c.PrintfLine("RCPT TO:<a@h>"))
 	expect(452)
 }
+
+func TestATagCannotLengthenAnOption(t *testing.T) {
+	program := Transport{User: "7001:7002", TagSeparators: "+", Program: []string{"x", "-${extension}", "${sender}"}}
+	for address, refused := range map[string]bool{"ada+v@h": false, "ada+-@h": true, "ada+-config=x@h": true} {
+		r, err := program.recipient(address)
+		must(t, err)
+		if args, err := program.arguments(r, "a@b"); (err != nil) != refused {
+			t.Errorf("to %s: %q, %v", address, args, err)
+		}
+	}
+}
