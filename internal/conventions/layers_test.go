@@ -125,7 +125,7 @@ var rules = []rule{
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
 	{pkg: "node/cluster/changes", imports: []string{"node/cluster/judge", "node/cluster/trust", "node/cluster/trustsync", "proto/", "store/directory", "store/etcd/"}},
 	{pkg: "node/cluster/grants", imports: []string{"node/cluster/identity", "node/cluster/judge", "node/cluster/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
-	{pkg: "node/cluster/judge", imports: []string{"node/cluster/trust", "proto/", "store/directory"}, not: impure},
+	{pkg: "node/cluster/judge", imports: []string{"node/mail", "node/cluster/trust", "proto/", "store/directory"}, not: impure},
 	{pkg: "node/cluster/member", imports: []string{"node/cluster/judge", "node/cluster/recovery", "node/cluster/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "node/cluster/reach", imports: []string{"node/cluster/transport", "store/safefile"}},
 	{pkg: "node/cluster/recovery", imports: []string{"node/cluster/trust", "node/cluster/trustsync", "proto/", "store/directory", "store/directory/document", "store/safefile", "store/textfile"}},

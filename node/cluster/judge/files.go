@@ -10,20 +10,22 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
+	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
 // exposure says how a change could send the content of a server's file to a host of the author's
-// choice, or give mail to a program behind a server's socket. It is empty if the change cannot.
+// choice, write into a server's folder, or give mail to a program behind a server's socket. It is
+// empty if the change cannot.
 func exposure(ch directory.Change) string {
 	if ch.After == nil || ch.Key().Kind == directory.KindRecipient {
 		return ""
 	}
-	known := filesOf(ch.Before)
-	for _, file := range filesOf(ch.After) {
-		if !slices.Contains(known, file) {
-			return fmt.Sprintf("name a file on the servers, as %s does with `%s`", ch.Key(), file)
+	known := pathsOf(ch.Before)
+	for _, named := range pathsOf(ch.After) {
+		if !slices.ContainsFunc(known, named.same) {
+			return fmt.Sprintf("name a file, a folder or a socket on the servers, as %s does with `%s`", ch.Key(), named.written)
 		}
 	}
 	if login := loginOf(ch.After); login != nil && !proto.Equal(login, loginOf(ch.Before)) {
@@ -32,24 +34,58 @@ func exposure(ch directory.Change) string {
 	return ""
 }
 
-var fileField = lazyregexp.New(`_(files?|socket)$`)
+// namedPath is a file, a folder or a socket that a setting names.
+type namedPath struct {
+	// setting is the way to the field without the positions in lists, so that a path which serves one
+	// purpose cannot be given another.
+	setting string
+	path    string
+	written string // as "passwordFile: PATH"
+}
 
-// filesOf returns each setting of an object that names a file or a socket, as "passwordFile: PATH". It goes by
-// the names of the fields and the form of the values, so that it also covers settings that are added later.
-func filesOf(o *directory.Object) (files []string) {
+func (p namedPath) same(other namedPath) bool {
+	return p.setting == other.setting && p.path == other.path
+}
+
+// pathsOf returns all files, folders and sockets that an object names.
+func pathsOf(o *directory.Object) (paths []namedPath) {
 	_ = protorange.Range(o.ProtoReflect(), func(v protopath.Values) error {
-		last := v.Index(-1)
-		field := last.Step.FieldDescriptor()
-		if last.Step.Kind() == protopath.ListIndexStep {
-			field = v.Index(-2).Step.FieldDescriptor()
+		text, isText := v.Index(-1).Value.Interface().(string)
+		if !isText {
+			return nil
 		}
-		path, ok := last.Value.Interface().(string)
-		if ok && field != nil && (directory.IsSocket(path) || fileField().MatchString(string(field.Name()))) {
-			files = append(files, field.JSONName()+": "+path)
+		var setting string
+		var field protoreflect.FieldDescriptor
+		for _, step := range v.Path {
+			if step.Kind() == protopath.FieldAccessStep {
+				field = step.FieldDescriptor()
+				setting += "." + field.JSONName()
+			}
+		}
+		if path, ok := pathIn(field, text); ok {
+			paths = append(paths, namedPath{setting, path, field.JSONName() + ": " + text})
 		}
 		return nil
 	})
-	return files
+	return paths
+}
+
+var pathField = lazyregexp.New(`(^|_)(files?|socket|directory|folder|root|path)$`)
+
+// pathIn returns the path that the value of a field names. An address is read by the parser with
+// which the node connects to it. TestEveryPathOfTheSchemaIsJudged finds a field that is missing here.
+func pathIn(field protoreflect.FieldDescriptor, value string) (path string, ok bool) {
+	if pathField().MatchString(string(field.Name())) {
+		return value, true
+	}
+	switch field.ContainingMessage().Name() + "." + field.Name() {
+	case "Milter.address", "PolicyService.address":
+		network, address, _ := directory.MilterAddress(value)
+		return address, network == "unix"
+	case "LMTP.address", "MailRule.to":
+		return mail.SocketPath(value)
+	}
+	return value, directory.IsSocket(value)
 }
 
 // loginOf returns the settings that may decide who gets the password of an object, or nil if the

@@ -209,7 +209,7 @@ func defaultPort(hop mail.Hop) int {
 
 // parseHost reads "host", "host:port", "[1.2.3.4]", "[IPv6:::1]:25", "unix:/path", "/path".
 func parseHost(s string, port int) endpoint {
-	if path, ok := strings.CutPrefix(s, "unix:"); ok || strings.HasPrefix(s, "/") {
+	if path, ok := mail.SocketPath(s); ok {
 		return endpoint{network: "unix", address: path, host: "localhost"}
 	}
 	host, explicit, err := net.SplitHostPort(s)
