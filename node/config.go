@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/store/directory/document"
@@ -159,7 +160,7 @@ func LoadConfig(path string) (Config, error) {
 		return Config{}, fmt.Errorf("node configuration %s: %w", path, err)
 	}
 	if err := yaml.UnmarshalStrict(b, &c); err != nil {
-		return Config{}, fmt.Errorf("node configuration %s: %w%s", path, inWords(err), syntax.Foreign(b))
+		return Config{}, fmt.Errorf("node configuration %s: %w%s", path, inWords(err, b), syntax.Foreign(b))
 	}
 	if secondDocument(b) {
 		return Config{}, fmt.Errorf("node configuration %s: has a second document behind --- or ...; write one", path)
@@ -189,7 +190,7 @@ func (c *Config) strays() error {
 	for _, v := range append([]string{c.Name, c.Organization, c.Gossip, c.Admin, c.Metrics, c.Console.Address, c.Log.Level, c.Log.Format, c.DiskTimeout},
 		c.Etcd.Endpoints...) {
 		if stray := syntax.Stray(v); stray != "" {
-			errs = append(errs, fmt.Errorf("%q has %s; type it again", v, stray))
+			errs = append(errs, fmt.Errorf("%s has %s; type it again", secret.Quote(v), stray))
 		}
 	}
 	return errors.Join(errs...)
@@ -237,14 +238,11 @@ func locate(dir, path string) (string, error) {
 }
 
 // inWords leaves out how YAML is read (by way of JSON), and says what would be right.
-func inWords(err error) error {
+func inWords(err error, file []byte) error {
 	if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
 		return fmt.Errorf("%s: is a %s, must be a %s", wrong.Field, wrong.Value, kindName(wrong.Type))
 	}
-	text := err.Error()
-	for _, of := range []string{"error unmarshaling JSON: ", "while decoding JSON: ", "json: ", "error converting YAML to JSON: "} {
-		text = strings.TrimPrefix(text, of)
-	}
+	text := secret.FromYAML(err, file).Error()
 	if strings.HasPrefix(text, "unknown field") {
 		text += "; the fields are " + strings.Join(fieldNames(reflect.TypeFor[Config](), ""), ", ")
 	}
@@ -327,12 +325,12 @@ func (c *Config) checkAddresses() error {
 			continue
 		}
 		if _, _, err := net.SplitHostPort(a.value); err != nil {
-			errs = append(errs, fmt.Errorf("%s %q: must be host:port", a.name, a.value))
+			errs = append(errs, fmt.Errorf("%s %s: must be host:port", a.name, secret.Quote(a.value)))
 		}
 	}
 	for _, e := range c.Etcd.Endpoints {
 		if u, err := url.Parse(e); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
-			errs = append(errs, fmt.Errorf("etcd.endpoints %q: must be https://host:port", e))
+			errs = append(errs, fmt.Errorf("etcd.endpoints %s: must be https://host:port", secret.Quote(e)))
 		}
 	}
 	return errors.Join(errs...)

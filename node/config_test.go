@@ -62,6 +62,17 @@ func TestConfigRelativePathsOfEtcd(t *testing.T) {
 	}
 }
 
+func TestBadConfigRepeatsNoSecret(t *testing.T) {
+	for _, line := range []string{
+		"etcd: {password: *Zq7xK9}", "etcd: {password: !!int Zq7xK9}", "etcd: {password:Zq7xK9}", "etcd: {~: Zq7xK9}", "etcd: {[Zq7xK9]: a}",
+		"etcd: {endpoints: ['etcd://root:Zq7xK9@a.test:2379']}", "etcd: {endpoints: ['https://root:Zq7xK9\u200b@a.test']}", "metrics: 'a:Zq7xK9@b:1'",
+	} {
+		if _, err := LoadConfig(writeConfig(t, minimal+line+"\n")); err == nil || strings.Contains(err.Error(), "Zq7xK9") {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
+
 func TestBadConfig(t *testing.T) {
 	for name, tc := range map[string]struct {
 		text string

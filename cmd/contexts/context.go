@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/cluster/trust"
 )
@@ -120,7 +121,7 @@ func CheckEndpoints(endpoints []string) error {
 		}
 		host, port, err := net.SplitHostPort(endpoint)
 		if n, _ := strconv.ParseUint(port, 10, 32); err != nil || n == 0 || n > 65535 || host == "" || strings.ContainsAny(host, "/ ") {
-			return fmt.Errorf("endpoint %q must be HOST:PORT or the absolute path of a socket, such as mail.example.com:6910", endpoint)
+			return fmt.Errorf("endpoint %s must be HOST:PORT or the absolute path of a socket, such as mail.example.com:6910", secret.Quote(endpoint))
 		}
 	}
 	return nil

@@ -12,12 +12,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 
 	"sigs.k8s.io/yaml"
 
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/store/directory/document"
 	"github.com/postroad/postroad/store/safefile"
@@ -83,11 +83,8 @@ func Decode(in io.Reader) (*File, error) {
 	}
 	var f File
 	if err := yaml.UnmarshalStrict(text, &f); err != nil {
-		for errors.Unwrap(err) != nil { // the outer errors only say that YAML is read by way of JSON
-			err = errors.Unwrap(err)
-		}
 		return nil, fmt.Errorf("%s%s; the file has current and a list of contexts, each with name, endpoints, ca, cert, key and optionally caDir",
-			strings.TrimPrefix(err.Error(), "json: "), syntax.Foreign(text))
+			secret.FromYAML(err, text), syntax.Foreign(text))
 	}
 	for i, c := range f.Contexts {
 		if c.Name == "" {

@@ -42,3 +42,11 @@ func TestAliasesAreBounded(t *testing.T) {
 		t.Errorf("%.200v", err)
 	}
 }
+
+func TestNoErrorRepeatsAKey(t *testing.T) {
+	for _, fields := range []string{"key: *Zq7xK9", "key: !!int Zq7xK9", "key:Zq7xK9", "key: a,Zq7xK9", "key: {Zq7xK9}", "~: Zq7xK9"} {
+		if _, err := Decode(strings.NewReader("contexts: [{name: a, " + fields + "}]")); err == nil || strings.Contains(err.Error(), "Zq7xK9") {
+			t.Errorf("%s: %v", fields, err)
+		}
+	}
+}

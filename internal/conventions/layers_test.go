@@ -45,6 +45,7 @@ var layers = [][]string{
 	{"store/"},
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
+	{"internal/clientauth", "internal/secret"},
 	{"internal/syntax", "internal/budget", "internal/container", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "proto/", "deploy/scenarios"},
 }
 
@@ -57,7 +58,7 @@ var rules = []rule{
 	{pkg: "node/inbound/vserver", imports: []string{"filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/border/policy", "node/mail/access", "node/border/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
-	{pkg: "node/inbound/pickup", imports: []string{"node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
+	{pkg: "node/inbound/pickup", imports: []string{"internal/syntax", "node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
 	{pkg: "node/inbound/localsenders", imports: []string{"filter", "node/border/vouch", "node/inbound/pickup", "node/inbound/vserver", "node/mail", "node/mail/rewrite", "proto/postroad/directory/v1", "store/catalog", "store/directory"}},
 	{pkg: "node/inbound/ratelimit"},
 	{pkg: "node/inbound/w3clog"},
@@ -111,7 +112,7 @@ var rules = []rule{
 	{pkg: "node/border/post", imports: []string{"store/textfile"}},
 	{pkg: "node/border/vouch", imports: []string{"node/border/authenticate", "node/border/dkim", "node/mail", "node/mail/header", "node/mail/srs", "store/directory"}},
 	{pkg: "node/border/winauth"},
-	{pkg: "node/border/signin", imports: []string{"node/mail", "store/textfile"}},
+	{pkg: "node/border/signin", imports: []string{"internal/clientauth", "node/mail", "store/textfile"}},
 
 	// cluster knows the other nodes. mailsim is only a test: it puts the real map and the real
 	// routing on top of linkstate/sim, which must not know routing.
@@ -119,7 +120,7 @@ var rules = []rule{
 	{pkg: "node/cluster/dirsync", imports: []string{"proto/", "store/directory", "store/ldap"}},
 	{pkg: "node/cluster/gossip", imports: []string{"linkstate", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/cluster/history", imports: []string{"proto/"}},
-	{pkg: "node/cluster/identity", imports: []string{"proto/", "store/directory", "store/ldap", "store/textfile"}},
+	{pkg: "node/cluster/identity", imports: []string{"internal/clientauth", "proto/", "store/directory", "store/ldap", "store/textfile"}},
 	{pkg: "node/cluster/issuer", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
@@ -196,6 +197,8 @@ var rules = []rule{
 	{pkg: "routing", not: impure},
 	{pkg: "filter", imports: []string{"internal/syntax"}, not: impure},
 	{pkg: "internal/syntax", not: impure},
+	{pkg: "internal/clientauth"},
+	{pkg: "internal/secret", not: impure},
 	{pkg: "internal/pace"},
 	{pkg: "internal/budget"},
 	{pkg: "internal/container"},
@@ -288,9 +291,9 @@ func allowed(r rule, name, imp string) error {
 		if err := downwards(name, own); err != nil {
 			return err
 		}
-		// Every package may use the fixed phrases and lazy expressions, and a package that may use a context may wait for it.
+		// Every package may use the fixed phrases and lazy expressions and may hide secrets, and a package that may use a context may wait for it.
 		waits := own == "internal/pace" || own == "internal/budget"
-		if own == "internal/phrase" || own == "internal/lazyregexp" || waits && !slices.Contains(r.not, "context") || slices.ContainsFunc(r.imports, func(a string) bool { return within(own, a) }) {
+		if own == "internal/phrase" || own == "internal/lazyregexp" || own == "internal/secret" || waits && !slices.Contains(r.not, "context") || slices.ContainsFunc(r.imports, func(a string) bool { return within(own, a) }) {
 			return nil
 		}
 		return fmt.Errorf("its rule allows %v only", r.imports)

@@ -14,6 +14,7 @@ import (
 // foreignReaders are the files and folders that read the words of other software, next to the
 // code that uses that software.
 var foreignReaders = map[string]string{
+	"internal/secret/yaml.go":               "the YAML libraries",
 	"internal/syntax/stray.go":              "the YAML library",
 	"movein/maillog/exchange_proxy.go":      "the log of Exchange",
 	"movein/maillog/postfix":                "the log of Postfix",

@@ -89,7 +89,7 @@ func (c *checker) acme(v *directoryv1.VirtualServer) {
 	}
 	c.acmeHosts(v, a)
 	if u, err := url.Parse(ACMEURL(a)); err != nil || u.Scheme != "https" || u.Host == "" {
-		c.failf("tls.acme.url", "is %q, must be an https URL; write it like %s", a.GetUrl(), LetsEncrypt)
+		c.failf("tls.acme.url", "must be an https URL; write it like %s", LetsEncrypt)
 	}
 	if a.GetEmail() != "" {
 		c.address("tls.acme.email", a.GetEmail())

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -198,9 +199,9 @@ func (c *checker) sendersOf(bridgeheads []string, group string) []string {
 // address must be in brackets, or it would be looked up as a name.
 func (c *checker) smartHost(field, h string) {
 	failf := func(format string, args ...any) {
-		if mayHoldPassword(h) {
+		if MayHoldPassword(h) {
 			format, args = "is %s, must be only a host and a port, like mail.example.com:587; write an account into credentials, with a passwordFile",
-				[]any{hiddenValue}
+				[]any{secret.Withheld}
 		}
 		c.failf(field, format, args...)
 	}
@@ -261,7 +262,7 @@ func splitSmartHost(h string) (host, port string) {
 // server itself takes mail.
 func (c *checker) isOwnHost(h, server string) bool {
 	s := c.servers[server]
-	if s == nil || mayHoldPassword(h) {
+	if s == nil || MayHoldPassword(h) {
 		return false
 	}
 	host, port := splitSmartHost(h)

@@ -138,7 +138,7 @@ func HostPort(text string) (string, error) {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 || net.ParseIP(host) == nil && mail.CheckDomain(host) != nil {
-		return "", fmt.Errorf("%q must be connector:NAME, or a host name or address with or without a port", text)
+		return "", fmt.Errorf("%q must be connector:NAME, or a host name or address with or without a port", shown(text))
 	}
 	return net.JoinHostPort(strings.ToLower(host), port), nil
 }

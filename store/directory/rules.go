@@ -5,6 +5,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/lazyregexp"
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -24,7 +25,7 @@ func RedirectsToAddress(r *directoryv1.MailRule) bool {
 // ruleAddress checks the mail address in the field to.
 func (c *checker) ruleAddress(r *directoryv1.MailRule, must string) {
 	if a, err := RuleAddress(r); err != nil {
-		c.failf("to", "is %q, must be %s; write it like archive@example.com", r.GetTo(), must)
+		c.failf("to", "is %s, must be %s; write it like archive@example.com", secret.Quote(r.GetTo()), must)
 	} else if stray := syntax.Stray(a.String()); stray != "" {
 		c.failf("to", "%q has %s; type the address again", r.GetTo(), stray)
 	}

@@ -2,39 +2,59 @@ package directory
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/internal/secret"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
 )
-
-// hiddenValue stands in an error for a value that may hold a password. Errors are logged.
-const hiddenValue = "(hidden: it may hold a password)"
 
 // onlyAddress is what a mistyped host, socket or milter looks like while it has no room for a
 // password: an optional scheme, then a path, or one host with a numeric port.
 var onlyAddress = lazyregexp.New(`(?i)^((unix|local):[^@]*|/[^@]*|` +
 	`(inet6?:|tcp:|\w+://)?(\d*@)?([^\s@=?/:]*|\[?(ipv6:)?[\da-f.]*(:[\da-f.]*){2,}\]?)(:[^\pL\pN]*\d{0,5}[^\pL\pN]*)?)$`)
 
-// mayHoldPassword says whether an address is written like "user:password@host", like a line of
+// MayHoldPassword says whether an address is written like "user:password@host", like a line of
 // Postfix's sasl_passwd, or in any other way that has more than an address.
-func mayHoldPassword(address string) bool {
+func MayHoldPassword(address string) bool {
 	return !onlyAddress().MatchString(strings.TrimSpace(address))
 }
 
 // shown is a refused address as an error may repeat it.
 func shown(address string) string {
-	if mayHoldPassword(address) {
-		return hiddenValue
+	if MayHoldPassword(address) {
+		return secret.Withheld
 	}
 	return address
 }
 
 // userInfo is the user and password of a URL.
 var userInfo = lazyregexp.New(`://.*@`)
+
+// userInfoInText is userInfo within a sentence.
+var userInfoInText = lazyregexp.New(`://[^\s"]*@`)
+
+// describe formats the text of a problem without the passwords of URLs, and without a key that was pasted in place
+// of a file's name. It also returns the values as the text has them.
+func describe(format string, args ...any) (text string, values []string) {
+	for i, a := range args {
+		value, ok := a.(string)
+		if !ok {
+			continue
+		}
+		if strings.Contains(value, "PRIVATE KEY") {
+			value = secret.Withheld
+		}
+		value = userInfo().ReplaceAllLiteralString(value, "://[hidden]@")
+		args[i] = value
+		values = append(values, value)
+	}
+	return userInfoInText().ReplaceAllLiteralString(fmt.Sprintf(format, args...), "://[hidden]@"), values
+}
 
 // HideSecrets takes out of an object what only nodes and backups may have. The keys of accounts
 // are among it: they allow guessing offline.

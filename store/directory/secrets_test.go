@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
 )
@@ -17,6 +20,7 @@ func TestRefusalsRepeatNoPassword(t *testing.T) {
 		connector + "smartHosts: [{ada: hunter}]}",
 		`{"kind": "Account", "name": "x", "spec": {"password": "hunter\ud83d"}}`,
 		connector + "credentials: {user: ada, passwordFile: hunter}}",
+		virtual + "authentication: {windows: {keytabFile: '-----BEGIN PRIVATE KEY----- hunter'}}}",
 		virtual + "authentication: {dovecotSocket: 'tcp://ada:hunter@auth.test'}}",
 	}
 	for _, host := range []string{
@@ -33,6 +37,8 @@ func TestRefusalsRepeatNoPassword(t *testing.T) {
 			virtual + "unresolvedHost: 'HOST'}",
 			virtual + "outbound: {dnsServers: ['HOST']}}",
 			virtual + "outbound: {sites: [{mx: 'HOST'}]}}",
+			virtual + "tls: {acme: {agreeToTerms: true, url: 'HOST'}}}",
+			"kind: MailRule\nname: x\nspec: {match: 'size > 1M', action: redirect, to: 'HOST'}",
 			"kind: ForeignConnector\nname: x\nspec: {routingGroup: oslo, addressSpaces: ['FAX:*'], lmtp: {address: 'HOST'}}",
 		} {
 			docs = append(docs, strings.Replace(doc, "HOST", host, 1))
@@ -45,6 +51,37 @@ func TestRefusalsRepeatNoPassword(t *testing.T) {
 	}
 	if text := refusalOf(t, connector+"smartHosts: ['relay..test:25']}"); !strings.Contains(text, "relay..test:25") {
 		t.Errorf("a mere mistake is not shown: %s", text)
+	}
+}
+
+// Any field can be given the URL of a service by mistake.
+func TestNoFieldRepeatsThePasswordOfAURL(t *testing.T) {
+	const address = "smtps://ada:hunter@relay.test:465"
+	var fill func(protoreflect.Message, int)
+	fill = func(m protoreflect.Message, depth int) {
+		for i := range m.Descriptor().Fields().Len() {
+			switch fd := m.Descriptor().Fields().Get(i); {
+			case fd.Kind() == protoreflect.StringKind && fd.IsList():
+				m.Mutable(fd).List().Append(protoreflect.ValueOfString(address))
+			case fd.Kind() == protoreflect.StringKind:
+				m.Set(fd, protoreflect.ValueOfString(address))
+			case fd.Message() == nil || fd.IsMap() || depth > 5:
+			case fd.IsList():
+				fill(m.Mutable(fd).List().AppendMutable().Message(), depth+1)
+			default:
+				fill(m.Mutable(fd).Message(), depth+1)
+			}
+		}
+	}
+	for _, kind := range directory.Kinds() {
+		o := &directory.Object{Metadata: &directoryv1.Metadata{Kind: kind, Name: "x"}}
+		fill(o.ProtoReflect().Mutable(directory.SpecField(kind)).Message(), 0)
+		all := []*directory.Object{o}
+		for _, p := range append(directory.Validate(all), directory.Warnings(all)...) {
+			if strings.Contains(p.Error(), "hunter") {
+				t.Error(p)
+			}
+		}
 	}
 }
 

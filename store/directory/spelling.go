@@ -1,7 +1,7 @@
 package directory
 
 import (
-	"fmt"
+	"errors"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -92,12 +92,7 @@ func Strays(objs []*Object) []Problem {
 // NewProblem describes a broken rule. The text points out a stray character in a name or an
 // argument, and never repeats the password of a URL.
 func NewProblem(at Key, field, format string, args ...any) Problem {
-	texts := []string{at.Kind, at.Name, field}
-	for i, a := range args {
-		if s, ok := a.(string); ok {
-			s = userInfo().ReplaceAllLiteralString(s, "://[hidden]@")
-			args[i], texts = s, append(texts, s)
-		}
-	}
-	return Problem{at.Kind, at.Name, field, syntax.Blame(fmt.Errorf(format, args...), texts...).Error()}
+	text, values := describe(format, args...)
+	texts := append([]string{at.Kind, at.Name, field}, values...)
+	return Problem{at.Kind, at.Name, field, syntax.Blame(errors.New(text), texts...).Error()}
 }

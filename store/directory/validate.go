@@ -244,7 +244,8 @@ func (c *checker) failf(field, format string, args ...any) {
 }
 
 func (c *checker) warnf(field, format string, args ...any) {
-	c.warnings = append(c.warnings, Problem{c.at.Kind, c.at.Name, field, fmt.Sprintf(format, args...)})
+	text, _ := describe(format, args...)
+	c.warnings = append(c.warnings, Problem{c.at.Kind, c.at.Name, field, text})
 }
 
 func (c *checker) sorted() []Problem { return sortProblems(c.problems) }

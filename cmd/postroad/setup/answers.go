@@ -14,7 +14,9 @@ import (
 	"golang.org/x/net/idna"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // The two types of a first host.
@@ -134,14 +136,22 @@ func (q question) take(answer string) (err error) {
 	case answer == "":
 		return errors.New("a value is required")
 	case stray != "":
-		return fmt.Errorf("%q has %s; type it again", answer, stray)
+		return fmt.Errorf("%s has %s; type it again", q.quote(answer), stray)
 	}
 	stored, err := q.check(answer)
 	if err != nil {
-		return fmt.Errorf("%q %w", answer, err)
+		return fmt.Errorf("%s %w", q.quote(answer), err)
 	}
 	*q.value = stored
 	return nil
+}
+
+// quote returns a refused answer as an error may repeat it. In a container, that error goes into the log.
+func (q question) quote(answer string) string {
+	if q.flag == "smart-host" && directory.MayHoldPassword(answer) || q.flag == "channel" && strings.Contains(answer, "/") {
+		return secret.Withheld
+	}
+	return secret.Quote(answer)
 }
 
 // ask repeats a question until the answer is valid.

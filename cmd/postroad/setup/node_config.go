@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/postroad/postroad/internal/container"
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node"
 	"github.com/postroad/postroad/store/textfile"
 )
@@ -79,8 +80,11 @@ func (h *Host) runWith(text []byte, mounted string) error {
 			return err
 		}
 		var fields, changes map[string]any
-		if err := errors.Join(yaml.Unmarshal(text, &fields), yaml.UnmarshalStrict(more, &changes)); err != nil {
-			return fmt.Errorf("%s: %w", mounted, err)
+		if err := yaml.Unmarshal(text, &fields); err != nil {
+			return fmt.Errorf("%s: %w", h.etc("node.yaml"), secret.FromYAML(err, text))
+		}
+		if err := yaml.UnmarshalStrict(more, &changes); err != nil {
+			return fmt.Errorf("%s: %w", mounted, secret.FromYAML(err, more))
 		}
 		merged := maps.Collect(maps.All(fields))
 		maps.Copy(merged, changes)

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/store/etcd/protocol"
 )
 
@@ -36,7 +37,7 @@ func (c Config) checkJoin() error {
 	}
 	for _, endpoint := range c.Join {
 		if u, err := url.Parse(endpoint); err != nil || u.Port() == "" || u.Scheme != "https" && u.Scheme != "http" {
-			return fmt.Errorf("--join %q: must be the client URL of a running member, such as https://paris-1.example.com:2379", endpoint)
+			return fmt.Errorf("--join %s: must be the client URL of a running member, such as https://paris-1.example.com:2379", secret.Quote(endpoint))
 		}
 	}
 	return nil

@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/postroad/postroad/internal/secret"
 )
 
 // The usual places of the agent's files.
@@ -67,11 +69,11 @@ func ReadConfig(path string) (Config, error) {
 		}
 	}
 	text, err := io.ReadAll(f)
-	if err == nil {
-		err = yaml.UnmarshalStrict(text, &c)
-	}
 	if err != nil {
 		return c, fmt.Errorf("%s: %w", path, err)
+	}
+	if err := yaml.UnmarshalStrict(text, &c); err != nil { // a command may have a password
+		return c, fmt.Errorf("%s: %w", path, secret.FromYAML(err, text))
 	}
 	if !strings.HasPrefix(c.Mailbox, "~/") && (!strings.HasPrefix(c.Mailbox, "/") || !strings.Contains(c.Mailbox, "%u")) {
 		return c, fmt.Errorf("%s: mailbox is %q, must begin with ~/ or be an absolute path with %%u; write /var/mail/%%u or ~/Maildir/", path, c.Mailbox)

@@ -124,6 +124,9 @@ func (d *decoder) header(m map[string]any, meta *directoryv1.Metadata) {
 			continue
 		}
 		if metadataField(key) == nil {
+			if d.withholds("", key, m[key], (*directoryv1.Metadata)(nil).ProtoReflect().Descriptor().Fields()) {
+				continue
+			}
 			hint := ""
 			if near := append(d.pathsOf(key), Similar([]string{"kind", "name", "guid", "revision", "label", "spec"}, key)...); len(near) > 0 {
 				hint = "; did you mean " + near[0] + "?"
@@ -166,6 +169,9 @@ func (d *decoder) message(path string, msg protoreflect.Message, m map[string]an
 		at := directory.FieldPath(path, key)
 		fd := fieldNamed(fields, key)
 		if fd == nil {
+			if d.withholds(path, key, m[key], fields) {
+				continue
+			}
 			if stray := syntax.Stray(key); stray != "" {
 				d.fail(at, "there is no such field: the name has %s; type it again", stray)
 				continue
@@ -271,6 +277,9 @@ func (d *decoder) value(path string, fd protoreflect.FieldDescriptor, v any, emp
 	}
 	if err != nil {
 		text, _ := v.(string)
+		if fd.Kind() == protoreflect.BytesKind || !utf8.ValidString(text) {
+			text = "" // it may be a key or a password
+		}
 		d.fail(path, "%s", syntax.Blame(err, text))
 	}
 	return val, err == nil

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v2"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/textfile"
@@ -222,7 +223,7 @@ func values(text []byte, aliases *aliasBudget) iter.Seq2[any, error] {
 				// YAML has braces too, with fewer quotes.
 				yamlValues(text, aliases, func(v any, wrong error) bool {
 					if wrong != nil && !isExcess(wrong) && quotedKey().Match(text) {
-						wrong = r.fail("%v%s", err, syntax.Foreign(text))
+						wrong = r.fail("%s%s", quotedCharacter().ReplaceAllString(err.Error(), "character"), syntax.Foreign(text))
 					}
 					return yield(v, wrong)
 				})
@@ -245,7 +246,11 @@ func values(text []byte, aliases *aliasBudget) iter.Seq2[any, error] {
 	}
 }
 
-var quotedKey = lazyregexp.New(`^[\s[]*\{\s*"`)
+var (
+	quotedKey = lazyregexp.New(`^[\s[]*\{\s*"`)
+	// quotedCharacter is the part of a JSON error that may be a letter of a password.
+	quotedCharacter = lazyregexp.New(`character '.[^']*'`)
+)
 
 // jsonReader reads what encoding/json reads, and refuses what that would take for something else.
 type jsonReader struct {
@@ -361,7 +366,7 @@ func yamlError(err error, text []byte) error {
 	if hint == "" && (strings.Contains(err.Error(), "cannot start any token") || strings.Contains(err.Error(), "expected alphabetic or numeric")) {
 		hint = "; put quotes around a value that begins with *, % or @"
 	}
-	return syntaxError{"YAML", strings.TrimPrefix(err.Error(), "yaml: ") + hint}
+	return syntaxError{"YAML", secret.FromYAML(err, text).Error() + hint}
 }
 
 // plain turns what the YAML library gives into what encoding/json would.

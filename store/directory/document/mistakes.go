@@ -13,6 +13,7 @@ import (
 	yamlv3 "go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/postroad/postroad/internal/secret"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -32,6 +33,22 @@ func mistakes(errs []error, guessed []*directoryv1.Object, complete bool) error 
 		return errors.Join(errs...)
 	}
 	return &Mistakes{errors.Join(errs...), guessed}
+}
+
+// withholds reports an unknown key without its name if that may be a part of a password, and says whether it has
+// done so. A key without a value is named only if it resembles a field.
+func (d *decoder) withholds(path, key string, value any, fields protoreflect.FieldDescriptors) bool {
+	if len(d.errs) > maxErrors {
+		return true
+	}
+	word, _, hasBlank := strings.Cut(key, " ")
+	lacksColon := hasBlank && fieldNamed(fields, word) != nil
+	meantAsField := value != nil || len(Similar(jsonNames(fields), key)) > 0 || len(d.pathsOf(key)) > 0
+	if secret.IsName(key) && meantAsField && !lacksColon {
+		return false
+	}
+	d.fail(path, "has an unknown field %s; %s", secret.Withheld, secret.CureOfSplitValue)
+	return true
 }
 
 // unknownField reports a key that the message does not have. It returns the field that was
