@@ -19,6 +19,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 	bearer "golang.org/x/oauth2/jwt"
 
+	"github.com/postroad/postroad/internal/clientauth"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/textfile"
 )
@@ -121,16 +122,19 @@ func parseServiceAccount(file []byte) *serviceAccount {
 	return &s
 }
 
-// request asks the token service once. ctx carries the HTTP client.
+// request asks the token service. ctx carries the HTTP client.
 func (g *grant) request(ctx context.Context, user string) (*oauth2.Token, error) {
 	scopes := strings.Fields(g.Scope)
 	if s := g.service; s != nil {
 		c := bearer.Config{Email: s.Email, PrivateKey: []byte(s.Key), PrivateKeyID: s.KeyID, Subject: user, Scopes: scopes, TokenURL: g.TokenURL}
 		return c.TokenSource(ctx).Token()
 	}
-	c := clientcredentials.Config{ClientID: g.ClientID, ClientSecret: g.secret, TokenURL: g.TokenURL, Scopes: scopes}
-	if g.Tenant != "" || g.pair != nil { // For other providers, the library finds out where the secret belongs.
-		c.AuthStyle = oauth2.AuthStyleInParams
+	c := clientcredentials.Config{ClientID: g.ClientID, ClientSecret: g.secret, TokenURL: g.TokenURL, Scopes: scopes, AuthStyle: oauth2.AuthStyleInParams}
+	if g.Tenant == "" && g.pair == nil { // Only of Microsoft is it known where the secret belongs.
+		return clientauth.Request(nil, func(style oauth2.AuthStyle) (*oauth2.Token, error) {
+			c.AuthStyle = style
+			return c.Token(ctx)
+		})
 	}
 	if g.pair != nil {
 		assertion, err := g.assertion()

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/oauth2"
 
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -33,7 +34,7 @@ func proxyRefusal(_ context.Context, proxy *url.URL, _ *http.Request, answer *ht
 	if answer.StatusCode == http.StatusOK {
 		return nil
 	}
-	return fmt.Errorf("%w: %s answers %s", errProxy, proxy.Host, answer.Status)
+	return fmt.Errorf("%w: %s answers %d %s", errProxy, proxy.Host, answer.StatusCode, http.StatusText(answer.StatusCode))
 }
 
 // problem explains the failure of a request.
@@ -87,9 +88,7 @@ func (g *grant) problem(err error) *Problem {
 
 // quote makes one short line of a stranger's words, without the secret.
 func (g *grant) quote(text string) string {
-	if g.secret != "" {
-		text = strings.NewReplacer(g.secret, "[secret]", url.QueryEscape(g.secret), "[secret]").Replace(text)
-	}
+	text = secret.Hide(text, "[secret]", g.secret)
 	text, _, _ = strings.Cut(text, "Trace ID:")
 	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	return strings.TrimSuffix(fmt.Sprintf("%.*s", maxQuote, strings.Join(words, " ")), ".")

@@ -232,3 +232,29 @@ func FuzzAnswersAndKeys(f *testing.F) {
 		}
 	})
 }
+
+func TestAServiceThatTakesOnlyBasic(t *testing.T) {
+	for _, c := range []struct {
+		status     int
+		body, want string
+		requests   int
+	}{
+		{503, `{"error": "temporarily_unavailable"}`, "gives no token now", 1},
+		{400, `{"error": "invalid_scope"}`, "invalid_scope", 1},
+		{401, `{"error": "invalid_client", "error_description": "expired: ECHO"}`, "expired: Basic [secret]", 2},
+	} {
+		requests := 0
+		tokens := NewTokens(answer(func(r *http.Request) *http.Response {
+			requests++
+			status, body := c.status, strings.Replace(c.body, "ECHO", r.Header.Get("Authorization"), 1)
+			if _, _, isBasic := r.BasicAuth(); !isBasic {
+				status, body = 401, `{"error": "invalid_client", "error_description": "only Basic"}`
+			}
+			return &http.Response{StatusCode: status, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(body))}
+		}), nil)
+		_, p := tokens.Fetch(t.Context(), mail.OAuth{TokenURL: "https://a.example/", ClientID: "c", SecretFile: file(t, "Zq7/xK9+mW2")}, user)
+		if p == nil || !strings.Contains(p.Text, c.want) || requests != c.requests {
+			t.Errorf("%d %s: %+v after %d requests", c.status, c.body, p, requests)
+		}
+	}
+}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/oauth2"
 
+	"github.com/postroad/postroad/internal/clientauth"
+	"github.com/postroad/postroad/internal/secret"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/textfile"
@@ -55,13 +56,11 @@ func (c *Client) AuthURL(ctx context.Context, spec *directoryv1.OpenIDProvider, 
 
 // Exchange gets the tokens for the code with which a browser has returned.
 func (c *Client) Exchange(ctx context.Context, spec *directoryv1.OpenIDProvider, a Attempt, code string) (Tokens, error) {
-	ctx, config, err := c.oauth(ctx, spec, a.RedirectURL)
+	answer, err := c.askForTokens(ctx, spec, a.RedirectURL, code, func(ctx context.Context, config *oauth2.Config) (*oauth2.Token, error) {
+		return config.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
+	})
 	if err != nil {
 		return Tokens{}, err
-	}
-	answer, err := config.Exchange(ctx, code, oauth2.VerifierOption(a.Verifier))
-	if err != nil {
-		return Tokens{}, tokenError(config, err, code)
 	}
 	return tokensOf(answer, errors.New("the provider has sent no ID token; allow the scope openid for the application"))
 }
@@ -72,20 +71,42 @@ func (c *Client) Refresh(ctx context.Context, spec *directoryv1.OpenIDProvider, 
 	if refreshToken == "" {
 		return Tokens{}, errNoRefresh
 	}
-	ctx, config, err := c.oauth(ctx, spec, "")
+	answer, err := c.askForTokens(ctx, spec, "", refreshToken, func(ctx context.Context, config *oauth2.Config) (*oauth2.Token, error) {
+		return config.TokenSource(ctx, &oauth2.Token{RefreshToken: refreshToken}).Token()
+	})
 	if err != nil {
 		return Tokens{}, err
-	}
-	answer, err := config.TokenSource(ctx, &oauth2.Token{RefreshToken: refreshToken}).Token()
-	if err != nil {
-		return Tokens{}, tokenError(config, err, refreshToken)
 	}
 	return tokensOf(answer, errNoRefresh)
 }
 
-// oauth returns the library's settings for a provider, and a context that carries the HTTP client.
-func (c *Client) oauth(ctx context.Context, spec *directoryv1.OpenIDProvider, redirectURL string) (context.Context, *oauth2.Config, error) {
-	secret, err := readSecret(spec)
+// askForTokens sends a request to the provider's token endpoint. credential is the code or the refresh token in that request.
+func (c *Client) askForTokens(ctx context.Context, spec *directoryv1.OpenIDProvider, redirectURL, credential string,
+	request func(context.Context, *oauth2.Config) (*oauth2.Token, error),
+) (*oauth2.Token, error) {
+	p, config, err := c.oauth(ctx, spec, redirectURL)
+	if err != nil {
+		return nil, err
+	}
+	ask := func(style oauth2.AuthStyle) (*oauth2.Token, error) {
+		config.Endpoint.AuthStyle = style
+		return request(oidc.ClientContext(ctx, p.http), config)
+	}
+	var answer *oauth2.Token
+	if config.ClientSecret == "" { // a public client only names itself
+		answer, err = ask(oauth2.AuthStyleInParams)
+	} else {
+		answer, err = clientauth.Request(p.AuthMethods, ask)
+	}
+	if err != nil {
+		return nil, tokenError(config, err, credential)
+	}
+	return answer, nil
+}
+
+// oauth returns a provider, and the library's settings for it.
+func (c *Client) oauth(ctx context.Context, spec *directoryv1.OpenIDProvider, redirectURL string) (*provider, *oauth2.Config, error) {
+	clientSecret, err := readSecret(spec)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -94,13 +115,10 @@ func (c *Client) oauth(ctx context.Context, spec *directoryv1.OpenIDProvider, re
 		return nil, nil, err
 	}
 	config := &oauth2.Config{
-		ClientID: spec.GetClientId(), ClientSecret: secret, RedirectURL: redirectURL, Scopes: scopes(spec.GetScopes(), p.Scopes),
+		ClientID: spec.GetClientId(), ClientSecret: clientSecret, RedirectURL: redirectURL, Scopes: scopes(spec.GetScopes(), p.Scopes),
 		Endpoint: oauth2.Endpoint{AuthURL: p.AuthURL, TokenURL: p.TokenURL},
 	}
-	if secret == "" {
-		config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
-	}
-	return oidc.ClientContext(ctx, p.http), config, nil
+	return p, config, nil
 }
 
 func scopes(configured, offered []string) []string {
@@ -125,11 +143,11 @@ func readSecret(spec *directoryv1.OpenIDProvider) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	secret, doubt := textfile.Password(b)
+	clientSecret, doubt := textfile.Password(b)
 	if doubt != "" {
 		return "", fmt.Errorf("oidc.secretFile %s has %s; write only the client secret into it", spec.GetSecretFile(), doubt)
 	}
-	return secret, nil
+	return clientSecret, nil
 }
 
 // tokensOf returns the error missing if an answer has no ID token.
@@ -153,11 +171,7 @@ func tokenError(config *oauth2.Config, err error, credential string) error {
 		return unreachable(config.Endpoint.TokenURL, err)
 	}
 	words, _, _ := strings.Cut(cmp.Or(answer.ErrorDescription, answer.ErrorCode, answer.Response.Status), "Trace ID:")
-	for _, secret := range []string{config.ClientSecret, credential} {
-		if secret != "" {
-			words = strings.NewReplacer(secret, "[secret]", url.QueryEscape(secret), "[secret]").Replace(words)
-		}
-	}
+	words = secret.Hide(words, "[secret]", config.ClientSecret, credential)
 	switch words = oneLine(words); answer.ErrorCode {
 	case "invalid_grant", "interaction_required", "access_denied":
 		return Refusal("the provider refuses the sign-in (" + words + ")")

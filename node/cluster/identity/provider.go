@@ -35,6 +35,8 @@ type provider struct {
 	TokenURL string   `json:"token_endpoint"`
 	KeysURL  string   `json:"jwks_uri"`
 	Scopes   []string `json:"scopes_supported"`
+	// AuthMethods are the ways in which the token endpoint takes a client's secret.
+	AuthMethods []string `json:"token_endpoint_auth_methods_supported"`
 
 	http  *http.Client
 	keys  oidc.KeySet
