@@ -19,6 +19,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/postroad/postroad/internal/secret"
 )
 
 const (
@@ -143,6 +145,8 @@ func quote(to *url.URL, text string) string {
 	for _, part := range secretParts(to) {
 		text = strings.ReplaceAll(text, part, "*")
 	}
+	password, _ := to.User.Password()
+	text = secret.Hide(text, "*", password) // it was sent in base64
 	words := strings.FieldsFunc(strings.ToValidUTF8(text, "?"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
 	line := []rune(strings.Join(words, " "))
 	if len(line) > maxQuote {

@@ -44,6 +44,7 @@ func TestAnswers(t *testing.T) {
 		"accepted":       {status: 202},
 		"withdrawn":      {status: 404, body: "no_service\r\n\x1b[0m", want: "404 Not Found: no_service [0m", cure: "withdrawn"},
 		"echo":           {status: 400, body: secretPath + " hush/query hush-password", want: "400 Bad Request: /*/*?sig=*"},
+		"echo of Basic":  {status: 401, body: "not Basic YWRhOmh1c2gtcGFzc3dvcmQ=", want: "not Basic *"},
 		"long":           {status: 500, body: strings.Repeat("é", 1<<20), want: "éé..."},
 		"redirect":       {status: 307, header: "Location", value: "/elsewhere", want: "307", cure: "not followed"},
 		"pause":          {status: 429, header: "Retry-After", value: "30", want: "429", pause: 30 * time.Second},

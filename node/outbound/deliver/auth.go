@@ -13,6 +13,7 @@ import (
 
 	"github.com/emersion/go-sasl"
 
+	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/store/textfile"
@@ -45,12 +46,12 @@ func (a *Agent) authenticate(ctx context.Context, p *peer, limit time.Duration) 
 	if o.OAuth != nil {
 		return a.logInByToken(ctx, p, limit)
 	}
-	password, err := os.ReadFile(o.PasswordFile)
+	content, err := os.ReadFile(o.PasswordFile)
 	if err != nil {
 		return refuse(mail.Defer(statusCredentials, "the connector's password cannot be read: "+err.Error()))
 	}
-	secret, doubt := textfile.Password(password)
-	err = p.logIn(secret, limit)
+	password, doubt := textfile.Password(content)
+	err = p.logIn(password, limit)
 	if e := (*ConnectError)(nil); doubt != "" && errors.As(err, &e) {
 		e.Outcome.Text += "; the password file has " + doubt + ": write it again"
 	}
@@ -62,15 +63,16 @@ func (a *Agent) authenticate(ctx context.Context, p *peer, limit time.Duration) 
 const loginLife = 5 * time.Minute
 
 // logIn uses the first mechanism that the host offers.
-func (p *peer) logIn(secret string, limit time.Duration) error {
+func (p *peer) logIn(password string, limit time.Duration) error {
 	o := p.hop.Options
+	p.said.credential = password
 	switch {
 	case p.ext.offersAuth(sasl.Plain):
-		return p.auth(sasl.NewPlainClient("", o.Account, secret), limit)
+		return p.auth(sasl.NewPlainClient("", o.Account, password), limit)
 	case p.ext.offersAuth(sasl.Login):
-		return p.auth(&loginClient{[]string{o.Account, secret}}, limit)
+		return p.auth(&loginClient{[]string{o.Account, password}}, limit)
 	case p.ext.offersAuth(cramMD5):
-		return p.auth(&cramClient{o.Account, secret}, limit)
+		return p.auth(&cramClient{o.Account, password}, limit)
 	}
 	return refuse(mail.Defer(statusCredentials, "the host offers none of AUTH PLAIN, LOGIN and CRAM-MD5, and the connector has an account")).
 		withCure("name a port that takes passwords, usually 587, or remove the credentials")
@@ -136,7 +138,7 @@ func (p *peer) auth(client sasl.Client, limit time.Duration) error {
 			held = false // Here a challenge is the host's refusal.
 		}
 	}
-	defer func() { p.said = nil }()
+	defer func() { p.said = secrets{} }()
 	p.said.add(initial)
 	r, err := p.ask(limit, "%s", command)
 	for range maxChallenges {
@@ -169,16 +171,17 @@ func (p *peer) auth(client sasl.Client, limit time.Duration) error {
 	return protocolError("AUTH without end")
 }
 
-// secrets holds the credentials that were sent, in each encoding in which a host may repeat them.
-type secrets []string
+// secrets holds what a host must not be heard to repeat.
+type secrets struct {
+	// credential is the password or the token, which is hidden in every encoding.
+	credential string
+	// responses are hidden only as a whole, because the user's name in them helps to find a fault.
+	responses []string
+}
 
 func (s *secrets) add(response []byte) {
-	if len(response) == 0 {
-		return
-	}
-	*s = append(*s, base64.StdEncoding.EncodeToString(response), string(response))
-	if i := strings.LastIndexByte(string(response), 0); i >= 0 && i+1 < len(response) {
-		*s = append(*s, string(response[i+1:])) // the password of PLAIN (RFC 4616 section 2)
+	if len(response) > 0 {
+		s.responses = append(s.responses, base64.StdEncoding.EncodeToString(response), string(response))
 	}
 }
 
@@ -191,10 +194,14 @@ func (s secrets) hide(o *mail.Outcome) {
 }
 
 func (s secrets) without(text string) string {
-	for _, secret := range s {
-		text = strings.ReplaceAll(text, secret, dialog.Hidden)
+	if s.credential == "" && s.responses == nil {
+		return text
 	}
-	return text
+	const mark = "\x00" // no password is found within it, as "den" would be in the final mark
+	for _, response := range s.responses {
+		text = strings.ReplaceAll(text, response, mark)
+	}
+	return strings.ReplaceAll(secret.Hide(text, mark, s.credential), mark, dialog.Hidden)
 }
 
 // encodeResponse writes an initial response; an empty one is "=" (RFC 4954

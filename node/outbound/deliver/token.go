@@ -65,7 +65,7 @@ func (p *peer) withLoginCure(err error) error {
 }
 
 func (p *peer) showToken(token string, limit time.Duration) error {
-	p.said = secrets{token}
+	p.said.credential = token
 	user, proof := p.hop.Options.Account, "\x01auth=Bearer "+token+"\x01\x01"
 	if p.ext.offersAuth(xoauth2) {
 		return p.auth(&bearerClient{xoauth2, "user=" + user + proof, ""}, limit)

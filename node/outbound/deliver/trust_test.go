@@ -330,8 +330,11 @@ func TestChallenges(t *testing.T) {
 		"no challenge": {"AUTH CRAM-MD5", func(l string) string {
 			return map[string]string{"AUTH CRAM-MD5": "334 %%%", "*": "501 5.7.0 cancelled"}[l]
 		}, "501 5.7.0 cancelled"},
-		"PLAIN, repeated": {"AUTH PLAIN", func(l string) string { return "535-5.7.8 what is\r\n535 5.7.8 " + l + "?" }, "AUTH PLAIN [hidden]?"},
-		"PLAIN, read out": {"AUTH PLAIN", func(string) string { return "535 5.7.8 tim tanstaaftanstaaf is unknown" }, "tim [hidden] is unknown"},
+		"PLAIN, repeated":     {"AUTH PLAIN", func(l string) string { return "535-5.7.8 what is\r\n535 5.7.8 " + l + "?" }, "AUTH PLAIN [hidden]?"},
+		"PLAIN, read out":     {"AUTH PLAIN", func(string) string { return "535 5.7.8 tim tanstaaftanstaaf is unknown" }, "tim [hidden] is unknown"},
+		"PLAIN, cut":          {"AUTH PLAIN", func(l string) string { return "500 5.5.1 " + l[:len(l)-4] + "... is unknown" }, "AUTH PLAIN [hidden]... is unknown"},
+		"PLAIN, in capitals":  {"AUTH PLAIN", func(l string) string { return "500 5.5.1 " + strings.ToUpper(l) + "?" }, "AUTH PLAIN [hidden]?"},
+		"PLAIN, encoded anew": {"AUTH PLAIN", func(string) string { return "535 5.7.8 not dGFuc3RhYWZ0YW5zdGFhZg==" }, "not [hidden]"},
 		"LOGIN, repeated": {"AUTH LOGIN", func(l string) string {
 			return map[string]string{"AUTH LOGIN": "334 VXNlcm5hbWU6", "dGlt": "334 UGFzc3dvcmQ6", "dGFuc3RhYWZ0YW5zdGFhZg==": "535 5.7.8 dGFuc3RhYWZ0YW5zdGFhZg== tanstaaftanstaaf"}[l]
 		}, "535 5.7.8 [hidden] [hidden]"},
