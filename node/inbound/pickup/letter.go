@@ -44,7 +44,7 @@ func Read(r io.Reader) (*Letter, error) {
 		return nil, err
 	}
 	if end != "" && end != "\r\n" {
-		return nil, fmt.Errorf("line %d is %.40q: a file begins with header fields, such as \"To: ada@example.com\", and an empty line ends them",
+		return nil, fmt.Errorf("line %d is %.40q: a file begins with header fields, such as To and Subject, and an empty line ends them",
 			len(fields)+1, strings.TrimSpace(end))
 	}
 	if !slices.ContainsFunc(fields, named(fieldEnvelope)) { // written by hand, or by a program

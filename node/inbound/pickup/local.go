@@ -25,7 +25,7 @@ func Addresses(list string) ([]mail.Address, error) {
 func checkVisible(from mail.Address, to []mail.Recipient) error {
 	for _, r := range append([]mail.Recipient{{Address: from}}, to...) {
 		if shown := mail.Visible([]byte(r.Address.String())); string(shown) != r.Address.String() {
-			return fmt.Errorf("the address %s has a control or format character; remove it", shown)
+			return fmt.Errorf("the address %q has a control or format character; remove it", shown)
 		}
 	}
 	return nil

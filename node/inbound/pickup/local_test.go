@@ -86,3 +86,18 @@ func TestComposeRefusesInvisibleCharacters(t *testing.T) {
 		t.Errorf("got %+q, want an error that writes the character out", err)
 	}
 }
+
+// Viewers see the reason in the list of queues.
+func TestTheReasonQuotesNothingOfARefusedFile(t *testing.T) {
+	for _, text := range []string{
+		"From: a@b.test\nTo: Zq7 Name\n\n", "From: a@b.test\nCc: \"Zq7\" x@y z@w\n\n", "From: a@b.test\nBcc: <Zq7 x>\n\n", "From: Zq7 Name\nTo: a@b.test\n\n",
+		"From: a@b.test\nTo: <a@[Zq7:1]>\n\n", "From: a@b.test\nTo: a\u200bZq7@b.test\n\n", "X-Sender: Zq7 <\nTo: a@b.test\n\n", "Dear \"Zq7\",\n",
+	} {
+		k := started(t, &post{})
+		leave(t, k, text)
+		k.look(t.Context())
+		if reason := k.Waiting().Reason; !strings.Contains(reason, "move it to") || strings.Contains(reason, "Zq7") {
+			t.Errorf("%q: %s", text, reason)
+		}
+	}
+}

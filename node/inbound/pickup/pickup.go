@@ -380,7 +380,7 @@ func (p *Pickup) refuse(why error, names ...string) error {
 		return err
 	}
 	if info, err := os.Lstat(bad); err != nil || !info.IsDir() || !trusted(info) {
-		return errors.Join(err, fmt.Errorf("%s is not a folder of the node's user; move it away (the file: %w)", bad, why))
+		return errors.Join(err, fmt.Errorf("%s is not a folder of the node's user; move it away (the file: %s)", bad, withoutQuotes(why.Error())))
 	}
 	to := func(name string) string { return filepath.Join(folder, name) }
 	if err := os.WriteFile(to(names[0]+".txt"), []byte(why.Error()+"\n"), 0o600); err != nil {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/internal/lazyregexp"
+	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/mail"
 )
 
@@ -85,14 +87,14 @@ func (p *Pickup) why(path string, refused bool, info fs.FileInfo) string {
 		if err != nil {
 			return "" // the content of a pair
 		}
-		return strings.TrimSpace(string(b)) + "; correct it and move it to " + p.c.Dir + ", or delete it"
+		return withoutQuotes(strings.TrimSpace(string(b))) + "; correct it and move it to " + p.c.Dir + ", or delete it"
 	}
 	p.toldMu.Lock()
 	told := p.told[name]
 	p.toldMu.Unlock()
 	switch {
 	case told != "":
-		return told
+		return withoutQuotes(told)
 	case strings.HasPrefix(name, "."):
 		return "its writer died; delete it"
 	case !info.Mode().IsRegular():
@@ -101,4 +103,13 @@ func (p *Pickup) why(path string, refused bool, info fs.FileInfo) string {
 		return "a message is taken when its name ends in " + suffix
 	}
 	return ""
+}
+
+// quoted matches a text in Go's quotes. One that was cut off lasts to the end.
+var quoted = lazyregexp.New(`"(?:[^"\\]|\\.)*"?`)
+
+// withoutQuotes takes out of a reason what it quotes from a file, because viewers see the reason and can search it.
+// The note beside a refused file keeps the whole text.
+func withoutQuotes(reason string) string {
+	return quoted().ReplaceAllLiteralString(reason, syntax.Hidden)
 }
