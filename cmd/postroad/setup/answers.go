@@ -46,6 +46,9 @@ type Answers struct {
 	// ChannelURLFile is read by the first run only. The URL is a secret, so it is not stored with the answers.
 	ChannelURLFile string `json:"-"`
 	channelURL     string
+	// RepairsLineEnds is no flag. It is false on a host that was set up without that setting, so that
+	// its answers still describe the objects that were made from them.
+	RepairsLineEnds bool `json:"repairsLineEnds,omitempty"`
 }
 
 // AwaitsProvider says whether the host is a relay without a smart host. Its organisation file has no

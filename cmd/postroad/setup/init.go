@@ -93,6 +93,7 @@ func (h *Host) plan(ctx context.Context, a *Answers) error {
 	if err := h.complete(ctx, a); err != nil {
 		return err
 	}
+	a.RepairsLineEnds = true
 	if _, err := h.firstObjects(*a); err != nil {
 		return err
 	}

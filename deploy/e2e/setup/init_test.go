@@ -101,6 +101,9 @@ func TestInternetHost(t *testing.T) {
 			strings.NewReader(harness.Letter("ada@example.test", "ada@example.test", "submitted@example.test", "Hello."))))
 	})
 	h.receives("ada@example.test", "submitted")
+	outside.sendsBareLineFeeds(h, "587", "ada@example.test", h, "ada", strings.TrimSpace(h.read("/etc/postroad/first-password")))
+	refused := outside.pipe(bareLetter, "curl", "-v", "smtp://"+h.Addr.String(), "--mail-from", "pat@partner.test", "--mail-rcpt", "ada@example.test", "-T", "-")
+	harness.Has(t, refused.Stderr, "554 5.6.0")
 
 	p.stop().OK(t)
 	harness.Must(t, os.RemoveAll(h.path("/etc/postroad/ca")))
@@ -138,6 +141,7 @@ func TestInsideRelay(t *testing.T) {
 
 	harness.Must(t, hosts["printer"].send(h, "printer@example.test", "pat@partner.test", "scan@example.test"))
 	provider.receives("pat@partner.test", "scan")
+	hosts["printer"].sendsBareLineFeeds(h, "25", "pat@partner.test", provider, "", "")
 	if err := hosts["stranger"].send(h, "x@other.test", "pat@partner.test", "spam@other.test"); err == nil || !strings.Contains(err.Error(), "550") {
 		t.Errorf("a stranger relays: %v", err)
 	}
