@@ -146,8 +146,8 @@ const (
 	// LineEndsReject answers 554 5.6.0 after the content.
 	LineEndsReject LineEnds = iota
 	// LineEndsRepair makes a bare LF a CRLF and a bare CR a blank, which breaks
-	// signatures over the content but no smuggling gets past it. A line that begins with a
-	// dot after a bare LF keeps its dot.
+	// signatures over the content but no smuggling gets past it. After a bare LF, a single dot
+	// stays, and two dots become one.
 	LineEndsRepair
 )
 

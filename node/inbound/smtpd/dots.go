@@ -29,6 +29,7 @@ type dots struct {
 	// lenient leaves bare CR and LF to a [repair] behind it. They end no line here either way.
 	lenient bool
 	mid     bool // in the middle of a line
+	afterLF bool // directly behind a bare LF
 	done    bool // CRLF.CRLF was seen
 }
 
@@ -76,7 +77,18 @@ func (d *dots) scan(win []byte) (text []byte, used int, fault error) {
 			}
 			start, p = p+1, p+1
 		}
+		if d.afterLF && d.lenient && win[p] == '.' {
+			// Python's smtplib doubles a dot behind a bare LF, and curl does not. So only the first of two is dropped.
+			isDoubled := p+1 < len(win) && win[p+1] == '.'
+			switch {
+			case p+1 == len(win), isDoubled && p > start:
+				return win[start:p], p, fault
+			case isDoubled:
+				start, p = p+1, p+1
+			}
+		}
 		d.mid = true
+		d.afterLF = false
 		i := bytes.IndexByte(win[p:], '\n')
 		if i < 0 {
 			end := len(win)
@@ -93,6 +105,7 @@ func (d *dots) scan(win []byte) (text []byte, used int, fault error) {
 			// No line ends here: a dot that follows is content, whatever comes
 			// after it. This is what closes LF.CRLF and its relatives.
 			fault = errBareLF
+			d.afterLF = true
 		case bytes.IndexByte(line[:i-1], '\r') >= 0:
 			fault = errBareCR
 			d.mid = false

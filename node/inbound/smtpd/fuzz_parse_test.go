@@ -39,7 +39,7 @@ func hasBare(text []byte) bool {
 // compares with the naive decoder.
 func FuzzData(f *testing.F) {
 	for _, s := range []string{"", "Subject: x\r\n\r\n..dot\r\n", "x\n.\nMAIL FROM:<a@b>\r\n", "x\r\n.\rMAIL", "x\n.\r\ny", "x\r.\ry", "\r\n.\x00\r\n", "\r\n\x00.\r\n",
-		"\r\n.\r\nQUIT\r\n", "a\r\r\n.\r\n", ".\r\n", ".\n", "\r\n..\r\n.", "x\r\x00\n.\r\n"} {
+		"\r\n.\r\nQUIT\r\n", "a\r\r\n.\r\n", ".\r\n", ".\n", "\r\n..\r\n.", "x\r\x00\n.\r\n", "a\n..b\n.c\n...\n..\r\n"} {
 		for policy := range byte(4) {
 			f.Add([]byte(s), uint8(3), policy)
 		}

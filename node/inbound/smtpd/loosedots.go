@@ -71,6 +71,7 @@ func (d *looseDots) dot(win []byte) (err error) {
 		end = 3
 	}
 	regular := afterCRLF && end == 3
+	isDoubled := win[1] == '.' // as in [dots.scan]
 	if d.done = regular || d.lfLines && end > 0; !d.done && end == len(win) {
 		d.done, err = d.silent()
 		c.lastMessage = d.done
@@ -81,7 +82,7 @@ func (d *looseDots) dot(win []byte) (err error) {
 		if c.in.advance(end); !regular {
 			c.tx.allowed |= BareLineFeeds
 		}
-	case afterCRLF || d.lfLines:
+	case afterCRLF || d.lfLines || isDoubled:
 		c.in.advance(1)
 	}
 	return err

@@ -60,6 +60,7 @@ func TestBareLineFeeds(t *testing.T) {
 	for name, c := range map[string]struct{ parts, want []string }{
 		"LF throughout":       {[]string{lf + "a: b\n\n..c\n..\n.\n" + lf + "d\r\n.\nQUIT\n"}, []string{"a: b\r\n\r\n.c\r\n.\r\n", "d\r\n"}},
 		"LF in the content":   {[]string{toData + "a\n.b\n.\nc\r\n..d\r\n.\r\n" + toData + ".\r\n"}, []string{"a\r\n.b\r\n.\r\nc\r\n.d\r\n", ""}},
+		"doubled after LF":    {[]string{toData + "a\n..b\n..\n...\r\n.\r\n"}, []string{"a\r\n.b\r\n.\r\n..\r\n"}},
 		"ends with LF.LF":     {[]string{toData + "a\n.\n", "QUIT\r\n"}, []string{"a\r\n"}},
 		"ends with LF.CRLF":   {[]string{toData + "a\n.\r\n", "QUIT\r\n"}, []string{"a\r\n"}},
 		"ends with CRLF.LF":   {[]string{toData + "a\r\n.\n", "QUIT\r\n"}, []string{"a\r\n"}},

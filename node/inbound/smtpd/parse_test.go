@@ -176,7 +176,7 @@ func naiveDots(wire []byte) (text []byte, used int, clean, complete bool) {
 		if string(l) == "." {
 			return text, line, clean, true
 		}
-		l = bytes.TrimPrefix(l, []byte("."))
+		l = bytes.ReplaceAll(bytes.TrimPrefix(l, []byte(".")), []byte("\n.."), []byte("\n."))
 		if bytes.ContainsAny(l, "\r\n\x00") {
 			clean = false
 		}
