@@ -92,7 +92,7 @@ func (r *run) copyLists() error {
 	for _, l := range slices.Backward(r.lists) {
 		var to []mail.Recipient
 		for _, t := range r.Targets[l.targets:] {
-			to = append(to, mail.Recipient{Address: t.Address})
+			to = append(to, r.env.RecipientFor(t))
 		}
 		for _, f := range r.Failed[l.failed:] {
 			if f.Outcome.Status == mail.StatusForwardingLoop && !f.tooDeep {
@@ -103,7 +103,7 @@ func (r *run) copyLists() error {
 					continue // the loop has a way out, and those behind it have the message
 				}
 			}
-			to = append(to, mail.Recipient{Address: f.Address})
+			to = append(to, r.env.RecipientFor(f.Target()))
 		}
 		r.Targets, r.Failed = r.Targets[:l.targets], r.Failed[:l.failed]
 		if len(to) > 0 {

@@ -73,6 +73,9 @@ type Recipient struct {
 	Address  Address
 	Original string // ORCPT as received, "rfc822;..." (RFC 3461 section 4.2); empty when not given
 	Notify   Notify
+	// OriginalTo is the address under which the organisation accepted the recipient, if that was another one.
+	// Unlike Original, no client can set it. See [Envelope.OriginalTo].
+	OriginalTo Address
 }
 
 // Envelope is everything a node knows of an accepted message besides its

@@ -1,6 +1,7 @@
 package mail
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -37,4 +38,37 @@ func (a Address) Original() string {
 		return OriginalRecipient("rfc822", a.String())
 	}
 	return OriginalRecipient("utf-8", a.String())
+}
+
+// OriginalTo is the address for the field X-Original-To in a target's copy: that of the RCPT which brought the
+// message into the organisation and led to the target. ORCPT does not count, because a sender may write any address there.
+func (e *Envelope) OriginalTo(t Target) Address {
+	if t.Recipient < 0 || t.Recipient >= len(e.Recipients) {
+		return t.Address
+	}
+	r := e.Recipients[t.Recipient]
+	return cmp.Or(r.OriginalTo, r.Address)
+}
+
+// RecipientFor makes a target the recipient of another envelope, without what the sender has asked of reports.
+func (e *Envelope) RecipientFor(t Target) Recipient {
+	r := Recipient{Address: t.Address}
+	if original := e.OriginalTo(t); original != t.Address {
+		r.OriginalTo = original
+	}
+	return r
+}
+
+// ParseOriginalTo reads the value of the parameter XORIGINALTO. It returns the zero address for any other text, so that the
+// copy names its mailbox, and no mail is refused for it.
+func ParseOriginalTo(value string) Address {
+	text, err := DecodeXtext(value)
+	if err != nil || text == "" {
+		return Address{}
+	}
+	a, err := ParseAddress(text)
+	if err != nil {
+		return Address{}
+	}
+	return a
 }

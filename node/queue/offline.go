@@ -57,7 +57,8 @@ func Waiting(st spool.Stored) (*mail.Envelope, []mail.Recipient, error) {
 }
 
 func recipientOf(env *mail.Envelope, t mail.Target) mail.Recipient {
-	r := mail.Recipient{Address: t.Address, Original: t.Original, Notify: t.Notify}
+	r := env.RecipientFor(t)
+	r.Original, r.Notify = t.Original, t.Notify
 	if t.Foreign != "" {
 		r.Address = env.Recipients[t.Recipient].Address // the directory finds the foreign address again
 	}

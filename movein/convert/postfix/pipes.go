@@ -29,7 +29,7 @@ func (c *converter) pipeAddress(s *service, next string) string {
 	t, lacks := s.pipe(next, false)
 	switch {
 	case lacks == "":
-		c.Converted(s.String(), "a transport in "+hostusers.ConfigFile+", whose program runs once for each recipient and gets no X-Original-To field")
+		c.Converted(s.String(), "a transport in "+hostusers.ConfigFile+", whose program runs once for each recipient")
 		return c.addTransport(s, t)
 	case dovecotLDA().MatchString(strings.Join(s.arguments, " ")):
 		c.Step("Postroad reaches Dovecot by LMTP, and not by dovecot-lda. Install dovecot-lmtpd, and give protocol lmtp the plugins of protocol lda.")
@@ -66,8 +66,8 @@ func (s *service) pipe(next string, filter bool) (t hostusers.Transport, lacks s
 			t.NullSender = value
 		case name == "flags" && strings.Trim(value, "DFORXhqu") == "":
 			t.Lowercase = strings.Contains(value, "u")
-			for i, line := range []string{"From", "Return-Path", "Delivered-To"} {
-				if strings.Contains(value, "FRD"[i:i+1]) {
+			for i, line := range []string{"From", "Return-Path", "X-Original-To", "Delivered-To"} {
+				if strings.Contains(value, "FROD"[i:i+1]) {
 					t.Prepend = append(t.Prepend, line)
 				}
 			}

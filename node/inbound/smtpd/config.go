@@ -186,7 +186,7 @@ const (
 	// maxCommandLine, with CRLF: RFC 5321 section 4.5.3.1.4 asks for 512 and each
 	// extension adds to it, AUTH and ORCPT 500 each.
 	maxCommandLine = 2048
-	// maxPassportLine is for MAIL with XPOSTROAD.
+	// maxPassportLine is for MAIL with XPOSTROAD, and for RCPT with XORIGINALTO.
 	maxPassportLine = 4096
 	// maxAuthLine is RFC 4954 section 4's 12,288 octets and CRLF.
 	maxAuthLine = 12288 + 2

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
 )
 
@@ -76,23 +77,27 @@ type Conn struct {
 
 // transaction is the state between MAIL and the end of the content.
 type transaction struct {
-	open      bool // MAIL was accepted
-	rcpts     int  // accepted
-	tried     int  // RCPT commands seen
-	utf8      bool
-	original  string          // ORCPT of the RCPT in hand, as it came
-	completed bool            // the RCPT in hand had no domain
-	binary    bool            // BODY=BINARYMIME
-	allowed   Allowances      // that the transaction has used
-	chunks    bool            // BDAT has begun
-	domains   map[string]bool // of the accepted recipients, where they are limited
-	failed    *reply          // why a BDAT of it failed; repeated until LAST
+	open       bool // MAIL was accepted
+	rcpts      int  // accepted
+	tried      int  // RCPT commands seen
+	utf8       bool
+	original   string          // ORCPT of the RCPT in hand, as it came
+	originalTo string          // XORIGINALTO of that RCPT
+	completed  bool            // the RCPT in hand had no domain
+	binary     bool            // BODY=BINARYMIME
+	allowed    Allowances      // that the transaction has used
+	chunks     bool            // BDAT has begun
+	domains    map[string]bool // of the accepted recipients, where they are limited
+	failed     *reply          // why a BDAT of it failed; repeated until LAST
 }
 
 // OriginalRecipient is ORCPT of the RCPT command that the session is asked about, as
 // it came: what is relayed has to be identical, in case and encoding (RFC 3461 section
 // 5.2.1). "" if it gave none.
 func (c *Conn) OriginalRecipient() string { return c.tx.original }
+
+// OriginalTo is the address under which an earlier node accepted that recipient. It is zero if the node gave none.
+func (c *Conn) OriginalTo() mail.Address { return mail.ParseOriginalTo(c.tx.originalTo) }
 
 // Hasty says whether the client has ever sent more before it had a reply that it must wait for.
 func (c *Conn) Hasty() bool { return c.hasty }

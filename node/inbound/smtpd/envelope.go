@@ -76,7 +76,7 @@ func (c *Conn) lineLimit(verb string) int {
 	switch {
 	case verb == "AUTH":
 		return c.authLineLimit()
-	case verb == "MAIL" && c.acceptsPassport():
+	case (verb == "MAIL" || verb == "RCPT") && c.acceptsPassport():
 		return maxPassportLine
 	}
 	return maxCommandLine
@@ -184,6 +184,7 @@ func (c *Conn) rcpt(arg string) reply {
 	}
 	opts := &smtp.RcptOptions{}
 	c.tx.original, c.tx.completed = "", p.allowed&NoRecipientDomain != 0
+	c.tx.originalTo = ""
 	for _, q := range ps.all() {
 		if r := c.rcptParam(opts, q); r.code != 0 {
 			return r

@@ -167,6 +167,10 @@ func (c *Conn) mailAuth(req *mailRequest, p param) reply {
 
 // rcptParam takes one parameter of RCPT.
 func (c *Conn) rcptParam(opts *smtp.RcptOptions, p param) reply {
+	if p.key == "XORIGINALTO" && c.acceptsPassport() {
+		c.tx.originalTo = p.value
+		return reply{}
+	}
 	if p.key != "NOTIFY" && p.key != "ORCPT" || !c.cfg.offers(ExtDSN) {
 		return unknownParam(p)
 	}

@@ -61,6 +61,9 @@ func RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, 
 		if a != r.Address && r.Original == "" { // reports name the address that the sender knows
 			r.Original = r.Address.Original()
 		}
+		if a != r.Address {
+			r.OriginalTo = r.Address
+		}
 		r.Address = a
 	}
 }

@@ -239,7 +239,7 @@ func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
 	if err == nil {
 		err = s.withinRate(r, len(s.env.Recipients)+1)
 	}
-	rcpt := mail.Recipient{Address: a, Original: original, Notify: notify(opts.Notify)}
+	rcpt := mail.Recipient{Address: a, Original: original, Notify: notify(opts.Notify), OriginalTo: s.conn.OriginalTo()}
 	if given := s.conn.OriginalRecipient(); given != "" {
 		rcpt.Original = given
 	}

@@ -76,6 +76,7 @@ func EncodeEnvelope(e *mail.Envelope) []byte {
 		r := &e.Recipients[i]
 		rcpts[i].Local, rcpts[i].Domain = text(r.Address.Local), text(r.Address.Domain)
 		rcpts[i].Original, rcpts[i].Notify = text(r.Original), uint32(r.Notify)
+		rcpts[i].OriginalToLocal, rcpts[i].OriginalToDomain = text(r.OriginalTo.Local), text(r.OriginalTo.Domain)
 		p.Recipients[i] = &rcpts[i]
 	}
 	return marshal(p)
@@ -215,6 +216,8 @@ func recipients(ps []*spoolv1.Recipient) ([]mail.Recipient, error) {
 			Address:  mail.Address{Local: r.GetLocal(), Domain: r.GetDomain()},
 			Original: r.GetOriginal(),
 			Notify:   n,
+
+			OriginalTo: mail.Address{Local: r.GetOriginalToLocal(), Domain: r.GetOriginalToDomain()},
 		}
 	}
 	return out, nil

@@ -62,7 +62,7 @@ func (c *Correction) Instead(r mail.Recipient) (others []mail.Recipient, stays b
 		case now == was.to:
 			stays = true
 		case !slices.ContainsFunc(others, func(o mail.Recipient) bool { return o.Address == now }):
-			others = append(others, mail.Recipient{Address: now, Original: was.from.Original(), Notify: r.Notify})
+			others = append(others, mail.Recipient{Address: now, Original: was.from.Original(), Notify: r.Notify, OriginalTo: was.from})
 		}
 	}
 	return others, stays || len(others) == 0

@@ -70,6 +70,7 @@ func (s *session) appendRcpt(b []byte, f *flight, target int) []byte {
 			b = appendOriginal(append(b, " ORCPT="...), t.Original, f.plan.utf8)
 		}
 	}
+	b = s.appendOriginalTo(b, f.d, target, to)
 	return append(b, '\r', '\n')
 }
 

@@ -14,9 +14,10 @@ type extensions struct {
 	requireTLS, mtPriority, deliverBy                           bool
 	etrn, turn                                                  bool
 
-	passport  bool // XPOSTROAD: the peer is a node that accepts a mail.Passport with MAIL
-	probes    bool // XPOSTROAD PROBE: it also accepts probes, the messages that test a route
-	linkState bool // X-LINK2STATE: it exchanges link state over SMTP
+	passport   bool // XPOSTROAD: the peer is a node that accepts a mail.Passport with MAIL
+	probes     bool // XPOSTROAD PROBE: it also accepts probes, the messages that test a route
+	originalTo bool // XORIGINALTO: it takes the address for X-Original-To with RCPT
+	linkState  bool // X-LINK2STATE: it exchanges link state over SMTP
 
 	forward []string // XFORWARD: the facts about the original client that the peer takes
 
@@ -74,6 +75,8 @@ func (e *extensions) add(keyword string, params []string) {
 		}
 	case "XPOSTROAD":
 		e.passport, e.probes = true, slices.Contains(params, "PROBE")
+	case "XORIGINALTO":
+		e.originalTo = true
 	case "X-LINK2STATE":
 		e.linkState = true
 	case "XFORWARD":

@@ -107,7 +107,7 @@ func (s *session) submit(d *delivery) {
 	}
 	d.flights = len(groups)
 	for i, g := range groups {
-		pl := d.plan.of(g[0])
+		pl := s.planOf(d, g[0])
 		f := &flight{d: d, plan: pl, targets: g, size: pl.content.Size(), parts: 2}
 		if s.exhausted() || s.transmit(f) != nil {
 			s.carryRest(d, len(groups)-i)
@@ -166,7 +166,7 @@ func (s *session) prepare(d *delivery) [][]int {
 	}
 	limit := cmp.Or(s.peer.ext.rcptMax, s.peer.set.MaxRecipients, maxRecipients)
 	var groups [][]int
-	for _, sameCopy := range [...][]int{send, packed} {
+	for _, sameCopy := range append(s.byOriginalTo(d, send), s.byOriginalTo(d, packed)...) {
 		for _, part := range s.byDomains(d.plan.targets, sameCopy) {
 			groups = slices.AppendSeq(groups, slices.Chunk(part, limit))
 		}

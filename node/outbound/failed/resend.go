@@ -81,7 +81,9 @@ func readdress(e *mail.Envelope, m *Message, fix *rewrite.Correction) {
 		planned := old.Resolved || t.Destination != mail.Destination{} || !t.Mailbox.IsZero()
 		e.Resolved = e.Resolved && len(to) == 0 && planned && !t.Destination.Inside() && t.Foreign == ""
 		if t.Address.Local += t.Tag; stays {
-			to = append(to, mail.Recipient{Address: t.Address, Original: t.Original, Notify: t.Notify})
+			r := old.RecipientFor(t)
+			r.Original, r.Notify = t.Original, t.Notify
+			to = append(to, r)
 		}
 		for _, r := range to {
 			if !seen[r.Address.Key()] {

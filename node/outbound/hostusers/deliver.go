@@ -25,8 +25,9 @@ const timeLimit = 5 * time.Minute
 // recipient is an address, and the user with whose rights its mail is delivered.
 type recipient struct {
 	user
-	address   mail.Address
-	name, tag string
+	address    mail.Address
+	originalTo mail.Address // that the sender wrote; zero if it is address
+	name, tag  string
 	// The mail goes into the user's mailbox unless one of these is set.
 	command, file string
 	transport     *Transport // that has a program
@@ -88,7 +89,7 @@ func (r recipient) environment(sender string) []string {
 	}
 	env = append(env, "HOME="+r.home, "SHELL="+r.shell)
 	for name, value := range map[string]string{"USER": r.name, "LOGNAME": r.name, "SENDER": sender, "LOCAL": r.address.Local, "EXTENSION": r.extension(),
-		"DOMAIN": r.address.Domain, "RECIPIENT": r.address.String()} {
+		"DOMAIN": r.address.Domain, "RECIPIENT": r.address.String(), "ORIGINAL_RECIPIENT": r.original()} {
 		env = append(env, name+"="+unsafeText().ReplaceAllString(value, "_"))
 	}
 	return env
@@ -109,13 +110,17 @@ func (c Config) mailbox(u user) (file string, gid uint32) {
 	return file, u.gid
 }
 
-func allLines() []string { return []string{"From", "Return-Path", "Delivered-To"} }
+func allLines() []string { return []string{"From", "Return-Path", "X-Original-To", "Delivered-To"} }
+
+func (r recipient) original() string { return cmp.Or(r.originalTo, r.address).String() }
 
 // header has those of the lines that stand before a delivered message.
 func (r recipient) header(lines []string, sender string) (header string) {
 	for i, line := range []string{
 		fmt.Sprintf("From %s  %s\n", strings.ReplaceAll(cmp.Or(sender, "MAILER-DAEMON"), " ", "_"), time.Now().Format(time.ANSIC)),
-		"Return-Path: <" + sender + ">\n", "Delivered-To: " + r.address.String() + "\n",
+		"Return-Path: <" + sender + ">\n",
+		"X-Original-To: " + string(mail.Visible([]byte(r.original()))) + "\n",
+		"Delivered-To: " + r.address.String() + "\n",
 	} {
 		if slices.Contains(lines, allLines()[i]) {
 			header += line

@@ -81,6 +81,16 @@ type session struct {
 // pathArgument finds the address in MAIL and RCPT. A quoted local part may contain ">".
 var pathArgument = lazyregexp.New(`<((?:"(?:[^"\\]|\\.)*")?[^>]*)>`)
 
+// originalTo reads the parameter XORIGINALTO of RCPT. It looks only behind the address, which could contain that word.
+func originalTo(line string) mail.Address {
+	for parameter := range strings.FieldsSeq(line[pathArgument().FindStringIndex(line)[1]:]) {
+		if value, found := strings.CutPrefix(parameter, "XORIGINALTO="); found {
+			return mail.ParseOriginalTo(value)
+		}
+	}
+	return mail.Address{}
+}
+
 // reply also starts the time within which the node must go on.
 func (s *session) reply(text string) error {
 	_ = s.socket.SetDeadline(time.Now().Add(patience)) // it fails only for a closed socket, and so does the write
@@ -98,7 +108,7 @@ func (s *session) run() {
 		path := pathArgument().FindStringSubmatch(line)
 		switch reply = "250 2.0.0 OK"; {
 		case verb == "LHLO":
-			reply = "250-localhost\r\n250-8BITMIME\r\n250-SMTPUTF8\r\n250 ENHANCEDSTATUSCODES"
+			reply = "250-localhost\r\n250-8BITMIME\r\n250-SMTPUTF8\r\n250-XORIGINALTO\r\n250 ENHANCEDSTATUSCODES"
 		case verb == "MAIL" && path != nil:
 			s.sender, s.recipients = path[1], nil
 		case verb == "RCPT" && len(s.recipients) >= maxRecipients:
@@ -107,6 +117,7 @@ func (s *session) run() {
 			if r, err := s.recipient(path[1]); err != nil {
 				reply = "450 4.1.1 " + oneLine(err.Error()) // the mail waits until somebody adds the user
 			} else {
+				r.originalTo = originalTo(line)
 				s.recipients = append(s.recipients, r)
 			}
 		case verb == "DATA" && len(s.recipients) > 0:

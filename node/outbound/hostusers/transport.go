@@ -20,7 +20,7 @@ type Transport struct {
 	User string `json:"user,omitempty"`
 	// Program is a command line that runs once for each recipient, without a shell. Its arguments may have [Macros].
 	Program []string `json:"program,omitempty"`
-	// Prepend names the lines that Program gets before the message: From, Return-Path and Delivered-To.
+	// Prepend names the lines that Program gets before the message: From, Return-Path, X-Original-To and Delivered-To.
 	Prepend []string `json:"prepend,omitempty"`
 	// NullSender stands for the sender of a bounce in ${sender} and in Return-Path.
 	NullSender string `json:"nullSender,omitempty"`

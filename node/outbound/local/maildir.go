@@ -88,7 +88,8 @@ func (s *Store) storeIn(folder string, t *mail.Transaction, target *mail.Target)
 	}
 	name := s.fileName(t.Envelope)
 	tmp := filepath.Join(folder, "tmp", fmt.Sprintf("%s.P%dQ%d", name, os.Getpid(), s.attempts.Add(1)))
-	header := string(mail.Visible(fmt.Appendf(nil, "Return-Path: <%s>\nDelivered-To: %s\n", t.Envelope.From, target.Address)))
+	header := string(mail.Visible(fmt.Appendf(nil, "Return-Path: <%s>\nX-Original-To: %s\nDelivered-To: %s\n",
+		t.Envelope.From, t.Envelope.OriginalTo(*target), target.Address)))
 	size, err := s.writeSynced(tmp, header, t.Content)
 	var quota Quota
 	if err == nil {

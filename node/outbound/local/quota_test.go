@@ -221,7 +221,7 @@ func TestQuotaAgainstCounting(t *testing.T) {
 			if err != nil {
 				r.Fatal(err)
 			}
-			size := int64(octets + len("S: x\n\nReturn-Path: <a@a.example>\nDelivered-To: u@x.example\n"))
+			size := int64(octets + len("S: x\n\nReturn-Path: <a@a.example>\nX-Original-To: u@x.example\nDelivered-To: u@x.example\n"))
 			want := "delivered 2.1.5"
 			switch {
 			case size > q.Size:

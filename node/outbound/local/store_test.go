@@ -42,7 +42,7 @@ func TestMaildir(t *testing.T) {
 			t.Fatalf("%s: new holds %v, tmp %v", box, names, files(t, filepath.Join(root, box, "tmp")))
 		}
 		got, err := os.ReadFile(filepath.Join(root, box, "new", names[0]))
-		want := "Return-Path: <a@a.example>\nDelivered-To: " + to + "\nSubject: x\n\na\nb\n\rc\r"
+		want := "Return-Path: <a@a.example>\nX-Original-To: " + to + "\nDelivered-To: " + to + "\nSubject: x\n\na\nb\n\rc\r"
 		if err != nil || string(got) != want {
 			t.Errorf("%s: %q, %v", box, got, err)
 		}

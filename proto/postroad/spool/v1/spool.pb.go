@@ -521,13 +521,16 @@ func (x *Envelope) GetInherited() *Progress {
 }
 
 type Recipient struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Local         string                 `protobuf:"bytes,1,opt,name=local,proto3" json:"local,omitempty"`
-	Domain        string                 `protobuf:"bytes,2,opt,name=domain,proto3" json:"domain,omitempty"`
-	Original      string                 `protobuf:"bytes,3,opt,name=original,proto3" json:"original,omitempty"`
-	Notify        uint32                 `protobuf:"varint,4,opt,name=notify,proto3" json:"notify,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Local    string                 `protobuf:"bytes,1,opt,name=local,proto3" json:"local,omitempty"`
+	Domain   string                 `protobuf:"bytes,2,opt,name=domain,proto3" json:"domain,omitempty"`
+	Original string                 `protobuf:"bytes,3,opt,name=original,proto3" json:"original,omitempty"`
+	Notify   uint32                 `protobuf:"varint,4,opt,name=notify,proto3" json:"notify,omitempty"`
+	// The address under which the organisation accepted the recipient, if that was another one.
+	OriginalToLocal  string `protobuf:"bytes,5,opt,name=original_to_local,json=originalToLocal,proto3" json:"original_to_local,omitempty"`
+	OriginalToDomain string `protobuf:"bytes,6,opt,name=original_to_domain,json=originalToDomain,proto3" json:"original_to_domain,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Recipient) Reset() {
@@ -586,6 +589,20 @@ func (x *Recipient) GetNotify() uint32 {
 		return x.Notify
 	}
 	return 0
+}
+
+func (x *Recipient) GetOriginalToLocal() string {
+	if x != nil {
+		return x.OriginalToLocal
+	}
+	return ""
+}
+
+func (x *Recipient) GetOriginalToDomain() string {
+	if x != nil {
+		return x.OriginalToDomain
+	}
+	return ""
 }
 
 // Plan is what the categorizer made of an envelope.
@@ -1328,12 +1345,14 @@ const file_postroad_spool_v1_spool_proto_rawDesc = "" +
 	"\x10reports_to_local\x18\x8c\x01 \x01(\tR\x0ereportsToLocal\x12+\n" +
 	"\x11reports_to_domain\x18\x8d\x01 \x01(\tR\x0freportsToDomain\x12$\n" +
 	"\rrewrite_trail\x18\xf7\x01 \x01(\fR\frewriteTrail\x129\n" +
-	"\tinherited\x18o \x01(\v2\x1b.postroad.spool.v1.ProgressR\tinherited\"m\n" +
+	"\tinherited\x18o \x01(\v2\x1b.postroad.spool.v1.ProgressR\tinherited\"\xc7\x01\n" +
 	"\tRecipient\x12\x14\n" +
 	"\x05local\x18\x01 \x01(\tR\x05local\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x1a\n" +
 	"\boriginal\x18\x03 \x01(\tR\boriginal\x12\x16\n" +
-	"\x06notify\x18\x04 \x01(\rR\x06notify\";\n" +
+	"\x06notify\x18\x04 \x01(\rR\x06notify\x12*\n" +
+	"\x11original_to_local\x18\x05 \x01(\tR\x0foriginalToLocal\x12,\n" +
+	"\x12original_to_domain\x18\x06 \x01(\tR\x10originalToDomain\";\n" +
 	"\x04Plan\x123\n" +
 	"\atargets\x18\x01 \x03(\v2\x19.postroad.spool.v1.TargetR\atargets\"\x90\x02\n" +
 	"\x06Target\x12\x14\n" +
