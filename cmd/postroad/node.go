@@ -37,6 +37,7 @@ Exit codes:
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			outliveLog()
 			useProcessors(os.Getenv)
+			collectInTime(os.Getenv)
 			c, err := node.LoadConfig(path)
 			if err != nil {
 				return configError{err}

@@ -66,20 +66,28 @@ func memoryLimit(root string) int64 {
 	b, _ = os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	for line := range strings.Lines(string(b)) {
 		if dir, ok := strings.CutPrefix(strings.TrimSpace(line), "0::"); ok { // cgroup 2
-			for ; ; dir = path.Dir(dir) {
-				if n := number(filepath.Join(root, "sys/fs/cgroup", dir, "memory.max")); n > 0 {
-					limit = min(limit, n)
-				}
-				if dir == "/" || dir == "." {
-					break
-				}
-			}
+			limit = min(limit, tightest(filepath.Join(root, "sys/fs/cgroup"), dir, "memory.max"))
+		} else if _, dir, ok := strings.Cut(strings.TrimSpace(line), ":memory:"); ok { // cgroup 1
+			limit = min(limit, tightest(filepath.Join(root, "sys/fs/cgroup/memory"), dir, "memory.limit_in_bytes"))
 		}
 	}
 	if limit == math.MaxInt64 {
 		return 0
 	}
 	return limit
+}
+
+// tightest is the least limit of a cgroup and of those above it.
+func tightest(mount, dir, file string) int64 {
+	limit := int64(math.MaxInt64)
+	for ; ; dir = path.Dir(dir) {
+		if n := number(filepath.Join(mount, dir, file)); n > 0 {
+			limit = min(limit, n)
+		}
+		if dir == "/" || dir == "." {
+			return limit
+		}
+	}
 }
 
 // number reads a file that holds one; 0 for anything else ("max").

@@ -140,6 +140,11 @@ func TestMemoryIsThatOfTheTightestLimit(t *testing.T) {
 	if got := memoryUsed(root); got != 50_00 {
 		t.Errorf("of the cgroup's memory: %d", got)
 	}
+	write("proc/self/cgroup", "4:memory:/docker/node\n0::/\n")
+	write("sys/fs/cgroup/memory/memory.limit_in_bytes", strconv.FormatInt(1<<30, 10)+"\n") // a container sees its own cgroup at the top
+	if got := memoryUsed(root); got != 100_00 {
+		t.Errorf("of the memory of a cgroup of version 1: %d", got)
+	}
 	if MemoryUsed() == 0 || InodesFree("/nowhere") != Unknown {
 		t.Error("this process uses no memory, or a folder that is not there has inodes")
 	}
