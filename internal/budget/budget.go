@@ -21,6 +21,7 @@ package budget
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -55,6 +56,7 @@ const (
 // Budget is safe for many goroutines. A nil Budget grants every claim.
 type Budget struct {
 	shares [Strangers + 1]share
+	most   int64
 }
 
 // New makes the budget of a process that may use so many octets of memory; 0 means unknown. The
@@ -64,7 +66,7 @@ func New(memory int64) *Budget {
 		memory = assumedMemory
 	}
 	eighth := min(memory/4, maxTotal) / 8
-	return &Budget{shares: [...]share{
+	return &Budget{most: memory / 4, shares: [...]share{
 		Accepted:  {size: 3 * eighth, patience: mailPatience, byOwner: map[string]int64{}},
 		SignedIn:  {size: 3 * eighth, patience: clientPatience, byOwner: map[string]int64{}},
 		Strangers: {size: 2 * eighth, patience: clientPatience, byOwner: map[string]int64{}},
@@ -94,6 +96,22 @@ func (b *Budget) Take(ctx context.Context, from Share, owner string, octets int6
 	}
 }
 
+// Open returns an empty claim, for work that learns its size as it goes.
+func (b *Budget) Open(from Share, owner string) *Claim {
+	if b == nil {
+		return &Claim{}
+	}
+	return &Claim{share: &b.shares[from], owner: owner, held: true}
+}
+
+// Most is the limit for input that has no fixed one: a quarter of the memory.
+func (b *Budget) Most() int64 {
+	if b == nil {
+		return math.MaxInt64
+	}
+	return b.most
+}
+
 // Claim is memory that its holder may use until Release.
 type Claim struct {
 	share *share // nil without a budget
@@ -107,6 +125,15 @@ type Claim struct {
 
 // Grow adds octets to the claim, or returns [ErrBusy] at once and leaves the claim as it was.
 func (c *Claim) Grow(octets int64) error {
+	return c.change(func(held int64) int64 { return held + octets })
+}
+
+// Resize is like Grow, but names the new size.
+func (c *Claim) Resize(octets int64) error {
+	return c.change(func(int64) int64 { return octets })
+}
+
+func (c *Claim) change(size func(held int64) int64) error {
 	s := c.share
 	if s == nil {
 		return nil
@@ -116,14 +143,19 @@ func (c *Claim) Grow(octets int64) error {
 	if !c.held {
 		return ErrBusy
 	}
+	octets := size(c.octets)
 	s.remove(c)
-	if !s.fits(c.owner, c.octets+octets) {
+	switch {
+	case s.fits(c.owner, octets):
+		c.octets = octets
+	case octets > c.octets:
 		s.add(c)
 		return ErrBusy
+	case !s.isOversize(c.octets): // an oversize claim stays so until the share has room for what is left of it
+		c.octets = octets
 	}
-	c.octets += octets
 	s.add(c)
-	s.grantWaiting() // a claim that has become oversize leaves room behind
+	s.grantWaiting()
 	return nil
 }
 

@@ -121,6 +121,14 @@ func TestClaimsNeverExceedTheShare(t *testing.T) {
 					_ = rapid.SampledFrom(held).Draw(t, "claim").Grow(size.Draw(t, "size")) // either result must keep the sums
 				}
 			},
+			"shrink": func(t *rapid.T) {
+				if len(held) > 0 {
+					c := rapid.SampledFrom(held).Draw(t, "claim")
+					if err := c.Resize(rapid.Int64Range(0, c.octets).Draw(t, "size")); err != nil {
+						t.Fatalf("less memory was refused: %v", err)
+					}
+				}
+			},
 			"release twice": func(t *rapid.T) {
 				if len(held) > 0 {
 					i := rapid.IntRange(0, len(held)-1).Draw(t, "claim")

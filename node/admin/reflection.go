@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/reflection"
 	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	reflectionv1alpha "google.golang.org/grpc/reflection/grpc_reflection_v1alpha"
@@ -21,7 +20,7 @@ import (
 )
 
 // registerReflection is reflection.Register with the comments of the schemas.
-func registerReflection(g *grpc.Server) {
+func registerReflection(g reflection.GRPCServer) {
 	options := reflection.ServerOptions{Services: g, DescriptorResolver: &commented{}}
 	reflectionv1.RegisterServerReflectionServer(g, reflection.NewServerV1(options))
 	reflectionv1alpha.RegisterServerReflectionServer(g, reflection.NewServer(options)) // Older clients know no other version.

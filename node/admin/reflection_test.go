@@ -4,15 +4,16 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/health"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/postroad/postroad/node/cluster/intake"
 )
 
 // Users read the comments with `grpcurl describe`, so each call, and all that it takes or returns,
 // needs a sentence.
 func TestReflectionExplainsEverything(t *testing.T) {
-	g, resolver := grpc.NewServer(), &commented{}
+	g, resolver := intake.NewServer(intake.Config{MaxMessage: maxRequest, Window: requestWindow, MaxCalls: maxCalls}), &commented{}
 	(&Server{health: health.NewServer()}).add(nil, g)
 	seen := map[protoreflect.FullName]bool{}
 	var check func(d protoreflect.Descriptor, _ []int32)

@@ -22,7 +22,9 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/node/observe/livelog"
@@ -72,6 +74,8 @@ type Config struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Connections ends the connections of withdrawn certificates. It may be nil.
 	Connections *cutoff.Set
+	// Memory is the node's budget for requests. It may be nil.
+	Memory *budget.Budget
 	// PeerTimeout is how long one node may take to answer another's question;
 	// 0: 2 s.
 	PeerTimeout time.Duration
@@ -116,14 +120,19 @@ type Server struct {
 	peers   *peers
 	acting  *peers          // the same, with the patience for what takes its time
 	inside  *insideListener // for the console; nil if that is off
-	servers []*grpc.Server
+	servers []*intake.Server
 	serve   []func() error
 	// stopping is closed when Run ends: a stream that only waits ends with it.
 	stopping chan struct{}
 }
 
-// maxRequest has room for a file of some 500,000 recipients.
-const maxRequest = 64 << 20
+const (
+	// maxRequest has room for a file of some 500,000 recipients.
+	maxRequest = 64 << 20
+	// requestWindow does not slow a large request, because gRPC widens it for a message that it reads.
+	requestWindow = 64 << 10
+	maxCalls      = 256
+)
 
 // New prepares the listeners, so that an address in use is known before the
 // node says that it runs.
@@ -135,24 +144,29 @@ func New(cfg Config) (*Server, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.add(l, grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.Creds(socketCredentials{}),
+		s.add(l, s.newServer(socketCredentials{},
 			grpc.ChainUnaryInterceptor(recorded, fromSocket, s.spelled, s.logged), grpc.ChainStreamInterceptor(recordedStream, s.fromSocketStream, s.loggedStream)))
 	}
 	if cfg.Listener != nil {
-		s.add(cfg.Listener, grpc.NewServer(
-			grpc.MaxRecvMsgSize(maxRequest), grpc.Creds(portCredentials(cfg.TLS, cfg.Issuer, cfg.Connections)),
+		s.add(cfg.Listener, s.newServer(portCredentials(cfg.TLS, cfg.Issuer, cfg.Connections),
 			grpc.ChainUnaryInterceptor(recorded, s.authorized, s.spelled, s.logged),
 			grpc.ChainStreamInterceptor(recordedStream, s.authorizedStream, s.loggedStream)))
 	}
 	if cfg.Console != nil {
 		s.inside = newInsideListener()
-		s.add(s.inside, grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest), grpc.Creds(insideCredentials{socketCredentials{}}),
+		s.add(s.inside, s.newServer(insideCredentials{socketCredentials{}},
 			grpc.ChainUnaryInterceptor(recorded, s.authorized, s.spelled, s.logged), grpc.ChainStreamInterceptor(recordedStream, s.authorizedStream, s.loggedStream)))
 	}
 	return s, nil
 }
 
-func (s *Server) add(l net.Listener, g *grpc.Server) {
+func (s *Server) newServer(creds credentials.TransportCredentials, options ...grpc.ServerOption) *intake.Server {
+	return intake.NewServer(intake.Config{
+		Memory: s.cfg.Memory, Credentials: creds, MaxMessage: maxRequest, Window: requestWindow, MaxCalls: maxCalls, Collects: true,
+	}, options...)
+}
+
+func (s *Server) add(l net.Listener, g *intake.Server) {
 	acmev1.RegisterACMEServiceServer(g, &acmeService{s: s})
 	channelv1.RegisterChannelServiceServer(g, &channelService{s: s})
 	consolev1.RegisterConsoleServiceServer(g, &consoleService{s: s})

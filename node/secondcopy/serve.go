@@ -19,7 +19,7 @@ import (
 	"github.com/postroad/postroad/store/spool"
 )
 
-// Register adds the service to a gRPC server, which must have been created with [ServerOptions].
+// Register adds the service to a gRPC server, which must take messages of [MaxRequest] and wait for its handlers when it stops.
 func (k *keeper) Register(s grpc.ServiceRegistrar) {
 	secondcopyv1.RegisterSecondCopyServiceServer(s, k)
 }

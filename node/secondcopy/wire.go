@@ -19,8 +19,8 @@ import (
 
 const (
 	version = 1
-	// maxRequest is the size limit of a gRPC message in bytes. It is large because an envelope, unlike a body, is not split.
-	maxRequest = 256 << 20
+	// MaxRequest is the size limit of a gRPC message in bytes. It is large because an envelope, unlike a body, is not split.
+	MaxRequest = 256 << 20
 	// inFlight is gRPC's flow-control window. It is fixed, because a dynamic window costs a ping for each request.
 	inFlight = 2 * fullWindow * pieceSize
 	// dialLimit is how long a node that starts waits for a keeper that is down.
@@ -36,13 +36,6 @@ var (
 	errUnknown    = errors.New("the directory has no such server")
 )
 
-// ServerOptions returns the options that the service needs on its gRPC server.
-func ServerOptions() []grpc.ServerOption {
-	return []grpc.ServerOption{
-		grpc.WaitForHandlers(true), grpc.MaxRecvMsgSize(maxRequest), grpc.StaticStreamWindowSize(inFlight), grpc.StaticConnWindowSize(inFlight),
-	}
-}
-
 // dial opens a separate connection to a server, so that message bodies do not delay link state.
 func (c *Config) dial(server mail.GUID) (*grpc.ClientConn, error) {
 	s, ok := c.server(server)
@@ -57,7 +50,7 @@ func (c *Config) dial(server mail.GUID) (*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(c.Connections.Credentials(tls)), grpc.WithContextDialer(c.Dial),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: dialLimit}),
 		grpc.WithStaticStreamWindowSize(inFlight), grpc.WithStaticConnWindowSize(inFlight),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxRequest)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxRequest)))
 }
 
 // inWords explains to an administrator why a stream ended.

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/mail"
@@ -28,9 +29,11 @@ type Config struct {
 	// if that is given. Nil: somebody else serves, see [Runner.RegisterService].
 	Listener  net.Listener
 	ServerTLS *tls.Config
-	// Services puts others on that server, which need Options; nil: none.
-	Services func(grpc.ServiceRegistrar)
-	Options  []grpc.ServerOption
+	// Services puts others on that server, whose messages have up to MaxMessage octets; nil: none.
+	Services   func(grpc.ServiceRegistrar)
+	MaxMessage int
+	// Memory is the node's budget for requests. It may be nil.
+	Memory *budget.Budget
 	// Identify tells which server of the directory a caller's certificate names.
 	// Nil: callers are believed what they say, which only fits a test.
 	Identify func(tls.ConnectionState) (mail.GUID, error)

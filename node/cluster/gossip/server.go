@@ -13,9 +13,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/linkstate"
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/mail"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )
+
+// maxCalls has room for the few streams that a node needs, and for those of connections that have died unnoticed.
+const maxCalls = 16
 
 // RegisterService puts GossipService on a server that somebody else runs. That
 // server must be stopped after Run has returned, or its handlers end with it.
@@ -28,16 +32,7 @@ func (r *Runner) serve() func() error {
 	if r.conf.Listener == nil {
 		return func() error { return nil }
 	}
-	options := []grpc.ServerOption{grpc.ConnectionTimeout(busyTimeout), grpc.WaitForHandlers(true),
-		grpc.StaticStreamWindowSize(window), grpc.StaticConnWindowSize(window)}
-	if r.conf.ServerTLS != nil {
-		options = append(options, grpc.Creds(r.conf.Connections.Credentials(r.conf.ServerTLS)))
-	}
-	s := grpc.NewServer(append(options, r.conf.Options...)...)
-	if r.conf.Services != nil {
-		r.conf.Services(s)
-	}
-	r.RegisterService(s)
+	s := r.newServer()
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(r.conf.Listener) }()
 	return func() error {
@@ -47,6 +42,19 @@ func (r *Runner) serve() func() error {
 		}
 		return nil
 	}
+}
+
+func (r *Runner) newServer() *intake.Server {
+	bounds := intake.Config{Memory: r.conf.Memory, MaxMessage: max(r.conf.MaxMessage, maxFrame), Window: window, MaxCalls: maxCalls}
+	if r.conf.ServerTLS != nil {
+		bounds.Credentials = r.conf.Connections.Credentials(r.conf.ServerTLS)
+	}
+	s := intake.NewServer(bounds, grpc.ConnectionTimeout(busyTimeout), grpc.WaitForHandlers(true))
+	if r.conf.Services != nil {
+		r.conf.Services(s)
+	}
+	r.RegisterService(s)
+	return s
 }
 
 // Exchange is the called side of a stream.
