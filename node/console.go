@@ -101,7 +101,7 @@ func (w *webConsole) open(n *Node, p *parts, v view) error {
 	w.console, err = console.New(console.Config{
 		Node: n.cfg.Name, Organization: n.cfg.Organization, Version: n.deps.Version, Names: append([]string{fqdn, host}, cfg.Names...),
 		Verify: n.identity.Verify, Logger: n.log.Named("console"),
-		Guard: smtpd.NewAuthGuard().Try, Sessions: w.sessions,
+		Guard: smtpd.NewAuthGuard().Try, Sessions: w.sessions, Memory: n.memory,
 		Connect: func(u console.User) (console.Conn, error) { return w.api.ConnectAs(admin.Person(u)) },
 	})
 	if err != nil {

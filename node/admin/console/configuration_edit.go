@@ -14,6 +14,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
+	"github.com/postroad/postroad/node/cluster/intake"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
@@ -83,11 +84,12 @@ func comesFrom(r *request, key directory.Key) string {
 // submit reviews or applies the form's text. The page shows a refusal above that text.
 func (e *objectEditor) submit(r *request) (done string, err error) {
 	e.text, e.Reviewed = strings.ReplaceAll(r.PostForm.Get("yaml"), "\r\n", "\n"), true
+	if err := r.expand(yamlWeight(e.text)); err != nil {
+		return "", err
+	}
 	if encoded := r.PostForm.Get("original"); encoded != "" {
-		e.original = &directoryv1.Object{}
-		b, err := base64.RawURLEncoding.DecodeString(encoded)
-		if cmp.Or(err, proto.Unmarshal(b, e.original)) != nil || e.original.GetMetadata() == nil {
-			return "", status.Error(codes.InvalidArgument, "The form is damaged. Open the object again.")
+		if e.original, err = originalOf(r, encoded); err != nil {
+			return "", err
 		}
 	}
 	apply := func(dryRun bool, reason string) (*directoryv1.ApplyResponse, error) {
@@ -111,6 +113,24 @@ func (e *objectEditor) submit(r *request) (done string, err error) {
 	e.original, e.review = theirs.GetAfter(), review{Button: "Apply anyway"}
 	r.PostForm.Del("seen")
 	return e.run(r, e.text, apply), nil
+}
+
+// originalOf decodes the object as it was when the editor was opened.
+func originalOf(r *request, encoded string) (*directoryv1.Object, error) {
+	damaged := status.Error(codes.InvalidArgument, "The form is damaged. Open the object again.")
+	original := &directoryv1.Object{}
+	wire, notBase64 := base64.RawURLEncoding.DecodeString(encoded)
+	weight, err := intake.Weight(original.ProtoReflect().Descriptor(), wire)
+	if cmp.Or(notBase64, err) != nil {
+		return nil, damaged
+	}
+	if err := r.expand(weight); err != nil {
+		return nil, err
+	}
+	if proto.Unmarshal(wire, original) != nil || original.GetMetadata() == nil {
+		return nil, damaged
+	}
+	return original, nil
 }
 
 func (e *objectEditor) apply(r *request, dryRun bool, reason string) (*directoryv1.ApplyResponse, error) {

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/cluster/grants"
 	"github.com/postroad/postroad/node/cluster/trust"
 )
@@ -23,7 +24,9 @@ type Config struct {
 	// Sessions signs people in who have no certificate, and Guard limits their wrong passwords. Both are nil, or neither.
 	Sessions *grants.Sessions
 	Guard    Guard
-	Logger   *zap.Logger
+	// Memory is the node's budget for requests. It may be nil.
+	Memory *budget.Budget
+	Logger *zap.Logger
 }
 
 // Conn is one person's connection to the admin API.
@@ -68,6 +71,11 @@ func New(cfg Config) (*Console, error) {
 	if c.templates, err = loadTemplates(c.assets); err != nil {
 		return nil, err
 	}
+	c.handler = http.NewCrossOriginProtection().Handler(c.routes())
+	return c, nil
+}
+
+func (c *Console) routes() *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /assets/{name}", c.assets)
 	c.routeSessions(mux)
@@ -77,8 +85,7 @@ func New(cfg Config) (*Console, error) {
 		}
 	}
 	mux.Handle("/", c.signedIn(func(w http.ResponseWriter, r *request) { c.serve(w, r, section{}, notFoundPage()) }))
-	c.handler = http.NewCrossOriginProtection().Handler(mux)
-	return c, nil
+	return mux
 }
 
 // sections lists the parts of the console in the order of its menu.
@@ -103,7 +110,9 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"or add the name to console.names in the node's node.yaml.", http.StatusMisdirectedRequest)
 		return
 	}
-	c.handler.ServeHTTP(w, r)
+	if boundBody(w, r) {
+		c.handler.ServeHTTP(w, r)
+	}
 }
 
 // Close ends all sessions that cannot be resumed.

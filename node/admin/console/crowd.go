@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+
+	"github.com/postroad/postroad/node/cluster/intake"
 )
 
 // crowd keeps one of the console's connections free, so that a client who opens them all cannot shut
@@ -29,20 +31,12 @@ func (c *crowd) changed(conn net.Conn, state http.ConnState) {
 		}
 		held := map[netip.Prefix]int{}
 		for _, other := range c.open {
-			held[clientOf(other)]++
+			held[intake.ClientOf(other)]++
 		}
-		conn = slices.MaxFunc(c.open, func(a, b net.Conn) int { return held[clientOf(a)] - held[clientOf(b)] })
+		conn = slices.MaxFunc(c.open, func(a, b net.Conn) int { return held[intake.ClientOf(a)] - held[intake.ClientOf(b)] })
 		_ = conn.Close()
 	} else if state != http.StateClosed {
 		return
 	}
 	c.open = slices.DeleteFunc(c.open, func(other net.Conn) bool { return other == conn })
-}
-
-// clientOf returns an IPv4 address, or the /64 of an IPv6 address, all of which one client has.
-func clientOf(conn net.Conn) netip.Prefix {
-	from, _ := conn.RemoteAddr().(*net.TCPAddr)
-	address := from.AddrPort().Addr().Unmap()
-	network, _ := address.Prefix(min(address.BitLen(), 64))
-	return network
 }

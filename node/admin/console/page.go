@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/cluster/trust"
 )
 
@@ -44,7 +45,6 @@ type page struct {
 const (
 	live        = time.Second
 	pageTimeout = 10 * time.Second
-	maxForm     = 4 << 20
 	// refreshHeader marks the script's requests, which get the content without the frame.
 	refreshHeader = "Postroad-Refresh"
 )
@@ -69,6 +69,8 @@ type request struct {
 	conn   grpc.ClientConnInterface
 	shared *shared
 	now    time.Time
+	memory *budget.Budget
+	claim  *budget.Claim // for the form
 }
 
 // rendering is a page's content as HTML.
@@ -81,7 +83,6 @@ type rendering struct {
 }
 
 func (c *Console) serve(w http.ResponseWriter, r *request, s section, p page) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 	var main rendering
 	if p.refresh > 0 {
 		// The rendering that a person asks for by hand is fresh, so that it shows his last action.

@@ -11,6 +11,8 @@ import (
 
 	"go.uber.org/zap"
 	"golang.org/x/net/netutil"
+
+	"github.com/postroad/postroad/node/cluster/intake"
 )
 
 // These limits keep the console from taking the files, memory and processors that mail needs.
@@ -19,8 +21,11 @@ const (
 	maxRequests    = 64 // that are being answered at one time
 )
 
-// Limit makes further browsers wait while the console has its most connections.
-func Limit(l net.Listener) net.Listener { return netutil.LimitListener(l, maxConnections) }
+// Limit makes further browsers wait while the console has its most connections, and bounds the
+// memory of those that have no session.
+func Limit(l net.Listener) net.Listener {
+	return new(intake.Lobby).Listener(netutil.LimitListener(l, maxConnections))
+}
 
 // Serve answers browsers until ctx ends, and then ends all sessions.
 func (c *Console) Serve(ctx context.Context, l net.Listener) error {
@@ -33,6 +38,7 @@ func (c *Console) Serve(ctx context.Context, l net.Listener) error {
 		Handler: c, ErrorLog: errorLog, BaseContext: func(net.Listener) context.Context { return ctx }, MaxHeaderBytes: 64 << 10,
 		ConnState: new(crowd).changed, ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: 15 * time.Minute, IdleTimeout: 30 * time.Second,
 	}
+	intake.Guard(s)
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	if err := s.Serve(l); ctx.Err() == nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/cluster/grants"
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/trust"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 )
@@ -241,10 +242,17 @@ func (c *Console) signedIn(next func(http.ResponseWriter, *request)) http.Handle
 		if s == nil {
 			return
 		}
+		intake.Admit(r)
+		claim, err := c.admitForm(w, r, s.who.Name)
+		if err != nil {
+			http.Error(w, "The node has no memory to spare for this form now. Try again in a minute.", http.StatusServiceUnavailable)
+			return
+		}
+		defer claim.Release()
 		select {
 		case c.answering <- struct{}{}:
 			defer func() { <-c.answering }()
-			next(w, &request{Request: r, who: s.who, conn: s.conn, shared: c.shared, now: time.Now()})
+			next(w, &request{Request: r, who: s.who, conn: s.conn, shared: c.shared, now: time.Now(), memory: c.cfg.Memory, claim: claim})
 		case <-r.Context().Done():
 		}
 	})

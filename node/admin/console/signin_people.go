@@ -17,16 +17,14 @@ import (
 )
 
 const (
-	maxSignInForm = 16 << 10
-	maxName       = 256
-	maxDoorLines  = 60
+	maxName      = 256
+	maxDoorLines = 60
 )
 
 // Guard limits wrong passwords. It calls check unless the client or the name has failed too often.
 type Guard func(ctx context.Context, client netip.Addr, name, password string, check func() (tried, right bool)) (limited error)
 
 func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxSignInForm)
 	name, password := strings.TrimSpace(r.PostFormValue("name")), r.PostFormValue("password")
 	d := door{Title: "Sign in", Name: name, Next: r.PostFormValue("next")}
 	if offered, _ := c.offer(); !offered || name == "" || password == "" || len(name) > maxName {

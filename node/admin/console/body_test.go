@@ -1,0 +1,97 @@
+package console
+
+import (
+	"encoding/base64"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/node/cluster/intake/intaketest"
+	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/inbound/smtpd"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/directory/document"
+)
+
+func TestEveryRouteBoundsItsBody(t *testing.T) {
+	temporary := t.TempDir()
+	t.Setenv("TMPDIR", temporary)
+	r := newRig(t, newFake())
+	cfg := rigConfig(t, newFake())
+	cfg.Sessions, _ = refusingProvider(t)
+	cfg.Guard, cfg.Logger = smtpd.NewAuthGuard().Try, zap.NewNop()
+	var err error
+	if r.console, err = New(cfg); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.console.Close)
+	routes := intaketest.Routes(t, r.console.routes())
+	if len(routes) < len(sections()) {
+		t.Fatalf("only these routes were found: %v", routes)
+	}
+	for role, most := range map[trust.Role]int64{"": maxSignInForm, trust.RoleAdmin: maxForm} {
+		for _, route := range routes {
+			r.cookies[trust.RoleAdmin] = r.signIn(rigUser(trust.RoleAdmin)) // one route signs out
+			for _, body := range intaketest.Bodies(40 << 20) {
+				req := httptest.NewRequest(route.Method, "http://localhost"+route.Path, body)
+				req.Header.Set("Content-Type", body.Type)
+				if r.do(role, req); body.Taken > most+1 {
+					t.Errorf("%v has read %d octets of %s for the role %q", route, body.Taken, body.Type, role)
+				}
+			}
+		}
+	}
+	if files, _ := os.ReadDir(temporary); len(files) > 0 {
+		t.Errorf("%d temporary files were made", len(files))
+	}
+}
+
+func TestALargeFormNeedsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, newFake())
+		r.console.cfg.Memory = budget.New(1 << 30)
+		if err := r.console.cfg.Memory.Open(budget.SignedIn, "alice").Grow(48 << 20); err != nil {
+			t.Fatal(err)
+		}
+		r.post(trust.RoleViewer, "/nowhere", url.Values{"f": {strings.Repeat("a", 2<<20)}}).is(http.StatusServiceUnavailable).has("no memory")
+		r.post(trust.RoleViewer, "/nowhere", url.Values{"f": {"a"}}).is(http.StatusNotFound)
+	})
+}
+
+func TestTheEditorWeighsItsFormBeforeItDecodes(t *testing.T) {
+	r := newRig(t, newFake())
+	r.console.cfg.Memory = budget.New(128 << 20)
+	heavy, err := proto.Marshal(&directoryv1.Object{Spec: &directoryv1.Object_Recipient{Recipient: &directoryv1.Recipient{Addresses: make([]string, 1<<20)}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, form := range []url.Values{
+		{"yaml": {"spec: [" + strings.Repeat("a,", 900_000) + "]"}},
+		{"original": {base64.RawURLEncoding.EncodeToString(heavy)}},
+	} {
+		r.post(trust.RoleAdmin, editAnn, form).is(http.StatusBadRequest).has("quarter of the node")
+	}
+}
+
+func TestYAMLWeighsNoMoreThanItsEstimate(t *testing.T) {
+	const n = 5000
+	for _, value := range []string{
+		"[" + strings.Repeat("a,", n) + "]", "[" + strings.Repeat("{},", n) + "]", "[" + strings.Repeat("{a},", n) + "]",
+		"\n" + strings.Repeat("  -\n", n), strings.Repeat("a", 20*n),
+	} {
+		text := "kind: Recipient\nname: ann\nspec:\n  addresses: " + value
+		taken := intaketest.Allocated(func() { _, _ = document.DecodeYAML(strings.NewReader(text), "YAML") })
+		// What is allocated includes garbage, which is more than half.
+		if estimate := yamlWeight(text); taken > 2*estimate {
+			t.Errorf("%.20q allocates %d octets, and the estimate is %d", value, taken, estimate)
+		}
+	}
+}
