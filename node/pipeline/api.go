@@ -13,7 +13,7 @@ import (
 func (p *Pipeline) newAPI() *httpd.Service {
 	return httpd.New(spoolNotes{p.Spool}, func(ctx context.Context, account string, origin mail.ID) (*trackingv1.SearchResponse, error) {
 		return p.FollowOrigin(ctx, account, origin)
-	})
+	}, p.Memory, p.Data)
 }
 
 type spoolNotes struct{ *spool.Spool }

@@ -1,10 +1,13 @@
 package httpd
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	netmail "net/mail"
 	"slices"
@@ -22,10 +25,37 @@ import (
 
 // message is a request in the terms of SMTP.
 type message struct {
-	from    mail.Address
-	to      []mail.Address
-	utf8    bool // an address needs SMTPUTF8
-	content []byte
+	from mail.Address
+	to   []mail.Address
+	utf8 bool // an address needs SMTPUTF8
+	// write writes the content. Encoding can make it three times as large as the request, so it is never in memory as a whole.
+	write func(io.Writer) error
+}
+
+// writeTo writes the content with the line end that SMTP needs at its end, and returns its size.
+func (m *message) writeTo(w io.Writer) (int64, error) {
+	buffered := bufio.NewWriterSize(w, 32<<10)
+	out := &tally{to: buffered}
+	err := m.write(out)
+	if err == nil && out.last != [2]byte{'\r', '\n'} {
+		_, err = out.Write([]byte("\r\n"))
+	}
+	return out.size, cmp.Or(err, buffered.Flush())
+}
+
+// tally knows how much was written, and the last two octets.
+type tally struct {
+	to   io.Writer
+	size int64
+	last [2]byte
+}
+
+func (t *tally) Write(p []byte) (int, error) {
+	t.size += int64(len(p))
+	for _, octet := range p[max(len(p)-2, 0):] {
+		t.last = [2]byte{t.last[1], octet}
+	}
+	return t.to.Write(p)
 }
 
 // Bounds of the texts in a header, in octets.
@@ -63,8 +93,9 @@ func (m *message) takeRaw(req *submissionv1.SendRequest) error {
 	if !proto.Equal(req, &submissionv1.SendRequest{Raw: req.GetRaw(), From: req.GetFrom(), To: req.GetTo()}) {
 		return errors.New("raw: is a whole message, so only from and to may stand beside it; remove the other fields")
 	}
-	m.content = withCRLF(bytes.TrimPrefix(req.GetRaw(), []byte(byteOrderMark)))
-	fields, _, err := header.Read(bytes.NewReader(m.content))
+	raw := bytes.TrimPrefix(req.GetRaw(), []byte(byteOrderMark))
+	m.write = func(w io.Writer) error { return writeLines(w, raw) }
+	fields, _, err := header.Read(bytes.NewReader(headOf(raw)))
 	if err != nil {
 		return fmt.Errorf("raw: %w", err)
 	}
@@ -140,8 +171,8 @@ func (m *message) build(req *submissionv1.SendRequest, now time.Time) error {
 		return err
 	}
 	root.header = h.Header.Header
-	m.content, err = root.bytes()
-	return err
+	m.write = root.writeWhole
+	return nil
 }
 
 // mailboxes reads texts that are exactly one mailbox each.
@@ -217,14 +248,33 @@ func oneLine(what, text string, limit int) error {
 	return nil
 }
 
-// withCRLF gives every line, also the last, the end that SMTP needs.
-func withCRLF(text []byte) []byte {
-	out := make([]byte, 0, len(text)+bytes.Count(text, []byte("\n"))+2)
+// writeLines gives every line, also the last, the end that SMTP needs.
+func writeLines(w io.Writer, text []byte) error {
+	end := []byte("\r\n")
 	for line := range bytes.Lines(text) {
-		line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
-		out = append(append(out, line...), '\r', '\n')
+		if _, err := w.Write(bytes.TrimSuffix(bytes.TrimSuffix(line, end[1:]), end[:1])); err != nil {
+			return err
+		}
+		if _, err := w.Write(end); err != nil {
+			return err
+		}
 	}
-	return out
+	return nil
+}
+
+// headOf returns the header of a raw message with the line ends of SMTP, or enough of it to be found too large.
+func headOf(raw []byte) []byte {
+	raw = raw[:min(len(raw), 2*header.MaxSize)]
+	size := 0
+	for line := range bytes.Lines(raw) {
+		size += len(line)
+		if string(line) == "\n" || string(line) == "\r\n" {
+			break
+		}
+	}
+	var head bytes.Buffer
+	_ = writeLines(&head, raw[:size]) // a buffer does not fail
+	return head.Bytes()
 }
 
 func optional(text string) []string {

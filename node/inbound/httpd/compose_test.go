@@ -23,6 +23,15 @@ func composeJSON(text string) (*message, error) {
 	return compose(req, time.Unix(1e9, 0))
 }
 
+func contentOf(t *testing.T, m *message) []byte {
+	t.Helper()
+	var content bytes.Buffer
+	if size, err := m.writeTo(&content); err != nil || size != int64(content.Len()) {
+		t.Fatalf("%d of %d octets were counted: %v", size, content.Len(), err)
+	}
+	return content.Bytes()
+}
+
 func envelope(m *message) string {
 	text := m.from.String() + " >"
 	for _, a := range m.to {
@@ -78,8 +87,8 @@ func TestEnvelopeOfRawMessages(t *testing.T) {
 		switch {
 		case err != nil && !strings.Contains(err.Error(), c.want):
 			t.Errorf("%q: %v, want %q", c.query, err, c.want)
-		case err == nil && (envelope(m) != c.want || string(m.content) != strings.ReplaceAll(text, "\n", "\r\n")+"\r\n"):
-			t.Errorf("%q: %s with %q, want %s", c.query, envelope(m), m.content, c.want)
+		case err == nil && (envelope(m) != c.want || string(contentOf(t, m)) != strings.ReplaceAll(text, "\n", "\r\n")+"\r\n"):
+			t.Errorf("%q: %s with %q, want %s", c.query, envelope(m), contentOf(t, m), c.want)
 		}
 	}
 }
@@ -98,32 +107,32 @@ func FuzzCompose(f *testing.F) {
 		if err != nil {
 			return
 		}
-		for line := range bytes.Lines(m.content) {
+		for line := range bytes.Lines(contentOf(t, m)) {
 			if inner, ok := bytes.CutSuffix(line, []byte("\r\n")); !ok || len(inner) > 998 || bytes.ContainsAny(inner, "\r\x00") {
 				t.Fatalf("the line %q is not fit for SMTP", line)
 			}
 		}
-		read, err := netmail.ReadMessage(bytes.NewReader(m.content))
+		read, err := netmail.ReadMessage(bytes.NewReader(contentOf(t, m)))
 		if err != nil {
-			t.Fatalf("%v in %q", err, m.content)
+			t.Fatalf("%v in %q", err, contentOf(t, m))
 		}
 		for field, values := range read.Header {
 			known := slices.Contains([]string{"From", "To", "Subject", "Date", "Message-Id", "Mime-Version", "Content-Type"}, field)
 			if len(values) > 1 || !known && !strings.EqualFold(field, name) || field == "Bcc" {
-				t.Fatalf("the field %s is too much in %q", field, m.content)
+				t.Fatalf("the field %s is too much in %q", field, contentOf(t, m))
 			}
 		}
 		for field, want := range map[string]mail.Address{"From": m.from, "To": m.to[0]} {
 			list, err := read.Header.AddressList(field)
 			if err != nil || len(list) != 1 || list[0].Address != want.Local+"@"+want.Domain {
-				t.Fatalf("%s has %v (%v), want %s, in %q", field, list, err, want, m.content)
+				t.Fatalf("%s has %v (%v), want %s, in %q", field, list, err, want, contentOf(t, m))
 			}
 		}
 		if len(m.to) > 2 {
 			t.Fatalf("the envelope is %s", envelope(m))
 		}
-		if parts := countParts(m.content); parts != 2 {
-			t.Fatalf("%d parts in %q", parts, m.content)
+		if parts := countParts(contentOf(t, m)); parts != 2 {
+			t.Fatalf("%d parts in %q", parts, contentOf(t, m))
 		}
 	})
 }
@@ -153,8 +162,8 @@ func FuzzRequest(f *testing.F) {
 			req, _ = parseRaw(body, query)
 		}
 		m, err := compose(req, time.Time{})
-		if err == nil && (!bytes.HasSuffix(m.content, []byte("\r\n")) || strings.ContainsAny(envelope(m), "\r\n")) {
-			t.Fatalf("%q with %q", envelope(m), m.content)
+		if err == nil && (!bytes.HasSuffix(contentOf(t, m), []byte("\r\n")) || strings.ContainsAny(envelope(m), "\r\n")) {
+			t.Fatalf("%q with %q", envelope(m), contentOf(t, m))
 		}
 	})
 }

@@ -1,7 +1,9 @@
 package httpd
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"strings"
 
@@ -46,6 +48,18 @@ func invalid(err error) *failure { return failf(http.StatusBadRequest, reasonInv
 
 func unavailable(text string) *failure {
 	return failf(http.StatusServiceUnavailable, reasonUnavailable, "%s", text)
+}
+
+func busy() *failure {
+	return unavailable("The node has no memory to spare for this request now; try again later")
+}
+
+// notHeld leaves the path out, which is no business of a client.
+func notHeld(err error) *failure {
+	if inFile, ok := errors.AsType[*fs.PathError](err); ok {
+		err = inFile.Err
+	}
+	return unavailable(fmt.Sprintf("The node cannot write the request to its disk (%v); try again later", err))
 }
 
 func tooLarge() *failure {

@@ -1,7 +1,6 @@
 package httpd
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/rand"
 	"encoding/base64"
@@ -24,18 +23,11 @@ type part struct {
 	write  func(io.Writer) error // writes the encoded body
 }
 
-func (p part) bytes() ([]byte, error) {
-	var b bytes.Buffer
-	if err := textproto.WriteHeader(&b, p.header); err != nil {
-		return nil, err
+func (p part) writeWhole(w io.Writer) error {
+	if err := textproto.WriteHeader(w, p.header); err != nil {
+		return err
 	}
-	if err := p.write(&b); err != nil {
-		return nil, err
-	}
-	if !bytes.HasSuffix(b.Bytes(), []byte("\r\n")) {
-		b.WriteString("\r\n")
-	}
-	return b.Bytes(), nil
+	return p.write(w)
 }
 
 // bodyOf arranges the parts as mail programs do: mixed(related(alternative(text, HTML), images), files).
@@ -113,7 +105,7 @@ func attachment(a *submissionv1.Attachment) (p part, err error) {
 	p.write = func(w io.Writer) error { return writeBase64(w, a.GetContent()) }
 	if mediaType == "message/rfc822" { // RFC 2046 section 5.2.1 forbids base64.
 		encoding = "8bit"
-		p.write = func(w io.Writer) error { _, err := w.Write(withCRLF(a.GetContent())); return err }
+		p.write = func(w io.Writer) error { return writeLines(w, a.GetContent()) }
 	}
 	disposition, names := "attachment", map[string]string{}
 	if id := a.GetContentId(); id != "" {

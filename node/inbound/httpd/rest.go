@@ -2,7 +2,6 @@ package httpd
 
 import (
 	"bytes"
-	"cmp"
 	_ "embed" // for openapi.yaml
 	"encoding/json"
 	"errors"
@@ -26,6 +25,18 @@ const byteOrderMark = "\xef\xbb\xbf"
 
 // handler serves one port.
 func (s *Service) handler(b Binding) http.Handler {
+	mux := s.routes(b)
+	rpc := s.grpcHandler(b)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
+			rpc(w, r)
+		} else {
+			mux.ServeHTTP(w, r)
+		}
+	})
+}
+
+func (s *Service) routes(b Binding) *http.ServeMux {
 	signedIn := func(status int, serve func(*call, *http.Request) (proto.Message, *failure)) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			c, f := s.signIn(b, r, "HTTP")
@@ -56,14 +67,7 @@ func (s *Service) handler(b Binding) http.Handler {
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		writeFailure(w, failf(http.StatusNotFound, reasonNotFound, "This API has POST /v1/messages, GET /v1/messages/ID and GET /v1/openapi.yaml"))
 	})
-	rpc := s.grpcHandler(b)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-			rpc(w, r)
-		} else {
-			mux.ServeHTTP(w, r)
-		}
-	})
+	return mux
 }
 
 func (c *call) post(r *http.Request) (proto.Message, *failure) {
@@ -74,9 +78,16 @@ func (c *call) post(r *http.Request) (proto.Message, *failure) {
 	if r.ContentLength > maxBody {
 		return nil, tooLarge()
 	}
-	content, err := io.ReadAll(c.body)
+	if f := c.collect(r.Body); f != nil {
+		return nil, f
+	}
+	if f := c.reserve(r.Context()); f != nil {
+		return nil, f
+	}
+	content := make([]byte, c.body.size)
+	_, err := io.ReadFull(c.body.content.Reader(), content)
 	if err != nil {
-		return nil, cmp.Or(c.body.refused(), unavailable("The body did not arrive in full; try again"))
+		return nil, notHeld(err)
 	}
 	var req *submissionv1.SendRequest
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 )
 
@@ -35,10 +36,11 @@ type Binding struct {
 
 // Server serves the connections of one port.
 type Server struct {
-	http *http.Server
-	tls  *tls.Config
-	feed *feed
-	done chan struct{}
+	http  *http.Server
+	tls   *tls.Config
+	feed  *feed
+	lobby *intake.Lobby
+	done  chan struct{}
 }
 
 type connKey struct{}
@@ -47,9 +49,10 @@ type connKey struct{}
 func (s *Service) Serve(b Binding) *Server {
 	errorLog, _ := zap.NewStdLogAt(b.Logger, zap.DebugLevel) // The level is valid. Port scanners would fill a higher one.
 	v := &Server{
-		feed: &feed{conns: make(chan net.Conn), closed: make(chan struct{})},
-		done: make(chan struct{}),
-		tls:  &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: b.Certificate, NextProtos: []string{"h2", "http/1.1"}},
+		feed:  &feed{conns: make(chan net.Conn), closed: make(chan struct{})},
+		done:  make(chan struct{}),
+		lobby: &s.lobby,
+		tls:   &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: b.Certificate, NextProtos: []string{"h2", "http/1.1"}},
 		http: &http.Server{
 			Handler:           s.handler(b),
 			ReadHeaderTimeout: headerTimeout, ReadTimeout: bodyTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout,
@@ -59,6 +62,7 @@ func (s *Service) Serve(b Binding) *Server {
 			ErrorLog:       errorLog,
 		},
 	}
+	intake.Guard(v.http)
 	go func() {
 		defer close(v.done)
 		v.http.Serve(v.feed) // It ends only by Shutdown.
@@ -68,6 +72,7 @@ func (s *Service) Serve(b Binding) *Server {
 
 // Take serves a connection on which TLS has not begun, and closes it in the end.
 func (v *Server) Take(c net.Conn) {
+	c = v.lobby.Enter(c)
 	select {
 	case v.feed.conns <- tls.Server(c, v.tls):
 	case <-v.feed.closed:

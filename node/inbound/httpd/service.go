@@ -3,25 +3,28 @@ package httpd
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
+	"io/fs"
 	"net/http"
 	"strings"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/draft"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
 )
 
 // Bounds of requests.
 const (
 	maxBody = 64 << 20
-	// The bodies of one account's requests may have maxBody together, and those of all accounts twice as much. Bodies up to
-	// smallBody may exceed each share by smallReserve, so that large uploads that stall do not stop ordinary mail.
-	smallBody, smallReserve = 1 << 20, 8 << 20
 	// maxItems bounds the addresses, header fields and attachments of a request, which cost far
 	// more memory than the two octets that each can take in a body.
 	maxItems   = 20_000
@@ -34,14 +37,17 @@ type Service struct {
 	receipts *receipts
 	follow   Follow
 	lookups  chan struct{}
-	bodies   budget
+	bodies   underWay
+	memory   *budget.Budget
+	folder   string
+	lobby    intake.Lobby
 }
 
-// New makes the service. It starts nothing.
-func New(notes Notes, follow Follow) *Service {
+// New makes the service. It starts nothing. Large requests lie in folder while they are under way, in files without a name.
+func New(notes Notes, follow Follow, memory *budget.Budget, folder string) *Service {
 	return &Service{
 		receipts: &receipts{notes: notes, busy: map[string]bool{}}, follow: follow, lookups: make(chan struct{}, maxLookups),
-		bodies: budget{byAccount: map[string]int64{}},
+		bodies: underWay{byAccount: map[string]int64{}}, memory: memory, folder: folder,
 	}
 }
 
@@ -52,6 +58,7 @@ type call struct {
 	key     []string // the values of Idempotency-Key
 	log     *zap.Logger
 	body    *body
+	room    *budget.Claim // from reserve until the message is composed
 
 	mu       sync.Mutex // gRPC runs a method in a goroutine that can outlive the request
 	dialogue *smtpd.Request
@@ -71,10 +78,11 @@ func (s *Service) signIn(b Binding, r *http.Request, protocol string) (*call, *f
 		dialogue.End()
 		return nil, refused(refusal)
 	}
+	intake.Admit(r)
 	account := b.Account(dialogue.Conn())
 	return &call{
 		Service: s, dialogue: dialogue, account: account, key: r.Header.Values("Idempotency-Key"),
-		log: b.Logger, body: &body{ReadCloser: r.Body, budget: &s.bodies, account: account},
+		log: b.Logger, body: &body{content: draft.NewBody(s.folder), underWay: &s.bodies, account: account},
 	}, nil
 }
 
@@ -82,6 +90,7 @@ func (c *call) end() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.body.release()
+	c.room.Release()
 	dialogue := c.dialogue
 	c.dialogue = nil
 	dialogue.End()
@@ -98,6 +107,9 @@ func (c *call) send(ctx context.Context, req *submissionv1.SendRequest) (*submis
 	if err != nil {
 		return nil, invalid(err)
 	}
+	if c.room.Grow(itemsWeight(req)) != nil {
+		return nil, busy()
+	}
 	now := time.Now()
 	claim, f := c.claim(key, req, now)
 	if f != nil {
@@ -111,16 +123,29 @@ func (c *call) send(ctx context.Context, req *submissionv1.SendRequest) (*submis
 	if err != nil {
 		return nil, invalid(err)
 	}
+	content := draft.NewBody(c.folder)
+	defer content.Close()
+	size, err := m.writeTo(content)
+	if _, ofFile := errors.AsType[*fs.PathError](err); ofFile {
+		return nil, notHeld(err)
+	}
+	if err != nil {
+		return nil, invalid(err)
+	}
+	// Filters and second copies can take minutes, and need nothing of the request.
+	m.write = nil
+	proto.Reset(req)
+	c.room.Release()
 	c.dialogue.Notes = func(id mail.ID) []mail.SpoolNote { return c.notesFor(claim, id, m.to, now) }
-	if f := c.transact(m); f != nil {
+	if f := c.transact(m, content.Reader(), size); f != nil {
 		return nil, f
 	}
 	return &submissionv1.SendResponse{Id: c.dialogue.ID.String()}, nil
 }
 
 // transact gives the content only if every recipient is accepted.
-func (c *call) transact(m *message) *failure {
-	if refusal := c.dialogue.Mail(m.from, len(m.content), m.utf8); refusal != nil {
+func (c *call) transact(m *message, content io.Reader, size int64) *failure {
+	if refusal := c.dialogue.Mail(m.from, int(size), m.utf8); refusal != nil {
 		return refused(refusal)
 	}
 	var worst *failure
@@ -143,7 +168,7 @@ func (c *call) transact(m *message) *failure {
 		worst.Recipients = list
 		return worst
 	}
-	if refusal := c.dialogue.Data(m.content); refusal != nil {
+	if refusal := c.dialogue.Data(content, size); refusal != nil {
 		return refused(refusal)
 	}
 	return nil
@@ -151,70 +176,4 @@ func (c *call) transact(m *message) *failure {
 
 func replyLine(r *mail.Reply) string {
 	return strings.ToValidUTF8(strings.ReplaceAll(r.String(), "\n", " "), "?")
-}
-
-// budget counts the octets of the bodies that are in memory.
-type budget struct {
-	mu        sync.Mutex
-	all       int64
-	byAccount map[string]int64
-}
-
-// add counts octets, and returns the sums of the account and of all accounts.
-func (b *budget) add(account string, n int64) (own, all int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.all += n
-	if b.byAccount[account] += n; b.byAccount[account] == 0 {
-		delete(b.byAccount, account)
-	}
-	return b.byAccount[account], b.all
-}
-
-// body counts the octets of a request against maxBody and the budget.
-type body struct {
-	io.ReadCloser
-	budget  *budget
-	account string
-
-	mu      sync.Mutex // gRPC reads in a goroutine of its own
-	size    int64
-	refusal *failure
-}
-
-func (b *body) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.refusal != nil {
-		return 0, b.refusal
-	}
-	b.size += int64(n)
-	share := int64(maxBody)
-	if b.size <= smallBody {
-		share += smallReserve
-	}
-	switch own, all := b.budget.add(b.account, int64(n)); {
-	case b.size > maxBody:
-		b.refusal = tooLarge()
-	case (own > share || all > 2*share) && n > 0:
-		b.refusal = unavailable("Too many large requests are under way; try again later")
-	default:
-		return n, err
-	}
-	return 0, b.refusal
-}
-
-// refused says why reading has stopped, if a bound was the cause.
-func (b *body) refused() *failure {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.refusal
-}
-
-func (b *body) release() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.budget.add(b.account, -b.size)
-	b.size, b.refusal = 0, unavailable("The request has ended")
 }

@@ -30,6 +30,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
@@ -123,7 +124,7 @@ var anyCertificate = &tls.Config{InsecureSkipVerify: true}
 func withRig(t *testing.T, test func(*testing.T, *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, notes: map[string][]byte{}, listener: bufconn.Listen(1 << 20)}
-		r.Service = New(r, func(context.Context, string, mail.ID) (*trackingv1.SearchResponse, error) { return r.found, nil })
+		r.Service = New(r, func(context.Context, string, mail.ID) (*trackingv1.SearchResponse, error) { return r.found, nil }, budget.New(1<<30), t.TempDir())
 		r.engine = smtpd.New(smtpd.Config{Hostname: "x.test", MaxConnections: 5},
 			smtpd.BackendFunc(func(c *smtpd.Conn) (smtpd.Session, error) { return &session{rig: r, conn: c}, nil }), nil)
 		public, key, _ := ed25519.GenerateKey(nil)
@@ -374,13 +375,18 @@ func TestSlowClientsLoseTheirPlaces(t *testing.T) {
 	})
 }
 
+func (r *rig) dialGRPC() *grpc.ClientConn {
+	conn, err := grpc.NewClient("passthrough:///x.test", grpc.WithTransportCredentials(credentials.NewTLS(anyCertificate)),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return r.listener.DialContext(ctx) }))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return conn
+}
+
 func TestGRPC(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		conn, err := grpc.NewClient("passthrough:///x.test", grpc.WithTransportCredentials(credentials.NewTLS(anyCertificate)),
-			grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return r.listener.DialContext(ctx) }))
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := r.dialGRPC()
 		defer conn.Close()
 		send := func(ctx context.Context, login string, to ...string) (*submissionv1.SendResponse, error) {
 			ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(login)), "idempotency-key", "k")
@@ -401,7 +407,7 @@ func TestGRPC(t *testing.T) {
 				t.Errorf("%s to %s: %v with %v, want %v with %q", c.login, c.to, err, s.Details(), c.code, c.reply)
 			}
 		}
-		_, err = send(t.Context(), "ada:secret", make([]string, maxItems)...)
+		_, err := send(t.Context(), "ada:secret", make([]string, maxItems)...)
 		r.want(fmt.Sprint(err), "more than 20000 values")
 
 		// A client that gives up while its message is being stored finds it by the key, also over HTTP.

@@ -119,11 +119,11 @@ func (q *Request) Mail(from mail.Address, size int, utf8 bool) *mail.Reply {
 func (q *Request) Rcpt(to mail.Address) *mail.Reply { return q.command("RCPT", "TO:<"+to.String()+">") }
 
 // Data hands over the content, which must end with CRLF, after at least one recipient was accepted.
-func (q *Request) Data(content []byte) *mail.Reply {
+func (q *Request) Data(content io.Reader, size int64) *mail.Reply {
 	c := q.c
 	return q.exchange("DATA", "", func() reply {
-		c.tap.Content(int64(len(content)))
-		b := c.newBody(&whole{content, chunks{lenient: c.lenient()}})
+		c.tap.Content(size)
+		b := c.newBody(&whole{content, make([]byte, min(size, 32<<10)), chunks{lenient: c.lenient()}})
 		err := c.session.Data(b)
 		b.drain()
 		return c.settle(b, err)
@@ -154,18 +154,19 @@ func (q *Request) exchange(verb, arg string, step func() reply) (refusal *mail.R
 
 // whole is content that has arrived already.
 type whole struct {
-	content  []byte
+	content  io.Reader
+	block    []byte
 	lineEnds chunks
 }
 
 func (w *whole) ready() bool { return true }
 
 func (w *whole) next() ([]byte, error) {
-	if len(w.content) == 0 {
-		return nil, io.EOF
+	n, err := io.ReadAtLeast(w.content, w.block, 1)
+	if err != nil {
+		return nil, err
 	}
-	block := w.content[:min(len(w.content), 32<<10)]
-	w.content = w.content[len(block):]
+	block := w.block[:n]
 	return block, w.lineEnds.check(block)
 }
 
