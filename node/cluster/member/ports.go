@@ -29,6 +29,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/trust"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -39,6 +40,10 @@ const (
 	greetWithin = 10 * time.Second
 	// reservedFiles is how many file descriptors clients must leave to etcd's own data.
 	reservedFiles = 150
+	// maxStreams bounds the requests of one connection, and maxHeader has room for the permits that a node shows.
+	maxStreams, maxHeader = 1024, 256 << 10
+	// maxRefusedBody is enough of a request to tell its sender why it is refused.
+	maxRefusedBody = 64 << 10
 )
 
 // ports serves etcd's handlers in place of etcd's own listeners. Those read their authorities only
@@ -149,6 +154,10 @@ func (p *ports) serveClients(s *etcdserver.EtcdServer, options []grpc.ServerOpti
 	p.client.serve(p.admitted, []string{"h2", "http/1.1"}, greet, func(w http.ResponseWriter, r *http.Request, refusal error) {
 		switch {
 		case r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc"):
+			if refusal != nil { // gRPC reads and inflates a request before any interceptor sees it
+				r.Body = http.MaxBytesReader(w, r.Body, maxRefusedBody)
+				r.Header.Del("Grpc-Encoding")
+			}
 			p.grpc.ServeHTTP(w, r) // the interceptors refuse in gRPC's form
 		case refusal != nil:
 			http.Error(w, status.Convert(refusal).Message(), http.StatusForbidden)
@@ -164,12 +173,17 @@ func (p *port) serve(a *admission, protocols []string, greet func(*tls.ClientHel
 	p.open = map[net.Conn]*connection{}
 	p.server.ConnContext, p.server.ConnState = p.opened, p.changed
 	p.server.ReadHeaderTimeout = greetWithin
-	p.server.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: math.MaxInt32}
+	p.server.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams}
+	p.server.MaxHeaderBytes = maxHeader
 	p.server.ErrorLog = log.New(newHTTPLog(a.log), "", 0)
 	p.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		shown, refusal := p.judge(r)
+		if refusal == nil {
+			intake.Admit(r)
+		}
 		answer(w, r.WithContext(context.WithValue(r.Context(), presentedKey{}, shown)), refusal)
 	})
+	intake.Guard(&p.server)
 	config := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return &tls.Config{
 			MinVersion: tls.VersionTLS12, NextProtos: protocols, SessionTicketsDisabled: true,
@@ -181,7 +195,7 @@ func (p *port) serve(a *admission, protocols []string, greet func(*tls.ClientHel
 		}, nil
 	}}
 	// Serve returns when the listener is closed, and waits out every other error of Accept.
-	p.served.Go(func() { _ = p.server.Serve(tls.NewListener(p.listener, config)) })
+	p.served.Go(func() { _ = p.server.Serve(tls.NewListener(new(intake.Lobby).Listener(p.listener), config)) })
 }
 
 func (p *port) opened(ctx context.Context, conn net.Conn) context.Context {
