@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/admin/operator"
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/pipeline"
@@ -53,26 +54,37 @@ func newObservatory(n *Node, p *parts) (*observatory, error) {
 		return nil, fmt.Errorf("metrics cannot listen: %w; stop the other program, or set metrics to another address or to off", err)
 	}
 	p.port(func() { _ = l.Close() })
-	mux := http.NewServeMux()
-	mux.Handle("/metrics", promhttp.HandlerFor(o.registry, promhttp.HandlerOpts{}))
-	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("/readyz", o.readyz)
-	if n.cfg.Pprof {
-		mux.HandleFunc("/debug/pprof/", pprof.Index)
-		mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
-	}
-	s := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10,
-		ErrorLog: zap.NewStdLog(n.log.Named("metrics"))}
+	s := &http.Server{Handler: o.handler(), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10,
+		WriteTimeout: time.Minute, ErrorLog: zap.NewStdLog(n.log.Named("metrics"))}
+	intake.Guard(s)
 	p.run("metrics", func(ctx context.Context) error {
 		stop := context.AfterFunc(ctx, func() { _ = s.Close() })
 		defer stop()
-		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.Serve(new(intake.Lobby).Listener(l)); !errors.Is(err, http.ErrServerClosed) {
 			return err
 		}
 		return nil
 	})
 	return o, nil
+}
+
+// maxScrapes bounds the copies of all metrics that are in memory. Anybody who reaches the port can ask for one.
+const maxScrapes = 8
+
+// handler takes no body, because the pages of pprof would parse it as a form.
+func (o *observatory) handler() http.Handler { return http.MaxBytesHandler(o.routes(), 0) }
+
+func (o *observatory) routes() *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.Handle("/metrics", promhttp.HandlerFor(o.registry, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes}))
+	mux.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("/readyz", o.readyz)
+	if o.node.cfg.Pprof {
+		mux.HandleFunc("/debug/pprof/", pprof.Index)
+		mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+	}
+	return mux
 }
 
 func (o *observatory) readyz(w http.ResponseWriter, _ *http.Request) {

@@ -1,0 +1,21 @@
+package acme
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/postroad/postroad/node/cluster/intake/intaketest"
+)
+
+func TestTheChallengePortReadsNoBody(t *testing.T) {
+	for _, path := range []string{"/", challengePath + "x"} {
+		for _, body := range intaketest.Bodies(40 << 20) {
+			req := httptest.NewRequest(http.MethodPost, path, body)
+			req.Header.Set("Content-Type", body.Type)
+			if new(answers).ServeHTTP(httptest.NewRecorder(), req); body.Taken > 0 {
+				t.Errorf("%s has read %d octets of %s", path, body.Taken, body.Type)
+			}
+		}
+	}
+}
