@@ -50,6 +50,8 @@ const (
 	RelaysOnlyIf Phrase = " relay only if "
 	// SessionMayNot begins a member's refusal of a change that only postroadctl may make.
 	SessionMayNot Phrase = "a session of the web console may not"
+	// StateHidden begins a member's report that the account of an LDAP source lacks a right.
+	StateHidden Phrase = "Active Directory hides the state of users"
 	// Reset ends the warning that apply puts fields back to their defaults.
 	Reset Phrase = "because apply replaces the whole object; to keep a setting, write it in the file"
 )

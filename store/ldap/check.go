@@ -60,7 +60,8 @@ func (a access) visit(ctx context.Context, url string, bases []string) error {
 }
 
 // CheckUsers returns nil if a user below the bases matches the realm's filter. It tries no user's
-// password, and is for a source that has passed [Check]. The result is a [Refusal] if nobody could sign in.
+// password, and is for a source that has passed [Check]. The result is a [Refusal] if nobody could sign in,
+// and a [*HiddenStateError] if the state of users is hidden.
 func CheckUsers(ctx context.Context, r Realm, url string, patience time.Duration) error {
 	a, err := newAccess(r.Source)
 	if err != nil {
@@ -76,20 +77,13 @@ func CheckUsers(ctx context.Context, r Realm, url string, patience time.Duration
 		return err
 	}
 	defer c.close()
+	if err := c.checkState(r.Source); err != nil {
+		return err
+	}
 	logins, addresses := m.UserAttributes()
 	filter := "(&(|(" + strings.Join(append(logins, addresses...), "=*)(") + "=*))" + r.Filter + ")"
 	for _, base := range r.Source.GetBases() {
-		var res *goldap.SearchResult
-		err := c.timed(func() (err error) {
-			res, err = c.ldap.Search(&goldap.SearchRequest{
-				BaseDN: base, Scope: goldap.ScopeWholeSubtree, SizeLimit: 1, Filter: filter, Attributes: []string{"1.1"},
-			})
-			return searchError(base, err)
-		})
-		if res != nil && len(res.Entries) > 0 { // the error then says that there are more
-			return nil
-		}
-		if err != nil {
+		if found, err := c.some(base, filter, 1, "1.1"); len(found) > 0 || err != nil {
 			return err
 		}
 	}

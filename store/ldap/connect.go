@@ -93,6 +93,7 @@ type conn struct {
 	pageSize int
 	// referrals are where searches said that there is more.
 	referrals map[string]bool
+	root      *goldap.Entry // see [conn.rootDSE]
 }
 
 // connect gives a connection that ends with ctx at the latest.

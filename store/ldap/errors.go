@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	goldap "github.com/go-ldap/ldap/v3"
+
+	"github.com/postroad/postroad/internal/secret"
 )
 
 // One cause has one text, without ports or times, so that a failure that lasts is logged once.
@@ -29,6 +31,11 @@ func answered(err error) *goldap.Error {
 
 func quote(e *goldap.Error) string {
 	return fmt.Sprintf("result %d, %s: %.200q", e.ResultCode, goldap.LDAPResultCodeMap[e.ResultCode], strings.TrimRight(e.Err.Error(), "\x00\n"))
+}
+
+// withoutPassword returns the answer to a bind as it may be quoted. A proxy may repeat the request.
+func withoutPassword(e *goldap.Error, password string) *goldap.Error {
+	return &goldap.Error{ResultCode: e.ResultCode, Err: errors.New(secret.Hide(e.Err.Error(), "[secret]", password))}
 }
 
 func dialError(err error) error {
@@ -64,7 +71,7 @@ func (a access) bindError(res *goldap.SimpleBindResult, err error) error {
 	case e == nil:
 		return errBroken
 	case e.ResultCode != goldap.LDAPResultInvalidCredentials && e.ResultCode != goldap.LDAPResultInvalidDNSyntax:
-		return resultError(e)
+		return resultError(withoutPassword(e, a.password))
 	}
 	policy := policyError(res)
 	why := "the name or the password is wrong; correct passwordFile, or user: a distinguished name, or NAME@DOMAIN for Active Directory"
@@ -77,6 +84,8 @@ func (a access) bindError(res *goldap.SimpleBindResult, err error) error {
 		why = "the account is disabled or has expired; enable it in the directory"
 	case windowsError(e, "530", "531"):
 		why = "the account is limited to certain hours or computers; lift that in the directory"
+	case windowsError(e, "52f"):
+		why = "the account may not sign in with a password by LDAP; take it out of the group Protected Users"
 	case a.doubt != "":
 		why = "the password is refused, and passwordFile has " + a.doubt + "; write it again"
 	}

@@ -62,7 +62,7 @@ func keep(all []string, test func(string) (bool, error)) (kept []string, err err
 
 // unexpired refuses an account of Active Directory whose last day has passed. Without this test only a bind would show it.
 func (c *conn) unexpired(u User, now time.Time) error {
-	if !u.inActiveDirectory() {
+	if !u.activeDirectory {
 		return nil
 	}
 	end, err := c.numbers(u.entry.DN, "accountExpires")
@@ -74,8 +74,8 @@ func (c *conn) unexpired(u User, now time.Time) error {
 
 // inGroup asks at the user's entry, and then at the group's, because OpenLDAP has memberOf only with an overlay.
 func (c *conn) inGroup(u User, group string) (bool, error) {
-	if u.inActiveDirectory() {
-		return c.matches(u.entry.DN, "(memberOf:"+inChain+":="+goldap.EscapeFilter(group)+")")
+	if u.activeDirectory {
+		return c.inWindowsGroup(u, group, ":"+inChain+":")
 	}
 	if in, err := c.matches(u.entry.DN, "(memberOf="+goldap.EscapeFilter(group)+")"); in || err != nil {
 		return in, err

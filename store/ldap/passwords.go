@@ -80,7 +80,7 @@ func (p *Passwords) Check(ctx context.Context, r Realm, name, password string, a
 		}
 		return p.verdicts.try(ctx, u.DN, u.passwordSet(), password, func(provenBefore bool) (time.Duration, error) {
 			if !provenBefore {
-				if err := c.spare(u, time.Now()); err != nil {
+				if err := c.spare(u, p.verdicts, time.Now()); err != nil {
 					return 0, err
 				}
 			}
@@ -102,6 +102,9 @@ func (p *Passwords) Recheck(ctx context.Context, r Realm, name string, then User
 	return p.find(ctx, r, name, func(_ context.Context, _ *conn, now User, refusal error) error {
 		if refusal == nil && (now.ID != then.ID || now.version() != then.version()) {
 			return errChanged
+		}
+		if refusal == nil && now.StateHidden() && time.Since(then.readAt) > HiddenStateLasts {
+			return errUnconfirmed
 		}
 		return refusal
 	})
@@ -200,12 +203,14 @@ func (c *conn) bindUser(u User, password string) error {
 			return errDisabled
 		case windowsError(e, "530", "531"):
 			return Refusal("the account is limited to certain hours or computers")
+		case windowsError(e, "52f"):
+			return Refusal("the account may not sign in with a password by LDAP, which is so for members of Protected Users")
 		case e.ResultCode == goldap.LDAPResultInvalidCredentials:
 			return errWrong
 		case slices.Contains([]uint16{goldap.LDAPResultInappropriateAuthentication, goldap.LDAPResultConstraintViolation, goldap.LDAPResultUnwillingToPerform},
 			e.ResultCode):
-			return Refusal("the server refuses the account (" + quote(e) + ")")
+			return Refusal("the server refuses the account (" + quote(withoutPassword(e, password)) + ")")
 		}
-		return resultError(e)
+		return resultError(withoutPassword(e, password))
 	})
 }

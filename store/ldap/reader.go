@@ -48,7 +48,7 @@ type Result struct {
 	// Version stays the same while the entries of one Reader do.
 	Version int
 	URL     string
-	// Notes are about parts of the directory that are kept elsewhere.
+	// Notes are about parts of the directory that are kept elsewhere or hidden.
 	Notes []*directoryv1.ImportNote
 }
 
@@ -153,7 +153,11 @@ func (r *Reader) readFrom(ctx context.Context, a access, url string, full bool) 
 			break
 		}
 	}
-	return Result{Entries: r.entries(), Version: r.version, URL: url, Notes: referralNotes(c.referrals)}, nil
+	notes, err := c.stateNotes(r.spec)
+	if err != nil {
+		return Result{}, err
+	}
+	return Result{Entries: r.entries(), Version: r.version, URL: url, Notes: append(referralNotes(c.referrals), notes...)}, nil
 }
 
 func (r *Reader) search(c *conn, attributes []string, each func(people.Record)) error {

@@ -29,20 +29,45 @@ func (c *conn) ask(base string, scope int, filter string, attributes []string, c
 	return res, err
 }
 
-// identity tells apart the domain controllers behind one name; it is empty for other servers.
-func (c *conn) identity() (string, error) {
-	var id string
+// rootDSE returns what the server says of itself. The entry is empty if the server hides it.
+func (c *conn) rootDSE() (*goldap.Entry, error) {
+	if c.root != nil {
+		return c.root, nil
+	}
+	root := new(goldap.Entry)
 	err := c.timed(func() error {
-		res, err := c.ldap.Search(&goldap.SearchRequest{Filter: anything, Attributes: []string{"dsServiceName"}})
-		if err != nil && answered(err) == nil { // a server may hide its root
+		res, err := c.ldap.Search(&goldap.SearchRequest{Filter: anything, Attributes: []string{"dsServiceName", "supportedCapabilities"}})
+		if err != nil && answered(err) == nil {
 			return errBroken
 		}
 		if err == nil && len(res.Entries) > 0 {
-			id = res.Entries[0].GetEqualFoldAttributeValue("dsServiceName")
+			root = res.Entries[0]
 		}
 		return nil
 	})
-	return id, err
+	if err == nil {
+		c.root = root
+	}
+	return root, err
+}
+
+// identity tells apart the domain controllers behind one name; it is empty for other servers.
+func (c *conn) identity() (string, error) {
+	root, err := c.rootDSE()
+	return root.GetEqualFoldAttributeValue("dsServiceName"), err
+}
+
+// some returns the first entries below a base that fit a filter.
+func (c *conn) some(base, filter string, limit int, attributes ...string) ([]*goldap.Entry, error) {
+	var res *goldap.SearchResult
+	err := c.timed(func() (err error) {
+		res, err = c.ldap.Search(&goldap.SearchRequest{BaseDN: base, Scope: goldap.ScopeWholeSubtree, SizeLimit: limit, Filter: filter, Attributes: attributes})
+		return searchError(base, err)
+	})
+	if res != nil && len(res.Entries) > 0 { // an error then says that there are more
+		return res.Entries, nil
+	}
+	return nil, err
 }
 
 // subtree gives all entries below a base, page by page (RFC 2696). OpenLDAP refuses a page size

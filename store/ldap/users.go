@@ -2,10 +2,10 @@ package ldap
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -24,7 +24,9 @@ type User struct {
 	// Addresses are the keys of the entry's mail addresses ([directory.AddressKey]).
 	Addresses []string
 
-	entry people.Record
+	entry           people.Record
+	activeDirectory bool
+	readAt          time.Time
 }
 
 // Refusal says why a user may not sign in. Any other error means that nobody can tell now.
@@ -43,8 +45,6 @@ const (
 const maxUserName = 254
 
 func (u User) value(attribute string) string { return cmp.Or(u.entry.Values[attribute]...) }
-
-func (u User) inActiveDirectory() bool { return u.value("useraccountcontrol") != "" }
 
 // passwordSet is the time at which the password was set, or "" if the server does not record it.
 func (u User) passwordSet() string { return cmp.Or(u.value("pwdlastset"), u.value("pwdchangedtime")) }
@@ -134,25 +134,12 @@ func domainOf(dn string) (root, name string) {
 // user finds the one enabled user of a name. If it refuses, the result has the name under which the
 // failure is to be counted.
 func (c *conn) user(r Realm, m *people.Mapping, name string) (User, error) {
-	attributes := append(m.AccountAttributes(), "objectClass", "sAMAccountName", "userPrincipalName", "msDS-PrincipalName", "nsAccountLock",
-		"pwdLastSet", "pwdChangedTime", "entryCSN", "modifyTimestamp")
 	for _, s := range spellings(name, m) {
-		found := map[string]User{} // by DN, because bases may overlap
-		for _, base := range r.Source.GetBases() {
-			res, err := c.ask(base, goldap.ScopeWholeSubtree, "(&"+s.filter+r.Filter+")", attributes)
-			if err == nil {
-				err = c.records(res, func(rec people.Record) {
-					if u := newUser(rec, m); s.fits(u) {
-						found[u.DN] = u
-					}
-				})
-			}
-			if err != nil {
-				return User{}, err
-			}
+		all, err := c.usersOf(r, m, s)
+		if err != nil {
+			return User{}, err
 		}
 		// A person who has left often keeps an entry with the address of a successor.
-		all := slices.Collect(maps.Values(found))
 		switch enabled := slices.DeleteFunc(slices.Clone(all), func(u User) bool { return u.disabled(m) }); {
 		case len(enabled) == 1:
 			return enabled[0], nil
@@ -165,9 +152,56 @@ func (c *conn) user(r Realm, m *people.Mapping, name string) (User, error) {
 	return User{Name: name}, errNoUser
 }
 
+// usersOf returns the users who have a name in one spelling and match the realm's filter.
+func (c *conn) usersOf(r Realm, m *people.Mapping, s spelling) (users []User, err error) {
+	var filterEach bool
+	if asksAboutState(r.Filter) {
+		if filterEach, err = c.isActiveDirectory(); err != nil {
+			return nil, err
+		}
+	}
+	filter := "(&" + s.filter + r.Filter + ")"
+	if filterEach {
+		filter = s.filter
+	}
+	attributes := append(m.AccountAttributes(), "objectClass", "sAMAccountName", "userPrincipalName", "msDS-PrincipalName", "nsAccountLock",
+		"pwdLastSet", "pwdChangedTime", "entryCSN", "modifyTimestamp")
+	found := map[string]User{} // by DN, because bases may overlap
+	for _, base := range r.Source.GetBases() {
+		res, err := c.ask(base, goldap.ScopeWholeSubtree, filter, attributes)
+		if err == nil {
+			err = c.records(res, func(rec people.Record) {
+				if u := newUser(rec, m); s.fits(u) {
+					found[u.DN] = u
+				}
+			})
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, u := range found {
+		u.activeDirectory = u.showsState()
+		if !u.activeDirectory {
+			u.activeDirectory, err = c.isActiveDirectory()
+		}
+		passes := true
+		if err == nil && filterEach {
+			passes, err = c.passes(u, r.Filter)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if passes {
+			users = append(users, u)
+		}
+	}
+	return users, nil
+}
+
 func newUser(rec people.Record, m *people.Mapping) User {
 	id, login, addresses := m.Account(rec)
-	u := User{ID: id, DN: people.NormalDN(rec.DN), entry: rec}
+	u := User{ID: id, DN: people.NormalDN(rec.DN), entry: rec, readAt: time.Now()}
 	for _, a := range addresses {
 		u.Addresses = append(u.Addresses, directory.AddressKey(a))
 	}

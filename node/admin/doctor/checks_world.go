@@ -191,12 +191,13 @@ var storeChecks = []Check{
 		Explanation: "The node that reads an LDAP source connects to each of its servers, signs in at the first that answers, " +
 			"and looks for the search bases. " +
 			"A refused password is not tried again for five minutes, unless the password file or the source changes. Paused sources are left out. " +
-			"The check also warns if the last import is held, or if etcd takes its changes only from an administrator."},
+			"The check also warns if the last import is held, or if etcd takes its changes only from an administrator. " +
+			"It fails if `skipDisabled` or the filter needs the state of users, and Active Directory hides that state."},
 	{Code: LDAPAuth, Area: FiltersAndStores, Limit: answerLimit, Causes: []string{PasswordFile, SecretExpired, Resolver, LDAP},
 		Passed: "The LDAP directories that check passwords answer, and have users.",
 		Explanation: "Each node with `authentication.ldap` on a virtual server connects to the servers of that source, " +
 			"signs in with the source's credentials, " +
-			"and searches for one user who matches the filter. It tries no user's password."},
+			"and searches for one user who matches the filter. It tries no user's password. It fails if Active Directory hides the state of users."},
 	{Code: WindowsAuth, Area: FiltersAndStores, Limit: answerLimit, Passed: "The keytabs have AES keys, and NTLM can be checked where it is offered.",
 		Explanation: "Each node with `authentication.windows` reads its keytab, and looks for AES keys and the service name SMTPSVC. " +
 			"It cannot tell whether the domain still has the same keys. With `ntlm`, it lets `ntlm_auth` ask the domain about the user " +
@@ -206,5 +207,5 @@ var storeChecks = []Check{
 		Explanation: "A server with `signIn` needs a console that is switched on, and a ConsoleUser or a SignIn. For OpenID Connect, the node reads " +
 			"the client secret's file, and both the node and one member of etcd fetch the provider's signing keys. For LDAP, that member signs in " +
 			"with the source's credentials and looks for the groups. No person's password is tried, and only a sign-in shows whether the client secret " +
-			"is right. See [signing in](../sign-in.md#why-can-somebody-not-sign-in)."},
+			"is right. The check fails if Active Directory hides the state of users. See [signing in](../sign-in.md#why-can-somebody-not-sign-in)."},
 }

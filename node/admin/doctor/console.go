@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -31,6 +32,7 @@ type SignInAnswer struct {
 }
 
 // JudgeConsoleEntry judges the check ConsoleSignIn. Its findings are warnings, because mail does not depend on the console.
+// Only a way in that lets a disabled account stay is a failure.
 func JudgeConsoleEntry(e ConsoleEntry) (found []Finding) {
 	switch f := (Finding{Code: ConsoleSignIn, Result: Warn, Object: server(e.Server)}); {
 	case !e.Enabled:
@@ -50,6 +52,10 @@ func JudgeConsoleEntry(e ConsoleEntry) (found []Finding) {
 		switch object := directory.KindSignIn + "/" + s.Name; {
 		case s.AtNode != nil:
 			found = append(found, signInFault(object, "Nobody can sign in this way, because it fails on the console's node: %s.", s.AtNode))
+		case s.AtMember != nil && phrase.StateHidden.Begins(s.AtMember.Error()):
+			f := signInFault(object, "Sessions end after ten minutes, and a person whose account is disabled keeps a session until then, because %s.", s.AtMember)
+			f.Result = Fail
+			found = append(found, f)
 		case s.MissingGroups:
 			found = append(found, signInFault(object, "Some people do not get their role, because %s.", s.AtMember))
 		case s.AtMember != nil:

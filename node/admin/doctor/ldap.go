@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/postroad/postroad/store/directory"
 )
@@ -25,6 +26,11 @@ func JudgeLDAPSignIns(all []LDAPSignIn) (found []Finding) {
 	for _, s := range all {
 		object, source := directory.KindVirtualServer+"/"+s.VirtualServer, directory.KindDirectorySource+"/"+s.Source.Name
 		switch {
+		case s.Source.HiddenState != "":
+			f := s.Source.hiddenState(LDAPAuth, "A disabled user can go on sending with Kerberos or on an open connection, "+
+				"and wrong passwords may lock accounts, because %s.")
+			f.Object = object
+			found = append(found, f)
 		case s.NoUsers:
 			found = append(found, Finding{Code: LDAPAuth, Result: Fail, Object: object,
 				Text: fmt.Sprintf("No user of %s can sign in, because no entry with a login name or an address is below its bases and matches the filter.",
@@ -37,4 +43,11 @@ func JudgeLDAPSignIns(all []LDAPSignIn) (found []Finding) {
 		}
 	}
 	return found
+}
+
+// hiddenState reports a right that the source's account lacks. text says what follows from it.
+func (s SourceAnswer) hiddenState(code, text string) Finding {
+	i := strings.LastIndex(s.HiddenState, "; ")
+	return Finding{Code: code, Result: Fail, Object: directory.KindDirectorySource + "/" + s.Name,
+		Text: fmt.Sprintf(text, s.HiddenState[:i]), Cure: instruction(s.HiddenState[i+len("; "):])}
 }

@@ -154,6 +154,8 @@ type SourceAnswer struct {
 	Faults []string
 	// Works says that the source can be read in spite of them.
 	Works, Remembered bool
+	// HiddenState has the form of a fault, and says that Active Directory hides whether users are disabled.
+	HiddenState string
 	// URL is that of a server which works.
 	URL string
 	// Import is the state of the source's last import, or nil if that is not known.
@@ -168,6 +170,9 @@ func JudgeSources(all []SourceAnswer) (found []Finding) {
 	for _, s := range all {
 		if len(s.Faults) > 0 {
 			found = append(found, s.finding(LDAP, "The LDAP directory cannot be read, so changes to recipients do not arrive (%s)."))
+		}
+		if s.HiddenState != "" {
+			found = append(found, s.hiddenState(LDAP, "The import may take or leave out the wrong people, because %s."))
 		}
 		if s.Works {
 			found = append(found, s.judgeImport()...)

@@ -54,8 +54,22 @@ func (w *world) sources(ctx context.Context) []doctor.Finding {
 				all[i].Import = list[0]
 			}
 		}
+		if all[i].Works && ldap.ImportNeedsState(s.Spec) {
+			all[i] = withVerdict(all[i], ldap.CheckState(ctx, s.Spec, all[i].URL, ldapPatience))
+		}
 	})
 	return doctor.JudgeSources(all)
+}
+
+// withVerdict adds the result of a search at a source that has answered.
+func withVerdict(a doctor.SourceAnswer, err error) doctor.SourceAnswer {
+	if hidden, ok := errors.AsType[*ldap.HiddenStateError](err); ok {
+		a.HiddenState = hidden.Error()
+	} else if err != nil {
+		a.Works = false
+		a.Faults = []string{a.URL + ": " + err.Error()}
+	}
+	return a
 }
 
 func (w *world) askSource(ctx context.Context, name string, spec *directoryv1.DirectorySource) doctor.SourceAnswer {
@@ -95,8 +109,8 @@ func (w *world) ldapSignIns(ctx context.Context) []doctor.Finding {
 			return
 		}
 		err := ldap.CheckUsers(ctx, realm, s.Source.URL, ldapPatience)
-		if _, s.NoUsers = errors.AsType[ldap.Refusal](err); err != nil && !s.NoUsers {
-			s.Source.Works, s.Source.Faults = false, []string{s.Source.URL + ": " + err.Error()}
+		if _, s.NoUsers = errors.AsType[ldap.Refusal](err); !s.NoUsers {
+			s.Source = withVerdict(s.Source, err)
 		}
 	})
 	return doctor.JudgeLDAPSignIns(all)

@@ -37,6 +37,14 @@ func admitted(s directory.SignIn, p identity.Person) admission {
 	}
 }
 
+// shorten ends the session of an LDAP user when the user's sign-in no longer counts. An ID token is renewed instead.
+func (a *admission) shorten(p identity.Person) {
+	isLDAP := p.Login != ""
+	if isLDAP && !p.Until.IsZero() && p.Until.Before(a.Until) {
+		a.Until = p.Until
+	}
+}
+
 func realmOf(s directory.SignIn) string {
 	return s.Spec.GetOidc().GetIssuer() + s.Spec.GetLdap().GetSource()
 }
@@ -131,6 +139,7 @@ func (s *Service) confirm(ctx context.Context, conf *directory.Configuration, a 
 		return Refusal("your role has changed")
 	}
 	a.Revision = signIn.Revision
+	a.shorten(now)
 	return nil
 }
 

@@ -107,8 +107,10 @@ func (s *Service) grant(ctx context.Context, conf *directory.Configuration, asks
 		return nil, err
 	}
 	a.Person.Organization, a.Until = s.Identity.Name.Organization, time.Now().Add(s.SessionLife)
+	a.shorten(a.Account)
 	s.Log.Info("console_session_granted", zap.String("who", a.Person.Name), zap.String("role", string(a.Person.Role)),
-		zap.String("server", asks.Node), zap.String("object", a.Kind+"/"+a.Object), zap.String("account", a.Account.ID))
+		zap.String("server", asks.Node), zap.String("object", a.Kind+"/"+a.Object), zap.String("account", a.Account.ID),
+		zap.Duration("valid_for", time.Until(a.Until).Round(time.Minute)))
 	return s.sign(asks.Node, a)
 }
 

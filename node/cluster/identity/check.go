@@ -2,17 +2,20 @@ package identity
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	"github.com/postroad/postroad/store/ldap"
 )
 
 // checkWithin lets doctor hear of a silent server before doctor's own limit ends the check.
 const checkWithin = 7 * time.Second
 
 // Check returns nil if this host reaches the provider or the LDAP directory of a SignIn now. It returns
-// a refusal if the LDAP directory lacks a group that has a role. source is nil for OpenID Connect.
+// a refusal if the LDAP directory hides the state of users, or lacks a group that has a role.
+// source is nil for OpenID Connect.
 func (c *Client) Check(ctx context.Context, s *directoryv1.SignIn, source *directoryv1.DirectorySource) error {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
@@ -22,6 +25,12 @@ func (c *Client) Check(ctx context.Context, s *directoryv1.SignIn, source *direc
 			return err
 		}
 		return p.checkKeys(ctx)
+	}
+	err := c.passwords.CheckState(ctx, realmOf(s, source))
+	if hidden, ok := errors.AsType[*ldap.HiddenStateError](err); ok {
+		return Refusal(hidden.Error())
+	} else if err != nil {
+		return err
 	}
 	missing, err := c.passwords.MissingGroups(ctx, realmOf(s, source), groupsOf(s))
 	if err == nil && len(missing) > 0 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -61,7 +62,11 @@ func (c *Client) find(ctx context.Context, s *directoryv1.SignIn, source *direct
 	if !ok {
 		return Person{}, fmt.Errorf("%w: %q is in none of the groups and is not listed under users", ErrNoRole, m.Name)
 	}
-	return Person{ID: id, Name: m.Name, Role: role, Login: name, Stamp: m.PasswordSet}, nil
+	p := Person{ID: id, Name: m.Name, Role: role, Login: name, Stamp: m.PasswordSet}
+	if m.StateHidden() {
+		p.Until = time.Now().Add(ldap.HiddenStateLasts)
+	}
+	return p, nil
 }
 
 // idOf falls back to the distinguished name, because a server may hide its IDs.
