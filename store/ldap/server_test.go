@@ -29,6 +29,8 @@ type server struct {
 	refusal string // of binds
 	binds   int
 	fetched int // entries given with their mail
+	// capability is what the root DSE says that the server is.
+	capability string
 	// before is asked at each search, with the lock held: a result code, cut or hang.
 	before func(search) int
 	// rangeName replaces the name of ranges after the first.
@@ -192,7 +194,7 @@ func (s *server) answer(q search, send func(...*ber.Packet)) (code int) {
 	case code != 0:
 		limit = min(limit, len(list)) / 2
 	case q.base == "":
-		send(found("", attribute("dsServiceName", s.name)))
+		send(found("", attribute("dsServiceName", s.name), attribute("supportedCapabilities", s.capability)))
 	case len(list) == 0 && !q.subtree:
 		code = goldap.LDAPResultNoSuchObject
 	case len(list) > limit && q.paging == nil:
