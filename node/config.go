@@ -181,6 +181,12 @@ func LoadConfig(path string) (Config, error) {
 	if err := c.check(); err != nil {
 		return Config{}, fmt.Errorf("node configuration %s: %w", path, err)
 	}
+	for i, endpoint := range c.Etcd.Endpoints {
+		if u, err := url.Parse(endpoint); err == nil && u.User != nil { // the client of etcd ignores it, and errors name the endpoint
+			u.User = nil
+			c.Etcd.Endpoints[i] = u.String()
+		}
+	}
 	return c, nil
 }
 

@@ -62,6 +62,13 @@ func TestConfigRelativePathsOfEtcd(t *testing.T) {
 	}
 }
 
+func TestAnEndpointLosesItsPassword(t *testing.T) {
+	c, err := LoadConfig(writeConfig(t, minimal+"etcd: {endpoints: ['https://root:Zq7xK9@a.test:2379']}\n"))
+	if err != nil || c.Etcd.Endpoints[0] != "https://a.test:2379" {
+		t.Errorf("%v, %v", c.Etcd.Endpoints, err)
+	}
+}
+
 func TestBadConfigRepeatsNoSecret(t *testing.T) {
 	for _, line := range []string{
 		"etcd: {password: *Zq7xK9}", "etcd: {password: !!int Zq7xK9}", "etcd: {password:Zq7xK9}", "etcd: {~: Zq7xK9}", "etcd: {[Zq7xK9]: a}",

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/postroad/postroad/cmd/postroad/setup"
+	"github.com/postroad/postroad/node/cluster/issuer"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -119,6 +120,9 @@ Each flag can also come from the environment, such as --token-file from POSTROAD
 }
 
 func readToken(file string) (string, error) {
+	if _, err := issuer.ParseToken(file); err == nil { // the error of os.Open would repeat it
+		return "", errors.New("must name a file, and not be the token itself")
+	}
 	f, err := os.Open(file)
 	if err != nil {
 		return "", err

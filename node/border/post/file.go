@@ -19,6 +19,9 @@ const maxFile = 8 << 10
 // ReadSecret returns the single word that a file holds, however an editor has saved it. Its error is an
 // [*Error] that repeats nothing of the content.
 func ReadSecret(file string) (string, error) {
+	if strings.Contains(file, "://") {
+		return "", &Error{Text: "a URL stands in place of a file's name", Cure: "write the URL into a file, and name that file"}
+	}
 	f, err := os.OpenFile(file, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a named pipe must not block the caller
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -137,3 +137,9 @@ func TestFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestAURLInPlaceOfItsFile(t *testing.T) {
+	if _, err := ReadURL("https://hooks.example.test" + secretPath); err == nil || strings.Contains(err.Error(), "hush") {
+		t.Error(err)
+	}
+}
