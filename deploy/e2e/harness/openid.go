@@ -27,6 +27,8 @@ type OpenID struct {
 	mu       sync.Mutex
 	accounts map[string]Claims
 	down     bool
+	// bare says that ID tokens lack the claims of accounts.
+	bare bool
 }
 
 // Claims are those of an ID token. They replace the provider's own claims of the same names.
@@ -83,6 +85,13 @@ func (p *OpenID) SetDown(down bool) {
 	p.down = down
 }
 
+// KeepClaimsAtUserInfo leaves the claims of accounts out of future ID tokens.
+func (p *OpenID) KeepClaimsAtUserInfo() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.bare = true
+}
+
 // SetTokenLife sets the time for which future ID tokens are valid.
 func (p *OpenID) SetTokenLife(life time.Duration) {
 	p.mu.Lock()
@@ -108,12 +117,16 @@ type openIDAccount struct {
 func (a openIDAccount) ID() string { return a.subject }
 
 func (a openIDAccount) Userinfo([]string) ([]byte, error) {
-	return json.Marshal(a.provider.accounts[a.subject])
+	all := Claims{"sub": a.subject}
+	maps.Copy(all, a.provider.accounts[a.subject])
+	return json.Marshal(all)
 }
 
 func (a openIDAccount) Claims(_ []string, base *mockoidc.IDTokenClaims) (jwt.Claims, error) {
 	var all jwt.MapClaims
 	err := json.Unmarshal(quoted(base), &all)
-	maps.Copy(all, a.provider.accounts[a.subject])
+	if !a.provider.bare {
+		maps.Copy(all, a.provider.accounts[a.subject])
+	}
 	return all, err
 }

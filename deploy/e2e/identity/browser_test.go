@@ -124,6 +124,15 @@ func TestBrowserSignsInAtAProvider(t *testing.T) {
 	s.open("/tasks", "Your session has ended", "no role")
 	s.picture("ended")
 
+	p.KeepClaimsAtUserInfo()
+	signIn("lou", "desk")
+	s.tab.See("lou@example.test (Staff)", "operator on relay")
+	s.Edit("SignIn/Staff", "nobody", "anybody").OK(t)
+	s.open("/queues", "operator on relay")
+	p.SetAccount("lou", harness.Claims{"groups": "sales"})
+	s.Edit("SignIn/Staff", "anybody", "nobody").OK(t)
+	s.open("/queues", "Your session has ended", "no role")
+
 	p.SetDown(true)
 	s.doctorSays("WARN", "SignIn/Staff", "503")
 	harness.Must(t, os.Remove(p.SecretFile))

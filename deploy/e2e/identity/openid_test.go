@@ -166,6 +166,20 @@ func TestRefreshShowsTheRoleOfToday(t *testing.T) {
 	expect(t, failure(r.Refresh(t.Context(), r.spec.GetOidc(), "")), "refusal: .*does not renew")
 }
 
+func TestClaimsAtUserInfo(t *testing.T) {
+	t.Parallel()
+	r := newRelyingParty(t)
+	r.provider.KeepClaimsAtUserInfo()
+	ada, eve := r.tokens(t, "ada", harness.Claims{"groups": "mail-admins"}), r.tokens(t, "eve", harness.Claims{"groups": "sales"})
+	expect(t, outcome(r.VerifyToken(t.Context(), r.spec, ada.ID, "nonce")), "refusal: the account has no role")
+	expect(t, outcome(r.AskUserInfo(t.Context(), r.spec, ada.ID, ada.Access)), "ada admin")
+	expect(t, outcome(r.AskUserInfo(t.Context(), r.spec, eve.ID, eve.Access)), "refusal: the account has no role.*UserInfo has .*sales")
+	expect(t, outcome(r.AskUserInfo(t.Context(), r.spec, eve.ID, ada.Access)), "refusal: the access token does not belong")
+	expect(t, outcome(r.AskUserInfo(t.Context(), r.spec, ada.ID, "made-up")), "refusal: UserInfo refuses")
+	r.provider.SetDown(true)
+	expect(t, outcome(r.AskUserInfo(t.Context(), r.spec, ada.ID, ada.Access)), "fault: .*503")
+}
+
 func TestFaultsAreNoRefusals(t *testing.T) {
 	t.Parallel()
 	r := newRelyingParty(t)

@@ -108,6 +108,12 @@ func (s *Service) byToken(ctx context.Context, conf *directory.Configuration, no
 	}
 	signIn, _ := conf.SignIn(req.GetSignIn())
 	p, err := s.Accounts.VerifyToken(ctx, signIn.Spec, req.GetIdToken(), visit.derive("nonce", node))
+	if noRole := err; errors.Is(noRole, identity.ErrNoRole) && req.GetAccessToken() != "" {
+		// Most providers are never meant to be asked, so a failure here does not hide that the person has no role.
+		if p, err = s.Accounts.AskUserInfo(ctx, signIn.Spec, req.GetIdToken(), req.GetAccessToken()); err != nil {
+			err = fmt.Errorf("%w; asking UserInfo did not help (%v)", noRole, err)
+		}
+	}
 	if err != nil {
 		return admission{}, s.refusal(signIn, err, "the provider's answer is not accepted")
 	}
@@ -115,7 +121,7 @@ func (s *Service) byToken(ctx context.Context, conf *directory.Configuration, no
 }
 
 // confirm says why a person no longer has the role of a session.
-func (s *Service) confirm(ctx context.Context, conf *directory.Configuration, a *admission, idToken string) (err error) {
+func (s *Service) confirm(ctx context.Context, conf *directory.Configuration, a *admission, req *changev1.GrantRequest) (err error) {
 	if a.Kind == directory.KindConsoleUser {
 		if a.revisionIn(conf) != a.Revision {
 			return Refusal("an administrator has changed or removed your user")
@@ -128,7 +134,10 @@ func (s *Service) confirm(ctx context.Context, conf *directory.Configuration, a 
 	case realmOf(signIn) != a.Realm:
 		return errSignInGone
 	case signIn.Spec.GetOidc() != nil:
-		now, err = s.Accounts.VerifyRenewedToken(ctx, signIn.Spec, idToken, a.Account)
+		now, err = s.Accounts.VerifyRenewedToken(ctx, signIn.Spec, req.GetIdToken(), a.Account)
+		if a.Account.ByUserInfo && errors.Is(err, identity.ErrNoRole) {
+			now, err = s.Accounts.AskUserInfo(ctx, signIn.Spec, req.GetIdToken(), req.GetAccessToken())
+		}
 	default:
 		now, err = s.Accounts.LookUp(ctx, signIn.Spec, conf.SignInSource(signIn.Spec).Spec, a.Account)
 	}

@@ -88,7 +88,7 @@ func (all *Sessions) ByCode(ctx context.Context, secret string, v Visit, callbac
 		return nil, err
 	}
 	return all.begin(ctx, secret, kept{Tokens: tokens, Refreshed: time.Now()},
-		&changev1.GrantRequest{SignIn: v.SignIn, IdToken: tokens.ID, Seed: v.Seed, BeganUnix: v.Began})
+		&changev1.GrantRequest{SignIn: v.SignIn, IdToken: tokens.ID, AccessToken: tokens.Access, Seed: v.Seed, BeganUnix: v.Began})
 }
 
 // SpentCode reports whether a failure of [Sessions.ByCode] counts against the client. A fault does,

@@ -124,7 +124,7 @@ func (s *Service) renew(ctx context.Context, conf *directory.Configuration, node
 	if p.Member == "" || p.Method != changev1.GrantService_Grant_FullMethodName || json.Unmarshal(p.Grounds, &a) != nil {
 		return nil, Refusal("no member of etcd has begun this session")
 	}
-	if err := s.confirm(ctx, conf, &a, req.GetIdToken()); err != nil {
+	if err := s.confirm(ctx, conf, &a, req); err != nil {
 		return nil, err
 	}
 	return s.sign(node, a)

@@ -211,7 +211,7 @@ func (s *Session) renew(ctx context.Context) error {
 	if err := s.refresh(ctx); err != nil {
 		return err
 	}
-	return s.obtain(ctx, &changev1.GrantRequest{Ticket: s.kept.Ticket, IdToken: s.kept.Tokens.ID})
+	return s.obtain(ctx, &changev1.GrantRequest{Ticket: s.kept.Ticket, IdToken: s.kept.Tokens.ID, AccessToken: s.kept.Tokens.Access})
 }
 
 // Delegation returns the member's latest grant for a method. It is nil if the role needs none or etcd is away.

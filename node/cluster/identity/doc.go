@@ -3,7 +3,7 @@
 // With OpenID Connect, the console's node sends the browser to [Client.AuthURL], and gets tokens
 // from [Client.Exchange] and later from [Client.Refresh]. A member of etcd does not take the node's
 // word: it calls [Client.VerifyToken] for the first ID token and [Client.VerifyRenewedToken] for
-// later ones. Only the node needs the client secret.
+// later ones. If a token gives no role, it calls [Client.AskUserInfo]. Only the node needs the client secret.
 //
 // With LDAP, the member calls [Client.CheckPassword] once, and then [Client.LookUp] for each renewal.
 //

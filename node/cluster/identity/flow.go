@@ -36,6 +36,8 @@ type Attempt struct {
 type Tokens struct {
 	// Refresh is empty if the provider gives no refresh token.
 	ID, Refresh string
+	// Access is for the UserInfo endpoint.
+	Access string
 	// Until is the time at which the ID token says that it expires.
 	Until time.Time
 }
@@ -160,7 +162,7 @@ func tokensOf(answer *oauth2.Token, missing error) (Tokens, error) {
 	if _, _, err := jwt.NewParser().ParseUnverified(id, &claims); err != nil || claims.ExpiresAt == nil {
 		return Tokens{}, errors.New("the provider's ID token cannot be read; let the provider sign it, and not encrypt it")
 	}
-	return Tokens{ID: id, Refresh: answer.RefreshToken, Until: claims.ExpiresAt.Time}, nil
+	return Tokens{ID: id, Refresh: answer.RefreshToken, Access: answer.AccessToken, Until: claims.ExpiresAt.Time}, nil
 }
 
 // tokenError tells a code or refresh token that is refused (RFC 6749 section 5.2) from a fault of

@@ -30,6 +30,8 @@ type Person struct {
 	Role directoryv1.ConsoleRole
 	// Login is the name that an LDAP user has typed, and Stamp changes with that user's password.
 	Login, Stamp string
+	// ByUserInfo says that the role is from [Client.AskUserInfo].
+	ByUserInfo bool
 	// Until is the time at which the ID token expires. For LDAP it is zero, unless the state of the account
 	// is hidden. No renewal would then notice that the account is disabled, so the session must end at that time.
 	Until time.Time

@@ -31,10 +31,11 @@ const (
 
 // provider is a provider's discovery document, with its signing keys as far as they have been fetched.
 type provider struct {
-	AuthURL  string   `json:"authorization_endpoint"`
-	TokenURL string   `json:"token_endpoint"`
-	KeysURL  string   `json:"jwks_uri"`
-	Scopes   []string `json:"scopes_supported"`
+	AuthURL     string   `json:"authorization_endpoint"`
+	TokenURL    string   `json:"token_endpoint"`
+	UserInfoURL string   `json:"userinfo_endpoint"`
+	KeysURL     string   `json:"jwks_uri"`
+	Scopes      []string `json:"scopes_supported"`
 	// AuthMethods are the ways in which the token endpoint takes a client's secret.
 	AuthMethods []string `json:"token_endpoint_auth_methods_supported"`
 

@@ -120,11 +120,16 @@ func personOf(s *directoryv1.SignIn, token *oidc.IDToken) (Person, error) {
 	case domain != "" && !equalASCIIFold(c.HostedDomain, domain):
 		return Person{}, Refusal("the account does not belong to the Google Workspace domain " + domain)
 	}
+	return c.person(s, token, "the ID token")
+}
+
+// person gives the subject of a token the role that the claims allow. origin says where they are from.
+func (c claims) person(s *directoryv1.SignIn, token *oidc.IDToken, origin string) (Person, error) {
 	role, ok := roleOf(s, c.groups(), func(user string) bool {
 		return user == token.Subject || c.address() != "" && equalASCIIFold(user, c.address())
 	})
 	if !ok {
-		return Person{}, fmt.Errorf("%w: %s", ErrNoRole, c.describe(token.Subject))
+		return Person{}, fmt.Errorf("%w: %s %s", ErrNoRole, origin, c.describe(token.Subject))
 	}
 	return Person{ID: token.Subject, Name: c.name(token.Subject), Role: role, Until: token.Expiry}, nil
 }
@@ -153,7 +158,7 @@ func (c claims) address() string {
 
 // describe says what a token offers for a role, so that an administrator can correct the SignIn or the provider.
 func (c claims) describe(subject string) string {
-	text := fmt.Sprintf("the ID token has the sub %.100q", subject)
+	text := fmt.Sprintf("has the sub %.100q", subject)
 	if c.address() != "" {
 		text += fmt.Sprintf(", the address %.100q", c.Email)
 	} else if c.Email != "" {

@@ -470,7 +470,9 @@ type GrantRequest struct {
 	// The ticket of a session whose grant is to be renewed.
 	Ticket []byte `protobuf:"bytes,7,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	// Asks only whether the member can reach the provider or the LDAP directory of sign_in.
-	Check         bool `protobuf:"varint,8,opt,name=check,proto3" json:"check,omitempty"`
+	Check bool `protobuf:"varint,8,opt,name=check,proto3" json:"check,omitempty"`
+	// The access token that came with the ID token. If the ID token gives no role, the member asks UserInfo with it.
+	AccessToken   string `protobuf:"bytes,9,opt,name=access_token,json=accessToken,proto3" json:"access_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -559,6 +561,13 @@ func (x *GrantRequest) GetCheck() bool {
 		return x.Check
 	}
 	return false
+}
+
+func (x *GrantRequest) GetAccessToken() string {
+	if x != nil {
+		return x.AccessToken
+	}
+	return ""
 }
 
 // GrantResponse is a grant, a refusal or a fault.
@@ -676,7 +685,7 @@ const file_postroad_change_v1_change_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05field\x18\x03 \x01(\tR\x05field\x12\x12\n" +
-	"\x04rule\x18\x04 \x01(\tR\x04rule\"\xd3\x01\n" +
+	"\x04rule\x18\x04 \x01(\tR\x04rule\"\xf6\x01\n" +
 	"\fGrantRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bpassword\x18\x02 \x01(\tR\bpassword\x12\x17\n" +
@@ -686,7 +695,8 @@ const file_postroad_change_v1_change_proto_rawDesc = "" +
 	"\n" +
 	"began_unix\x18\x06 \x01(\x03R\tbeganUnix\x12\x16\n" +
 	"\x06ticket\x18\a \x01(\fR\x06ticket\x12\x14\n" +
-	"\x05check\x18\b \x01(\bR\x05check\"\xed\x01\n" +
+	"\x05check\x18\b \x01(\bR\x05check\x12!\n" +
+	"\faccess_token\x18\t \x01(\tR\vaccessToken\"\xed\x01\n" +
 	"\rGrantResponse\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\fR\x06ticket\x12T\n" +
 	"\vdelegations\x18\x02 \x03(\v22.postroad.change.v1.GrantResponse.DelegationsEntryR\vdelegations\x12\x18\n" +
