@@ -76,9 +76,9 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 	// Each code costs a request to the provider, so a refused code counts like a wrong password. It
 	// has no name yet, and the client's address keeps it from counting against anybody else.
 	client := addressOf(r)
-	limited := c.cfg.Guard(r.Context(), client, callbackPath+" "+client.String(), secret, func() (tried, right bool) {
+	limited := c.cfg.Guard(r.Context(), client, callbackPath+" "+client.String(), secret, func() (tried, judged, right bool) {
 		session, err = c.cfg.Sessions.ByCode(context.WithoutCancel(r.Context()), byCookie+secret, v.Visit, callback(r), r.URL.Query())
-		return grants.SpentCode(err), err == nil
+		return grants.SpentCode(err), true, err == nil
 	})
 	if limited != nil {
 		c.tooMany(w, r, d, "failed sign-ins from your address")

@@ -22,7 +22,8 @@ const (
 )
 
 // Guard limits wrong passwords. It calls check unless the client or the name has failed too often.
-type Guard func(ctx context.Context, client netip.Addr, name, password string, check func() (tried, right bool)) (limited error)
+// A password is tried but not judged if a fault, such as an LDAP directory that is down, has ended the check.
+type Guard func(ctx context.Context, client netip.Addr, name, password string, check func() (tried, judged, right bool)) (limited error)
 
 func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
 	name, password := strings.TrimSpace(r.PostFormValue("name")), r.PostFormValue("password")
@@ -35,10 +36,11 @@ func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
 	var session *grants.Session
 	var err error
 	secret := rand.Text()
-	limited := c.cfg.Guard(r.Context(), addressOf(r), name, password, func() (tried, right bool) {
+	limited := c.cfg.Guard(r.Context(), addressOf(r), name, password, func() (tried, judged, right bool) {
 		// A client that hangs up must not make a try look as if no member had got it.
 		session, err = c.cfg.Sessions.ByPassword(context.WithoutCancel(r.Context()), byCookie+secret, name, password)
-		return grants.ReachedMember(err), err == nil
+		_, refused := errors.AsType[grants.Refusal](err)
+		return grants.ReachedMember(err), refused, err == nil
 	})
 	switch {
 	case limited != nil:

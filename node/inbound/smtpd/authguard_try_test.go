@@ -7,16 +7,24 @@ import (
 )
 
 func TestTryCountsEachPasswordThatWasTried(t *testing.T) {
-	for tried, want := range map[bool]int{true: defaultAuthFailuresPerClient, false: 100} {
+	for name, c := range map[string]struct {
+		tried, judged   bool
+		passwords, want int
+	}{
+		"wrong":                         {true, true, 3, defaultAuthFailuresPerClient},
+		"not tried":                     {false, false, 100, 100},
+		"repeated while LDAP is down":   {true, false, 3, 100},
+		"guessed at while LDAP is down": {true, false, 100, defaultAuthFailuresPerClient},
+	} {
 		g, checks := NewAuthGuard(), 0
 		for i := range 100 {
-			_ = g.Try(t.Context(), netip.MustParseAddr("192.0.2.1"), "ada", strconv.Itoa(i%3), func() (bool, bool) {
+			_ = g.Try(t.Context(), netip.MustParseAddr("192.0.2.1"), "ada", strconv.Itoa(i%c.passwords), func() (bool, bool, bool) {
 				checks++
-				return tried, false
+				return c.tried, c.judged, false
 			})
 		}
-		if checks != want {
-			t.Errorf("tried is %t: %d passwords were let through, want %d", tried, checks, want)
+		if checks != c.want {
+			t.Errorf("%s: %d passwords were let through, want %d", name, checks, c.want)
 		}
 	}
 }

@@ -138,19 +138,23 @@ func (c *Conn) pause(d time.Duration) {
 
 // Try applies the default limits of SMTP to a password from another protocol. It calls check unless
 // a limit is reached, and then returns that as an error. People type these passwords, so a repeated
-// one counts each time. A password that check could not try does not count.
-func (g *AuthGuard) Try(ctx context.Context, client netip.Addr, account, password string, check func() (tried, right bool)) error {
+// one counts each time. A password that check could not try does not count. One that it has tried
+// but not judged, because a directory is down, counts once: it may be right, and is typed again.
+func (g *AuthGuard) Try(ctx context.Context, client netip.Addr, account, password string, check func() (tried, judged, right bool)) error {
 	k := g.guessOf(client, account, password)
 	if err := g.admit(ctx, k, defaultAuthFailuresPerClient); err != nil {
 		return err
 	}
 	defer g.release(k)
-	switch tried, right := check(); {
+	switch tried, judged, right := check(); {
 	case right:
 		g.passed(k, time.Now())
 	case tried:
 		g.mu.Lock()
 		defer g.mu.Unlock()
+		if !judged && g.failures.count(k.password, time.Now()) > 0 {
+			return nil
+		}
 		for _, key := range k.keys() {
 			g.failures.add(key, time.Now(), defaultAuthFailureWindow)
 		}
