@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -320,20 +321,29 @@ func isLink(program string) bool {
 	return slices.Contains([]string{"sendmail", "mailq", "newaliases"}, filepath.Base(program))
 }
 
-// untilDot ends at a line with a single dot.
+// untilDot ends at a line with a single dot. It passes a long line on in pieces.
 type untilDot struct {
-	r    *bufio.Reader
-	rest string
-	err  error
+	r      *bufio.Reader
+	rest   []byte
+	within bool // the last piece did not end its line
+	err    error
 }
 
 func (u *untilDot) Read(p []byte) (int, error) {
-	for u.rest == "" {
+	for len(u.rest) == 0 {
 		if u.err != nil {
 			return 0, u.err
 		}
-		if u.rest, u.err = u.r.ReadString('\n'); strings.TrimRight(u.rest, "\r\n") == "." {
-			u.rest, u.err = "", io.EOF
+		piece, err := u.r.ReadSlice('\n')
+		begins := !u.within
+		u.within = err == bufio.ErrBufferFull
+		switch {
+		case u.within:
+			u.rest = piece
+		case begins && string(bytes.TrimRight(piece, "\r\n")) == ".":
+			u.err = io.EOF
+		default:
+			u.rest, u.err = piece, err
 		}
 	}
 	n := copy(p, u.rest)

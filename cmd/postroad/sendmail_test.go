@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -180,5 +181,17 @@ func TestCalledAs(t *testing.T) {
 		if got := strings.Join(calledAs(strings.Fields(called)), " "); got != want {
 			t.Errorf("%s: %q, want %q", called, got, want)
 		}
+	}
+}
+
+func TestSendmailPassesALongLineOnInPieces(t *testing.T) {
+	line := strings.Repeat("x", 1<<20) + ".\n" // its last piece is a dot
+	in := strings.NewReader(line + "more\n.\nrest")
+	r := &untilDot{r: bufio.NewReader(in)}
+	if _, err := r.Read(make([]byte, 1)); err != nil || in.Len() < len(line)/2 {
+		t.Fatalf("%v, and only %d octets are unread", err, in.Len())
+	}
+	if got, err := io.ReadAll(r); err != nil || string(got) != line[1:]+"more\n" {
+		t.Errorf("read %d octets: %v", len(got), err)
 	}
 }

@@ -16,8 +16,14 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
-// maxHeader bounds the header block in octets, X-Envelope included.
-const maxHeader = 4 << 20
+const (
+	// maxHeader bounds the header block in octets, X-Envelope included.
+	maxHeader = 4 << 20
+	// maxAddresses bounds the addresses of a file. Two octets can name one, and it takes hundreds in memory.
+	maxAddresses = 100_000
+)
+
+var errAddresses = fmt.Errorf("it names more than %d addresses; split the message", maxAddresses)
 
 // Fields of the envelope, lower case.
 const (
@@ -62,6 +68,37 @@ func Read(r io.Reader) (*Letter, error) {
 // readHeader reads fields with their folded lines and line ends. end is the line
 // after them: the empty line, one that is no field, or nothing if the file ends.
 func readHeader(in *bufio.Reader) (fields []string, end string, err error) {
+	if fields, end, err = readFields(in); err != nil {
+		return nil, "", err
+	}
+	named := 0
+	for _, f := range fields {
+		if name, value, _ := strings.Cut(f, ":"); isAddressField(name) {
+			named += max(1, strings.Count(value, ",")+strings.Count(value, ";"), strings.Count(value, "<"))
+		}
+	}
+	if named > maxAddresses {
+		return nil, "", errAddresses
+	}
+	return fields, end, nil
+}
+
+// readLine reads a line, or the beginning of one that is too long for a header.
+func readLine(in *bufio.Reader) (string, error) {
+	var line strings.Builder
+	for {
+		piece, err := in.ReadSlice('\n')
+		line.Write(piece)
+		if err != bufio.ErrBufferFull {
+			return line.String(), err
+		}
+		if line.Len() > maxHeader {
+			return line.String(), nil
+		}
+	}
+}
+
+func readFields(in *bufio.Reader) (fields []string, end string, err error) {
 	var mender header.Mender
 	var field strings.Builder // the last one, which may go on
 	finish := func() []string {
@@ -72,7 +109,7 @@ func readHeader(in *bufio.Reader) (fields []string, end string, err error) {
 		return fields
 	}
 	for size := 0; ; {
-		line, err := in.ReadString('\n')
+		line, err := readLine(in)
 		if err != nil && err != io.EOF {
 			return nil, "", err
 		}
@@ -170,6 +207,9 @@ func record(value string) (*mail.Envelope, error) {
 	b, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(value), ""))
 	if err != nil {
 		return nil, errors.New("it is not base64; leave the field out if it is damaged")
+	}
+	if codec.EnvelopeItems(b) > 5*maxAddresses { // a recipient has four fields of its own
+		return nil, errAddresses
 	}
 	return codec.DecodeEnvelope(b)
 }

@@ -31,12 +31,29 @@ type lineEnds struct {
 	repair  bool // see Lines
 	buf     [16 << 10]byte
 	pending []byte
-	cr      bool // the last octet was CR
-	within  bool // the last octet written does not end a line
+	spare   []byte // converted, but not read yet
+	cr      bool   // the last octet was CR
+	within  bool   // the last octet written does not end a line
 	err     error
 }
 
+// Read also fills a single octet, which is what a buffered reader has left in the middle of a long line.
 func (l *lineEnds) Read(p []byte) (n int, err error) {
+	if len(l.spare) == 0 {
+		if len(p) >= 2 {
+			return l.read(p)
+		}
+		two := make([]byte, 2)
+		n, err = l.read(two)
+		l.spare = two[:n]
+	}
+	n = copy(p, l.spare)
+	l.spare = l.spare[n:]
+	return n, err
+}
+
+// read needs room for a CRLF.
+func (l *lineEnds) read(p []byte) (n int, err error) {
 	for n == 0 {
 		if len(l.pending) == 0 {
 			if l.err != nil {
@@ -73,9 +90,6 @@ func (l *lineEnds) end() error {
 // convert copies until p or what is pending is used up. A CR is written with
 // its LF, which keeps the two together.
 func (l *lineEnds) convert(p []byte) (n int, err error) {
-	if len(p) < 2 {
-		return 0, io.ErrShortBuffer
-	}
 	for len(l.pending) > 0 && n+2 <= len(p) {
 		c := l.pending[0]
 		switch bare := l.cr && c != '\n'; {

@@ -26,12 +26,12 @@ const maxPair = 16 << 20
 // pair is the envelope file NAME.json beside the content NAME.eml, as a drop
 // directory has them. What is not here does not matter on the way in.
 type pair struct {
-	Sender     string          `json:"sender"` // "" for reports
-	Recipients []pairRecipient `json:"recipients"`
-	EnvelopeID string          `json:"envelope_id"`
-	Return     string          `json:"return"`
-	Priority   string          `json:"priority"`
-	Content    string          `json:"content"`
+	Sender     string         `json:"sender"` // "" for reports
+	Recipients pairRecipients `json:"recipients"`
+	EnvelopeID string         `json:"envelope_id"`
+	Return     string         `json:"return"`
+	Priority   string         `json:"priority"`
+	Content    string         `json:"content"`
 }
 
 type pairRecipient struct {
@@ -39,6 +39,27 @@ type pairRecipient struct {
 	Address  string `json:"address"`
 	Original string `json:"original"`
 	Notify   string `json:"notify"`
+}
+
+type pairRecipients []pairRecipient
+
+// UnmarshalJSON stops at maxAddresses, since each "{}" would take twenty times its size.
+func (list *pairRecipients) UnmarshalJSON(text []byte) error {
+	in := json.NewDecoder(bytes.NewReader(text))
+	if first, _ := in.Token(); first != nil && first != json.Delim('[') {
+		return errors.New("recipients must be a list")
+	}
+	for *list = nil; in.More(); {
+		if len(*list) == maxAddresses {
+			return errAddresses
+		}
+		var r pairRecipient
+		if err := in.Decode(&r); err != nil {
+			return err
+		}
+		*list = append(*list, r)
+	}
+	return nil
 }
 
 // openPair gives the content file of an envelope file and how to read it. A content
@@ -73,7 +94,9 @@ func readPair(b []byte) (*mail.Envelope, string, error) {
 		return nil, "", fmt.Errorf("the envelope has more than %d bytes", maxPair)
 	}
 	var d pair
-	if err := json.NewDecoder(decoded(bytes.NewReader(b))).Decode(&d); err != nil {
+	if err := json.NewDecoder(decoded(bytes.NewReader(b))).Decode(&d); errors.Is(err, errAddresses) {
+		return nil, "", err
+	} else if err != nil {
 		return nil, "", fmt.Errorf("the envelope is not JSON: %w", err)
 	}
 	if d.Content == "" || filepath.Base(d.Content) != d.Content || !endsIn(d.Content, suffix) {
