@@ -26,6 +26,8 @@ const (
 	maxName   = 256
 	maxParts  = 100
 	maxDepth  = 10
+	// maxPartHeaders is for the headers of all parts together, which the library would hold whatever their size.
+	maxPartHeaders = 1 << 20
 )
 
 // Of reads a message. It fails only if the header cannot be read; other faults become notes.
@@ -34,7 +36,7 @@ func Of(content io.Reader) (*queuev1.PreviewResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &walker{room: maxSource}
+	w := &walker{room: maxSource, source: &source{body: body, room: maxPartHeaders}}
 	m := &queuev1.PreviewResponse{}
 	var top message.Header
 	for i, f := range fields {
@@ -48,7 +50,7 @@ func Of(content io.Reader) (*queuev1.PreviewResponse, error) {
 	if len(fields) > maxFields {
 		w.note("The header has %d fields, of which the first %d are shown.", len(fields), maxFields)
 	}
-	e, fault := message.New(top, bufio.NewReader(body))
+	e, fault := message.New(top, bufio.NewReader(w.source))
 	var texts []string
 	for _, p := range w.walk(e, fault, 0) {
 		if p.text == "" {
@@ -70,9 +72,28 @@ type part struct {
 
 // walker goes through the parts of one message.
 type walker struct {
-	parts int
-	room  int64 // how much more text may be read
-	notes []string
+	parts  int
+	room   int64 // how much more text may be read
+	notes  []string
+	source *source
+}
+
+// source is the body of the message. It ends early if too much is read between the parts.
+type source struct {
+	body    io.Reader
+	between bool // a part's header is being looked for or read
+	room    int
+}
+
+func (s *source) Read(p []byte) (int, error) {
+	if s.room <= 0 {
+		return 0, io.ErrUnexpectedEOF
+	}
+	n, err := s.body.Read(p)
+	if s.between {
+		s.room -= n
+	}
+	return n, err
 }
 
 func (w *walker) note(format string, args ...any) {
@@ -104,8 +125,13 @@ func (w *walker) walk(e *message.Entity, fault error, depth int) (all []part) {
 		return []part{w.leaf(e, fault)}
 	}
 	for {
+		w.source.between = true
 		child, err := children.NextPart()
+		w.source.between = false
 		switch {
+		case w.source.room <= 0:
+			w.note("The message has more than 1 MiB of headers and filler between its parts, and the rest is left out.")
+			return all
 		case err == io.EOF:
 			return all
 		case child == nil:

@@ -87,3 +87,12 @@ func FuzzPreview(f *testing.F) {
 		}
 	})
 }
+
+func TestHeaderOfAPartIsBounded(t *testing.T) {
+	const start = "Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\nhello\r\n--b\r\n"
+	in := strings.NewReader(start + strings.Repeat("Name: value\r\n", 1<<20))
+	m, err := Of(in)
+	if err != nil || m.GetText() != "hello" || len(m.GetNotes()) != 1 || in.Size()-int64(in.Len()) > 2*maxPartHeaders {
+		t.Errorf("%v, %v, with %d octets unread", m, err, in.Len())
+	}
+}
