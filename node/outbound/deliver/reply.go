@@ -16,6 +16,7 @@ const (
 	maxReplyLine  = 4096 // kept; the rest is read away
 	maxReplyRest  = 64 << 10
 	maxReplyLines = 128
+	maxKeptReply  = 4096 // of all lines; each recipient keeps its reply in memory, in the spool and in tracking
 )
 
 // reply is one SMTP reply. Its memory is reused by the next read.
@@ -36,11 +37,14 @@ func (r *reply) line(i int) []byte {
 	return r.text[start:r.ends[i]]
 }
 
-// keep returns a copy that outlives the next read.
+// keep returns a copy that outlives the next read. It leaves out the lines beyond maxKeptReply.
 func (r *reply) keep() mail.Reply {
-	k := mail.Reply{Code: r.code, Status: r.status, Lines: make([]string, len(r.ends))}
-	for i := range r.ends {
-		k.Lines[i] = printable(r.line(i))
+	k := mail.Reply{Code: r.code, Status: r.status, Lines: make([]string, 0, len(r.ends))}
+	for i, end := range r.ends {
+		if i > 0 && end > maxKeptReply {
+			break
+		}
+		k.Lines = append(k.Lines, printable(r.line(i)))
 	}
 	return k
 }

@@ -137,3 +137,14 @@ func TestExtensionsThatContradict(t *testing.T) {
 		t.Errorf("%+v", e)
 	}
 }
+
+func TestOnlyTheBeginningOfALongReplyIsKept(t *testing.T) {
+	text := "550-5.1.1 first\r\n" + strings.Repeat("550-"+strings.Repeat("x", 4000)+"\r\n", maxReplyLines-2) + "550 last\r\n"
+	r, err := (&replyReader{br: bufio.NewReader(strings.NewReader(text))}).read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if kept := r.keep().String(); len(kept) > maxKeptReply+100 || !strings.HasPrefix(kept, "550 5.1.1 first") {
+		t.Errorf("%d octets are kept: %.40s", len(kept), kept)
+	}
+}
