@@ -28,6 +28,7 @@ type access struct {
 	pins           [][sha256.Size]byte // if there are any, they count instead of roots
 	plaintext      bool
 	timeout        time.Duration
+	maxAnswer      int64
 }
 
 const (
@@ -36,7 +37,7 @@ const (
 )
 
 func newAccess(spec *directoryv1.DirectorySource) (access, error) {
-	a := access{plaintext: spec.GetPlaintext(), timeout: directory.SourceTiming(spec).Timeout}
+	a := access{plaintext: spec.GetPlaintext(), timeout: directory.SourceTiming(spec).Timeout, maxAnswer: maxImportAnswer}
 	for _, text := range spec.GetPinnedCertificates() {
 		sum, err := directory.ParseFingerprint(text)
 		if err != nil {
@@ -87,6 +88,7 @@ func readFile(field, name string, limit int64) ([]byte, error) {
 type conn struct {
 	ldap    *goldap.Conn
 	raw     net.Conn
+	answers *boundedConn // nil until LDAP begins
 	timeout time.Duration
 	release func() bool
 	// pageSize is the largest that the server has not refused.
@@ -113,7 +115,7 @@ func (a access) connect(ctx context.Context, url string) (*conn, error) {
 		distrust = a.verify(host, s.PeerCertificates)
 		return distrust
 	}}
-	err = c.timed(func() error { return c.start(config, ldaps, a.plaintext) })
+	err = c.timed(func() error { return c.start(config, ldaps, a) })
 	err = cmp.Or(distrust, err)
 	if err == nil && a.password != "" {
 		err = c.bind(a)
@@ -136,31 +138,38 @@ func (c *conn) simpleBind(name, password string) (*goldap.SimpleBindResult, erro
 	return c.ldap.SimpleBind(goldap.NewSimpleBindRequest(name, password, []goldap.Control{goldap.NewControlBeheraPasswordPolicy()}))
 }
 
-func (c *conn) start(config *tls.Config, ldaps, plaintext bool) error {
+func (c *conn) start(config *tls.Config, ldaps bool, a access) error {
 	wire := c.raw
-	if ldaps {
+	encrypted := ldaps || !a.plaintext
+	if encrypted && !ldaps {
+		if err := requestTLS(wire); err != nil {
+			return tlsError(err)
+		}
+	}
+	if encrypted {
 		secure := tls.Client(wire, config)
 		if err := secure.Handshake(); err != nil {
 			return tlsError(err)
 		}
 		wire = secure
 	}
-	c.ldap = goldap.NewConn(wire, ldaps)
+	c.answers = newBoundedConn(wire, a.maxAnswer)
+	c.ldap = goldap.NewConn(c.answers, encrypted)
 	c.ldap.Start()
-	if ldaps || plaintext {
-		return nil
-	}
-	return tlsError(c.ldap.StartTLS(config))
+	return nil
 }
 
 // timed bounds one exchange at the socket: the library's timeout covers neither writes nor handshakes.
 func (c *conn) timed(exchange func() error) error {
+	if c.answers != nil {
+		c.answers.kept.Store(0)
+	}
 	timer := time.AfterFunc(c.timeout, func() { c.raw.Close() })
 	err := exchange()
 	if !timer.Stop() {
 		return fmt.Errorf("no answer within %v; look at the server and the way to it, or raise timeout", c.timeout)
 	}
-	return err
+	return cmp.Or(c.answers.err(), err)
 }
 
 func (c *conn) close() {

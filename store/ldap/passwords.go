@@ -129,6 +129,7 @@ func (p *Passwords) find(ctx context.Context, r Realm, name string, then func(_ 
 		return err
 	}
 	a.timeout = min(a.timeout, answerWithin)
+	a.maxAnswer = maxSignInAnswer
 	m, err := people.MappingOf(r.Source)
 	if err != nil {
 		return err
