@@ -3,6 +3,7 @@ package protocol
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"fmt"
 	"io"
 
@@ -16,6 +17,14 @@ import (
 
 // MaxUndo is the largest compressed size of the objects that the log keeps for one change.
 const MaxUndo = 256 << 10
+
+// These bound what those objects become. Gzip can shrink a thousandfold, and a member unpacks them too.
+const (
+	maxUnpacked = 32 << 20
+	maxChanges  = 100_000
+)
+
+var errUndoTooLarge = errors.New("the change has more than 32 MiB or 100,000 objects, so it cannot be undone; restore them from a backup")
 
 // Marshal gives what is stored: the revision is etcd's business.
 func Marshal(o *directoryv1.Object) (string, error) {
@@ -47,11 +56,14 @@ func FromKV(kv *mvccpb.KeyValue) (*directoryv1.Object, error) {
 func PackChanges(changes []directory.Change) ([]byte, error) {
 	var b bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed)
+	unpacked := 0
 	for _, ch := range changes {
-		if _, err := protodelim.MarshalTo(z, ForLog(ch)); err != nil {
+		n, err := protodelim.MarshalTo(z, ForLog(ch))
+		if err != nil {
 			return nil, err
 		}
-		if b.Len() > MaxUndo {
+		unpacked += n
+		if b.Len() > MaxUndo || unpacked > maxUnpacked || len(changes) > maxChanges {
 			return nil, nil
 		}
 	}
@@ -66,12 +78,18 @@ func UnpackChanges(b []byte) ([]directory.Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := io.ReadAll(z)
+	all, err := io.ReadAll(io.LimitReader(z, maxUnpacked+1))
 	if err != nil {
 		return nil, err
 	}
+	if len(all) > maxUnpacked {
+		return nil, errUndoTooLarge
+	}
 	var changes []directory.Change
 	for r := bytes.NewReader(all); r.Len() > 0; {
+		if len(changes) == maxChanges {
+			return nil, errUndoTooLarge
+		}
 		ch := &directoryv1.Change{}
 		if err := protodelim.UnmarshalFrom(r, ch); err != nil {
 			return nil, err
