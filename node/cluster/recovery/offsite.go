@@ -114,10 +114,21 @@ func (m *Maker) runCommand(ctx context.Context, path string) error {
 	cmd := exec.CommandContext(ctx, m.offsite.Command, path)
 	cmd.Env, cmd.WaitDelay, cmd.SysProcAttr = m.offsite.Env, time.Second, &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // with the children of a script
-	said, err := cmd.CombinedOutput()
+	var said ending
+	cmd.Stdout, cmd.Stderr = &said, &said
+	err := cmd.Run()
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) { // it has succeeded, and left a shared ssh connection or the like
 		return nil
 	}
-	m.log.Warn("backup_command_failed", zap.Error(err), zap.ByteString("output", said[max(len(said)-maxSaid, 0):]))
+	m.log.Warn("backup_command_failed", zap.Error(err), zap.ByteString("output", said))
 	return fmt.Errorf("the command %s failed: %w", m.offsite.Command, err)
+}
+
+// ending keeps the last maxSaid octets that are written to it.
+type ending []byte
+
+func (e *ending) Write(p []byte) (int, error) {
+	all := append(*e, p...)
+	*e = all[:copy(all, all[max(len(all)-maxSaid, 0):])]
+	return len(p), nil
 }

@@ -54,6 +54,13 @@ type Backup struct {
 	deposits map[string][]byte
 }
 
+// A manifest is mostly keys and certificates, which hardly shrink. Only a small one may be more than
+// maxInflation times as large as its backup.
+const (
+	smallManifest = 8 << 20
+	maxInflation  = 20
+)
+
 // Open decrypts a backup, and checks that a member of the key's own organisation has made it.
 func Open(r io.Reader, key Key) (*Backup, error) {
 	plain, err := key.unseal(r)
@@ -66,10 +73,12 @@ func Open(r io.Reader, key Key) (*Backup, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
+	// These two files are parsed before anybody is known to have signed them.
+	limit := min(max(smallManifest, maxInflation*int64(len(plain))), maxManifest)
 	var m manifest
 	var s signature
-	text, errManifest := readJSON(archive, manifestFile, &m)
-	_, errSignature := readJSON(archive, signatureFile, &s)
+	text, errManifest := readJSON(archive, manifestFile, limit, &m)
+	_, errSignature := readJSON(archive, signatureFile, limit, &s)
 	if err := errors.Join(errManifest, errSignature); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
@@ -95,15 +104,18 @@ func Open(r io.Reader, key Key) (*Backup, error) {
 	return b, nil
 }
 
-func readJSON(archive fs.FS, name string, into any) ([]byte, error) {
+func readJSON(archive fs.FS, name string, limit int64, into any) ([]byte, error) {
 	f, err := archive.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxManifest))
+	text, err := io.ReadAll(io.LimitReader(f, limit+1))
 	if err != nil {
 		return nil, err
+	}
+	if int64(len(text)) > limit {
+		return nil, fmt.Errorf("its file %s has more than %d bytes", name, limit)
 	}
 	return text, json.Unmarshal(text, into)
 }

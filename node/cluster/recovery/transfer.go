@@ -10,6 +10,9 @@ import (
 // partSize stays well below gRPC's limit for one message.
 const partSize = 1 << 20
 
+// maxTransfer is many times the backup of an organisation with a million recipients.
+const maxTransfer = 1 << 30
+
 // Send sends a backup as the answer of the call NewestBackup.
 func Send(name string, file io.Reader, send func(*directoryv1.NewestBackupResponse) error) error {
 	for {
@@ -31,6 +34,9 @@ func Receive(next func() (*directoryv1.NewestBackupResponse, error)) (name strin
 			return name, file, nil
 		} else if err != nil {
 			return "", nil, err
+		}
+		if len(file)+len(part.GetContent()) > maxTransfer {
+			return "", nil, errors.New("the node sends a backup of more than 1 GiB; copy the file from its host, and name it")
 		}
 		name, file = part.GetName(), append(file, part.GetContent()...)
 	}
