@@ -1,5 +1,6 @@
 // Package safefile writes files and makes folders so that they survive a crash or a
 // power failure. A reader finds the old content of a file or the new one, never a part.
+// [ReadFile] reads a file within a bound.
 //
 // The spool, maildirs, drop folders and pickup do not use it: they order their syncs themselves.
 package safefile

@@ -26,6 +26,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/trustsync"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/safefile"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -215,7 +216,7 @@ func (h Host) passwords(conf *directory.Configuration) (all []doctor.Password) {
 			return
 		}
 		p := doctor.Password{Object: object, File: c.GetPasswordFile(), User: c.GetUser()}
-		text, err := os.ReadFile(p.File)
+		text, err := safefile.ReadFile(p.File)
 		if err != nil {
 			p.Err = err.Error()
 		}

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
+	"github.com/postroad/postroad/store/safefile"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -38,9 +38,9 @@ type authority struct {
 }
 
 func newAuthority(s *directoryv1.ACME, version string) (*authority, error) {
-	a := &authority{email: s.GetEmail(), transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
+	a := &authority{email: s.GetEmail(), transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, MaxResponseHeaderBytes: maxResponse}}
 	if path := s.GetCaFile(); path != "" {
-		text, err := os.ReadFile(path)
+		text, err := safefile.ReadFile(path)
 		if err != nil {
 			return nil, problemf(causeFile, "tls.acme.caFile: %v", err)
 		}

@@ -2,7 +2,6 @@ package acme
 
 import (
 	"encoding/base64"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
+	"github.com/postroad/postroad/store/safefile"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -27,7 +27,7 @@ var (
 // readTSIG reads BIND's key statement, or the ALGORITHM:NAME:SECRET of nsupdate and Knot. Its errors
 // quote nothing from the file.
 func readTSIG(path string) (tsigKey, error) {
-	file, err := os.ReadFile(path)
+	file, err := safefile.ReadFile(path)
 	if err != nil {
 		return tsigKey{}, problemf(causeFile, "tls.acme.dnsUpdate.tsigKeyFile: %v", err)
 	}

@@ -18,6 +18,8 @@ const (
 	usualLife, longestLife = time.Hour, 24 * time.Hour
 	// maxToken is several times the size of Microsoft's tokens.
 	maxToken = 16 << 10
+	// maxAnswer is for the header of an answer, and for its body after decompression.
+	maxAnswer = 1 << 20
 )
 
 // Token is an access token.
@@ -58,12 +60,17 @@ func (t *Tokens) Fetch(ctx context.Context, o mail.OAuth, user string) (Token, *
 	return Token{Value: got.AccessToken, Until: time.Now().Add(life - life/6), life: life}, nil
 }
 
-// boundTransport ends requests with a context, which the library omits for service accounts.
+// boundTransport ends requests with a context, which the library omits for service accounts. It also
+// bounds the answers.
 type boundTransport struct {
 	ctx  context.Context
 	next http.RoundTripper
 }
 
 func (b boundTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	return b.next.RoundTrip(r.WithContext(b.ctx))
+	answer, err := b.next.RoundTrip(r.WithContext(b.ctx))
+	if err == nil {
+		answer.Body = http.MaxBytesReader(nil, answer.Body, maxAnswer)
+	}
+	return answer, err
 }

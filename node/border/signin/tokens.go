@@ -62,7 +62,7 @@ type account struct {
 // host's trusted certificates.
 func NewTokens(transport http.RoundTripper, log *zap.Logger) *Tokens {
 	if transport == nil {
-		transport = &http.Transport{Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: proxyRefusal, DisableKeepAlives: true}
+		transport = &http.Transport{Proxy: http.ProxyFromEnvironment, OnProxyConnectResponse: proxyRefusal, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer}
 	}
 	t := &Tokens{transport: transport, log: cmp.Or(log, zap.NewNop()), accounts: map[accountKey]*account{}}
 	t.ctx, t.cancel = context.WithCancel(context.Background())

@@ -119,7 +119,7 @@ func newHTTPClient(caFile string) (*http.Client, error) {
 	}
 	return &http.Client{
 		// Requests are rare, so no connection is kept, and a Client needs no closing.
-		Transport: boundedAnswers{&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true}},
+		Transport: boundedAnswers{&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer}},
 		Timeout:   answerWithin,
 		// A redirect would carry the client secret to a host that the provider has not named.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+
+	"github.com/postroad/postroad/store/safefile"
 )
 
 type certificateFiles struct{ cert, key string }
@@ -80,7 +82,7 @@ func (c *certificates) reload() (changed bool, err error) {
 	}
 	all := make([]tls.Certificate, len(c.files))
 	for i, f := range c.files {
-		if all[i], err = tls.LoadX509KeyPair(f.cert, f.key); err != nil {
+		if all[i], err = loadKeyPair(f.cert, f.key); err != nil {
 			return false, fmt.Errorf("tls: certificate %s with key %s: %w", f.cert, f.key, err)
 		}
 	}
@@ -178,4 +180,17 @@ func (v *virtual) presented() (list []Presented) {
 		}
 	}
 	return list
+}
+
+// loadKeyPair is tls.LoadX509KeyPair with a bound on the size of the files.
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := safefile.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := safefile.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
-	"os"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
+	"github.com/postroad/postroad/store/safefile"
 	"github.com/postroad/postroad/store/textfile"
 )
 
@@ -46,7 +46,7 @@ func (a *Agent) authenticate(ctx context.Context, p *peer, limit time.Duration) 
 	if o.OAuth != nil {
 		return a.logInByToken(ctx, p, limit)
 	}
-	content, err := os.ReadFile(o.PasswordFile)
+	content, err := safefile.ReadFile(o.PasswordFile)
 	if err != nil {
 		return refuse(mail.Defer(statusCredentials, "the connector's password cannot be read: "+err.Error()))
 	}

@@ -1,0 +1,15 @@
+package acme
+
+import (
+	"testing"
+
+	"github.com/postroad/postroad/deploy/standin"
+)
+
+func TestAnswersAreBounded(t *testing.T) {
+	a, err := newAuthority(nil, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	standin.RefusesHugeAnswers(t, a.client.HTTPClient)
+}
