@@ -228,6 +228,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Resolver: p.DNS.Of(mail.Hop{}),
 		ForNode:  trust.AsksForNode,
 		Archive:  p.archive,
+		Memory:   c.Memory,
 		Data:     c.Data,
 		Inbound:  &p.Inbound,
 		Outbound: &p.Outbound,

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/border/authenticate"
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/cluster/cutoff"
@@ -112,6 +113,8 @@ type Deps struct {
 	Top func(table trackingv1.TopTableKind, name string, counts *trackingv1.TopCounts)
 	// Devices records what relay clients send, and which clients are refused. nil: nothing is recorded.
 	Devices DeviceRecorder
+	// Memory is the node's budget, from which large headers and long lists of recipients are held. It may be nil.
+	Memory *budget.Budget
 	// Data is the node's folder, for protocol logs.
 	Data string
 	// Inbound hears the dialogues of the virtual servers. Outbound has the dialogues of delivery, for

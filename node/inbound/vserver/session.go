@@ -13,6 +13,7 @@ import (
 	"github.com/emersion/go-smtp"
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/inbound/smtpd"
@@ -57,6 +58,9 @@ type session struct {
 	screening  *screening       // nil: no mail rule can refuse the transaction
 	inspection *inspection      // nil: the transaction meets no checks
 	allowed    smtpd.Allowances // that the header has needed
+
+	memory     *budget.Claim // nil: the transaction has needed little memory
+	paidGroups int           // of recipients
 
 	batch   Batch // nil until a node sends a message
 	batched bool  // the batch has the last message
@@ -237,6 +241,9 @@ func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
 		err = s.inspection.run(stageRcpt, a)
 	}
 	if err == nil {
+		err = s.roomForRecipient()
+	}
+	if err == nil {
 		err = s.withinRate(r, len(s.env.Recipients)+1)
 	}
 	rcpt := mail.Recipient{Address: a, Original: original, Notify: notify(opts.Notify), OriginalTo: s.conn.OriginalTo()}
@@ -352,14 +359,18 @@ func (s *session) take(content io.Reader) error {
 		content = s.withDomains(content, r.old)
 		sub.MaxSize = 0 // the engine counts what the client sends
 	}
-	if r.strict && s.client.account != "" && !s.client.node {
+	checks := s.checks(r)
+	judgesAuthors := r.strict && s.client.account != "" && !s.client.node
+	if judgesAuthors || len(checks) > 0 {
+		content = s.withHeaderMemory(content)
+	}
+	if judgesAuthors {
 		var err error
 		if content, err = s.ownAuthors(r, content); err != nil {
 			return s.refuseMessage(err)
 		}
 	}
 	named := r.names.concern(s.client, s.trusted)
-	checks := s.checks(r)
 	if named || s.primary || len(checks) > 0 {
 		// Limits are for what the client sends, which the engine counts; what is rewritten comes on top.
 		content, sub.MaxSize = measured{content, &s.env.SentSize}, 0
@@ -513,6 +524,7 @@ func (s *session) Passport(value string) error {
 func (s *session) Reset() {
 	s.batched, s.inspection = false, nil
 	s.settleRate(false)
+	s.releaseMemory()
 	s.ended, s.oversize = s.env, oversizeGuard{recipients: s.oversize.recipients[:0]}
 	s.env, s.passport, s.client.revision, s.filter, s.spared, s.forecast = nil, nil, 0, nil, false, nil
 	if s.removed = nil; s.milters != nil {
@@ -525,6 +537,7 @@ func (s *session) Logout() error {
 		s.batch.Discard()
 	}
 	s.settleRate(false)
+	s.releaseMemory()
 	s.closeMilters()
 	return nil
 }

@@ -93,7 +93,7 @@ type Options struct {
 	// the body was re-encoded for that host.
 	Sign func(e *mail.Envelope, content mail.Content, converted bool) (mail.Content, error)
 
-	// Memory is the node's budget, from which a large winmail.dat is unpacked. It may be nil.
+	// Memory is the node's budget, from which a large header or winmail.dat is held. It may be nil.
 	Memory *budget.Budget
 
 	// Announced gets the SIZE from the EHLO reply of a smart host, or 0 if the host names no limit. host

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/header"
 	"github.com/postroad/postroad/node/mail/recode"
 )
 
@@ -67,11 +68,16 @@ var (
 )
 
 // makePlan compares what the message needs with what the peer offers. It also rewrites, converts and signs
-// the copy. It reads the content only if that is necessary. For reserve, see [recode.Unpack].
+// the copy. It reads the content only if that is necessary. reserve gets memory for a large header or winmail.dat.
 func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time, reserve func(int64) error) (plan, error) {
 	env, ext := t.Envelope, &p.ext
 	pl := plan{body: env.Body, utf8: ext.utf8 && (env.UTF8 || needsUTF8(t)), content: t.Content, from: env.From, targets: t.Targets}
 	pl.ascii = !pl.utf8
+	if t.Content != nil && t.Content.Size() > header.SmallSize {
+		metered := &meteredContent{t.Content, header.NewMeter(reserve)}
+		defer func() { metered.meter = nil }()
+		pl.content = metered
+	}
 	if env.IsProbe() && p.probeRefusal() != "" {
 		return pl.refuse(mail.StatusNotCapable, p.probeRefusal()), nil
 	}

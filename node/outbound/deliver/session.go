@@ -33,7 +33,7 @@ type session struct {
 	mails    int           // MAIL commands
 	first    []*delivery   // to be sent before the feed is asked
 	mustRset bool          // a transaction may be open at the peer
-	reserved *budget.Claim // the memory for the winmail.dat of the delivery in hand
+	reserved *budget.Claim // the memory for the delivery in hand
 
 	midReply bool // only for the reader: a reply has begun
 

@@ -1,15 +1,11 @@
 package deliver
 
 import (
-	"errors"
 	"slices"
 
-	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/recode"
 )
-
-var errUnpackBusy = errors.New("its winmail.dat waits to be unpacked until other large ones have been sent")
 
 // unpacks says for each target whether its domain asks for ordinary attachments. It is nil if none does.
 func (s *Settings) unpacks(targets []mail.Target) (asks []bool) {
@@ -56,24 +52,4 @@ func (a *Agent) unpack(packed plan, env *mail.Envelope, p *peer, reserve func(in
 		pl.packed = &packed
 	}
 	return pl, err
-}
-
-// reserve waits until the node has memory for a large winmail.dat. The claim is in the name of the
-// next hop, so that a slow one cannot take the whole share.
-func (s *session) reserve(octets int64) (err error) {
-	s.flush() // the end of the message before must not wait too
-	s.setScanning(true)
-	defer s.setScanning(false)
-	if s.reserved, err = s.agent.opts.Memory.Take(s.ctx, budget.Accepted, s.peer.hop.Name, octets); err != nil {
-		return errUnpackBusy
-	}
-	return nil
-}
-
-// release gives the memory back once a delivery is written, because the host's reply may take minutes.
-func (s *session) release(d *delivery) {
-	if s.reserved != nil {
-		s.reserved.Release()
-		s.reserved, d.plan.content = nil, nil
-	}
 }

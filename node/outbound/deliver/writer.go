@@ -136,7 +136,7 @@ func (s *session) prepare(d *delivery) [][]int {
 	var err error
 	if d.plan, err = s.agent.makePlan(d.t, s.peer, now, s.reserve); err != nil {
 		o := unreadable(err)
-		if errors.Is(err, errUnpackBusy) {
+		if errors.Is(err, errNoMemory) {
 			o.Text = err.Error()
 		}
 		d.plan = plan{refusal: &o}
