@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/node/cluster/intake"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )
 
@@ -30,6 +31,8 @@ const (
 	// maxFrame is gRPC's own default: what one carrier takes, the other takes too. The
 	// largest frame is the digest of a whole table, some 60 octets for each server.
 	maxFrame = 4 << 20
+	// maxFrameWeight bounds what a frame becomes when it is decoded.
+	maxFrameWeight = 16 * maxFrame
 	// A minute is a first synchronisation of tens of thousands of servers, or a
 	// storm of hundreds of changes a second.
 	maxFramesPerMinute = 30_000
@@ -71,6 +74,13 @@ func (p *pipe) Recv() (*linkstatev1.Frame, error) {
 		return nil, fmt.Errorf("in the middle of a frame: %w", err)
 	}
 	f := new(linkstatev1.Frame)
+	weight, err := intake.Weight(f.ProtoReflect().Descriptor(), body.Bytes())
+	if err != nil {
+		return nil, fmt.Errorf("not a frame: %w", err)
+	}
+	if weight > maxFrameWeight {
+		return nil, fmt.Errorf("a frame would take %d octets of memory, at most %d are allowed", weight, maxFrameWeight)
+	}
 	if err := proto.Unmarshal(body.Bytes(), f); err != nil {
 		return nil, fmt.Errorf("not a frame: %w", err)
 	}

@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/linkstate"
+	"github.com/postroad/postroad/node/cluster/intake/intaketest"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )
 
@@ -165,4 +167,16 @@ func FuzzPipe(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAFrameIsBoundedByWhatItBecomes(t *testing.T) {
+	request := intaketest.Heavy(t, linkstatev1.GossipService_Exchange_FullMethodName, maxFrame-100)
+	_, _, tag := protowire.ConsumeTag(request)
+	frame, _ := protowire.ConsumeBytes(request[tag:])
+	near, far := net.Pipe()
+	defer near.Close()
+	go far.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
+	if _, err := newPipe(near, time.Now).Recv(); err == nil || !strings.Contains(err.Error(), "octets of memory") {
+		t.Errorf("a frame of empty elements: %v", err)
+	}
 }
