@@ -6,12 +6,14 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/cluster/changes"
 	"github.com/postroad/postroad/node/cluster/grants"
 	"github.com/postroad/postroad/node/cluster/identity"
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/observe/pressure"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd"
@@ -48,7 +50,7 @@ func localDirectory(l member.Local) *etcd.Directory {
 func changeService(l member.Local) changev1.ChangeServiceServer {
 	return &changes.Service{
 		Directory: localDirectory(l), Keys: protocol.KeysOf(l.Identity.Name.Organization),
-		ClusterID: l.ClusterID, MemberID: l.MemberID, Asker: l.Asker, Log: l.Log,
+		ClusterID: l.ClusterID, MemberID: l.MemberID, Asker: l.Asker, Memory: budget.New(pressure.MemoryLimit()), Log: l.Log,
 	}
 }
 

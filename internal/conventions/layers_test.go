@@ -126,7 +126,7 @@ var rules = []rule{
 	{pkg: "node/cluster/issuer", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
-	{pkg: "node/cluster/changes", imports: []string{"node/cluster/judge", "node/cluster/trust", "node/cluster/trustsync", "proto/", "store/directory", "store/etcd/"}},
+	{pkg: "node/cluster/changes", imports: []string{"node/cluster/intake", "node/cluster/judge", "node/cluster/trust", "node/cluster/trustsync", "proto/", "store/directory", "store/etcd/"}},
 	{pkg: "node/cluster/grants", imports: []string{"node/cluster/identity", "node/cluster/judge", "node/cluster/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
 	{pkg: "node/cluster/judge", imports: []string{"node/mail", "node/cluster/trust", "proto/", "store/directory"}, not: impure},
 	{pkg: "node/cluster/member", imports: []string{"node/cluster/intake", "node/cluster/judge", "node/cluster/recovery", "node/cluster/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/cluster/judge"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -106,7 +107,7 @@ func exchange(ctx context.Context, conn grpc.ClientConnInterface, p *changev1.Pr
 		return err
 	}
 	_ = stream.CloseSend()
-	return receiveChunks(o, receive)
+	return receiveChunks(o, nil, new(budget.Claim), receive)
 }
 
 // Apply sends the objects along unless they are those of the signed request.

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/cluster/judge"
 	"github.com/postroad/postroad/node/cluster/trustsync"
@@ -33,7 +34,9 @@ type Service struct {
 	ClusterID, MemberID uint64
 	// Asker says who has made the call of a context, and with which permit.
 	Asker func(context.Context) (judge.Case, error)
-	Log   *zap.Logger
+	// Memory is the member's budget for proposals. It may be nil.
+	Memory *budget.Budget
+	Log    *zap.Logger
 }
 
 // Change implements the call.
@@ -59,7 +62,9 @@ func (s *Service) Change(stream grpc.BidiStreamingServer[changev1.ChangeRequest,
 	})
 	p := new(changev1.Proposal)
 	var o *changev1.Outcome
-	err = receiveChunks(p, func() ([]byte, error) {
+	claim := s.Memory.Open(budget.SignedIn, asks.Node)
+	defer claim.Release()
+	err = receiveChunks(p, s.Memory, claim, func() ([]byte, error) {
 		r, err := stream.Recv()
 		return r.GetChunk(), err
 	})

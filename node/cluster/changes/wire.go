@@ -4,6 +4,7 @@
 package changes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/judge"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -37,14 +40,30 @@ func sendChunks(m proto.Message, send func([]byte) error) error {
 	return nil
 }
 
-func receiveChunks(m proto.Message, receive func() ([]byte, error)) error {
+// receiveChunks claims memory for the chunks as they come, and for what they become before it decodes them.
+// Without a budget, only maxMessage holds.
+func receiveChunks(m proto.Message, memory *budget.Budget, claim *budget.Claim, receive func() ([]byte, error)) error {
+	hold := func(octets int64) error {
+		if octets > memory.Most() {
+			return fmt.Errorf("the change would take more than %d MiB in the member of etcd, which is a quarter of its memory; "+
+				"make it in several parts, or give the member more memory", memory.Most()>>20)
+		}
+		if claim.Resize(max(2*octets-chunkSize, 0)) != nil { // ordinary changes need no claim
+			return fmt.Errorf("%w: its member is busy with other large changes; try again later", directory.ErrUnavailable)
+		}
+		return nil
+	}
 	var encoded []byte
 	for len(encoded) <= maxMessage {
 		chunk, err := receive()
 		if errors.Is(err, io.EOF) {
+			weight, err := intake.Weight(m.ProtoReflect().Descriptor(), encoded)
+			if err := cmp.Or(err, hold(weight)); err != nil {
+				return err
+			}
 			return proto.Unmarshal(encoded, m)
 		}
-		if err != nil {
+		if err := cmp.Or(err, hold(int64(len(encoded)+len(chunk)))); err != nil {
 			return err
 		}
 		encoded = append(encoded, chunk...)
