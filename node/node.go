@@ -50,6 +50,8 @@ type Deps struct {
 	Gossip, Admin net.Listener
 	// ListenSMTP opens the ports of virtual servers; nil: plain TCP.
 	ListenSMTP func(binding string) (net.Listener, error)
+	// ReleasePorts closes the ports that ListenSMTP keeps open for a restart. It may be nil.
+	ReleasePorts func()
 	// Manager is told how the node fares; nil: nobody is.
 	Manager Manager
 	// Restart ends Run and starts the node again, or says why it would not start; nil: it cannot be restarted.
@@ -98,6 +100,10 @@ type Node struct {
 	connections *cutoff.Set
 	// record follows the authorities and withdrawals in etcd; the boot starts it.
 	record *trustsync.Follower
+	// askedEtcd is when record began to ask.
+	askedEtcd time.Time
+	// withdrawn is nil until the node knows that its certificate is withdrawn. It then says so to people.
+	withdrawn atomic.Pointer[string]
 	// issuer and renewer look after the certificates of hosts; the boot starts them.
 	issuer  *issuer.Issuer
 	renewer *issuer.Renewer
@@ -185,6 +191,9 @@ func (n *Node) reached(name string) {
 // It may be called once. A clean stop returns nil.
 func (n *Node) Run(ctx context.Context) error {
 	n.started = time.Now()
+	if why := n.identity.OwnWithdrawal(); why != nil {
+		return n.standBy(ctx, why)
+	}
 	p := newParts(n.log)
 	up, err := p.boot(ctx, stopLimit, func(ctx context.Context) error { return n.start(ctx, p) })
 	if up {
@@ -195,6 +204,12 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	if late := (*overdueError)(nil); errors.As(err, &late) {
 		return err
+	}
+	if why, withdrawn := errors.AsType[*trust.WithdrawnError](err); withdrawn {
+		if late := p.await(stopLimit, p.stopAll); late != nil {
+			return errors.Join(err, late)
+		}
+		return n.standBy(ctx, why)
 	}
 	return n.end(p, err)
 }
@@ -276,6 +291,9 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 	if err != nil {
 		return err
 	}
+	if err := n.awaitStanding(ctx, listenWithin); err != nil {
+		return err
+	}
 	p.run("certificates", n.followIdentity)
 	pressed := n.watchPressure(p, s, c)
 	pipe, err := n.startPipeline(p, pipelineParts{s, c, tracking, self, observe.registry, pressed, d})
@@ -328,6 +346,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 		Gossip: l, Dial: n.hosts.Dial, Metrics: with.metrics, Logger: n.log,
 		Memory:         n.memory,
 		Listen:         n.deps.ListenSMTP,
+		MaySend:        n.maySend(with.spool),
 		HearsDirectory: func() bool { return time.Since(with.directory.LastContact()) < connectedWithin },
 	})
 	if err != nil {

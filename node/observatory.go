@@ -88,6 +88,10 @@ func (o *observatory) routes() *http.ServeMux {
 }
 
 func (o *observatory) readyz(w http.ResponseWriter, _ *http.Request) {
+	if notice := o.node.withdrawn.Load(); notice != nil {
+		http.Error(w, *notice, http.StatusServiceUnavailable)
+		return
+	}
 	select {
 	case <-o.node.Ready():
 		fmt.Fprintln(w, "ready")

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"path/filepath"
+	"time"
 
 	"github.com/postroad/postroad/node/admin"
 	"github.com/postroad/postroad/node/cluster/changes"
@@ -13,8 +14,10 @@ import (
 
 // followTrust keeps the node's authorities and withdrawals in step with etcd.
 func (n *Node) followTrust(p *parts, d *etcd.Directory) {
-	n.record = &trustsync.Follower{Identity: n.identity, Store: d, Logger: n.log}
+	n.record = &trustsync.Follower{Identity: n.identity, Store: d, Recheck: n.recheck, Logger: n.log}
+	n.askedEtcd = time.Now()
 	p.run("trust record", n.record.Run)
+	p.run("watch over the own certificate", n.watchWithdrawal)
 	p.run("watch over connections", n.connections.Run)
 	p.run("ACME keys for backups", func(ctx context.Context) error {
 		recovery.KeepDeposit(ctx, d, n.identity, filepath.Join(n.cfg.Data, "acme"), n.log)

@@ -70,6 +70,7 @@ func runNode(ctx context.Context, c node.Config, path string, manager *systemd.M
 	if manager != nil {
 		ports := manager.Ports(os.Getenv, os.Getpid())
 		deps.ListenSMTP, deps.Manager = ports.Listen, releasing{manager, ports}
+		deps.ReleasePorts = ports.Release
 		defer func() {
 			if err != nil {
 				ports.Release()

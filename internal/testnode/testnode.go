@@ -52,6 +52,7 @@ type Parts struct {
 	Metrics        prometheus.Registerer
 	Gossip         net.Listener
 	Dial           func(ctx context.Context, address string) (net.Conn, error)
+	MaySend        func(context.Context) error
 	HearsDirectory func() bool
 	Logger         *zap.Logger
 }

@@ -87,6 +87,8 @@ type Config struct {
 	Gossip net.Listener
 	// Dial connects to the "host:port" of another node; nil: as to any other host.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// MaySend is called before each outbound connection. It may wait, and fails if the node must send nothing. It may be nil.
+	MaySend func(context.Context) error
 	// HearsDirectory says whether etcd answers.
 	HearsDirectory func() bool
 	Logger         *zap.Logger
@@ -335,7 +337,7 @@ func (p *Pipeline) wireQueues() {
 		Store:       p.Copies.Store(),
 		Copied:      p.copied,
 		Router:      loggedRouter{p.Table.Router(), c.Logger.Named("routing"), describe},
-		Agent:       agent{p.Agent, p.Dequeuer.delivered, p.Sizes, p.milters, p.Copies.AwaitKeepers, c.Logger.Named("deliver")},
+		Agent:       agent{p.Agent, p.Dequeuer.delivered, p.Sizes, p.milters, p.maySend, c.Logger.Named("deliver")},
 		Categorizer: categorizer{p.Category},
 		Reporter:    reporter{p.Reports},
 		Copy:        p.submit.Copy,
@@ -366,6 +368,14 @@ func (p *Pipeline) wireQueues() {
 	m := p.mailPorts
 	m.Hop, m.Probe, m.Answers = p.mailPortOf, p.Agent.Probe, p.Queues.Answers
 	m.Changed = p.Table.Outdated
+}
+
+// maySend waits until it is known that no other node has sent this node's mail.
+func (p *Pipeline) maySend(ctx context.Context) error {
+	if err := p.Copies.AwaitKeepers(ctx); err != nil || p.MaySend == nil {
+		return err
+	}
+	return p.MaySend(ctx)
 }
 
 // settings are those of delivery over a hop at this moment. A connection keeps them, so the

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -89,4 +91,13 @@ func TestRemovalLosesNoMail(t *testing.T) {
 		}
 		return nil
 	})
+
+	t.Log("tracking says which files of an export have been sent already")
+	rescued := t.TempDir()
+	harness.Postroad(t, "spool", "export", "--data", filepath.Dir(c.Node("paris-2").Maildir), "--to", rescued).OK(t)
+	files, _ := filepath.Glob(filepath.Join(rescued, "*.eml"))
+	if len(files) != 1 {
+		t.Fatalf("the export has %v", files)
+	}
+	harness.Shows(t, time.Minute, c.Prints("track", "follow", strings.TrimSuffix(filepath.Base(files[0]), ".eml")), "TAKEOVER")
 }

@@ -84,6 +84,8 @@ func TestWithdrawnNodeIsCutOffAndLosesNoMail(t *testing.T) {
 		return nil
 	})
 
+	w.ctl("node", "outbound", "disable", "paris-2", "--reason", "mail is to wait", "--yes")
+	harness.Must(w.T, w.send("paris-2", "oslo-1", "outward"))
 	w.ctl("ca", "withdraw", "PARIS-2", "--reason", "disk was stolen", "--yes")
 	harness.Eventually(t, promised, func() error {
 		for port, ended := range held {
@@ -104,13 +106,15 @@ func TestWithdrawnNodeIsCutOffAndLosesNoMail(t *testing.T) {
 	w.shutsOut("oslo-1", thief)
 
 	harness.Must(w.T, w.send("oslo-1", "paris-2", "inward"))
-	harness.Must(w.T, w.send("paris-2", "oslo-1", "outward"))
 	harness.Must(w.T, w.send("paris-1", "oslo-1", "others"))
 	w.awaitMail("oslo-1", "others")
 	harness.Eventually(t, patience, func() error { return w.logs("paris-2", "identity_withdrawn") })
 	w.refuses("certificate is withdrawn", func() harness.Result {
 		return w.Ctl("doctor", "--one", "--node", "paris-2", "--check", "cert-withdrawn")
 	})
+	if w.send("paris-2", "oslo-1", "refused") == nil {
+		t.Error("the withdrawn node accepts mail")
+	}
 	if w.has("paris-2", "<inward@test>") || w.has("oslo-1", "<outward@test>") || w.has("paris-1", "unfinished") {
 		t.Error("mail has passed to or from the withdrawn node")
 	}
@@ -125,6 +129,7 @@ func TestWithdrawnNodeIsCutOffAndLosesNoMail(t *testing.T) {
 	// A new key and certificate bring the node back, and the thief stays out.
 	w.issue("--server", "paris-2")
 	w.awaitMail("paris-2", "inward")
+	w.ctl("node", "outbound", "enable", "paris-2", "--yes")
 	w.awaitMail("oslo-1", "outward")
 	harness.Eventually(t, patience, func() error {
 		return w.Ctl("doctor", "--one", "--node", "paris-2", "--check", "cert-withdrawn").Err()

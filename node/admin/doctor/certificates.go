@@ -48,6 +48,8 @@ type Certificate struct {
 	WrongName, WantedName string
 	// Issue is the command that issues a certificate of the cluster's CA again.
 	Issue string
+	// Data is the data folder of the node whose own certificate this is.
+	Data string
 	// Renewal says who has signed the certificate of a node or an etcd member, and when.
 	Renewal *directoryv1.Renewal
 }
@@ -72,7 +74,7 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 		}
 		switch fault := phrase.FaultOf(c.Err); {
 		case fault == phrase.FaultOwnWithdrawn:
-			f = withdrawnCertificate(c.Object, c.Err)
+			f = c.withdrawn()
 		case fault == phrase.FaultCAExpired:
 			f = Finding{Code: CertExpired, Result: Fail, Object: ClusterCA,
 				Text: "The certificate of the cluster's CA has expired, so new connections between nodes fail.",

@@ -53,7 +53,7 @@ var hostChecks = []Check{
 			"or is not valid yet. New connections that verify it fail. A renewed certificate takes effect without a restart."},
 	{Code: CertWithdrawn, Area: Host, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "The node's certificate is not withdrawn.",
 		Explanation: "An administrator has [withdrawn](../certificates.md#how-do-i-withdraw-a-certificate) the node's certificate, or the " +
-			"authority that signed it. Other nodes and etcd refuse the node. Its mail for other nodes waits."},
+			"authority that signed it. Other nodes and etcd refuse the node. It accepts and sends no mail, and keeps its spool."},
 	{Code: CertWrongName, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{CertWrongName}, Passed: "All certificates have the right names.",
 		Explanation: "The check fails if the node's certificate was issued for another server or organisation. It warns if a virtual " +
 			"server has certificates of its own and none of them covers its host name, because mail programs and senders that use " +

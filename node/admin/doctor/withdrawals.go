@@ -44,7 +44,11 @@ func (w Withdrawals) Judge() (found []Finding) {
 	return found
 }
 
-func withdrawnCertificate(object, why string) Finding {
-	return Finding{Code: CertWithdrawn, Result: Fail, Object: object, Cure: instruction(verify.CertificateAdvice(phrase.FaultOwnWithdrawn)),
-		Text: "The node's certificate is withdrawn, so other nodes and etcd refuse the node, and its mail waits: " + sentence(phrase.WithoutCure(why))}
+func (c Certificate) withdrawn() Finding {
+	return Finding{Code: CertWithdrawn, Result: Fail, Object: c.Object,
+		Text: "The node's certificate is withdrawn, so the node accepts and sends no mail, and keeps its spool: " + sentence(phrase.WithoutCure(c.Err)),
+		Cure: instruction(verify.CertificateAdvice(phrase.FaultOwnWithdrawn)) + " Unless the node returns with a new certificate, export its " +
+			"waiting mail, and give the files to `postroad spool import` on another node. Leave out mail that other nodes have taken over " +
+			"from second copies, as docs/certificates.md describes.",
+		Paste: "postroad spool export --data " + shellWord(c.Data) + " --to /var/tmp/rescued"}
 }

@@ -138,13 +138,16 @@ func (h Host) identity(conf *directory.Configuration) []doctor.Certificate {
 		}
 	}
 	c := doctor.Certificate{Object: "Server/" + h.Name, Use: verify.UseNode, File: h.TLS.Cert, Issue: doctor.IssueCommand(h.Organization, h.Name, hosts)}
+	c.Data = h.Data
 	id, err := trust.Open(h.TLS, trust.Folder(h.Data))
 	if err != nil {
 		c.Err = err.Error()
 		return []doctor.Certificate{c}
 	}
-	if h.Record != nil {
-		c.Err = h.Record.State().Withdrawn // etcd tells a withdrawn node, but no longer shows it the record
+	if why := id.OwnWithdrawal(); why != nil {
+		c.Err = why.Error()
+	} else if h.Record != nil {
+		c.Err = h.Record.State().Withdrawn // the disk may not have taken the note
 	}
 	if want := (trust.Name{Organization: h.Organization, Role: trust.RoleServer, Name: h.Name}); id.Name != want {
 		c.WrongName, c.WantedName = id.Name.String(), want.String()

@@ -78,6 +78,20 @@ func TestWhoMayNotRenew(t *testing.T) {
 	w.refused(renew(stolen), "certificate withdrawn")
 }
 
+// etcd does not speak to a node whose certificate has expired, so only the issuer can tell it.
+func TestExpiredNodeBelievesOnlyTheIssuerThatItIsWithdrawn(t *testing.T) {
+	w := newWorld(t)
+	rome := w.join("rome")
+	lost := w.byHand(trust.RoleServer, "oslo", 450*day)
+	for _, h := range []*host{rome, w.paris} {
+		must(h.id.Learn(trust.Record{Withdrawn: []trust.Withdrawal{{Role: trust.RoleServer, Name: "oslo", At: time.Now()}}}))
+		w.refused(errorOf(w.renewer(lost, nil).ask(t.Context(), h.listener.Addr().String())), "certificate withdrawn")
+		if believed := lost.OwnWithdrawal() != nil; believed != h.IsIssuer() {
+			t.Errorf("%s is believed: %v", h.id.Name, believed)
+		}
+	}
+}
+
 // The issuer may be cut off from etcd when a holder is withdrawn.
 func TestRenewalDoesNotEscapeAWithdrawal(t *testing.T) {
 	w := newWorld(t)

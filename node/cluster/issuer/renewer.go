@@ -140,12 +140,36 @@ func (r *Renewer) renew(ctx context.Context) error {
 func (r *Renewer) ask(ctx context.Context, address string) (*issuerv1.Reply, error) {
 	config := r.Identity.ClientTLS("")
 	// ClientTLS would not show a certificate that has expired.
-	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return r.Identity.Certificate(), nil }
+	shown := r.Identity.Certificate()
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return shown, nil }
+	var asked string
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(s tls.ConnectionState) error {
+		asked, _ = r.Identity.PeerServer(s)
+		return verify(s)
+	}
 	dial := r.Dial
 	if dial == nil {
 		dial = dialDirectly
 	}
-	return petition(ctx, dial, address, config, &issuerv1.Petition{Kind: &issuerv1.Petition_Renew{Renew: &issuerv1.RenewRequest{}}})
+	reply, err := petition(ctx, dial, address, config, &issuerv1.Petition{Kind: &issuerv1.Petition_Renew{Renew: &issuerv1.RenewRequest{}}})
+	if why, refused := errors.AsType[refusal](err); refused {
+		r.noteWithdrawal(asked, shown.Leaf, why)
+	}
+	return reply, err
+}
+
+// noteWithdrawal lets a node whose certificate has expired hear that it is withdrawn, because etcd
+// does not speak to it. Only the issuer is believed, or one compromised node could stop the others.
+func (r *Renewer) noteWithdrawal(asked string, shown *x509.Certificate, why refusal) {
+	_, issuer := r.Identity.Issuer()
+	at, withdrawn := trust.WithdrawnAt(shown, why)
+	if !withdrawn || asked != issuer || r.Identity.Name.Role != trust.RoleServer {
+		return
+	}
+	if err := r.Identity.NoteWithdrawn(shown, at); err != nil {
+		r.Logger.Error("trust_record_unsaved", zap.Error(err))
+	}
 }
 
 // addresses returns the admin address of the issuer as the holder knows it, and then those of a few

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/postroad/postroad/internal/phrase"
@@ -20,6 +21,8 @@ type Identity struct {
 	followed
 	folder  string // where the record is kept; empty: nowhere
 	unsaved bool   // the folder lacks part of the record; guarded by mu
+
+	told atomic.Pointer[toldWithdrawal]
 }
 
 // Load reads an identity and checks that the authority really signed it.
@@ -38,6 +41,7 @@ func Open(f Files, folder string) (*Identity, error) {
 		return nil, err
 	}
 	id.Name = name
+	id.told.Store(readToldWithdrawal(folder))
 	id.publish(m)
 	return id, nil
 }
@@ -106,8 +110,7 @@ func assemble(f Files, cert tls.Certificate, ca []byte, record Record, renews bo
 // cure is what to do about a certificate of one's own that was refused.
 func cure(err error, f Files) string {
 	if _, withdrawn := errors.AsType[*WithdrawnError](err); withdrawn {
-		return "give this host a new key and certificate: with postroad ca issue, or by starting anew (see install.md) " +
-			"with postroadctl node add and postroad join"
+		return WithdrawnCure("FOLDER")
 	}
 	invalid, ok := errors.AsType[*validityError](err)
 	switch {

@@ -19,9 +19,3 @@ func (id *Identity) Authorities() []*x509.Certificate {
 	a := id.now.Load().anchors
 	return slices.Concat(a.roots, a.hosts)
 }
-
-// OwnWithdrawal returns a *WithdrawnError if the holder's own certificate is withdrawn.
-func (id *Identity) OwnWithdrawal() error {
-	m := id.now.Load()
-	return m.anchors.withdrawal(parseAll(m.cert.Certificate), "own")
-}

@@ -2,7 +2,6 @@ package trustsync
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,27 +9,25 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/cluster/trust"
 )
 
 // retryAfter is the pause before a follower tries again to store the record, on its disk or in etcd.
 const retryAfter = 10 * time.Second
 
-// WithdrawnCure tells the administrator of a node whose certificate is withdrawn what to do.
-const WithdrawnCure = "other nodes and etcd refuse this node, and its mail waits; to bring it back, " +
-	"give it a new key and certificate with `postroad ca issue`, or start it anew (see install.md) with `postroadctl node add` and `postroad join`"
-
 // Follower teaches a node's identity what the record in etcd says.
 type Follower struct {
 	Identity *trust.Identity
 	Store    Store
-	Logger   *zap.Logger
+	// Recheck asks etcd over a new connection, and returns its refusal of the present certificate, or nil.
+	Recheck func(context.Context) error
+	Logger  *zap.Logger
 
 	last atomic.Pointer[trust.Record] // what etcd has shown
 
-	mu    sync.Mutex
-	state State
+	mu       sync.Mutex
+	state    State
+	answered chan struct{}
 }
 
 // State is what a follower has found wrong. The zero value says that all is well.
@@ -47,7 +44,23 @@ type State struct {
 func (f *Follower) State() State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.state
+	s := f.state
+	if why := f.Identity.OwnWithdrawal(); why != nil {
+		s.Withdrawn = why.Error()
+	}
+	return s
+}
+
+// Answered is closed when etcd has first shown the record, or has said that the node's certificate is withdrawn.
+func (f *Follower) Answered() <-chan struct{} { return f.answeredChannel() }
+
+func (f *Follower) answeredChannel() chan struct{} {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.answered == nil {
+		f.answered = make(chan struct{})
+	}
+	return f.answered
 }
 
 // Run follows the record until ctx ends.
@@ -58,16 +71,13 @@ func (f *Follower) Run(ctx context.Context) error {
 	// A write may take seconds, for which no withdrawal must wait.
 	beside.Go(func() { f.repair(ctx, behind) })
 	beside.Go(func() { f.followFiles(ctx) })
-	refusals := 0
+	answered := sync.OnceFunc(func() { close(f.answeredChannel()) })
 	f.Store.FollowTrustRecord(ctx, func(stored []byte, err error) {
-		if err == nil {
-			if refusals = 0; !f.learn(stored) {
-				pace.Wake(behind)
-			}
-		} else if why := f.ownWithdrawalIn(err); why != nil {
-			if refusals++; refusals >= believeAfter {
-				f.noteWithdrawn(why)
-			}
+		if err == nil && !f.learn(stored) {
+			pace.Wake(behind)
+		}
+		if err == nil || f.verifyWithdrawal(ctx, err) {
+			answered()
 		}
 	})
 	return nil
@@ -85,20 +95,18 @@ func (f *Follower) learn(stored []byte) (inStep bool) {
 	if grew {
 		f.Logger.Info("trust_record_changed", zap.Int("authorities", len(known.Authorities)), zap.Int("withdrawals", len(known.Withdrawn)))
 	}
-	f.noteWithdrawn(f.Identity.OwnWithdrawal())
 	_, knowsMore := r.Merge(known)
 	return err == nil && !knowsMore && f.State() == State{}
 }
 
 // followFiles judges the last record again whenever the identity changes. A new CA file may vouch
-// for authorities that were left out, and a new certificate ends the node's own withdrawal.
+// for authorities that were left out.
 func (f *Follower) followFiles(ctx context.Context) {
 	for {
 		changed := f.Identity.Changed()
 		if r := f.last.Load(); r != nil {
 			_, _ = f.Identity.Learn(*r) // the next change of the record reports a disk that fails
 		}
-		f.noteWithdrawn(f.Identity.OwnWithdrawal())
 		select {
 		case <-ctx.Done():
 			return
@@ -107,24 +115,25 @@ func (f *Follower) followFiles(ctx context.Context) {
 	}
 }
 
-// believeAfter is the number of refusals after which a node takes its certificate for withdrawn.
-// The first ones may be about an earlier certificate, with which the connection was opened.
-const believeAfter = 4
-
-// ownWithdrawalIn finds out from etcd's refusal that the node's own certificate is withdrawn,
-// because etcd no longer shows the record to such a node. The refusal comes through gRPC, as text.
-func (f *Follower) ownWithdrawalIn(refusal error) error {
-	holder := "server " + f.Identity.Name.Name
-	if since, ok := phrase.WithdrawnSince(refusal.Error(), holder); ok {
-		return errors.New("etcd refuses " + phrase.Withdrawn(holder, since, "own"))
+// verifyWithdrawal finds out from etcd's refusal that the node's own certificate is withdrawn, because
+// etcd no longer shows the record to such a node. The first refusal may be about an earlier
+// certificate, with which the connection was opened.
+func (f *Follower) verifyWithdrawal(ctx context.Context, refusal error) (withdrawn bool) {
+	shown := f.Identity.Certificate().Leaf
+	if _, suspected := trust.WithdrawnAt(shown, refusal); !suspected {
+		return false
 	}
-	return nil
-}
-
-func (f *Follower) noteWithdrawn(why error) {
-	if f.note(&f.state.Withdrawn, why) {
-		f.Logger.Error("identity_withdrawn", zap.Error(why), zap.String("cure", WithdrawnCure))
+	if refusal = f.Recheck(ctx); refusal == nil {
+		return false
 	}
+	at, withdrawn := trust.WithdrawnAt(shown, refusal)
+	if !withdrawn {
+		return false
+	}
+	if err := f.Identity.NoteWithdrawn(shown, at); err != nil {
+		f.Logger.Error("trust_record_unsaved", zap.Error(err))
+	}
+	return f.Identity.OwnWithdrawal() != nil
 }
 
 // note sets one field of the state, and reports whether the fault has just begun.

@@ -21,6 +21,7 @@ type memory struct {
 	mu                sync.Mutex
 	record            []byte
 	unread, unwritten error
+	rechecked         error // what a new connection is told
 }
 
 func (m *memory) with(change func()) {
@@ -78,6 +79,10 @@ func follow(t *testing.T) (*Follower, *memory, string) {
 	must(t, err)
 	store := &memory{}
 	f := &Follower{Identity: id, Store: store, Logger: zap.NewNop()}
+	f.Recheck = func(context.Context) (refusal error) {
+		store.with(func() { refusal = store.rechecked })
+		return refusal
+	}
 	go f.Run(t.Context())
 	return f, store, trust.Folder(dir)
 }
@@ -127,26 +132,44 @@ func TestFollowerStoresTheRecordWhenItsDiskWorksAgain(t *testing.T) {
 
 func TestFollowerLearnsOfItsOwnWithdrawal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, store, _ := follow(t)
+		f, store, folder := follow(t)
 		refusal := f.Identity.With(withdrawalOf("paris-1")).Withdrawn(f.Identity.Chain())
 		for _, step := range []struct {
-			unread    error
-			lasts     time.Duration
-			withdrawn bool
+			unread, rechecked error
+			withdrawn         bool
 		}{
-			{errors.New("etcd does not answer"), time.Minute, false},
-			{refusal, 1500 * time.Millisecond, false}, // of a connection with an earlier certificate
-			{nil, time.Minute, false},
-			{refusal, time.Minute, true},
-			{nil, time.Minute, false},
+			{errors.New("etcd does not answer"), nil, false},
+			{refusal, nil, false}, // of a connection with an earlier certificate, or of a stranger
+			{refusal, errors.New("Server/paris-1 was deleted"), false},
+			{refusal, refusal, true},
+			{nil, nil, true}, // a member with an old record takes nothing back
 		} {
-			store.with(func() { store.unread = step.unread })
-			time.Sleep(step.lasts)
+			store.with(func() { store.unread, store.rechecked = step.unread, step.rechecked })
+			time.Sleep(time.Minute)
 			if got := f.State().Withdrawn; (got != "") != step.withdrawn {
-				t.Errorf("after %v for %v: %q", step.unread, step.lasts, got)
+				t.Errorf("after %v, and then %v: %q", step.unread, step.rechecked, got)
 			}
 		}
-		must(t, Add(t.Context(), store, withdrawalOf("paris-1"))) // in an etcd that knows nothing of withdrawals
+		files := f.Identity.InUse().Files
+		restarted, err := trust.Open(files, folder)
+		must(t, err)
+		if restarted.OwnWithdrawal() == nil {
+			t.Error("a restart forgets the withdrawal")
+		}
+
+		ca, err := trust.OpenAuthority(filepath.Dir(files.CA), "example", time.Now())
+		must(t, err)
+		must(t, ca.Issue(f.Identity.Name, nil, files.Cert, files.Key, time.Now()))
+		restarted, err = trust.Open(files, folder)
+		must(t, errors.Join(err, restarted.OwnWithdrawal()))
+	})
+}
+
+// An etcd that knows nothing of withdrawals shows the record to everybody.
+func TestFollowerFindsItsOwnWithdrawalInTheRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, store, _ := follow(t)
+		must(t, Add(t.Context(), store, withdrawalOf("paris-1")))
 		time.Sleep(time.Minute)
 		if f.State().Withdrawn == "" {
 			t.Error("the node has not noticed its withdrawal in the record")

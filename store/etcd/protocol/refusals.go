@@ -16,6 +16,12 @@ type UnsignedError string
 
 func (e UnsignedError) Error() string { return string(e) }
 
+// RefusedError is a member's answer that it refuses a caller, unlike an error on the way to the
+// member. Its text is the member's.
+type RefusedError string
+
+func (e RefusedError) Error() string { return string(e) }
+
 // ErrNoServer is in a member's refusal of a certificate whose name no Server has.
 var ErrNoServer = errors.New("no Server has the name in this certificate")
 
@@ -60,5 +66,5 @@ func RefusalOf(s *status.Status) error {
 			return fmt.Errorf("%w%s", ErrNoServer, strings.TrimPrefix(s.Message(), ErrNoServer.Error()))
 		}
 	}
-	return errors.New(s.Message())
+	return RefusedError(s.Message())
 }
