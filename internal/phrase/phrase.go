@@ -62,6 +62,7 @@ const (
 	CertificateNotYetValid Phrase = "certificate not yet valid"
 	NotOfClusterCA         Phrase = "not signed by the cluster CA"
 	PeerIs                 Phrase = "the peer is "
+	ClockJumped            Phrase = "clock has jumped"
 	certificateWithdrawn   Phrase = "certificate withdrawn"
 )
 

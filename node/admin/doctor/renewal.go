@@ -21,8 +21,12 @@ func renewal(object string, r *directoryv1.Renewal, nodes ...string) (found []Fi
 			Cure: "Give the issuer a new key. " + whereKeyIs, Paste: issuerCommand(r.GetIssuer())})
 	}
 	if why := r.GetFault(); why != "" {
+		cure := instruction(verify.RenewalCure)
+		if phrase.ClockJumped.In(why) || phrase.FaultOf(why) == phrase.FaultNotYetValid {
+			cure = "Check the clocks of this host and of the issuer " + r.GetIssuer() + ". When both are right, the certificate is renewed by itself if it needs that."
+		}
 		found = append(found, Finding{Code: RenewalOverdue, Result: Warn, Nodes: nodes, Object: object, DependsOn: []string{server(r.GetIssuer())},
-			Text: "The certificate is due for renewal, and the last attempt failed: " + sentence(why), Cure: instruction(verify.RenewalCure)})
+			Text: "The certificate is due for renewal, and the last attempt failed: " + sentence(why), Cure: cure})
 	}
 	return found
 }

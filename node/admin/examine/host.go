@@ -153,6 +153,7 @@ func (h Host) identity(conf *directory.Configuration) []doctor.Certificate {
 		c.WrongName, c.WantedName = id.Name.String(), want.String()
 	}
 	c.File, c.Ends, c.Renewal = id.InUse().Files.Cert, id.NotAfter(), issuer.Standing(id)
+	c.Begins = id.Certificate().Leaf.NotBefore
 	if id.SignedBy() != nil {
 		c.Issue = "" // the issuer renews it
 	}

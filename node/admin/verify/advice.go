@@ -30,7 +30,8 @@ func CertificateAdvice(fault phrase.Fault) string {
 	case phrase.FaultCAExpired:
 		return authorityCure
 	case phrase.FaultNotYetValid:
-		return "correct the clock of the host that connects, or of the host that issued the certificate"
+		return "correct the clock of the host that connects, or of the host that issued the certificate; " +
+			"a certificate from the issuer is then renewed by itself, and one that was issued by hand with a wrong date must be issued again"
 	case phrase.FaultUntrusted:
 		return "give the host that connects the current CA file, or issue the certificate again with the cluster's authority"
 	case phrase.FaultOwnWithdrawn, phrase.FaultPeerWithdrawn:

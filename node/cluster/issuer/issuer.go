@@ -46,6 +46,7 @@ type Issuer struct {
 	cfg    Config
 	folder string
 	now    func() time.Time
+	clock  pace.JumpWatch
 
 	mu        sync.Mutex // guards the fields below, and the files in folder
 	book      book
@@ -55,6 +56,7 @@ type Issuer struct {
 // New reads what the issuer has noted before. A damaged book does not keep the node from starting.
 func New(cfg Config) *Issuer {
 	i := &Issuer{cfg: cfg, folder: filepath.Join(cfg.Data, folderName), now: time.Now}
+	i.clockJump()
 	var err error
 	if i.book, err = readBook(i.folder); err != nil {
 		i.bookFault(err)
@@ -73,6 +75,7 @@ const lookAtMembers = time.Minute
 func (i *Issuer) Run(ctx context.Context) error {
 	for {
 		changed := i.cfg.Identity.Changed()
+		i.clockJump() // the patience counts from the first look
 		if i.IsIssuer() {
 			i.members(ctx)
 		} else {

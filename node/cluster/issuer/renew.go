@@ -1,6 +1,7 @@
 package issuer
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
 	"fmt"
@@ -9,11 +10,12 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/cluster/trust"
 )
 
 // Renew returns the successor of a chain whose key the caller has proved. The chain may have
-// expired. The new certificate has the same key, role, name and hosts.
+// expired, or be dated in the future. The new certificate has the same key, role, name and hosts.
 func (i *Issuer) Renew(ctx context.Context, chain []*x509.Certificate) ([]*x509.Certificate, error) {
 	name, err := i.cfg.Identity.VerifyLapsed(chain)
 	if err != nil {
@@ -38,6 +40,10 @@ func (i *Issuer) Renew(ctx context.Context, chain []*x509.Certificate) ([]*x509.
 		return nil, fmt.Errorf("a host has joined as %s at %s, and has taken the place of this certificate; switch this host off, or let it join again",
 			name.Name, joined.At.UTC().Format(time.RFC3339))
 	}
+	if jump := i.clockJump(); jump != 0 && canWait(old, authority, i.now()) {
+		return nil, fmt.Errorf("the issuer's %s by %v, so it puts renewals off for %v; correct that clock if it is wrong",
+			phrase.ClockJumped, jump.Round(time.Minute), clockPatience)
+	}
 	leaf, err := authority.Renew(old, i.now(), conf.CertificateLifetime())
 	if err != nil {
 		return nil, err
@@ -48,6 +54,18 @@ func (i *Issuer) Renew(ctx context.Context, chain []*x509.Certificate) ([]*x509.
 	}
 	i.logIssued(leaf)
 	return i.cfg.Identity.ChainOf(leaf, authority.Certificate()), nil
+}
+
+// clockPatience is how long the issuer doubts its clock after a jump. The other hosts would refuse
+// a certificate with a wrong date.
+const clockPatience = 10 * time.Minute
+
+func (i *Issuer) clockJump() time.Duration { return i.clock.Jump(i.now(), clockPatience) }
+
+// canWait reports whether a certificate serves its holder as well as a renewal would.
+func canWait(c *x509.Certificate, authority *trust.Authority, now time.Time) bool {
+	lasts := now.After(c.NotBefore) && now.Add(2*clockPatience).Before(c.NotAfter)
+	return lasts && bytes.Equal(c.AuthorityKeyId, authority.Certificate().SubjectKeyId)
 }
 
 func (i *Issuer) logIssued(c *x509.Certificate) {

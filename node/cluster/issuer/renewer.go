@@ -67,6 +67,7 @@ func (r *Renewer) Run(ctx context.Context) error {
 		case !r.due(now):
 			r.fault.Store(nil)
 			pause = 0
+			retry = now
 		case !now.Before(retry):
 			// The pause also follows a success, in case the new certificate is due at once.
 			pause = min(max(2*pause, lookAtRenewal), max(r.life()/30, lookAtRenewal), longestPause)
@@ -99,7 +100,7 @@ func (r *Renewer) life() time.Duration {
 	return min(leaf.NotAfter.Sub(trust.IssuedAt(leaf)), r.Configuration().CertificateLifetime())
 }
 
-// due reports whether a third of the certificate's life is over, or a newer host authority exists.
+// due reports whether a third of the certificate's life is over, it is dated in the future, or a newer host authority exists.
 func (r *Renewer) due(now time.Time) bool {
 	newest, _ := r.Identity.Issuer()
 	signer := r.Identity.SignedBy()
@@ -108,7 +109,8 @@ func (r *Renewer) due(now time.Time) bool {
 	}
 	// A signer that is not in the holder's record is newer than that record.
 	recorded := slices.ContainsFunc(r.Identity.Record().Authorities, func(der []byte) bool { return bytes.Equal(der, signer.Raw) })
-	return recorded && !signer.Equal(newest) || now.Sub(trust.IssuedAt(r.Identity.Certificate().Leaf)) >= r.life()/3
+	leaf := r.Identity.Certificate().Leaf
+	return recorded && !signer.Equal(newest) || now.Before(leaf.NotBefore) || now.Sub(trust.IssuedAt(leaf)) >= r.life()/3
 }
 
 // renew makes one attempt.

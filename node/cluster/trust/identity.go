@@ -60,7 +60,9 @@ func read(f Files, folder string, record Record) (*material, Name, error) {
 	m, name, err := assemble(f, cert, ca, record, folder != "")
 	if renewed, path, ok := renewedIn(folder, cert); ok {
 		// The configured certificate may still count when the renewed one does not, and the reverse.
-		if r, n, failed := assemble(f, renewed, ca, record, true); failed == nil {
+		r, n, failed := assemble(f, renewed, ca, record, true)
+		misdated := time.Now().Before(renewed.Leaf.NotBefore)
+		if failed == nil && (err != nil || !misdated) {
 			m, name, err = r, n, nil
 			m.certFile = path
 		}

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/store/safefile"
 )
 
@@ -80,31 +81,50 @@ func (id *Identity) ChainOf(leaf, authority *x509.Certificate) []*x509.Certifica
 	return chain
 }
 
-// VerifyLapsed is [Identity.Verify] for a chain whose first certificate may have expired. Only a
-// renewal may rely on it.
-func (id *Identity) VerifyLapsed(chain []*x509.Certificate) (Name, error) {
-	now := time.Now()
-	if len(chain) == 0 || !now.After(chain[0].NotAfter) {
-		return id.Verify(chain)
+// nearestValid returns the time at which a certificate is valid that is closest to now. current says that this is now.
+func nearestValid(c *x509.Certificate, now time.Time) (at time.Time, current bool) {
+	switch {
+	case now.After(c.NotAfter):
+		return c.NotAfter, false
+	case now.Before(c.NotBefore):
+		return c.NotBefore, false
 	}
-	if _, err := id.now.Load().anchors.verifyLapsed(chain, "peer", now); err != nil {
-		return Name{}, err
-	}
-	return id.VerifyAt(chain, chain[0].NotAfter)
+	return now, true
 }
 
-// verifyLapsed judges an expired certificate at its last moment, and its authority now.
+// VerifyLapsed is [Identity.Verify] for a chain whose first certificate may have expired, or may be
+// dated in the future because a clock was wrong. Only a renewal may rely on it.
+func (id *Identity) VerifyLapsed(chain []*x509.Certificate) (Name, error) {
+	if len(chain) == 0 {
+		return id.Verify(chain)
+	}
+	now := time.Now()
+	at, current := nearestValid(chain[0], now)
+	if !current {
+		if _, err := id.now.Load().anchors.verifyLapsed(chain, "peer", now); err != nil {
+			return Name{}, err
+		}
+	}
+	return id.VerifyAt(chain, at)
+}
+
+// verifyLapsed judges a certificate at the nearest time at which it is valid, and its authority now.
 func (a *anchors) verifyLapsed(chain []*x509.Certificate, whose string, now time.Time) (authorityEnds time.Time, err error) {
-	if authorityEnds, err = a.verify(chain, whose, chain[0].NotAfter); err == nil && now.After(authorityEnds) {
+	at, _ := nearestValid(chain[0], now)
+	authorityEnds, err = a.verify(chain, whose, at)
+	signer := signerOf(chain[0], slices.Concat(chain, a.roots, a.hosts))
+	signerIsEarly := signer != nil && now.Before(signer.NotBefore)
+	if err == nil && (now.After(authorityEnds) || signerIsEarly) {
 		return a.verify(chain, whose, now)
 	}
 	return authorityEnds, err
 }
 
-// verifyOwn checks a holder's own chain. A host that can renew may start with an expired one.
+// verifyOwn checks a holder's own chain. A host that can renew may start with one that is not valid now.
 func (a *anchors) verifyOwn(chain []*x509.Certificate, renews bool) (authorityEnds time.Time, err error) {
 	now := time.Now()
-	if renews && now.After(chain[0].NotAfter) && roleOf(chain[0]).IsHost() && (len(a.hosts) > 0 || hostAuthorityIn(chain) != nil) {
+	_, current := nearestValid(chain[0], now)
+	if renews && !current && roleOf(chain[0]).IsHost() && (len(a.hosts) > 0 || hostAuthorityIn(chain) != nil) {
 		return a.verifyLapsed(chain, "own", now)
 	}
 	return a.verify(chain, "own", now)
@@ -152,9 +172,14 @@ func (id *Identity) Renewed(chain []*x509.Certificate) error {
 	id.mu.Lock()
 	defer id.mu.Unlock()
 	m := *id.now.Load()
+	present := m.cert.Leaf
 	var err error
 	if m.cert, err = withChain(m.cert, chain); err != nil {
 		return fmt.Errorf("the issuer's answer %w", err)
+	}
+	if _, current := nearestValid(present, time.Now()); current && chain[0].NotBefore.Before(present.NotBefore.Add(-time.Hour)) {
+		return fmt.Errorf("the issuer's %s back: its answer is dated %s, before the certificate in use",
+			phrase.ClockJumped, IssuedAt(chain[0]).UTC().Format(time.RFC3339))
 	}
 	if m.authorityEnds, err = m.anchors.verify(chain, "own", time.Now()); err != nil {
 		return fmt.Errorf("the issuer's answer: %w", err)
