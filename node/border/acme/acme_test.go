@@ -5,6 +5,7 @@ import (
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -169,6 +170,23 @@ func TestRetryAfterOutlastsARestart(t *testing.T) {
 			t.Fatalf("after %d requests: %+v", r.asked.Load(), s)
 		}
 		r.start(r.Config)
+	}
+}
+
+func TestWaitFromAClockThatWasAheadEnds(t *testing.T) {
+	r := newRig(t)
+	r.round(t)
+	f := r.host.folder
+	wrong := f.attempt()
+	wrong.Saved = wrong.Saved.AddDate(0, 0, 40)
+	wrong.Next = wrong.Next.AddDate(0, 0, 40)
+	if err := f.write(f.attemptFile(), must(json.Marshal(wrong))); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if _, s := r.round(t); r.asked.Load() != 2 || time.Until(s.Next) > 25*time.Hour {
+			t.Fatalf("after %d requests: %+v", r.asked.Load(), s)
+		}
 	}
 }
 

@@ -64,6 +64,8 @@ type attempt struct {
 	Failures int       `json:"failures"`
 	Problem  *Problem  `json:"problem,omitempty"`
 	Next     time.Time `json:"next"`
+	// Saved is when the record was written. It lies in the future if the clock was ahead then.
+	Saved time.Time `json:"saved,omitzero"`
 }
 
 // attempt reads the file anew each time, because an administrator removes it to end the wait.
@@ -71,10 +73,14 @@ func (f folder) attempt() (a attempt) {
 	if text, err := os.ReadFile(f.attemptFile()); err != nil || json.Unmarshal(text, &a) != nil {
 		return attempt{}
 	}
+	if time.Until(a.Saved) > time.Hour { // the certificate might expire before that date comes
+		a.Next = time.Time{}
+	}
 	return a
 }
 
 func (f folder) saveAttempt(a attempt) error {
+	a.Saved = time.Now()
 	text, err := json.MarshalIndent(a, "", "  ")
 	if err != nil {
 		return err
