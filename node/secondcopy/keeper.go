@@ -57,6 +57,8 @@ type keeper struct {
 	own  *owner
 	wake chan struct{}
 
+	clock pace.JumpWatch
+
 	// openCopySpool opens the copy spool on first use, because an open spool costs memory.
 	openCopySpool func() error
 	copySpool     atomic.Pointer[spool.Spool]

@@ -71,6 +71,9 @@ func (k *keeper) remind(ctx context.Context, owner mail.GUID) {
 	}
 }
 
+// clockPatience is how long a jump of the clock makes a keeper forget no takeover. The owner would send that mail again.
+const clockPatience = 24 * time.Hour
+
 // attend advances one owner's clock, takes over one batch of due copies, and forgets expired takeovers.
 func (k *keeper) attend(w *ownerState, passed time.Duration) error {
 	conf, down := k.c.Directory(), !k.c.Alive(w.server) && !k.c.CutOff()
@@ -78,6 +81,8 @@ func (k *keeper) attend(w *ownerState, passed time.Duration) error {
 	_, member := k.c.server(k.c.Self) // a deleted node cannot hear any owner, so it must not take one for dead
 	w.disk.Lock()
 	defer w.disk.Unlock()
+	now := time.Now()
+	doubted := max(k.clock.Jump(now, clockPatience), 0)
 	var expired []mail.ID
 	var over bool
 	k.locked(func() {
@@ -87,7 +92,7 @@ func (k *keeper) attend(w *ownerState, passed time.Duration) error {
 		w.core.Tick(passed, down && member, func(v mail.GUID) time.Duration {
 			return conf.SecondCopy(w.server, v).TakeOverAfter
 		})
-		expired = w.core.Expired(time.Now())
+		expired = w.core.Expired(now.Add(-doubted))
 	})
 	more, err := k.takeSome(w)
 	if more {

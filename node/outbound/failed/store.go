@@ -55,6 +55,8 @@ type Store struct {
 	folder string
 	limits func() Limits
 	log    *zap.Logger
+	now    func() time.Time
+	clock  pace.JumpWatch
 
 	// files serialises the changes of one message. Its holder may take mu.
 	files    [64]sync.Mutex
@@ -75,7 +77,7 @@ type entry struct {
 
 // New does no I/O. The folder is read when it is first needed, and made with the first message.
 func New(folder string, limits func() Limits, log *zap.Logger) *Store {
-	return &Store{folder: folder, limits: limits, log: log}
+	return &Store{folder: folder, limits: limits, log: log, now: time.Now}
 }
 
 // Run deletes the messages that exceed the limits until ctx ends.

@@ -63,6 +63,20 @@ func (r *rig) has(want ...byte) {
 	}
 }
 
+func TestClockThatJumpsDeletesNothingForADay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.limits.MaxAge = 7 * 24 * time.Hour
+		r.keep(1, "scan", "a")
+		r.now = func() time.Time { return time.Now().Add(40 * 24 * time.Hour) }
+		r.trim(0)
+		r.has(1)
+		time.Sleep(clockPatience)
+		r.trim(0)
+		r.has()
+	})
+}
+
 func TestRecipientsAddUpAndSurviveARestart(t *testing.T) {
 	r := newRig(t)
 	for _, to := range []string{"a", "b", "a"} {

@@ -7,13 +7,18 @@ import (
 	"go.uber.org/zap"
 )
 
+// clockPatience is how long a jump of the clock does not count towards the age of messages.
+const clockPatience = 24 * time.Hour
+
 // trim deletes the messages that exceed the limits, in the order in which they failed, and makes room
 // for one that needs so many bytes. It returns false, and deletes nothing, if that one cannot fit.
 func (s *Store) trim(need int64) bool {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
 	limits := s.limits()
-	expiry := time.Now().Add(-limits.MaxAge).UnixMilli()
+	now := s.now()
+	doubted := max(s.clock.Jump(now, clockPatience), 0)
+	expiry := now.Add(-doubted - limits.MaxAge).UnixMilli()
 	s.mu.Lock()
 	bytes, count := s.bytes+need, len(s.index)+1
 	room, most := min(limits.Bytes, s.bytes+limits.Spare), MaxMessages
