@@ -72,7 +72,7 @@ func TestCluesChangeNoVerdict(t *testing.T) {
 		s, header := searched(list, lines, NewLimit(func() bool { return false })), NewHeaderValues(lines)
 		for _, c := range list {
 			want := plainly(c, lines)
-			if s.Judge(c) != verdict(true, want) || header.Satisfy(c) != want {
+			if s.Judge(c) != verdict(true, want) || header.Satisfy(c) != want || c.Holds(lines) != want {
 				t.Fatalf("%s is %t, but the search says %d and the header %t; its clues are %q", c, want, s.Judge(c), header.Satisfy(c), c.clues())
 			}
 		}
@@ -170,7 +170,7 @@ func TestFilterWithinALimit(t *testing.T) {
 func TestPageLimit(t *testing.T) {
 	var now time.Time
 	limit := PageLimit(func() time.Time { now = now.Add(time.Second); return now })
-	f, _ := Parse(Messages, `error =~ "(.?){1000}y"`)
+	f, _ := Parse(Messages, `error =~ "(.?){1000}\W"`)
 	if got := f.Within(limit).Judge(sameText{strings.Repeat("x", 1<<20)}); got != Unknown || limit.Err() == nil {
 		t.Errorf("the verdict is %d, with %v", got, limit.Err())
 	}

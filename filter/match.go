@@ -168,7 +168,11 @@ func (c Compare) text(values []string) bool {
 		values = []string{""}
 	}
 	if c.Op == Regexp {
-		return slices.ContainsFunc(values, c.finds)
+		clues := c.expression().clues
+		return slices.ContainsFunc(values, func(v string) bool {
+			ruledOut := len(clues) > 0 && !clues.allowText(folded(v))
+			return c.limit.spend(len(v)) && !ruledOut && c.finds(v)
+		})
 	}
 	for _, v := range values {
 		if c.limit != nil && !c.limit.spend(len(c.Text)+(c.Steps()+1)*len(v)) {
