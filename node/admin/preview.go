@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/preview"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
@@ -33,6 +34,11 @@ func (q *queueService) Preview(ctx context.Context, req *queuev1.PreviewRequest)
 		return nil, err
 	}
 	defer content.Close()
+	claim, err := q.s.cfg.Memory.Take(ctx, budget.SignedIn, "", preview.Memory)
+	if err != nil {
+		return nil, status.Error(codes.ResourceExhausted, err.Error())
+	}
+	defer claim.Release()
 	resp, err := preview.Of(content)
 	if err != nil {
 		return nil, q.unreadable(id, err)

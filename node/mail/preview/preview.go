@@ -30,6 +30,9 @@ const (
 	maxPartHeaders = 1 << 20
 )
 
+// Memory is about what [Of] holds at most, for a message that is all header fields.
+const Memory = 32 << 20
+
 // Of reads a message. It fails only if the header cannot be read; other faults become notes.
 func Of(content io.Reader) (*queuev1.PreviewResponse, error) {
 	fields, body, err := header.Read(content)
