@@ -55,7 +55,7 @@ var rules = []rule{
 	// the protocol, and the rules for it.
 	{pkg: "node/inbound/smtpd", imports: []string{"node/mail", "node/mail/dialog"}},
 	{pkg: "node/inbound/httpd", imports: []string{"node/cluster/intake", "node/inbound/smtpd", "node/mail", "node/mail/draft", "node/mail/header", "proto/"}},
-	{pkg: "node/inbound/vserver", imports: []string{"filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/border/policy", "node/mail/access", "node/border/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
+	{pkg: "node/inbound/vserver", imports: []string{"node/border/scanticket", "filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/border/policy", "node/mail/access", "node/border/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/pickup", imports: []string{"internal/syntax", "node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
@@ -108,6 +108,7 @@ var rules = []rule{
 	{pkg: "node/border/milter", imports: []string{"node/cluster/transport", "node/mail", "node/mail/draft", "node/mail/header", "proto/", "store/directory"}},
 	{pkg: "node/border/milter/miltertest"},
 	{pkg: "node/border/mtasts", imports: []string{"node/mail", "store/safefile", "store/textfile"}},
+	{pkg: "node/border/scanticket", imports: []string{"node/mail", "store/directory"}},
 	{pkg: "node/border/policy", imports: []string{"node/mail/access"}},
 	{pkg: "node/border/post", imports: []string{"store/textfile"}},
 	{pkg: "node/border/vouch", imports: []string{"node/border/authenticate", "node/border/dkim", "node/mail", "node/mail/header", "node/mail/srs", "store/directory"}},
@@ -190,7 +191,7 @@ var rules = []rule{
 
 	// movein reads what other mail servers leave behind. Only postroadctl imports it.
 	{pkg: "movein/maillog", imports: []string{"proto/", "store/textfile"}},
-	{pkg: "movein/replay", imports: []string{"filter", "movein/maillog", "node/admin/view", "node/border/mailrule", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "movein/replay", imports: []string{"node/border/scanticket", "filter", "movein/maillog", "node/admin/view", "node/border/mailrule", "node/categorize", "node/cluster/topo", "node/inbound/vserver", "node/mail/", "node/outbound/local", "node/outbound/resolve", "node/pipeline/precheck", "node/route", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "movein/convert/", imports: []string{"filter", "movein/convert", "node/mail", "node/mail/access", "node/mail/recode", "node/outbound/hostusers", "proto/", "store/directory", "store/directory/document", "store/textfile", "internal/syntax"}},
 
 	// These packages know nothing of a node. Other programs may import linkstate, routing and filter.

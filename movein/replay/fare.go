@@ -11,6 +11,7 @@ import (
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/movein/maillog"
 	"github.com/postroad/postroad/node/border/mailrule"
+	"github.com/postroad/postroad/node/border/scanticket"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
@@ -30,6 +31,8 @@ type outcome struct {
 	connector string
 	// leavesFrom and leavesTo are the envelope that the next host gets. No log has it.
 	leavesFrom, leavesTo mail.Address
+	// ticket is the ENVID that the next host gets if it is a scanner.
+	ticket string
 }
 
 // Reasons beside those of vserver.
@@ -88,6 +91,11 @@ func (t *trial) stopAll(o outcome) {
 
 // fare puts a message to the server. An empty recipient stands for a client that never got to RCPT.
 func (s *server) fare(ctx context.Context, m *maillog.Message, to []string, door netip.AddrPort) *trial {
+	return s.fareWithTicket(ctx, m, to, door, "")
+}
+
+// fareWithTicket is fare for a message that a scanner may return with this ENVID.
+func (s *server) fareWithTicket(ctx context.Context, m *maillog.Message, to []string, door netip.AddrPort, envelopeID string) *trial {
 	t := &trial{server: s, door: door, outcomes: make([][]outcome, len(to))}
 	if !m.Client.Addr.IsValid() {
 		s.fareLocal(t, m, to)
@@ -113,6 +121,10 @@ func (s *server) fare(ctx context.Context, m *maillog.Message, to []string, door
 		return t
 	}
 	env := answer.Envelope
+	if env.Scanned {
+		env.EnvelopeID = envelopeID
+		scanticket.Redeem(s.cluster.conf, env)
+	}
 	t.trusted, env.Size, env.SentSize = env.Trusted, m.Size, m.Size
 	var accepted []int
 	for i, r := range answer.Recipients {
@@ -284,6 +296,11 @@ func (s *server) route(list []outcome, j journey, t mail.Target) []outcome {
 	default:
 		if o = outcomeOf(&hop); o.Fate == maillog.Sent {
 			o.leavesFrom, o.leavesTo = s.rewriteAtDeparture(j.env, t.Address, &hop)
+		}
+		if hop.ByHand {
+			leaving := *j.env
+			leaving.From = o.leavesFrom
+			o.ticket, _ = scanticket.Attach(s.cluster.conf, &leaving)
 		}
 	}
 	if o.Final = cmp.Or(t.Foreign, t.Address.String()); rule != nil {

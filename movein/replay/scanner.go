@@ -26,7 +26,7 @@ func (c *comparison) pastScanner(old, now []outcome) []outcome {
 			continue
 		}
 		back := &maillog.Message{Client: maillog.Client{Addr: scanner, NameKnown: true}, Sender: n.leavesFrom.String(), Size: c.message.Size}
-		for _, o := range c.trial.server.fare(c.ctx, back, []string{n.leavesTo.String()}, door).outcomes[0] {
+		for _, o := range c.trial.server.fareWithTicket(c.ctx, back, []string{n.leavesTo.String()}, door, n.ticket).outcomes[0] {
 			o.Filter = way(&n)
 			list = append(list, o)
 		}

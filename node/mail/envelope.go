@@ -160,6 +160,9 @@ type Envelope struct {
 	Trusted bool
 	// Scanned: it has been here before, and a scanner gave it back.
 	Scanned bool
+	// BeforeScanner is how a scanned message first entered the organisation, or zero if that is not known.
+	// Only rewrite rules read it, and it gives no right.
+	BeforeScanner FirstArrival
 	// Entry is where it came into the organisation, if that was at another node: see [Envelope.Source].
 	Entry Source
 
@@ -194,6 +197,13 @@ type Rewritten struct {
 type Source struct {
 	VirtualServer GUID   // zero: none took it
 	Client        string // address; "": it did not come over the network
+}
+
+// FirstArrival is how a message entered the organisation before it went to a scanner.
+type FirstArrival struct {
+	Source
+	// Authenticated says that an account or a local user sent the message, so the limits on their authors apply.
+	Authenticated bool
 }
 
 // Source is where the message came into the organisation. It is zero behind a node of an older version.

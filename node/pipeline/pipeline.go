@@ -398,6 +398,7 @@ func (p *Pipeline) settings(h mail.Hop) deliver.Settings {
 	s.UnpackTNEF = func(domain string) bool { return p.Catalog.Config().UnpacksTNEF(domain) }
 	if h.ByHand && h.Kind == mail.HopSmartHost { // a rule leads to a scanner, a connector may lead past it
 		s.Scanner = func(ip netip.Addr) bool { return p.Catalog.Config().IsScanner(ip) }
+		s.Ticket = p.ticketFor
 	}
 	if c, ok := conf.SMTPConnectorByGUID(h.Connector); ok {
 		s.MaxRecipients = int(c.Spec.GetLimits().GetMaxRecipientsPerMessage())

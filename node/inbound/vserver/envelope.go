@@ -5,6 +5,7 @@ import (
 
 	"github.com/emersion/go-smtp"
 
+	"github.com/postroad/postroad/node/border/scanticket"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -42,6 +43,7 @@ func (s *session) envelope(sender mail.Address, o *smtp.MailOptions) *mail.Envel
 	}
 	if scanner := s.rules().relay.scanner; e.Trusted && e.Account == "" && scanner != directoryv1.Scanner_SCANNER_UNSPECIFIED {
 		e.Scanned, e.Resolved, e.Trusted = true, true, scanner == directoryv1.Scanner_SCANNER_OUTBOUND
+		scanticket.Redeem(s.v.deps.Directory.Config(), e)
 	}
 	if s.passport != nil {
 		s.passport.Apply(e)

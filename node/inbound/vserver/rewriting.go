@@ -21,11 +21,13 @@ import (
 func Rewritable(conf *directory.Configuration, server string, e *mail.Envelope, to []mail.Address, fields header.Fields) rewrite.Message {
 	entry, _ := conf.VirtualServerByGUID(e.Source().VirtualServer)
 	m := rewrite.Message{Envelope: e, Sender: e.From, Recipients: to, Header: fields, Server: server, VirtualServer: entry.Name, Now: time.Now()}
+	first, _ := conf.VirtualServerByGUID(e.BeforeScanner.VirtualServer)
+	m.FirstVirtualServer = first.Name
 	if e.Account == "" && !e.System { // relay networks and local programs pass on mail of strangers too
 		found := authenticate.Known(e.Authentication, fields, conf.AuthservID())
 		m.Foreign, m.Forged = found.Checked(), found.Failed()
 	}
-	m.OwnAuthors = conf.Strict() && e.Authenticated() && !e.System
+	m.OwnAuthors = conf.Strict() && (e.Authenticated() || e.BeforeScanner.Authenticated) && !e.System
 	var relay *relayRules
 	m.MayName = func(a mail.Address) bool {
 		if ours, _ := conf.Domain(a.Domain); ours || e.Trusted || e.Local || e.System {

@@ -69,6 +69,10 @@ func EncodeEnvelope(e *mail.Envelope) []byte {
 		BodyHash:           e.BodyHash,
 		TakenOver:          e.TakenOver,
 		Inherited:          wireProgress(e.Inherited),
+
+		BeforeScannerVirtualServer: id16(e.BeforeScanner.VirtualServer),
+		BeforeScannerClient:        text(e.BeforeScanner.Client),
+		BeforeScannerAuthenticated: e.BeforeScanner.Authenticated,
 	}
 	rcpts := make([]spoolv1.Recipient, len(e.Recipients))
 	p.Recipients = make([]*spoolv1.Recipient, len(rcpts))
@@ -93,6 +97,19 @@ func DecodeEnvelope(b []byte) (*mail.Envelope, error) {
 		return nil, fmt.Errorf("envelope: %w", err)
 	}
 	return e, nil
+}
+
+// beforeScanner has the fields of a [mail.FirstArrival], which a stored envelope and a passport share.
+type beforeScanner interface {
+	GetBeforeScannerVirtualServer() []byte
+	GetBeforeScannerClient() string
+	GetBeforeScannerAuthenticated() bool
+}
+
+func firstArrival(m beforeScanner) (mail.FirstArrival, error) {
+	virtualServer, err := parse16[mail.GUID]("before_scanner_virtual_server", m.GetBeforeScannerVirtualServer())
+	source := mail.Source{VirtualServer: virtualServer, Client: m.GetBeforeScannerClient()}
+	return mail.FirstArrival{Source: source, Authenticated: m.GetBeforeScannerAuthenticated()}, err
 }
 
 func envelope(p *spoolv1.Envelope) (*mail.Envelope, error) {
@@ -120,6 +137,9 @@ func envelope(p *spoolv1.Envelope) (*mail.Envelope, error) {
 		return nil, err
 	}
 	if e.Entry.VirtualServer, err = parse16[mail.GUID]("entry_virtual_server", p.GetEntryVirtualServer()); err != nil {
+		return nil, err
+	}
+	if e.BeforeScanner, err = firstArrival(p); err != nil {
 		return nil, err
 	}
 	e.BodyHash = append(e.BodyHash, p.GetBodyHash()...)

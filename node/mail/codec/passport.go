@@ -37,6 +37,7 @@ type Passport struct {
 	RewriteTrail   string
 	Trusted        bool
 	Scanned        bool
+	BeforeScanner  mail.FirstArrival
 	TakenOver      bool
 	Entry          mail.Source
 	Authentication string
@@ -69,7 +70,7 @@ func PassportOf(e *mail.Envelope) Passport {
 		Priority: e.Priority, System: e.System, Account: e.Account, HeldUntil: e.HoldUntil, HeldFor: e.HoldFor, Notified: e.Notified, Filtered: e.Filtered,
 		Local: e.Local, SentSize: e.SentSize, Author: e.Author, Trusted: e.Trusted, Entry: e.Source(), Authentication: e.Authentication,
 		Scanned: e.Scanned, TakenOver: e.TakenOver, Redirected: e.Redirected, ReportsTo: e.ReportsTo, ThawedOn: e.ThawedOn,
-		RewriteTrail: e.RewriteTrail,
+		RewriteTrail: e.RewriteTrail, BeforeScanner: e.BeforeScanner,
 	}
 }
 
@@ -83,6 +84,7 @@ func (p *Passport) Apply(e *mail.Envelope) {
 	e.Trusted, e.Entry, e.Authentication = p.Trusted, p.Entry, p.Authentication
 	e.Scanned, e.TakenOver, e.Redirected, e.ReportsTo, e.ThawedOn = p.Scanned, p.TakenOver, p.Redirected, p.ReportsTo, p.ThawedOn
 	e.RewriteTrail = p.RewriteTrail
+	e.BeforeScanner = p.BeforeScanner
 }
 
 // EncodePassport writes base64url without padding, so that the value has only
@@ -126,6 +128,10 @@ func EncodePassport(p Passport) string {
 		EntryVirtualServer: id16(p.Entry.VirtualServer),
 		EntryClient:        text(p.Entry.Client),
 		Authentication:     text(p.Authentication[:min(len(p.Authentication), maxAuthentication)]),
+
+		BeforeScannerVirtualServer: id16(p.BeforeScanner.VirtualServer),
+		BeforeScannerClient:        text(p.BeforeScanner.Client),
+		BeforeScannerAuthenticated: p.BeforeScanner.Authenticated,
 	}
 	for {
 		s := base64.RawURLEncoding.EncodeToString(marshal(m))
@@ -179,6 +185,9 @@ func passport(m *nodev1.Passport) (Passport, error) {
 	p.Scanned, p.TakenOver = m.GetScanned(), m.GetTakenOver()
 	var err error
 	if p.Entry.VirtualServer, err = parse16[mail.GUID]("entry_virtual_server", m.GetEntryVirtualServer()); err != nil {
+		return p, err
+	}
+	if p.BeforeScanner, err = firstArrival(m); err != nil {
 		return p, err
 	}
 	if p.HeldFor, err = interval("held_for_s", m.GetHeldForS()); err != nil {

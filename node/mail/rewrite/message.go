@@ -24,6 +24,8 @@ type Message struct {
 	// Server applies the rules. VirtualServer took the message into the organisation, and the message
 	// leaves over Connector. All three are names.
 	Server, VirtualServer, Connector string
+	// FirstVirtualServer is the name of the virtual server in Envelope.BeforeScanner, or empty.
+	FirstVirtualServer string
 	// Unknown are further fields that conditions cannot test.
 	Unknown []filter.Field
 	Now     time.Time
@@ -79,15 +81,24 @@ func (r *record) Text(f filter.Field) ([]string, bool) {
 	case filter.Account:
 		return one(e.Account, true)
 	case filter.Client:
-		return one(e.Source().Client, sourced)
+		return withFirst(e.Source().Client, e.BeforeScanner.Client), sourced
 	case filter.VirtualServer:
-		return one(r.VirtualServer, sourced)
+		return withFirst(r.VirtualServer, r.FirstVirtualServer), sourced
 	case filter.Submitter:
 		return one(e.Submitter(), sourced || e.Authenticated())
 	case filter.Authentication:
 		return append(strings.Fields(e.Authentication), e.Authentication), sourced
 	}
 	return nil, false
+}
+
+// withFirst returns the values of a field about the source. A scanned message has entered twice, and a rule may
+// name either entry.
+func withFirst(last, first string) []string {
+	if first == "" {
+		return []string{last}
+	}
+	return []string{last, first}
 }
 
 func (r *record) Number(f filter.Field) (int64, bool) {

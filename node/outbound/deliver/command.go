@@ -40,8 +40,8 @@ func (s *session) appendMail(b []byte, f *flight) []byte {
 		if env.Return != "" {
 			b = append(append(b, " RET="...), env.Return...)
 		}
-		if env.EnvelopeID != "" {
-			b = appendXtext(append(b, " ENVID="...), env.EnvelopeID)
+		if f.plan.envelopeID != "" {
+			b = appendXtext(append(b, " ENVID="...), f.plan.envelopeID)
 		}
 	}
 	if s.peer.node && ext.passport && s.agent.opts.Passport != nil {

@@ -13,7 +13,7 @@ const longestForwardedName = 85
 func (s *session) appendForward(b []byte, f *flight) []byte {
 	p, e := s.peer, f.d.t.Envelope
 	client, err := netip.ParseAddr(e.Source().Client)
-	if err != nil || !p.outside() || p.leaves() || !p.ext.pipelining || !slices.Contains(p.ext.forward, "ADDR") {
+	if err != nil || !p.isScanner() || !p.ext.pipelining || !slices.Contains(p.ext.forward, "ADDR") {
 		return b
 	}
 	// Amavis trusts all private addresses by default, and a stranger's mail has one if a gateway or another scanner has brought it.

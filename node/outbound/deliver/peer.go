@@ -62,6 +62,9 @@ func (p *peer) leaves() bool {
 	return p.outside()
 }
 
+// isScanner reports whether the peer is a content scanner, which returns the mail.
+func (p *peer) isScanner() bool { return p.outside() && !p.leaves() }
+
 // proven reports whether the connection is secure enough for REQUIRETLS.
 func (p *peer) proven() bool {
 	return p.tls && p.verified && (p.hop.Options.RequireTLS || p.node || p.hop.Kind == mail.HopSmartHost || p.at.demand.vouched)

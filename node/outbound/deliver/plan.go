@@ -20,6 +20,8 @@ type plan struct {
 	ascii bool
 	// from is the reverse path to give.
 	from mail.Address
+	// envelopeID is the value of ENVID; "" sends none.
+	envelopeID string
 	// targets are those of the transaction, with the addresses to give.
 	targets []mail.Target
 	// content is what is sent. recoded says how it was re-encoded, and is nil if it was not.
@@ -77,6 +79,10 @@ func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time, reserve fu
 		metered := &meteredContent{t.Content, header.NewMeter(reserve)}
 		defer func() { metered.meter = nil }()
 		pl.content = metered
+	}
+	pl.envelopeID = env.EnvelopeID
+	if p.isScanner() && p.set.Ticket != nil {
+		pl.envelopeID, pl.remark = p.set.Ticket(env, ext.dsn)
 	}
 	if env.IsProbe() && p.probeRefusal() != "" {
 		return pl.refuse(mail.StatusNotCapable, p.probeRefusal()), nil

@@ -38,6 +38,9 @@ type Settings struct {
 	// Scanner reports whether the host at an address is a content scanner, which sends the mail back to
 	// us. It may be nil.
 	Scanner func(netip.Addr) bool
+	// Ticket returns the ENVID for a scanner, and a remark for tracking or "". offered says whether the scanner
+	// takes an ENVID. It may be nil.
+	Ticket func(e *mail.Envelope, offered bool) (envelopeID, remark string)
 	// ReversePath returns the envelope sender for outside hosts, which SRS changes for forwarded mail. It
 	// may be nil.
 	ReversePath func(*mail.Transaction) mail.Address

@@ -65,6 +65,10 @@ type Passport struct {
 	Trusted bool `protobuf:"varint,16,opt,name=trusted,proto3" json:"trusted,omitempty"`
 	// A scanner gave it back.
 	Scanned bool `protobuf:"varint,95,opt,name=scanned,proto3" json:"scanned,omitempty"`
+	// Where it came into the organisation before it went to the scanner, and whether an account or a local user sent it.
+	BeforeScannerVirtualServer []byte `protobuf:"bytes,96,opt,name=before_scanner_virtual_server,json=beforeScannerVirtualServer,proto3" json:"before_scanner_virtual_server,omitempty"`
+	BeforeScannerClient        string `protobuf:"bytes,97,opt,name=before_scanner_client,json=beforeScannerClient,proto3" json:"before_scanner_client,omitempty"`
+	BeforeScannerAuthenticated bool   `protobuf:"varint,98,opt,name=before_scanner_authenticated,json=beforeScannerAuthenticated,proto3" json:"before_scanner_authenticated,omitempty"`
 	// Where it came into the organisation.
 	EntryVirtualServer []byte `protobuf:"bytes,17,opt,name=entry_virtual_server,json=entryVirtualServer,proto3" json:"entry_virtual_server,omitempty"`
 	EntryClient        string `protobuf:"bytes,18,opt,name=entry_client,json=entryClient,proto3" json:"entry_client,omitempty"`
@@ -248,6 +252,27 @@ func (x *Passport) GetTrusted() bool {
 func (x *Passport) GetScanned() bool {
 	if x != nil {
 		return x.Scanned
+	}
+	return false
+}
+
+func (x *Passport) GetBeforeScannerVirtualServer() []byte {
+	if x != nil {
+		return x.BeforeScannerVirtualServer
+	}
+	return nil
+}
+
+func (x *Passport) GetBeforeScannerClient() string {
+	if x != nil {
+		return x.BeforeScannerClient
+	}
+	return ""
+}
+
+func (x *Passport) GetBeforeScannerAuthenticated() bool {
+	if x != nil {
+		return x.BeforeScannerAuthenticated
 	}
 	return false
 }
@@ -2683,7 +2708,7 @@ var File_postroad_node_v1_node_proto protoreflect.FileDescriptor
 
 const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpostroad/node/v1/node.proto\x12\x10postroad.node.v1\x1a#postroad/directory/v1/service.proto\"\x8f\a\n" +
+	"\x1bpostroad/node/v1/node.proto\x12\x10postroad.node.v1\x1a#postroad/directory/v1/service.proto\"\xc8\b\n" +
 	"\bPassport\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\fR\x06origin\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x02 \x01(\x03R\rcreatedUnixMs\x12\x18\n" +
@@ -2708,7 +2733,10 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\fauthor_local\x18\x0e \x01(\tR\vauthorLocal\x12#\n" +
 	"\rauthor_domain\x18\x0f \x01(\tR\fauthorDomain\x12\x18\n" +
 	"\atrusted\x18\x10 \x01(\bR\atrusted\x12\x18\n" +
-	"\ascanned\x18_ \x01(\bR\ascanned\x120\n" +
+	"\ascanned\x18_ \x01(\bR\ascanned\x12A\n" +
+	"\x1dbefore_scanner_virtual_server\x18` \x01(\fR\x1abeforeScannerVirtualServer\x122\n" +
+	"\x15before_scanner_client\x18a \x01(\tR\x13beforeScannerClient\x12@\n" +
+	"\x1cbefore_scanner_authenticated\x18b \x01(\bR\x1abeforeScannerAuthenticated\x120\n" +
 	"\x14entry_virtual_server\x18\x11 \x01(\fR\x12entryVirtualServer\x12!\n" +
 	"\fentry_client\x18\x12 \x01(\tR\ventryClient\x12&\n" +
 	"\x0eauthentication\x18\x13 \x01(\tR\x0eauthentication\x12\x1d\n" +

@@ -90,6 +90,10 @@ type Envelope struct {
 	Trusted bool `protobuf:"varint,39,opt,name=trusted,proto3" json:"trusted,omitempty"`
 	// A scanner gave it back.
 	Scanned bool `protobuf:"varint,95,opt,name=scanned,proto3" json:"scanned,omitempty"`
+	// Where it came into the organisation before it went to the scanner, and whether an account or a local user sent it.
+	BeforeScannerVirtualServer []byte `protobuf:"bytes,96,opt,name=before_scanner_virtual_server,json=beforeScannerVirtualServer,proto3" json:"before_scanner_virtual_server,omitempty"`
+	BeforeScannerClient        string `protobuf:"bytes,97,opt,name=before_scanner_client,json=beforeScannerClient,proto3" json:"before_scanner_client,omitempty"`
+	BeforeScannerAuthenticated bool   `protobuf:"varint,98,opt,name=before_scanner_authenticated,json=beforeScannerAuthenticated,proto3" json:"before_scanner_authenticated,omitempty"`
 	// Where it came into the organisation, if that was at another node.
 	EntryVirtualServer []byte `protobuf:"bytes,40,opt,name=entry_virtual_server,json=entryVirtualServer,proto3" json:"entry_virtual_server,omitempty"`
 	EntryClient        string `protobuf:"bytes,41,opt,name=entry_client,json=entryClient,proto3" json:"entry_client,omitempty"`
@@ -446,6 +450,27 @@ func (x *Envelope) GetTrusted() bool {
 func (x *Envelope) GetScanned() bool {
 	if x != nil {
 		return x.Scanned
+	}
+	return false
+}
+
+func (x *Envelope) GetBeforeScannerVirtualServer() []byte {
+	if x != nil {
+		return x.BeforeScannerVirtualServer
+	}
+	return nil
+}
+
+func (x *Envelope) GetBeforeScannerClient() string {
+	if x != nil {
+		return x.BeforeScannerClient
+	}
+	return ""
+}
+
+func (x *Envelope) GetBeforeScannerAuthenticated() bool {
+	if x != nil {
+		return x.BeforeScannerAuthenticated
 	}
 	return false
 }
@@ -1272,7 +1297,7 @@ var File_postroad_spool_v1_spool_proto protoreflect.FileDescriptor
 
 const file_postroad_spool_v1_spool_proto_rawDesc = "" +
 	"\n" +
-	"\x1dpostroad/spool/v1/spool.proto\x12\x11postroad.spool.v1\"\xef\r\n" +
+	"\x1dpostroad/spool/v1/spool.proto\x12\x11postroad.spool.v1\"\xa8\x0f\n" +
 	"\bEnvelope\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06origin\x18\x02 \x01(\fR\x06origin\x12\x1d\n" +
@@ -1332,7 +1357,10 @@ const file_postroad_spool_v1_spool_proto_rawDesc = "" +
 	"\fauthor_local\x18% \x01(\tR\vauthorLocal\x12#\n" +
 	"\rauthor_domain\x18& \x01(\tR\fauthorDomain\x12\x18\n" +
 	"\atrusted\x18' \x01(\bR\atrusted\x12\x18\n" +
-	"\ascanned\x18_ \x01(\bR\ascanned\x120\n" +
+	"\ascanned\x18_ \x01(\bR\ascanned\x12A\n" +
+	"\x1dbefore_scanner_virtual_server\x18` \x01(\fR\x1abeforeScannerVirtualServer\x122\n" +
+	"\x15before_scanner_client\x18a \x01(\tR\x13beforeScannerClient\x12@\n" +
+	"\x1cbefore_scanner_authenticated\x18b \x01(\bR\x1abeforeScannerAuthenticated\x120\n" +
 	"\x14entry_virtual_server\x18( \x01(\fR\x12entryVirtualServer\x12!\n" +
 	"\fentry_client\x18) \x01(\tR\ventryClient\x12&\n" +
 	"\x0eauthentication\x18* \x01(\tR\x0eauthentication\x12\x1e\n" +
