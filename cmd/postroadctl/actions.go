@@ -75,8 +75,9 @@ A message that is being delivered is deleted after that attempt if it is still q
 node restarts in between.`
 	aboutRedirecting = `
 
---to connector:NAME sends the mail over a connector, which must accept the recipient's address. --to
-HOST or HOST:PORT sends it directly to an SMTP host. --to auto restores normal routing.`
+--to connector:NAME sends the mail over an SMTPConnector or a ForeignConnector, which must accept the
+recipient's address. --to HOST or HOST:PORT sends it directly to an SMTP host. --to auto restores
+normal routing.`
 )
 
 func queueFreeze(c *cli) *cobra.Command {

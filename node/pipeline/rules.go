@@ -72,7 +72,11 @@ func (o *Rules) Way(to string) (queue.RouteOverride, error) {
 	if directory.IsSocket(to) {
 		return queue.RouteOverride{}, fmt.Errorf("to: %s is a socket, which only a MailRule or a connector may name; create one of these", to)
 	}
-	route, err := mailrule.ParseRoute(o.config(), to, o.isSelf)
+	conf := o.config()
+	route, err := mailrule.ParseRoute(conf, to, o.isSelf)
+	if obstacle := route.Obstacle(conf); obstacle != nil {
+		return queue.RouteOverride{}, fmt.Errorf("to: %w", obstacle)
+	}
 	return queue.RouteOverride(route), err
 }
 

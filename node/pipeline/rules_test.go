@@ -1,12 +1,15 @@
 package pipeline
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/postroad/postroad/deploy/scenarios"
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/testnode"
+	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue"
 	"github.com/postroad/postroad/node/queue/schedule"
@@ -68,6 +71,26 @@ func TestRulesOfTheDirectory(t *testing.T) {
 func TestAnOrderCannotNameASocket(t *testing.T) {
 	if way, err := newPipeline(t).Rules.Way("unix:/run/postroad-local/lmtp"); err == nil {
 		t.Errorf("the mail may go to %+v", way)
+	}
+}
+
+// The rule stays among those that `route explain` names, and the rule behind it applies.
+func TestNoRedirectOverARoutingGroupConnector(t *testing.T) {
+	p := pipelineOf(t, string(scenarios.ThreeSites)+`
+---
+{kind: MailRule, name: a, spec: {match: size > 0, action: redirect, to: "connector:paris-berlin"}}
+---
+{kind: MailRule, name: b, spec: {match: size > 0, action: hold}}
+`)
+	const why = "paris-berlin is a RoutingGroupConnector"
+	if _, err := p.Rules.Way("connector:paris-berlin"); !strings.Contains(fmt.Sprint(err), why) {
+		t.Errorf("an order gets %v", err)
+	}
+	var met []mailrule.Met
+	question := mailrule.Question{Envelope: &mail.Envelope{}, Met: &met}
+	chosen, _ := mailrule.Choose(p.Queues.Rules(), question, func(*queue.Rule) filter.Verdict { return filter.Yes }, nil)
+	if chosen.Name != "b" || !strings.Contains(fmt.Sprint(met[0].Obstacle), why) {
+		t.Errorf("rule %s is chosen after %+v", chosen.Name, met)
 	}
 }
 

@@ -242,7 +242,7 @@ func (rs *ruleSet) inForce(name string) bool {
 // waiting reports whether the rule matches a queued recipient and may act on it.
 func (r *Rule) waiting(it Item) bool {
 	switch {
-	case aboveRules(it.Envelope):
+	case aboveRules(it.Envelope), r.Obstacle != nil:
 		return false
 	case it.Key.Hold != "":
 		return false // an existing hold, of an administrator or of a rule, goes first

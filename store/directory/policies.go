@@ -174,7 +174,10 @@ func (c *checker) mailRule(r *directoryv1.MailRule) {
 	} else if err := strayInFilter(r.GetMatch()); err != nil {
 		c.warnf("match", "%s", err) // a rule that is in force does not stop other changes
 	}
-	c.ruleSources(f)
+	c.filterNames("match", f)
+	if IsRewrite(r) {
+		c.rewriteConnectors(f)
+	}
 	c.ruleExpressions(f)
 	c.refusal(r, f)
 	c.rewriteRule(r, f)
@@ -205,17 +208,6 @@ func (c *checker) mailRule(r *directoryv1.MailRule) {
 	}
 }
 
-// ruleSources warns of a virtual server that does not exist: "!=" would mean all mail.
-func (c *checker) ruleSources(f *filter.Filter) {
-	for _, is := range f.Comparisons() {
-		named := func(o *Object) bool { return strings.EqualFold(o.GetMetadata().GetName(), is.Text) }
-		if is.Field == filter.VirtualServer && is.Op != filter.Like && is.Op != filter.Regexp &&
-			is.Text != "" && !slices.ContainsFunc(c.byKind[KindVirtualServer], named) {
-			c.warnf("match", "no virtual server is called %q; create it, or correct the name", is.Text)
-		}
-	}
-}
-
 // scansUnresolved warns of a rule that may hand a scanner mail that nobody has resolved yet. On its
 // return it would pass for resolved.
 func (c *checker) scansUnresolved(r *directoryv1.MailRule, f *filter.Filter) {
@@ -231,28 +223,6 @@ func (c *checker) scansUnresolved(r *directoryv1.MailRule, f *filter.Filter) {
 			`what a server with hashedRecipients sends to a scanner skips restrictions, forwarding and journal; `+
 				`if this rule leads to one, add "and destination != inside"`)
 	}
-}
-
-func (c *checker) ruleWay(to string) {
-	name, connector := strings.CutPrefix(to, ConnectorPrefix)
-	if !connector {
-		if _, err := HostPort(to); err != nil {
-			c.failf("to", "is %s", err)
-		}
-		return
-	}
-	kinds := [...]string{KindSMTPConnector, KindRoutingGroupConnector, KindForeignConnector}
-	for _, kind := range kinds {
-		if c.exists(kind, name) {
-			return
-		}
-	}
-	for _, kind := range kinds {
-		if c.misspelled("to", kind, name) {
-			return
-		}
-	}
-	c.failf("to", "no connector is called %q; create it, or correct the name", name)
 }
 
 // PassesOn says whether a connector names exactly this domain and has smart hosts, or is a gateway with allowRelay.

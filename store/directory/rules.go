@@ -22,6 +22,11 @@ func RedirectsToAddress(r *directoryv1.MailRule) bool {
 		strings.Contains(r.GetTo(), "@") && !strings.HasPrefix(r.GetTo(), ConnectorPrefix)
 }
 
+// redirectsRoute says whether a rule sends mail to a connector or a host.
+func redirectsRoute(r *directoryv1.MailRule) bool {
+	return r.GetAction() == directoryv1.MailRuleAction_MAIL_RULE_ACTION_REDIRECT && !RedirectsToAddress(r)
+}
+
 // ruleAddress checks the mail address in the field to.
 func (c *checker) ruleAddress(r *directoryv1.MailRule, must string) {
 	if a, err := RuleAddress(r); err != nil {

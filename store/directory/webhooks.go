@@ -63,6 +63,7 @@ func (c *checker) webhook(w *directoryv1.Webhook) {
 	} else if err := strayInFilter(w.GetFilter()); err != nil {
 		c.failf("filter", "%s", err)
 	}
+	c.filterNames("filter", f)
 	for _, is := range f.Comparisons() {
 		if ofQueue(is.Field) || is.Field == filter.Node || is.Field == filter.Header {
 			c.failf("filter", "has the field %s, but a webhook selects mail by its envelope; use others, such as account, sender or recipient", is.Field)

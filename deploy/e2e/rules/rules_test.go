@@ -35,6 +35,11 @@ func (w *world) warnings(t *testing.T) {
 	r := w.apply(t, "{kind: MailRule, name: typo, spec: {match: virtualserver != scaned, action: redirect, to: %q}}", w.scanner.Address())
 	w.Ctl("delete", "MailRule", "typo").OK(t)
 	harness.Has(t, r.Stdout+r.Stderr, "no virtual server is called", "destination != inside")
+
+	r = w.apply(t, "{kind: MailRule, name: idle, spec: {match: size > 0, action: redirect, to: internet}}")
+	t.Cleanup(func() { w.Ctl("delete", "MailRule", "idle").OK(t) })
+	harness.Has(t, r.Stderr, "no effect")
+	harness.Shows(t, within, w.Prints("doctor", "--check", "rule-address"), "MailRule/idle", "no effect", "connector:internet")
 }
 
 func (w *world) scannedOnce(t *testing.T) {

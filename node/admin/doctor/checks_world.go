@@ -159,7 +159,9 @@ var worldChecks = []Check{
 			"The check warns if there are several servers and one of them accepts mail on a public address or has `hashedRecipients`."},
 	{Code: RuleAddress, Area: World, Limit: time.Second, Cheap: true, Passed: "No mail rule redirects to an address that cannot get mail.",
 		Explanation: "The node looks up each address to which a MailRule redirects. If nobody has the address, " +
-			"or no route leads to it, the redirected mail bounces to its senders."},
+			"or no route leads to it, the redirected mail bounces to its senders. " +
+			"The check also warns of a rule that has no effect, because it redirects to a RoutingGroupConnector, " +
+			"to a connector that is disabled or has no address space, or to a connector's name without `connector:`."},
 	{Code: NoSecondCopy, Area: World, Limit: time.Second, Cheap: true, Passed: "Second copies are set up, declined, or not possible.",
 		Explanation: "Queued mail is lost with its server unless another server has a second copy. " +
 			"The check warns if a server could keep copies and `secondCopy.mode` is not set anywhere. " +

@@ -149,6 +149,9 @@ func (w *ruleWatch) later(env *mail.Envelope, t mail.Target, way *topologyv1.Rou
 			!w.onTheWay(conf, rule.Servers, way) {
 			continue
 		}
+		if rule.Obstacle != nil {
+			continue
+		}
 		if !rule.Route.Connector.IsZero() && t.Destination.Place != mail.PlaceForeign && !t.Destination.Inside() {
 			continue // no server sends mail for a mailbox over a connector that a rule names
 		}

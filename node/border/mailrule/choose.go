@@ -74,6 +74,8 @@ func Choose[R any, P embeds[R]](rules []R, q Question, judge func(*R) filter.Ver
 			if q.meet(r, verdict, errSpent); verdict == filter.Yes {
 				return &rules[i], false
 			}
+		case r.Obstacle != nil:
+			q.meet(r, verdict, r.Obstacle)
 		case q.meet(r, verdict, unusable(&rules[i])):
 			return &rules[i], true
 		}

@@ -38,6 +38,8 @@ type Rule struct {
 	Effect  Effect
 	Address mail.Address
 	Route   Route
+	// Obstacle says why no mail can take Route, or is nil. A rule with an obstacle is always passed over.
+	Obstacle error
 }
 
 // Read reads a MailRule that is not a rewrite rule. isSelf is as for [ParseRoute].
@@ -64,6 +66,7 @@ func Read(conf *directory.Configuration, r directory.MailRule, isSelf func(host 
 	case action == directoryv1.MailRuleAction_MAIL_RULE_ACTION_REDIRECT:
 		rule.Effect = Reroute
 		rule.Route, err = ParseRoute(conf, r.Spec.GetTo(), isSelf)
+		rule.Obstacle = rule.Route.Obstacle(conf)
 	case action == directoryv1.MailRuleAction_MAIL_RULE_ACTION_JOURNAL:
 		rule.Effect = Journal
 		rule.Address, err = directory.RuleAddress(r.Spec)
@@ -107,6 +110,14 @@ type Route struct {
 	Name      string // for people
 }
 
+// Obstacle says why no mail can be redirected over the route, or returns nil.
+func (r Route) Obstacle(conf *directory.Configuration) error {
+	if c, between := conf.RoutingGroupConnectorByGUID(r.Connector); between {
+		return directory.NoRedirectOver(c.Name)
+	}
+	return nil
+}
+
 // ParseRoute reads the destination of a redirection: auto, connector:NAME or a host. isSelf, if
 // not nil, recognises the addresses of this server, to which mail must not be redirected.
 func ParseRoute(conf *directory.Configuration, to string, isSelf func(host string) bool) (Route, error) {
@@ -137,9 +148,9 @@ func connectorNamed(conf *directory.Configuration, name string) (mail.GUID, bool
 	if c, ok := conf.SMTPConnector(name); ok {
 		return mail.GUID(c.GUID), true
 	}
-	if c, ok := conf.RoutingGroupConnector(name); ok {
+	if c, ok := conf.ForeignConnector(name); ok {
 		return mail.GUID(c.GUID), true
 	}
-	c, ok := conf.ForeignConnector(name)
+	c, ok := conf.RoutingGroupConnector(name)
 	return mail.GUID(c.GUID), ok
 }
