@@ -234,12 +234,13 @@ func diffCommand(c *cli) *cobra.Command {
 		Short: "Show what 'apply' would change",
 		Long: `Show what 'apply' would change, object by object. The command also shows which routes would
 change and how much mail took them in the last 24 hours, as 'topology whatif' does. A warning
-names each later change that the files would undo, who made it and when.
+names each later change that the files would undo, who made it and when. Another warning names
+each address that the change would take away from your mail provider.
 
 With --replay, the mail in the message tracking of the last week is put to the present and to the
 changed configuration. The report says which of it would be refused, accepted or sent elsewhere.
 
-Every role may run the command, but only the role admin compares secrets and gets the warnings of 'apply'.
+Every role may run the command, but only the role admin compares secrets and gets all warnings of 'apply'.
 
 With --complete, the files count as the whole configuration. An object that 'export' prints and
 the files lack is then a difference too. With -o json or -o yaml, the key "unlisted" has these objects.

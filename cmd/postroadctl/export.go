@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/admin/takeaway"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
@@ -91,8 +92,11 @@ func (c *connection) compare(ctx context.Context, files []*directoryv1.Object, l
 	for _, ch := range changes {
 		resp.Changes = append(resp.Changes, &directoryv1.Change{Action: ch.Action, Before: ch.Before, After: ch.After})
 	}
+	for _, w := range takeaway.Warnings(takeaway.InMemory(stored), changes) {
+		resp.Warnings = append(resp.Warnings, w.Error())
+	}
 	if slices.ContainsFunc(files, func(o *directoryv1.Object) bool { return directory.HasPassword(o) || directory.HasSecrets(o) }) {
-		resp.Warnings = []string{"the secrets in the files were not compared, because that needs the role admin"}
+		resp.Warnings = append(resp.Warnings, "the secrets in the files were not compared, because that needs the role admin")
 	}
 	return resp, nil
 }

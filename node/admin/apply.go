@@ -43,8 +43,16 @@ func (d *directoryService) applyWarnings(ctx context.Context, warnings []directo
 	if author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author); !author.Apply.GetEdited() {
 		resets = directory.Resets(changes)
 	}
-	return slices.Concat(warnings, resets, directory.Stranded(changes, d.server),
+	return slices.Concat(d.s.takenAway(changes), warnings, resets, directory.Stranded(changes, d.server),
 		directory.Weakenings(changes), directory.PublicDevices(changes), d.strictWarnings(ctx, changes))
+}
+
+// takenAway warns of the addresses that changes take away from the provider.
+func (s *Server) takenAway(changes []directory.Change) []directory.Problem {
+	if s.cfg.TakenAway == nil {
+		return nil
+	}
+	return s.cfg.TakenAway(changes)
 }
 
 // applyInParts is [answerInParts] for the kinds of apply, which share their author and warnings.

@@ -235,7 +235,8 @@ func (d *directoryService) Delete(ctx context.Context, req *directoryv1.DeleteRe
 	if err != nil {
 		return nil, grpcError(err)
 	}
-	return &directoryv1.DeleteResponse{Change: protoChange(c), Revision: revision, Warnings: d.accountsLeft(c.Before)}, nil
+	warnings := append(warningTexts(d.s.takenAway([]directory.Change{c})), d.accountsLeft(c.Before)...)
+	return &directoryv1.DeleteResponse{Change: protoChange(c), Revision: revision, Warnings: warnings}, nil
 }
 
 // accountsLeft warns of the accounts that belonged to a deleted recipient by its name or by one

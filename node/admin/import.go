@@ -17,16 +17,16 @@ func (d *directoryService) Import(s grpc.BidiStreamingServer[directoryv1.ImportR
 	if err != nil {
 		return err
 	}
-	return answerImported(s.Send, func() (directory.Imported, error) { return d.s.cfg.Directory.Import(ctx, req) })
+	return d.s.answerImported(s.Send, func() (directory.Imported, error) { return d.s.cfg.Directory.Import(ctx, req) })
 }
 
 // answerImported is [answerInParts] for an import.
-func answerImported(send func(*directoryv1.ImportResponse) error, run func() (directory.Imported, error)) error {
+func (s *Server) answerImported(send func(*directoryv1.ImportResponse) error, run func() (directory.Imported, error)) error {
 	var res directory.Imported
 	err := answerInParts(func(part *directoryv1.ApplyResponse) error { return send(&directoryv1.ImportResponse{Part: part}) },
 		func() (_ []directory.Change, _ int64, _ []directory.Problem, err error) {
 			res, err = run()
-			return res.Changes, res.Revision, res.Warnings, err
+			return res.Changes, res.Revision, append(s.takenAway(res.Changes), res.Warnings...), err
 		})
 	if err != nil {
 		return err

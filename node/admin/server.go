@@ -84,6 +84,8 @@ type Config struct {
 
 	// Restart has the node stop and start again, or says why it would not start. It may be nil.
 	Restart func(dryRun bool) error
+	// TakenAway warns of changes that take an address away from the provider. It may be nil.
+	TakenAway func([]directory.Change) []directory.Problem
 	// Top returns the counts of this node.
 	Top func(*trackingv1.TopRequest) (*trackingv1.TopResponse, error)
 	// DeviceRecords returns the records of this node, and Configuration has the devices' names.

@@ -76,10 +76,10 @@ func (tp *topology) WhatIf(req *topologyv1.WhatIfRequest, of []*topologyv1.Traff
 	}
 	out := compare(before, after)
 	if len(req.GetDown()) == 0 && impaired(&before) { // a supposed outage is no change of the configuration
-		if after, err = suppose.Apply(asConfigured(next, tp.self)); err != nil {
+		if after, err = suppose.Apply(topo.AsConfigured(next, tp.self)); err != nil {
 			return nil, err
 		}
-		if m := compare(asConfigured(conf, tp.self), after); m.GetMovedWays()+m.GetMovedSpaces() > 0 {
+		if m := compare(topo.AsConfigured(conf, tp.self), after); m.GetMovedWays()+m.GetMovedSpaces() > 0 {
 			out.AsConfigured = m
 		}
 	}
@@ -94,18 +94,6 @@ func impaired(top *routing.Topology) bool {
 	}) || slices.ContainsFunc(top.Connectors, func(c routing.Connector) bool {
 		return c.Drain != routing.DrainNone || slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return !b.Up })
 	})
-}
-
-// asConfigured builds the map as it is once all outages and drains have ended.
-func asConfigured(conf *directory.Configuration, self mail.GUID) routing.Topology {
-	top := topo.Build(conf, nil, self, 0)
-	for i := range top.Servers {
-		top.Servers[i].Drain = routing.DrainNone
-	}
-	for i := range top.Connectors {
-		top.Connectors[i].Drain = routing.DrainNone
-	}
-	return top
 }
 
 // obey gives servers the drain state that their objects would tell them: what they

@@ -168,3 +168,15 @@ func LinkReason(reason string, suppressedUntilMs int64) string {
 	}
 	return reason + "; flapping, so not before " + time.UnixMilli(suppressedUntilMs).UTC().Format(time.RFC3339)
 }
+
+// AsConfigured builds the map as it is once all outages and drains have ended.
+func AsConfigured(conf *directory.Configuration, self mail.GUID) routing.Topology {
+	top := Build(conf, nil, self, 0)
+	for i := range top.Servers {
+		top.Servers[i].Drain = routing.DrainNone
+	}
+	for i := range top.Connectors {
+		top.Connectors[i].Drain = routing.DrainNone
+	}
+	return top
+}
