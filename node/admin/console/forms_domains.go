@@ -22,9 +22,18 @@ func (r *request) domains() ([]string, error) {
 }
 
 func addDomain(f *form) error {
+	places, err := f.mailboxPlaces()
+	if err != nil {
+		return err
+	}
+	elsewhere := field{Name: "shared", Label: "Another mail system also has mailboxes in this domain", Check: true,
+		Help: "Mail for unknown addresses is then relayed instead of refused."}
+	if places.relay {
+		elsewhere.Label = "The mailboxes of this domain are at the provider"
+		elsewhere.Value = "true"
+	}
 	domain := f.ask(field{Name: "domain", Label: "Domain", Path: "domains", Required: true, Example: "example.org"})
-	shared := f.ask(field{Name: "shared", Label: "Another mail system also has mailboxes in this domain", Check: true,
-		Help: "Mail for unknown addresses is then relayed instead of refused."}) != ""
+	shared := f.ask(elsewhere) != ""
 	if !f.ready() {
 		return nil
 	}
@@ -53,7 +62,9 @@ func addDomain(f *form) error {
 	policy := o.GetRecipientPolicy()
 	policy.Domains = append(policy.Domains, &directoryv1.PolicyDomain{Domain: domain, Shared: shared})
 	f.say("Postroad accepts mail for the addresses in %s that you give to people and groups.", domain)
-	if !shared {
+	if shared {
+		f.say("Mail for all other addresses in the domain goes on to the system that has their mailboxes.")
+	} else {
 		f.say("It refuses mail for all other addresses in the domain, also from your own users.")
 	}
 	if file != nil {

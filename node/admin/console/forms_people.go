@@ -21,20 +21,9 @@ const (
 )
 
 func addPerson(f *form) error {
-	servers, err := f.r.objects(directory.KindServer)
+	home, err := f.homeField()
 	if err != nil {
 		return err
-	}
-	others, err := f.search(directory.KindRecipient, "", configPageSize)
-	if err != nil {
-		return err
-	}
-	home := field{Name: "server", Label: "Mailbox on", Path: "mailbox.homeServer", Help: "The server that stores the mail."}
-	for _, o := range servers {
-		home.Choices = append(home.Choices, choice{Value: o.GetMetadata().GetName()})
-	}
-	for _, o := range others {
-		home.Value = cmp.Or(home.Value, o.GetRecipient().GetMailbox().GetHomeServer())
 	}
 	fullName := f.ask(field{Name: "fullName", Label: "Full name", Path: "displayName", Example: "Carla Corti"})
 	address := syntax.BareAddress(f.ask(field{Name: "address", Label: "Mail address", Path: "addresses", Required: true, Example: "carla@example.com"}))
@@ -61,9 +50,15 @@ func addPerson(f *form) error {
 			f.fail("name", "%s exists already. Choose another sign-in name, such as the whole address.", directory.KeyOf(o))
 		}
 	}
-	f.create(&directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name}, Spec: &directoryv1.Object_Recipient{Recipient: &directoryv1.Recipient{
-		Addresses: []string{address}, DisplayName: fullName, Type: &directoryv1.Recipient_Mailbox{Mailbox: &directoryv1.Mailbox{HomeServer: server}}}}})
-	f.say("Mail for %s goes into a new mailbox on %s.", address, server)
+	person := &directoryv1.Recipient{Addresses: []string{address}, DisplayName: fullName}
+	if server == atProvider {
+		person.Type = &directoryv1.Recipient_Contact{Contact: &directoryv1.Contact{TargetAddress: address}}
+		f.say("Mail for %s goes to the provider, which must have the mailbox. Postroad stores none of it.", address)
+	} else {
+		person.Type = &directoryv1.Recipient_Mailbox{Mailbox: &directoryv1.Mailbox{HomeServer: server}}
+		f.say("Mail for %s goes into a new mailbox on %s.", address, server)
+	}
+	f.create(&directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name}, Spec: &directoryv1.Object_Recipient{Recipient: person}})
 	if password != "" {
 		f.create(newAccount(name, password))
 		f.say("The person signs in as %s with the password that you typed, to send mail.", name)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"html"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -134,6 +135,37 @@ func TestNoMXRecordForAnInsideRelay(t *testing.T) {
 		c.get(trust.RoleViewer, "/tasks/dns").has("None of your servers is set up", "If Postroad is to receive it").
 			lacks("10 mail.example.test.", "v=spf1", "Before you publish")
 		c.send("/tasks/domain", reply{}, "domain", "example.org").has("no MX record can point to Postroad").lacks("shows the DNS records")
+	}
+}
+
+func TestOnARelayTheMailboxIsAtTheProvider(t *testing.T) {
+	for name, tc := range map[string]struct {
+		shared, mailboxes, internet bool
+		relay                       bool
+	}{
+		"a relay":                   {shared: true, relay: true},
+		"a relay with a mailbox":    {shared: true, mailboxes: true, relay: true},
+		"a gateway":                 {shared: true, internet: true, relay: true},
+		"a mail server that shares": {shared: true, mailboxes: true, internet: true},
+		"an inside mail server":     {mailboxes: true},
+	} {
+		c := newFormsRig(t)
+		c.stored[directory.Key{Kind: directory.KindRecipientPolicy, Name: "default"}].GetRecipientPolicy().Domains[0].Shared = tc.shared
+		c.stored[directory.Key{Kind: directory.KindVirtualServer, Name: "mx"}].GetVirtualServer().Relay = &directoryv1.RelayPolicy{Only: !tc.internet}
+		if !tc.mailboxes {
+			maps.DeleteFunc(c.stored, func(key directory.Key, _ *directoryv1.Object) bool { return key.Kind == directory.KindRecipient })
+		}
+		do := func(target string, typed ...string) {
+			review := c.send(target, c.get(trust.RoleAdmin, target), typed...).is(http.StatusOK)
+			c.send(target, review).is(http.StatusSeeOther)
+		}
+		do("/tasks/person", "address", "bo@example.test")
+		do("/tasks/domain", "domain", "second.test")
+		person := c.stored[directory.Key{Kind: directory.KindRecipient, Name: "bo"}].GetRecipient()
+		domain := c.stored[directory.Key{Kind: directory.KindRecipientPolicy, Name: "default"}].GetRecipientPolicy().Domains[1]
+		if directory.IsRelayRecipient(person) != tc.relay || domain.GetShared() != tc.relay {
+			t.Errorf("%s: the forms make %v and %v", name, person, domain)
+		}
 	}
 }
 
