@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type Options struct {
 	Free func() (uint64, error)
 	// Now is the clock; nil: time.Now.
 	Now func() time.Time
+
+	storeFS vfs.FS // holds the store in tests; nil: the operating system's
 }
 
 // Catalog is the replica. Its readers may be any number of goroutines.
@@ -41,6 +44,8 @@ type Catalog struct {
 	now   func() time.Time
 	conf  atomic.Pointer[directory.Configuration]
 	state atomic.Pointer[state]
+	// syncing is the change that is being committed, or nil.
+	syncing atomic.Pointer[change]
 
 	byAddress, byName cache
 	// strangers are addresses that nobody has: most recipients of a relay. They
@@ -101,7 +106,7 @@ func Open(dir string, o Options) (*Catalog, error) {
 			return u.AvailBytes, err
 		}
 	}
-	db, err := openStore(dir, c.log)
+	db, err := openStore(dir, cmp.Or(o.storeFS, vfs.Default), c.log)
 	if err != nil {
 		return nil, err
 	}
@@ -239,6 +244,7 @@ func (c *Catalog) readRecipient(name string) (*directoryv1.Object, error) {
 	if err != nil {
 		return nil, fmt.Errorf("catalog: %w", err)
 	}
+	c.awaitSync(name)
 	o, err := decode(value)
 	return o, errors.Join(err, closer.Close())
 }

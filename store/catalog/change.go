@@ -25,6 +25,7 @@ type change struct {
 	count   int               // recipients more or fewer
 	config  bool
 	swept   []byte
+	synced  chan struct{} // closed when the commit has returned
 }
 
 // freed is an address that one of its owners has lost: after a snapshot that was cut off,
@@ -35,7 +36,7 @@ func newChange(c *Catalog) *change {
 	return &change{
 		c: c, batch: c.db.NewBatch(),
 		put: map[directory.Key]*directoryv1.Object{}, deleted: map[directory.Key]bool{},
-		freed: map[freed]bool{}, taken: map[string]string{},
+		freed: map[freed]bool{}, taken: map[string]string{}, synced: make(chan struct{}),
 	}
 }
 
@@ -193,16 +194,11 @@ func (ch *change) settleAddresses() error {
 func (ch *change) commit(e directory.Event) error {
 	s := *ch.c.state.Load()
 	s.Recipients += ch.count
-	durability := pebble.NoSync
-	switch {
-	case e.Snapshot && !e.End:
+	if e.Snapshot && !e.End {
 		// Unfinished: a crash, or a lost connection, begins the snapshot anew.
 		// It must still be of the same directory.
 		s.Revision = 0
-	case e.Snapshot, ch.config:
-		durability = pebble.Sync
-		fallthrough
-	default:
+	} else {
 		s.follow(e.Position, ch.c.now())
 	}
 	text, err := json.Marshal(s)
@@ -212,7 +208,7 @@ func (ch *change) commit(e directory.Event) error {
 	if err := ch.batch.Set(stateKey(), text, nil); err != nil {
 		return err
 	}
-	if err := ch.batch.Commit(durability); err != nil {
+	if err := ch.sync(); err != nil {
 		return fmt.Errorf("catalog: %w", err)
 	}
 	ch.c.byAddress.clear()
@@ -230,6 +226,23 @@ func (ch *change) commit(e directory.Event) error {
 		}
 	}
 	return nil
+}
+
+// sync makes the batch durable. Pebble shows a batch to readers before it has synced it, so readers
+// of its recipients wait in awaitSync.
+func (ch *change) sync() error {
+	ch.c.syncing.Store(ch)
+	defer ch.c.syncing.Store(nil)
+	defer close(ch.synced)
+	return ch.batch.Commit(pebble.Sync)
+}
+
+// awaitSync waits until a recipient that has just been read is durable.
+func (c *Catalog) awaitSync(name string) {
+	ch := c.syncing.Load()
+	if ch != nil && ch.put[directory.Key{Kind: directory.KindRecipient, Name: name}] != nil {
+		<-ch.synced
+	}
 }
 
 func (c *Catalog) saveContact() error {

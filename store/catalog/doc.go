@@ -14,9 +14,9 @@
 //
 // An event of the directory is one batch, its position included, so a crash
 // leaves the catalog as it was after some earlier event, from where it follows
-// on. Batches of recipients are not synced, because they can be fetched again; Pebble's
-// log keeps their order. Those of the configuration are: a node sends before it has caught
-// up, and must not do so with a revoked key or without DANE. A snapshot comes in pages over a catalog that stays
+// on. Each batch is synced before it takes effect: a node that starts without etcd must not
+// bounce mail for a recipient that it knew, nor send with a revoked key. An event without changes
+// is not synced, so an idle node leaves its disk alone. A snapshot comes in pages over a catalog that stays
 // readable: each recipient is at all times either the old or the new one. The
 // revision is given up before the first page and set after the last; the identity stays,
 // so that an emptied etcd is refused in between, too.

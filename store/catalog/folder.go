@@ -44,7 +44,7 @@ type store struct {
 func (s *store) Close() error { return errors.Join(s.DB.Close(), s.lock.Close()) }
 
 // openStore opens a catalog folder, or makes one where there is nothing.
-func openStore(dir string, log *zap.Logger) (*store, error) {
+func openStore(dir string, fs vfs.FS, log *zap.Logger) (*store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("catalog: %w", err)
 	}
@@ -55,7 +55,7 @@ func openStore(dir string, log *zap.Logger) (*store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("catalog %s: %w (%w)", dir, ErrInUse, err)
 	}
-	db, err := openLocked(dir, log)
+	db, err := openLocked(dir, fs, log)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("catalog %s: %w", dir, err), lock.Close())
 	}
@@ -89,7 +89,7 @@ func checkFolder(dir string) error {
 	return nil
 }
 
-func openLocked(dir string, log *zap.Logger) (*pebble.DB, error) {
+func openLocked(dir string, fs vfs.FS, log *zap.Logger) (*pebble.DB, error) {
 	path := filepath.Join(dir, storeFolder)
 	_, err := os.Stat(filepath.Join(dir, formatFile))
 	isNew := errors.Is(err, os.ErrNotExist)
@@ -103,7 +103,7 @@ func openLocked(dir string, log *zap.Logger) (*pebble.DB, error) {
 	opts := &pebble.Options{
 		// Without Pebble's watch over slow disks, whose goroutine outlives a
 		// failed opening.
-		FS:                 vfs.Default,
+		FS:                 fs,
 		Logger:             storeLog{log.Sugar()},
 		CacheSize:          cacheSize,
 		Cleaner:            deleteLogs{},

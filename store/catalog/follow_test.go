@@ -38,11 +38,11 @@ func (s *source) Watch(ctx context.Context, from directory.Position, fn func(dir
 // A change that cannot be written is asked for again, and the catalog answers
 // meanwhile.
 func TestFollowComesBack(t *testing.T) {
-	var free atomic.Uint64
-	free.Store(1 << 30)
-	c := opened(t, Options{Free: func() (uint64, error) { return free.Load(), nil }})
-	must(t, c.apply(snapshot(5, organization(), mailbox("a", "x@t"))))
 	synctest.Test(t, func(t *testing.T) {
+		var free atomic.Uint64
+		free.Store(1 << 30)
+		c := opened(t, Options{Free: func() (uint64, error) { return free.Load(), nil }})
+		must(t, c.apply(snapshot(5, organization(), mailbox("a", "x@t"))))
 		free.Store(0)
 		s := &source{events: []directory.Event{{Position: at(6), Put: []*directoryv1.Object{mailbox("b", "y@t")}}}}
 		ctx, cancel := context.WithCancel(t.Context())
