@@ -206,9 +206,11 @@ func TestWithoutEtcd(t *testing.T) {
 	held := newLetter("alice@example.test", "olav@example.test", "while-oslo-is-down")
 	c.mustSend("paris-1", held)
 
+	c.etcdPatience = time.Second
 	c.launch("oslo-1")
 	c.awaitReady("oslo-1")
 	c.awaitCopy("oslo-1", "olav@example.test", held)
+	c.refuses("oslo-1", "nobody@example.test", 550)
 	back := newLetter("oda@example.test", "leads@example.test", "from-the-catalog")
 	c.mustSend("oslo-1", back)
 	for address, at := range homes {

@@ -9,7 +9,7 @@
 //	catalog        yesterday's configuration can be read
 //	tracking       events can be kept
 //	directory      etcd is followed, whether it answers or not
-//	configuration  the catalog knows this server
+//	configuration  the catalog knows this server, and has had a moment to catch up
 //	link state     yesterday's table is restored, neighbours are dialed
 //	routing        the first table is built
 //	queues         what the spool holds moves on

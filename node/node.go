@@ -90,6 +90,8 @@ type Node struct {
 	etcdClient *trust.Client
 	// diskTimeout is that of the spool; 0: its default.
 	diskTimeout time.Duration
+	// etcdPatience is the Patience of the catalog; 0: its default.
+	etcdPatience time.Duration
 
 	// memory is shared by all work whose size somebody else chooses.
 	memory *budget.Budget
@@ -287,6 +289,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 	observe.refused = d.Refused
 	n.startRenewal(p, d, c)
 	n.followTrust(p, d)
+	awaitCatchUp(ctx, c)
 	self, err := n.awaitConfiguration(ctx, c)
 	if err != nil {
 		return err

@@ -48,6 +48,8 @@ type cluster struct {
 	// it may not answer, 0: the default.
 	disk        spool.FS
 	diskTimeout time.Duration
+	// etcdPatience is how long such nodes wait for etcd after their start, 0: the default.
+	etcdPatience time.Duration
 }
 
 // member is one node. Its folder and its addresses outlive a restart.
@@ -233,6 +235,7 @@ func (c *cluster) launch(name string) {
 		c.t.Fatal(err)
 	}
 	n.diskTimeout = c.diskTimeout
+	n.etcdPatience = c.etcdPatience
 	ctx, cancel := context.WithCancel(context.Background())
 	m.node, m.cancel, m.done = n, cancel, make(chan error, 1)
 	go func() { m.done <- n.Run(ctx) }()

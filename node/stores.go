@@ -46,7 +46,7 @@ func (n *Node) openSpool(p *parts, o *observatory) (*spool.Spool, error) {
 }
 
 func (n *Node) openCatalog(p *parts) (*catalog.Catalog, error) {
-	c, err := catalog.Open(filepath.Join(n.cfg.Data, "catalog"), catalog.Options{Logger: n.log.Named("catalog")})
+	c, err := catalog.Open(filepath.Join(n.cfg.Data, "catalog"), catalog.Options{Logger: n.log.Named("catalog"), Patience: n.etcdPatience})
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +110,19 @@ func (n *Node) followDirectory(ctx context.Context, p *parts, c *catalog.Catalog
 	})
 	n.reached("directory")
 	return d, nil
+}
+
+// bootPause is how long the boot waits for the catalog to catch up. Usually that takes a few
+// milliseconds, and the first client meets the configuration of today. If it takes longer, the
+// node boots, and the pipeline postpones its decisions.
+const bootPause = 2 * time.Second
+
+func awaitCatchUp(ctx context.Context, c *catalog.Catalog) {
+	select {
+	case <-c.CaughtUp():
+	case <-time.After(bootPause):
+	case <-ctx.Done():
+	}
 }
 
 // awaitConfiguration waits until the catalog knows this server. A catalog from

@@ -19,7 +19,6 @@ import (
 
 	"github.com/postroad/postroad/deploy/scenarios"
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/inbound/vserver"
@@ -165,13 +164,7 @@ func Catalog(t testing.TB, dir string, objs []*directoryv1.Object) *catalog.Cata
 		<-done
 		closed(t, c.Close())
 	})
-	there := make(chan struct{}, 1)
-	defer c.Subscribe(func(conf *directory.Configuration) {
-		if conf.HasOrganization() {
-			pace.Wake(there)
-		}
-	})()
-	<-there
+	<-c.CaughtUp()
 	return c
 }
 

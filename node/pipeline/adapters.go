@@ -67,7 +67,7 @@ type agent struct {
 	delivered func(mail.Hop)
 	sizes     *sizes.Limits
 	milters   *milter.Outbound
-	// asked waits until it is known what other nodes have taken over.
+	// asked waits until the node may deliver.
 	asked func(context.Context) error
 	log   *zap.Logger
 }
@@ -151,7 +151,7 @@ func (t triggers) Hand(connectors []mail.GUID, domain func(string) bool) (func(c
 	}
 	return func(ctx context.Context, conn net.Conn) {
 		t.p.Queues.HandOver(ctx, mine, func(ctx context.Context, hop mail.Hop, feed mail.Feed) error {
-			if err := t.p.Copies.AwaitKeepers(ctx); err != nil {
+			if err := t.p.maySend(ctx); err != nil {
 				return err
 			}
 			err := t.p.Agent.ServeConn(ctx, conn, hop, filtering(ctx, t.p.milters, hop, feed))

@@ -98,7 +98,8 @@ type Config struct {
 // package operator.
 type Pipeline struct {
 	Config
-	member *member
+	member  *member
+	catchUp catchUp
 
 	Links  *gossip.Runner
 	Table  *live.Table
@@ -156,6 +157,7 @@ type Pipeline struct {
 // New wires the stages. Nothing moves before the Run methods are called.
 func New(c Config) (*Pipeline, error) {
 	p := &Pipeline{Config: c, member: &member{self: c.Self, catalog: c.Catalog, identity: c.Identity}}
+	p.catchUp = newCatchUp(c.Catalog.CaughtUp())
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.tokens = signin.NewTokens(nil, c.Logger.Named("deliver"))
 	p.wireCopies()
@@ -255,6 +257,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Callout:       callout.New(p.callOut).Verify,
 		Full:          func() bool { return p.pressed() == pressure.High },
 		Copies:        p.Copies.Admits,
+		Provisional:   p.catchUp.lasts,
 		Slow:          func() bool { return p.pressed() == pressure.Medium },
 		Node:          p.member.nodeAt,
 		Connections:   c.Connections,
@@ -361,6 +364,7 @@ func (p *Pipeline) wireQueues() {
 		Refusal:     refusalOf,
 		Refused:     p.Table.Refused,
 		Hosts:       p.hosts,
+		MayPlan:     p.catchUp.await,
 		Logger:      c.Logger.Named("queue"),
 	})
 	p.providers.Open(p.Queues, filepath.Join(c.Data, "providers"), p.member.inGroup, c.Logger.Named("queue"))
@@ -370,8 +374,11 @@ func (p *Pipeline) wireQueues() {
 	m.Changed = p.Table.Outdated
 }
 
-// maySend waits until it is known that no other node has sent this node's mail.
+// maySend waits until the catalog has caught up, and until it is known that no other node has sent this node's mail.
 func (p *Pipeline) maySend(ctx context.Context) error {
+	if err := p.catchUp.await(ctx); err != nil {
+		return err
+	}
 	if err := p.Copies.AwaitKeepers(ctx); err != nil || p.MaySend == nil {
 		return err
 	}
@@ -439,6 +446,7 @@ func (p *Pipeline) accepted(e *mail.Envelope) {
 func (p *Pipeline) RunMap(ctx context.Context) error {
 	defer p.Catalog.Subscribe(p.configured)()
 	var announcing sync.WaitGroup
+	announcing.Go(func() { p.endCatchUp(ctx) })
 	announcing.Go(func() { p.announceRefusals(ctx) })
 	announcing.Go(func() { p.exchangeHolds(ctx) })
 	p.Table.Run(ctx)
@@ -448,6 +456,9 @@ func (p *Pipeline) RunMap(ctx context.Context) error {
 
 // RunPickup takes mail from the pickup and replay folders until ctx ends.
 func (p *Pipeline) RunPickup(ctx context.Context) error {
+	if err := p.catchUp.await(ctx); err != nil {
+		return err
+	}
 	var replay sync.WaitGroup
 	var err error
 	replay.Go(func() { err = p.replay.Run(ctx) })

@@ -184,6 +184,8 @@ type Config struct {
 	// Workers is the number of goroutines that plan messages. The default is one for each processor, and at least two,
 	// because a slow message may occupy one.
 	Workers int
+	// MayPlan waits until messages may be planned after a start, and fails if ctx ends first. nil: at once.
+	MayPlan func(ctx context.Context) error
 	// DirectoryRetry is the first wait after a failed directory lookup; it doubles
 	// up to a minute. 0: 1 s.
 	DirectoryRetry time.Duration

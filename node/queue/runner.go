@@ -66,6 +66,9 @@ func New(c Config) *Runner {
 	if c.Describe == nil {
 		c.Describe = mail.Destination.String
 	}
+	if c.MayPlan == nil {
+		c.MayPlan = func(context.Context) error { return nil }
+	}
 	if c.SizeLimits == nil {
 		c.SizeLimits = func() []int64 { return nil }
 	}
@@ -119,7 +122,11 @@ func (r *Runner) Run(ctx context.Context) error {
 	supply.Go(func() { r.noticeLoop(ctx) })
 	supply.Go(func() { r.retryHealed(ctx) })
 	for range r.c.Workers {
-		supply.Go(func() { r.worker(ctx) })
+		supply.Go(func() {
+			if r.c.MayPlan(ctx) == nil {
+				r.worker(ctx)
+			}
+		})
 	}
 	r.c.Router.Subscribe(func() { pace.Wake(r.rerouted) })
 	pace.Wake(r.rerouted) // the table may have changed since recover used it

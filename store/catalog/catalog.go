@@ -31,6 +31,8 @@ type Options struct {
 	Free func() (uint64, error)
 	// Now is the clock; nil: time.Now.
 	Now func() time.Time
+	// Patience is how long AwaitCatchUp waits for a word from the directory; 0: 10 s.
+	Patience time.Duration
 
 	storeFS vfs.FS // holds the store in tests; nil: the operating system's
 }
@@ -46,6 +48,11 @@ type Catalog struct {
 	state atomic.Pointer[state]
 	// syncing is the change that is being committed, or nil.
 	syncing atomic.Pointer[change]
+
+	patience time.Duration
+	catchUp  sync.Once // closes caughtUp
+	caughtUp chan struct{}
+	advanced chan struct{} // an event has been applied
 
 	byAddress, byName cache
 	// strangers are addresses that nobody has: most recipients of a relay. They
@@ -91,6 +98,9 @@ func (s *state) follow(p directory.Position, contact time.Time) {
 func Open(dir string, o Options) (*Catalog, error) {
 	c := &Catalog{
 		dir: dir, log: o.Logger, free: o.Free, now: o.Now,
+		patience:    cmp.Or(o.Patience, defaultPatience),
+		caughtUp:    make(chan struct{}),
+		advanced:    make(chan struct{}, 1),
 		objects:     map[directory.Key]*directoryv1.Object{},
 		subscribers: map[int]func(*directory.Configuration){},
 	}

@@ -29,7 +29,7 @@ const (
 // for again later; meanwhile the catalog answers as before.
 func (c *Catalog) Follow(ctx context.Context, source Source) error {
 	for {
-		err := source.Watch(ctx, c.position(), c.apply)
+		err := source.Watch(ctx, c.position(), c.advance)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

@@ -158,6 +158,8 @@ type Event struct {
 	Deleted    []Key                 // never in a snapshot
 	Snapshot   bool
 	Begin, End bool
+	// CaughtUp says that Position includes every change that the directory had when the follower began.
+	CaughtUp bool
 }
 
 // FieldPath appends a field to the path of its block, as in "retry.first".

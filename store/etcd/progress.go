@@ -75,3 +75,28 @@ func (f *follower) contact(ctx context.Context) error {
 	}
 	return f.emit(directory.Event{Position: f.at})
 }
+
+// findLastChange reads how far a follower has to come to catch up. The revision of etcd would
+// also count other keys, and the watch reports those only with the next heartbeat.
+func (f *follower) findLastChange(ctx context.Context) error {
+	if f.caughtUp {
+		return nil
+	}
+	resp, err := f.d.get(ctx, f.d.keys.Touched())
+	if err != nil {
+		return err
+	}
+	f.lastChange = resp.Header.Revision // the first versions did not mark their changes
+	for _, kv := range resp.Kvs {
+		f.lastChange = kv.ModRevision
+	}
+	return nil
+}
+
+// confirmNothingMissed tells a follower that has missed no change that it has caught up.
+func (f *follower) confirmNothingMissed() error {
+	if f.caughtUp || f.at.Revision < f.lastChange {
+		return nil
+	}
+	return f.emit(directory.Event{Position: f.at})
+}

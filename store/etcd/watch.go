@@ -89,15 +89,20 @@ type follower struct {
 	stream  int64   // the watch's; 0: it is not open yet
 	missed  int     // heartbeats without an answer
 	salt    *string // of all answers in this session
+	// lastChange is the revision up to which the follower has to come to catch up.
+	lastChange int64
+	caughtUp   bool
 }
 
 func (f *follower) emit(e directory.Event) error {
 	if f.d.salt.Load() != f.salt {
 		return errViewChanged
 	}
+	e.CaughtUp = f.caughtUp || e.End || !e.Snapshot && e.Position.Revision >= f.lastChange
 	if err := f.fn(e); err != nil {
 		return callbackError{err}
 	}
+	f.caughtUp = e.CaughtUp
 	if !e.Snapshot || e.End {
 		f.at = e.Position
 	}
@@ -118,6 +123,9 @@ func (f *follower) session(ctx context.Context) error {
 		}
 	} else {
 		f.at.Revision = from
+		if err := f.findLastChange(ctx); err != nil {
+			return err
+		}
 		if err := f.refreshDKIMKeys(ctx); err != nil {
 			return err
 		}
@@ -255,7 +263,7 @@ func (f *follower) response(ctx context.Context, resp clientv3.WatchResponse) er
 	}
 	f.d.touched()
 	if resp.Created {
-		return nil // says nothing about events: those up to its revision may still come
+		return f.confirmNothingMissed() // the answer itself says nothing about events: those up to its revision may still come
 	}
 	e := directory.Event{Position: f.at}
 	resp.Events = slices.DeleteFunc(resp.Events, func(ev *clientv3.Event) bool { return ev.Kv.ModRevision <= f.at.Revision })

@@ -23,6 +23,9 @@ type Config struct {
 	// Tap hears the dialogues, and may be nil. VirtualServer is the name that it gets for them.
 	Tap           *dialog.Tap
 	VirtualServer string
+	// Provisional says that the settings may be out of date, so that refusals have to be temporary.
+	// Once it is false, it must stay so. nil: never.
+	Provisional func() bool
 
 	// TLS enables STARTTLS; nil: not offered.
 	TLS *tls.Config

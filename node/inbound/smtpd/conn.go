@@ -60,6 +60,7 @@ type Conn struct {
 	refusals     int // recipients refused for good since the last one accepted
 	messages     int
 	unwelcome    bool       // refused by the 554 that was the greeting
+	provisional  bool       // refusals are temporary; see Config.Provisional
 	lastRefused  bool       // the last exchange that was observed ended in a refusal
 	closed       bool       // the loop ends after the present reply
 	broken       bool       // nothing can be written any more

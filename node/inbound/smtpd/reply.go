@@ -167,6 +167,7 @@ func (c *Conn) send(r reply) {
 	if r.code == 0 {
 		return
 	}
+	r = c.softened(r)
 	before := len(c.out)
 	c.out = appendReply(c.out, r)
 	if r.held {

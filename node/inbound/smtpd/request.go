@@ -147,7 +147,7 @@ func (q *Request) exchange(verb, arg string, step func() reply) (refusal *mail.R
 	defer q.c.guard()
 	refusal = localError().refusal() // it stands after a panic
 	q.c.observe(verb, arg, 0)
-	r := step()
+	r := q.c.softened(step())
 	q.c.send(r)
 	return r.refusal()
 }

@@ -16,6 +16,7 @@ import (
 
 func newConn(s *Server, cfg *Config, nc net.Conn) *Conn {
 	c := &Conn{server: s, cfg: cfg, log: s.log, raw: nc, conn: nc, in: input{src: nc, lender: &s.buffers}}
+	c.provisional = cfg.Provisional != nil && cfg.Provisional()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		c.client = a.AddrPort().Addr().Unmap().WithZone("")
@@ -55,6 +56,7 @@ func (c *Conn) serve() {
 			continue
 		}
 		c.hasty = c.hasty || !c.in.empty() && c.mustWait(cmd.verb)
+		c.reviewProvisional()
 		c.send(c.handle(cmd))
 	}
 }

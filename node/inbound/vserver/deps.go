@@ -70,6 +70,8 @@ type Deps struct {
 	Full func() bool
 	// Copies says whether a virtual server can have the second copies that it requires. nil: always.
 	Copies func(virtualServer mail.GUID) bool
+	// Provisional says that the configuration may be out of date, so that no refusal may be permanent. nil: never.
+	Provisional func() bool
 	// Slow says whether mail from outside is to come more slowly. nil: never.
 	Slow func() bool
 	// Node names the node of this organisation at the other end of a TLS
@@ -156,6 +158,9 @@ func (d Deps) withDefaults() Deps {
 	}
 	if d.Slow == nil {
 		d.Slow = func() bool { return false }
+	}
+	if d.Provisional == nil {
+		d.Provisional = func() bool { return false }
 	}
 	if d.Full == nil {
 		d.Full = func() bool { return false }

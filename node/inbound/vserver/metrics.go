@@ -35,6 +35,9 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 // refuse counts and logs a refusal; it returns err for the engine. The words
 // are the same for all reasons, so that one search finds them.
 func (v *virtual) refuse(log *zap.Logger, event string, err error, fields ...zap.Field) error {
+	if v.deps.Provisional() {
+		log = log.With(zap.Bool("provisional", true)) // the client gets a temporary code
+	}
 	return v.metrics.refuse(v.name, log, event, err, fields...)
 }
 

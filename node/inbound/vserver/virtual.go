@@ -108,6 +108,7 @@ func (v *virtual) prepare(e directory.VirtualServer, conf *directory.Configurati
 		return nil, err
 	}
 	c.Tap, c.VirtualServer = v.deps.Inbound, v.name
+	c.Provisional = v.deps.Provisional
 	if r.strict {
 		c.ConnectionsOf = v.connectionsPerClient(r, c, conf)
 	}

@@ -41,6 +41,7 @@ type Table struct {
 	ports   *mailports.Watcher
 	log     *zap.Logger
 
+	building sync.Mutex // held by Rebuild
 	version  atomic.Uint64
 	moves    route.History // what each table changed
 	history  *tableHistory
@@ -65,6 +66,8 @@ func Open(self mail.GUID, path string, c *catalog.Catalog, links Links, ports *m
 
 // Rebuild makes a new table; Run calls it after each change.
 func (t *Table) Rebuild() {
+	t.building.Lock()
+	defer t.building.Unlock()
 	conf := t.catalog.Config()
 	start := time.Now()
 	links := t.links.Table()
