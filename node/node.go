@@ -364,6 +364,11 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 	p.run("routing", pipe.RunMap)
 	p.run("load", pipe.Traffic.Run)
 	n.reached("routing")
+	p.run("witness of the spool", func(ctx context.Context) error {
+		pipe.Links.RunStandIn(ctx, with.directory, func() bool { return len(with.catalog.Config().Servers()) == 1 })
+		return nil
+	})
+	p.run("checkpoints", pipe.Rollbacks.Run)
 	p.run("second copies", pipe.Copies.Run)
 	p.run("queues", pipe.RunQueues)
 	n.reached("queues")

@@ -118,8 +118,10 @@ func (o *observatory) watch(p *pipeline.Pipeline, op *operator.Operator, s *spoo
 	o.gauge("postroad_spool_quarantined_messages", "Messages in quarantine, because they cannot be read or caused a crash.",
 		func() float64 { return float64(s.Stats().Aside) })
 	o.gauge("postroad_spool_lost_messages",
-		"Messages that were lost with an earlier spool of this node, according to other nodes. 'postroadctl node accept-loss' resets it.", func() float64 {
-			return float64(p.Links.LostMail())
+		"Messages that were lost with an earlier spool of this node or by its return to a snapshot, according to other nodes. "+
+			"'postroadctl node accept-loss' resets it.", func() float64 {
+			rolledBack, _ := p.Rollbacks.Loss()
+			return float64(p.Links.LostMail() + rolledBack.Messages)
 		})
 	o.gauge("postroad_spool_bytes", "Total size of the queued messages.", func() float64 { return float64(s.Stats().Bytes) })
 	o.gauge("postroad_spool_disk_free_bytes", "Free space on the spool's disk.", func() float64 { return float64(s.Stats().DiskFree) })

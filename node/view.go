@@ -90,10 +90,15 @@ func nodeListener(listeners []vserver.Address, server *directoryv1.Server) strin
 	return listeners[max(i, 0)].Addr.String()
 }
 
-// losses adds what others remember of earlier spools.
+// losses adds what others remember of earlier spools, and of a lost state of this one.
 func (v view) losses(s *nodev1.StatusResponse) {
 	for _, w := range v.stages.Links.LostSpools() {
 		s.LostSpools = append(s.LostSpools, &nodev1.LostSpool{Spool: w.GetSpool(), Messages: w.GetMessages(), HeardUnixMs: w.GetHeardUnixMs()})
+	}
+	if loss, ok := v.stages.Rollbacks.Loss(); ok {
+		s.LostSpools = append(s.LostSpools, &nodev1.LostSpool{
+			Spool: loss.ID[:], RolledBack: true, Messages: loss.Messages, SentAgain: loss.SentAgain, HeardUnixMs: loss.HeardUnixMs, TakenOver: loss.TakenOver,
+		})
 	}
 	_, accepted := v.spool.Identity()
 	for _, id := range accepted {
@@ -102,7 +107,16 @@ func (v view) losses(s *nodev1.StatusResponse) {
 	s.MailLost = verify.MailLost(s)
 }
 
-func (v view) AcceptLoss(spools [][16]byte) error { return v.spool.AcceptLoss(spools) }
+func (v view) AcceptLoss(spools [][16]byte) error {
+	loss, rolledBack := v.stages.Rollbacks.Loss()
+	if i := slices.Index(spools, loss.ID); rolledBack && i >= 0 {
+		if err := v.stages.Rollbacks.AcceptLoss(); err != nil {
+			return err
+		}
+		spools = slices.Concat(spools[:i], spools[i+1:])
+	}
+	return v.spool.AcceptLoss(spools)
+}
 
 func (v view) pressures() []*nodev1.Pressure {
 	var all []*nodev1.Pressure

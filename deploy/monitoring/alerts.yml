@@ -83,7 +83,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The node {{ $labels.instance }} came back without its queued mail.'
-          description: 'Check that the disk with the spool is mounted, before you accept the loss.'
+          description: 'Check that the disk with the spool is mounted and is no snapshot, before you accept the loss.'
           manual: /usr/share/doc/postroad/troubleshooting.md#a-node-came-back-with-an-empty-spool
 
       - alert: PostroadMailUnreadable

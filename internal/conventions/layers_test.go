@@ -125,6 +125,7 @@ var rules = []rule{
 	{pkg: "node/cluster/intake"},
 	{pkg: "node/cluster/intake/intaketest"},
 	{pkg: "node/cluster/issuer", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/safefile"}},
+	{pkg: "node/cluster/rollback", imports: []string{"proto/", "store/spool"}},
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
 	{pkg: "node/cluster/changes", imports: []string{"node/cluster/intake", "node/cluster/judge", "node/cluster/trust", "node/cluster/trustsync", "proto/", "store/directory", "store/etcd/"}},

@@ -26,6 +26,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/cluster/gossip"
 	"github.com/postroad/postroad/node/cluster/mailports"
+	"github.com/postroad/postroad/node/cluster/rollback"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/inbound/localsenders"
@@ -104,6 +105,8 @@ type Pipeline struct {
 	Links  *gossip.Runner
 	Table  *live.Table
 	Copies *secondcopy.Runner
+	// Rollbacks notices that the spool was put back to a snapshot.
+	Rollbacks *rollback.Detector
 
 	Servers      *vserver.Set
 	ACME         *acme.Set
@@ -160,6 +163,7 @@ func New(c Config) (*Pipeline, error) {
 	p.catchUp = newCatchUp(c.Catalog.CaughtUp())
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.tokens = signin.NewTokens(nil, c.Logger.Named("deliver"))
+	p.Rollbacks = rollback.Open(c.Spool, c.Logger.Named("spool"))
 	p.wireCopies()
 	p.wireWebhooks()
 	if err := p.wireLinks(); err != nil {
@@ -198,6 +202,7 @@ func (p *Pipeline) wireLinks() (err error) {
 		Usage:        p.providers.Tell,
 		HearUsage:    p.providers.Hear,
 		Spool:        c.Spool.Identity,
+		History:      p.Rollbacks,
 		Names:        NamesOf(c.Catalog.Config),
 		Logger:       c.Logger.Named("linkstate"),
 	})

@@ -29,6 +29,7 @@ func (p *Pipeline) wireCopies() {
 		Adopt:         p.adopt,
 		Relinquish:    func(ctx context.Context, ids []mail.ID, to string) error { return p.Queues.Relinquish(ctx, ids, to) },
 		RestoreOrders: func(record []byte) error { return p.Queues.RestoreOrders(record) },
+		Saved:         p.Rollbacks.TakenOver,
 		Logger:        p.Logger.Named("secondcopy"),
 	})
 }

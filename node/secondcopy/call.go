@@ -59,6 +59,8 @@ type call struct {
 	hangUp        context.CancelCauseFunc
 	work          sync.WaitGroup
 	relinquishing bool // the keeper's list has named takeovers
+	// unpassed are the listed copies whose marks the spool has not passed. It does not change after the list.
+	unpassed map[mail.ID]bool
 }
 
 // call runs one stream to a keeper and returns why it ended.
@@ -78,6 +80,7 @@ func (o *owner) call(ctx context.Context, p *peer) error {
 	defer conn.Close()
 	c := &call{owner: o, keeper: p.server, wake: p.wake, hangUp: hangUp, dead: time.AfterFunc(deadAfter, func() { hangUp(errSilent) })}
 	defer c.dead.Stop()
+	c.unpassed = map[mail.ID]bool{}
 	if c.stream, err = secondcopyv1.NewSecondCopyServiceClient(conn).Keep(ctx); err == nil {
 		err = c.list(ctx)
 	}
@@ -140,6 +143,9 @@ func (c *call) holds(h *secondcopyv1.Held) {
 	c.change(func() {
 		disowned := mark.Run == c.c.Spool.LastMark().Run && c.core.Receipts(c.keeper).Disown(id, mark.Number)
 		c.core.Holds(c.keeper, id, h.GetDigest(), passed && !disowned)
+		if !passed || disowned {
+			c.unpassed[id] = true
+		}
 	})
 }
 
@@ -169,8 +175,12 @@ func (c *call) relinquish(ctx context.Context, ids []mail.ID) error {
 	if len(ids) == 0 {
 		return nil
 	}
+	lacked, rolledBack := c.lacks(ids)
 	if err := c.c.Relinquish(ctx, ids, c.c.name(c.keeper)); err != nil {
 		return err
+	}
+	if lacked > 0 && c.c.Saved != nil {
+		c.c.Saved(c.c.name(c.keeper), lacked, rolledBack)
 	}
 	c.c.Logger.Warn("mail_ceded", zap.String("keeper", c.c.name(c.keeper)), zap.Int("messages", len(ids)))
 	c.change(func() {
@@ -179,6 +189,18 @@ func (c *call) relinquish(ctx context.Context, ids []mail.ID) error {
 		}
 	})
 	return nil
+}
+
+// lacks counts the takeovers whose originals are not in the spool. A keeper reports only takeovers from this very
+// spool, so a mark that it has not passed proves a rollback, unless a repair has deleted the marks.
+func (c *call) lacks(taken []mail.ID) (messages int64, rolledBack bool) {
+	for _, id := range taken {
+		if _, err := c.c.Spool.Load(spool.ID(id)); errors.Is(err, spool.ErrNotFound) {
+			messages++
+			rolledBack = rolledBack || c.unpassed[id]
+		}
+	}
+	return messages, rolledBack && c.c.Spool.Healed().IsZero()
 }
 
 // listen processes the keeper's responses until the stream fails.

@@ -17,7 +17,7 @@ import (
 	"github.com/postroad/postroad/store/spool"
 )
 
-// Config configures a Runner. All fields except Dial and Connections are required.
+// Config configures a Runner. All fields except Dial, Connections and Saved are required.
 type Config struct {
 	Self      mail.GUID
 	Directory func() *directory.Configuration // the organisation's current configuration
@@ -50,6 +50,9 @@ type Config struct {
 	// RestoreOrders is called with a keeper's copy of the orders (the control record) if it is newer than Spool, which
 	// was therefore replaced or rolled back.
 	RestoreOrders func(record []byte) error
+	// Saved is told how many messages a keeper has taken over that Spool lacks. rolledBack says that the marks
+	// of their copies prove Spool to be in an older state. It may be nil.
+	Saved func(keeper string, messages int64, rolledBack bool)
 
 	Logger *zap.Logger
 }

@@ -122,7 +122,8 @@ var clusterChecks = []Check{
 		Explanation: "A third of the life of a certificate is over, and the issuer has not renewed it. The node or etcd member keeps " +
 			"trying. With the default lifetime, 60 days are left when the warning first appears."},
 	{Code: MailLost, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No node has lost its spool.",
-		Explanation: "A node runs on another spool than the one in which mail waited. Its disk is not mounted, or was replaced."},
+		Explanation: "A node runs on another spool than the one in which mail waited. Its disk is not mounted, or was replaced. " +
+			"The check also fails if the spool was put back to an older state, such as a snapshot."},
 	{Code: LedgerUnbalanced, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "Every ledger balances.",
 		Explanation: "The spool of a node holds other mail than its ledger says, so mail was lost or the spool is damaged."},
 	{Code: SecondCopy, Area: Cluster, Limit: localLimit, Cheap: true, Causes: []string{NodeSilent, PortClosed, DiskFull},

@@ -57,8 +57,10 @@ func addTaken(n *nodev1.StatusResponse, keeper string, taken []*nodev1.Taken) {
 // Loss sums up lost spools. Mail has come and gone after Heard, so Unaccounted is an estimate.
 type Loss struct {
 	Waited, TakenOver, Unaccounted int64
-	Heard                          time.Time
-	By                             map[string]int64
+	// SentAgain had left a spool before it was rolled back.
+	SentAgain int64
+	Heard     time.Time
+	By        map[string]int64
 }
 
 // LossOf sums them up.
@@ -72,6 +74,7 @@ func LossOf(spools []*nodev1.LostSpool) Loss {
 		}
 		loss.Waited += l.GetMessages()
 		loss.TakenOver += taken
+		loss.SentAgain += l.GetSentAgain()
 		loss.Unaccounted += max(0, l.GetMessages()-taken)
 		heard = max(heard, l.GetHeardUnixMs())
 	}
@@ -79,12 +82,39 @@ func LossOf(spools []*nodev1.LostSpool) Loss {
 	return loss
 }
 
-// MailLost says which mail was in earlier spools of a node, and what to do; empty: none.
+// MailLost says which mail was in earlier spools of a node or in a lost state of its spool, and what to do; empty: none.
 func MailLost(n *nodev1.StatusResponse) string {
-	if len(n.GetLostSpools()) == 0 {
-		return ""
+	var replaced []*nodev1.LostSpool
+	var reasons []string
+	for _, l := range n.GetLostSpools() {
+		if l.GetRolledBack() {
+			reasons = append(reasons, rolledBack(n.GetName(), l))
+		} else {
+			replaced = append(replaced, l)
+		}
 	}
-	loss := LossOf(n.GetLostSpools())
+	if len(replaced) > 0 {
+		reasons = append(reasons, otherSpool(n, LossOf(replaced)))
+	}
+	return strings.Join(reasons, "; it also ")
+}
+
+func rolledBack(node string, l *nodev1.LostSpool) string {
+	loss := LossOf([]*nodev1.LostSpool{l})
+	text := "has an older state of its spool, as after a return to a snapshot"
+	if l.GetHeardUnixMs() != 0 {
+		text += fmt.Sprintf(", and lacks the mail that waited at %s (messages: %d)", loss.Heard.Format(time.RFC3339), loss.Waited)
+	}
+	if loss.TakenOver > 0 {
+		text += "; taken over from second copies: " + Shares(loss.By, "by")
+	}
+	if loss.SentAgain > 0 {
+		text += fmt.Sprintf("; mail that had already left may arrive twice (messages: %d)", loss.SentAgain)
+	}
+	return text + "; if the newer state still exists, stop the node and put it back; if it is gone, `postroadctl node replace " + node + "`"
+}
+
+func otherSpool(n *nodev1.StatusResponse, loss Loss) string {
 	text, cure := "has another spool than the one in which mail waited", "if the mail is gone, `postroadctl node accept-loss "
 	if loss.Waited > 0 {
 		text += fmt.Sprintf(" at %s (messages: %d)", loss.Heard.Format(time.RFC3339), loss.Waited)

@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -80,7 +81,10 @@ func lossWords(l verify.Loss) string {
 	if l.TakenOver > 0 {
 		words = append(words, fmt.Sprintf("%d taken over", l.TakenOver))
 	}
-	return strings.Join(words, ", ")
+	if l.SentAgain > 0 {
+		words = append(words, fmt.Sprintf("%d sent again", l.SentAgain))
+	}
+	return cmp.Or(strings.Join(words, ", "), "none waited")
 }
 
 // ledgerCell writes a line as messages/recipients.

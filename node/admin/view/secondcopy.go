@@ -84,6 +84,9 @@ func LostDisk(n *nodev1.StatusResponse) string {
 	if loss.Waited > 0 {
 		text += fmt.Sprintf("had waited:   %d at %s, as others last heard\n", loss.Waited, loss.Heard.Format(time.RFC3339))
 	}
+	if loss.SentAgain > 0 {
+		text += fmt.Sprintf("sent again:   %d, which had left after the snapshot\n", loss.SentAgain)
+	}
 	if loss.Unaccounted > 0 {
 		return text + fmt.Sprintf("may be lost:  %d, unless they were sent after that\n", loss.Unaccounted)
 	}

@@ -70,6 +70,9 @@ type Config struct {
 	// was accepted; nil: it has none.
 	Spool func() (own [16]byte, accepted [][16]byte)
 
+	// History has the checkpoints of that spool; nil: it has none.
+	History History
+
 	// Names are for the log, where people read; without one the GUID is written.
 	Names  Names
 	Logger *zap.Logger      // nil: silent

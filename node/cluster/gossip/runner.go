@@ -48,6 +48,7 @@ type Runner struct {
 	subscribers subscribers
 	sent        sent
 	spools      spools
+	checkpoints checkpoints
 	clones      clones
 }
 
@@ -81,6 +82,8 @@ func New(c Config) (*Runner, error) {
 	}
 	r.spools.own = c.Spool
 	r.spools.restore(saved.waiting)
+	r.checkpoints.own = c.History
+	r.checkpoints.restore(saved.checkpoints)
 	now := c.Now()
 	r.perform(r.machine.Restore(saved.records, max(now.Sub(saved.at), 0), now))
 	r.table.Store(r.machine.Table())

@@ -77,6 +77,7 @@ func (s *session) read(r *Runner) {
 		}
 		if k := wire.GetKeepalive(); k != nil {
 			r.hearSpools(s.peer, k)
+			r.checkpoints.hear(s.peer, k, r.conf.Now())
 			r.hearClone(k.GetClone())
 			r.conf.HearUsage(mail.GUID(s.peer), k)
 		}
@@ -111,6 +112,7 @@ func (s *session) write(r *Runner) {
 			wire := encodeFrame(f)
 			if k := wire.GetKeepalive(); k != nil {
 				r.spools.tell(s.peer, k)
+				r.checkpoints.tell(s.peer, k)
 				r.tellClone(s.peer, k)
 				addUsage(k)
 			}

@@ -129,8 +129,14 @@ func (s *spools) unsaved() bool {
 
 // hearSpools takes in what a keep-alive says of spools.
 func (r *Runner) hearSpools(peer linkstate.GUID, k *linkstatev1.Keepalive) {
-	for _, w := range r.spools.hear(peer, k, r.conf.Now()) {
-		r.log.Error("spool_lost", r.server("peer", peer), zap.Int64("messages", w.GetMessages()), zap.Time("heard", time.UnixMilli(w.GetHeardUnixMs())),
+	if lost := r.spools.hear(peer, k, r.conf.Now()); len(lost) > 0 {
+		r.logLost(r.conf.Names.Server(mail.GUID(peer)), lost)
+	}
+}
+
+func (r *Runner) logLost(witness string, lost []*linkstatev1.WaitingMail) {
+	for _, w := range lost {
+		r.log.Error("spool_lost", zap.String("peer", witness), zap.Int64("messages", w.GetMessages()), zap.Time("heard", time.UnixMilli(w.GetHeardUnixMs())),
 			zap.String("spool", hex.EncodeToString(w.GetSpool())), zap.String("cure",
 				"if the disk of the spool is only not mounted, stop the node, mount it and start again; "+
 					"if it is gone, `postroadctl node replace` says what second copies have saved, and ends the alarm"))

@@ -29,14 +29,16 @@ const stateHeader = len(stateFormat) + 8 + 4
 
 // state is what a file holds: the table, and when it was the newest known.
 type state struct {
-	at      time.Time
-	records []*linkstate.Record
-	waiting []*linkstatev1.WaitingMail
+	at          time.Time
+	records     []*linkstate.Record
+	waiting     []*linkstatev1.WaitingMail
+	checkpoints []*linkstatev1.Checkpoint
 }
 
 func encodeState(s state) ([]byte, error) {
 	all := encodeRecords(s.records)
 	all.Waiting = s.waiting
+	all.Checkpoints = s.checkpoints
 	body, err := proto.Marshal(all)
 	if err != nil {
 		return nil, err
@@ -61,7 +63,7 @@ func decodeState(b []byte) (state, error) {
 		return state{}, err
 	}
 	records, err := decodeRecords(&p)
-	return state{time.UnixMilli(int64(binary.BigEndian.Uint64(head))), records, p.GetWaiting()}, err
+	return state{time.UnixMilli(int64(binary.BigEndian.Uint64(head))), records, p.GetWaiting(), p.GetCheckpoints()}, err
 }
 
 func loadState(path string) (state, error) {
@@ -122,7 +124,7 @@ func (r *Runner) persistLoop(ctx context.Context) {
 		case <-r.persist:
 		case <-confirm.C:
 		case <-spools.C:
-			if !r.spools.unsaved() {
+			if !r.spools.unsaved() && !r.checkpoints.unsaved() {
 				continue
 			}
 		}
@@ -140,7 +142,7 @@ func (r *Runner) save() error {
 	r.mu.Lock()
 	exists := r.addresses
 	r.mu.Unlock()
-	if err := saveState(r.conf.StatePath, state{r.conf.Now(), r.Table().All(), r.spools.saving(exists)}); err != nil {
+	if err := saveState(r.conf.StatePath, state{r.conf.Now(), r.Table().All(), r.spools.saving(exists), r.checkpoints.saving(exists)}); err != nil {
 		return fmt.Errorf("saving link state: %w", err)
 	}
 	return nil

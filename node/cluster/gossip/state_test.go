@@ -18,7 +18,7 @@ func someState() state {
 		{Server: linkstate.GUID{1}, Incarnation: 7, Sequence: 2, Status: linkstate.Down, Accuser: linkstate.GUID{2}, Version: "1", Unknown: []byte{0x98, 0x06, 0x01}},
 		{Server: linkstate.GUID{2}, Incarnation: 1, Status: linkstate.Alive,
 			Connectors: []linkstate.ConnectorState{{Connector: linkstate.GUID{3}, Down: true, Since: 5, Reason: "refused"}}},
-	}, nil}
+	}, nil, nil}
 }
 
 func TestStateRoundTrip(t *testing.T) {
@@ -116,7 +116,7 @@ func TestIncarnationExceedsTheSavedOne(t *testing.T) {
 	c := testConfig()
 	c.StatePath = filepath.Join(t.TempDir(), "linkstate")
 	c.Now = func() time.Time { return time.Unix(1000, 0) } // a clock that was set back
-	saved := state{time.Unix(5000, 0), []*linkstate.Record{{Server: linkstate.GUID(serverA), Incarnation: 5000, Status: linkstate.Alive}}, nil}
+	saved := state{time.Unix(5000, 0), []*linkstate.Record{{Server: linkstate.GUID(serverA), Incarnation: 5000, Status: linkstate.Alive}}, nil, nil}
 	if err := saveState(c.StatePath, saved); err != nil {
 		t.Fatal(err)
 	}

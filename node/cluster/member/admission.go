@@ -135,6 +135,9 @@ func (a *admission) unary(ctx context.Context, req any, info *grpc.UnaryServerIn
 	if err != nil {
 		return nil, err
 	}
+	if isForWitness(req) {
+		return next(ctx, req)
+	}
 	if is, refusal := a.forRecovery(ctx, c, req); refusal != nil {
 		return nil, protocol.Denied(refusal)
 	} else if is {

@@ -141,6 +141,7 @@ func (p *ports) serveClients(s *etcdserver.EtcdServer, options []grpc.ServerOpti
 	if c.Grants != nil {
 		changev1.RegisterGrantServiceServer(p.grpc, c.Grants(p.admitted.local()))
 	}
+	changev1.RegisterWitnessServiceServer(p.grpc, &witnessService{admitted: p.admitted, dir: c.Dir})
 	directoryv1.RegisterRecoveryServiceServer(p.grpc, backupService{maker: p.admitted.backups})
 	if p.admitted.restart != nil {
 		directoryv1.RegisterDirectoryServiceServer(p.grpc, restartService{a: p.admitted})

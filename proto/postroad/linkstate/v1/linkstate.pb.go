@@ -800,7 +800,9 @@ type Records struct {
 	// From protocol 2 on.
 	Patches []*Patch `protobuf:"bytes,2,rep,name=patches,proto3" json:"patches,omitempty"`
 	// Only in the file where a node keeps its table: what it remembers of its neighbours.
-	Waiting       []*WaitingMail `protobuf:"bytes,70,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	Waiting []*WaitingMail `protobuf:"bytes,70,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	// Only in that file too: the checkpoints of the neighbours.
+	Checkpoints   []*Checkpoint `protobuf:"bytes,71,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -852,6 +854,13 @@ func (x *Records) GetPatches() []*Patch {
 func (x *Records) GetWaiting() []*WaitingMail {
 	if x != nil {
 		return x.Waiting
+	}
+	return nil
+}
+
+func (x *Records) GetCheckpoints() []*Checkpoint {
+	if x != nil {
+		return x.Checkpoints
 	}
 	return nil
 }
@@ -928,6 +937,107 @@ func (x *WaitingMail) GetHeardUnixMs() int64 {
 	return 0
 }
 
+// Checkpoint is a state that a spool has synced to its disk. A spool that later lacks the
+// checkpoint was put back to a snapshot.
+type Checkpoint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The server that has the spool. It is set only in the memory of a neighbour.
+	Server []byte `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`
+	// The identity of the spool.
+	Spool []byte `protobuf:"bytes,2,opt,name=spool,proto3" json:"spool,omitempty"`
+	// A random number for each start of the node, because the counter repeats after a rollback.
+	Run uint64 `protobuf:"fixed64,3,opt,name=run,proto3" json:"run,omitempty"`
+	// Counts the checkpoints of the run from 1. It is 0 while the run has none.
+	Number uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
+	// The number of messages that had entered the spool, by its ledger.
+	Entered int64 `protobuf:"varint,5,opt,name=entered,proto3" json:"entered,omitempty"`
+	// The number of messages in the spool.
+	Queued int64 `protobuf:"varint,6,opt,name=queued,proto3" json:"queued,omitempty"`
+	// When the neighbour first heard of the checkpoint, by its own clock.
+	HeardUnixMs   int64 `protobuf:"varint,7,opt,name=heard_unix_ms,json=heardUnixMs,proto3" json:"heard_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Checkpoint) Reset() {
+	*x = Checkpoint{}
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Checkpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Checkpoint) ProtoMessage() {}
+
+func (x *Checkpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
+func (*Checkpoint) Descriptor() ([]byte, []int) {
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Checkpoint) GetServer() []byte {
+	if x != nil {
+		return x.Server
+	}
+	return nil
+}
+
+func (x *Checkpoint) GetSpool() []byte {
+	if x != nil {
+		return x.Spool
+	}
+	return nil
+}
+
+func (x *Checkpoint) GetRun() uint64 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *Checkpoint) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Checkpoint) GetEntered() int64 {
+	if x != nil {
+		return x.Entered
+	}
+	return 0
+}
+
+func (x *Checkpoint) GetQueued() int64 {
+	if x != nil {
+		return x.Queued
+	}
+	return 0
+}
+
+func (x *Checkpoint) GetHeardUnixMs() int64 {
+	if x != nil {
+		return x.HeardUnixMs
+	}
+	return 0
+}
+
 // Patch says what a new record of a server has that is not as in the one before:
 // few octets, however many connectors the server has. It never adds or removes
 // connectors, and never changes the version or fields it has no place for; then
@@ -952,7 +1062,7 @@ type Patch struct {
 
 func (x *Patch) Reset() {
 	*x = Patch{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[9]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1074,7 @@ func (x *Patch) String() string {
 func (*Patch) ProtoMessage() {}
 
 func (x *Patch) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[9]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1087,7 @@ func (x *Patch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Patch.ProtoReflect.Descriptor instead.
 func (*Patch) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{9}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Patch) GetServer() []byte {
@@ -1067,7 +1177,7 @@ type PatchedConnector struct {
 
 func (x *PatchedConnector) Reset() {
 	*x = PatchedConnector{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[10]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1079,7 +1189,7 @@ func (x *PatchedConnector) String() string {
 func (*PatchedConnector) ProtoMessage() {}
 
 func (x *PatchedConnector) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[10]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1092,7 +1202,7 @@ func (x *PatchedConnector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatchedConnector.ProtoReflect.Descriptor instead.
 func (*PatchedConnector) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{10}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PatchedConnector) GetIndex() uint32 {
@@ -1159,14 +1269,20 @@ type Keepalive struct {
 	// versions might bounce such mail.
 	TakesHeldMail bool `protobuf:"varint,212,opt,name=takes_held_mail,json=takesHeldMail,proto3" json:"takes_held_mail,omitempty"`
 	// Set if the sender has seen two processes run as the receiver's server.
-	Clone         *Clone `protobuf:"bytes,213,opt,name=clone,proto3" json:"clone,omitempty"`
+	Clone *Clone `protobuf:"bytes,213,opt,name=clone,proto3" json:"clone,omitempty"`
+	// The newest checkpoint of the sender's spool. Older versions send none.
+	Checkpoint *Checkpoint `protobuf:"bytes,220,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	// The checkpoints of the receiver that the sender remembers, one for each run.
+	RememberedCheckpoints []*Checkpoint `protobuf:"bytes,221,rep,name=remembered_checkpoints,json=rememberedCheckpoints,proto3" json:"remembered_checkpoints,omitempty"`
+	// The earlier runs of the sender whose checkpoints the receiver may forget.
+	SettledRuns   []uint64 `protobuf:"fixed64,222,rep,packed,name=settled_runs,json=settledRuns,proto3" json:"settled_runs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Keepalive) Reset() {
 	*x = Keepalive{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[11]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1294,7 @@ func (x *Keepalive) String() string {
 func (*Keepalive) ProtoMessage() {}
 
 func (x *Keepalive) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[11]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1307,7 @@ func (x *Keepalive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keepalive.ProtoReflect.Descriptor instead.
 func (*Keepalive) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{11}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Keepalive) GetDirectoryRevision() int64 {
@@ -1271,6 +1387,27 @@ func (x *Keepalive) GetClone() *Clone {
 	return nil
 }
 
+func (x *Keepalive) GetCheckpoint() *Checkpoint {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+func (x *Keepalive) GetRememberedCheckpoints() []*Checkpoint {
+	if x != nil {
+		return x.RememberedCheckpoints
+	}
+	return nil
+}
+
+func (x *Keepalive) GetSettledRuns() []uint64 {
+	if x != nil {
+		return x.SettledRuns
+	}
+	return nil
+}
+
 // Clone names two processes that run as one server.
 type Clone struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1286,7 +1423,7 @@ type Clone struct {
 
 func (x *Clone) Reset() {
 	*x = Clone{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[12]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1298,7 +1435,7 @@ func (x *Clone) String() string {
 func (*Clone) ProtoMessage() {}
 
 func (x *Clone) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[12]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1311,7 +1448,7 @@ func (x *Clone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clone.ProtoReflect.Descriptor instead.
 func (*Clone) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{12}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Clone) GetOlder() *Process {
@@ -1348,7 +1485,7 @@ type Process struct {
 
 func (x *Process) Reset() {
 	*x = Process{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[13]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1497,7 @@ func (x *Process) String() string {
 func (*Process) ProtoMessage() {}
 
 func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[13]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1510,7 @@ func (x *Process) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Process.ProtoReflect.Descriptor instead.
 func (*Process) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{13}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Process) GetStartedUnixNs() int64 {
@@ -1412,7 +1549,7 @@ type AccountCount struct {
 
 func (x *AccountCount) Reset() {
 	*x = AccountCount{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[14]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1561,7 @@ func (x *AccountCount) String() string {
 func (*AccountCount) ProtoMessage() {}
 
 func (x *AccountCount) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[14]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1574,7 @@ func (x *AccountCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountCount.ProtoReflect.Descriptor instead.
 func (*AccountCount) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{14}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AccountCount) GetAccount() string {
@@ -1497,7 +1634,7 @@ type AccountUsage struct {
 
 func (x *AccountUsage) Reset() {
 	*x = AccountUsage{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[15]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1646,7 @@ func (x *AccountUsage) String() string {
 func (*AccountUsage) ProtoMessage() {}
 
 func (x *AccountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[15]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1659,7 @@ func (x *AccountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUsage.ProtoReflect.Descriptor instead.
 func (*AccountUsage) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{15}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AccountUsage) GetAccount() string {
@@ -1561,7 +1698,7 @@ type AccountUse struct {
 
 func (x *AccountUse) Reset() {
 	*x = AccountUse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1710,7 @@ func (x *AccountUse) String() string {
 func (*AccountUse) ProtoMessage() {}
 
 func (x *AccountUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[16]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1723,7 @@ func (x *AccountUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUse.ProtoReflect.Descriptor instead.
 func (*AccountUse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{16}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AccountUse) GetAgeMs() uint32 {
@@ -1619,7 +1756,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1631,7 +1768,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[17]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1644,7 +1781,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{17}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExchangeRequest) GetFrame() *Frame {
@@ -1663,7 +1800,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1812,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[18]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1825,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{18}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ExchangeResponse) GetFrame() *Frame {
@@ -1711,7 +1848,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1723,7 +1860,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[19]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1736,7 +1873,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{19}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WatchRequest) GetServer() string {
@@ -1771,7 +1908,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1783,7 +1920,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[20]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1796,7 +1933,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{20}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WatchResponse) GetNode() string {
@@ -1853,7 +1990,7 @@ type LinkChange struct {
 
 func (x *LinkChange) Reset() {
 	*x = LinkChange{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1865,7 +2002,7 @@ func (x *LinkChange) String() string {
 func (*LinkChange) ProtoMessage() {}
 
 func (x *LinkChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[21]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1878,7 +2015,7 @@ func (x *LinkChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkChange.ProtoReflect.Descriptor instead.
 func (*LinkChange) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{21}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LinkChange) GetTimeUnixMs() int64 {
@@ -1948,7 +2085,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2097,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[22]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2110,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{22}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetRequest) GetServer() string {
@@ -1998,7 +2135,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2010,7 +2147,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[23]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2023,7 +2160,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{23}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetResponse) GetNode() string {
@@ -2060,7 +2197,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2209,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[24]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2222,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{24}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DiffRequest) GetNodeA() string {
@@ -2121,7 +2258,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2133,7 +2270,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[25]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2146,7 +2283,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{25}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DiffResponse) GetNodeA() string {
@@ -2203,7 +2340,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2352,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[26]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2365,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{26}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Difference) GetServer() string {
@@ -2275,7 +2412,7 @@ type ValidateRequest struct {
 
 func (x *ValidateRequest) Reset() {
 	*x = ValidateRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2424,7 @@ func (x *ValidateRequest) String() string {
 func (*ValidateRequest) ProtoMessage() {}
 
 func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[27]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2437,7 @@ func (x *ValidateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateRequest.ProtoReflect.Descriptor instead.
 func (*ValidateRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{27}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{28}
 }
 
 // ValidateResponse is the answer of the call Validate.
@@ -2316,7 +2453,7 @@ type ValidateResponse struct {
 
 func (x *ValidateResponse) Reset() {
 	*x = ValidateResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2465,7 @@ func (x *ValidateResponse) String() string {
 func (*ValidateResponse) ProtoMessage() {}
 
 func (x *ValidateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[28]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2478,7 @@ func (x *ValidateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateResponse.ProtoReflect.Descriptor instead.
 func (*ValidateResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{28}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ValidateResponse) GetNode() string {
@@ -2376,7 +2513,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2525,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[29]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2538,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{29}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Check) GetName() string {
@@ -2443,7 +2580,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2455,7 +2592,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[30]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2468,7 +2605,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{30}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListRequest) GetAllNodes() bool {
@@ -2499,7 +2636,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2511,7 +2648,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[31]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2524,7 +2661,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{31}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListResponse) GetNode() string {
@@ -2588,7 +2725,7 @@ type TableEntry struct {
 
 func (x *TableEntry) Reset() {
 	*x = TableEntry{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +2737,7 @@ func (x *TableEntry) String() string {
 func (*TableEntry) ProtoMessage() {}
 
 func (x *TableEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[32]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +2750,7 @@ func (x *TableEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableEntry.ProtoReflect.Descriptor instead.
 func (*TableEntry) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{32}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TableEntry) GetServer() string {
@@ -2674,7 +2811,7 @@ type ConnectorEntry struct {
 
 func (x *ConnectorEntry) Reset() {
 	*x = ConnectorEntry{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2823,7 @@ func (x *ConnectorEntry) String() string {
 func (*ConnectorEntry) ProtoMessage() {}
 
 func (x *ConnectorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[33]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2836,7 @@ func (x *ConnectorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorEntry.ProtoReflect.Descriptor instead.
 func (*ConnectorEntry) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{33}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ConnectorEntry) GetConnector() string {
@@ -2774,7 +2911,7 @@ type NodeDigest struct {
 
 func (x *NodeDigest) Reset() {
 	*x = NodeDigest{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2786,7 +2923,7 @@ func (x *NodeDigest) String() string {
 func (*NodeDigest) ProtoMessage() {}
 
 func (x *NodeDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[34]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2799,7 +2936,7 @@ func (x *NodeDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDigest.ProtoReflect.Descriptor instead.
 func (*NodeDigest) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{34}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *NodeDigest) GetNode() string {
@@ -2889,7 +3026,7 @@ type Neighbour struct {
 
 func (x *Neighbour) Reset() {
 	*x = Neighbour{}
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2901,7 +3038,7 @@ func (x *Neighbour) String() string {
 func (*Neighbour) ProtoMessage() {}
 
 func (x *Neighbour) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[35]
+	mi := &file_postroad_linkstate_v1_linkstate_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2914,7 +3051,7 @@ func (x *Neighbour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Neighbour.ProtoReflect.Descriptor instead.
 func (*Neighbour) Descriptor() ([]byte, []int) {
-	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{35}
+	return file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Neighbour) GetServer() string {
@@ -3015,16 +3152,26 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\x06status\x18\x04 \x01(\x0e2\x1d.postroad.linkstate.v1.StatusR\x06status\x12\x12\n" +
 	"\x04hash\x18\x05 \x01(\x06R\x04hash\" \n" +
 	"\x04Want\x12\x18\n" +
-	"\aservers\x18\x01 \x03(\fR\aservers\"\xb8\x01\n" +
+	"\aservers\x18\x01 \x03(\fR\aservers\"\xfd\x01\n" +
 	"\aRecords\x127\n" +
 	"\arecords\x18\x01 \x03(\v2\x1d.postroad.linkstate.v1.RecordR\arecords\x126\n" +
 	"\apatches\x18\x02 \x03(\v2\x1c.postroad.linkstate.v1.PatchR\apatches\x12<\n" +
-	"\awaiting\x18F \x03(\v2\".postroad.linkstate.v1.WaitingMailR\awaiting\"{\n" +
+	"\awaiting\x18F \x03(\v2\".postroad.linkstate.v1.WaitingMailR\awaiting\x12C\n" +
+	"\vcheckpoints\x18G \x03(\v2!.postroad.linkstate.v1.CheckpointR\vcheckpoints\"{\n" +
 	"\vWaitingMail\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\fR\x06server\x12\x14\n" +
 	"\x05spool\x18\x02 \x01(\fR\x05spool\x12\x1a\n" +
 	"\bmessages\x18\x03 \x01(\x03R\bmessages\x12\"\n" +
-	"\rheard_unix_ms\x18\x04 \x01(\x03R\vheardUnixMs\"\xf7\x02\n" +
+	"\rheard_unix_ms\x18\x04 \x01(\x03R\vheardUnixMs\"\xba\x01\n" +
+	"\n" +
+	"Checkpoint\x12\x16\n" +
+	"\x06server\x18\x01 \x01(\fR\x06server\x12\x14\n" +
+	"\x05spool\x18\x02 \x01(\fR\x05spool\x12\x10\n" +
+	"\x03run\x18\x03 \x01(\x06R\x03run\x12\x16\n" +
+	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x18\n" +
+	"\aentered\x18\x05 \x01(\x03R\aentered\x12\x16\n" +
+	"\x06queued\x18\x06 \x01(\x03R\x06queued\x12\"\n" +
+	"\rheard_unix_ms\x18\a \x01(\x03R\vheardUnixMs\"\xf7\x02\n" +
 	"\x05Patch\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\fR\x06server\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x06R\x04base\x12\x12\n" +
@@ -3045,7 +3192,7 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x127\n" +
 	"\x18suppressed_until_unix_ms\x18\x05 \x01(\x03R\x15suppressedUntilUnixMs\x12(\n" +
-	"\x10max_message_size\x18\x06 \x01(\x03R\x0emaxMessageSize\"\xe9\x03\n" +
+	"\x10max_message_size\x18\x06 \x01(\x03R\x0emaxMessageSize\"\xac\x05\n" +
 	"\tKeepalive\x12-\n" +
 	"\x12directory_revision\x18\x01 \x01(\x03R\x11directoryRevision\x12\x1d\n" +
 	"\n" +
@@ -3060,7 +3207,12 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\x06counts\x18\xd2\x01 \x03(\v2#.postroad.linkstate.v1.AccountCountR\x06counts\x12\"\n" +
 	"\fkeeps_counts\x18\xd3\x01 \x01(\bR\vkeepsCounts\x12'\n" +
 	"\x0ftakes_held_mail\x18\xd4\x01 \x01(\bR\rtakesHeldMail\x123\n" +
-	"\x05clone\x18\xd5\x01 \x01(\v2\x1c.postroad.linkstate.v1.CloneR\x05clone\"\x8a\x01\n" +
+	"\x05clone\x18\xd5\x01 \x01(\v2\x1c.postroad.linkstate.v1.CloneR\x05clone\x12B\n" +
+	"\n" +
+	"checkpoint\x18\xdc\x01 \x01(\v2!.postroad.linkstate.v1.CheckpointR\n" +
+	"checkpoint\x12Y\n" +
+	"\x16remembered_checkpoints\x18\xdd\x01 \x03(\v2!.postroad.linkstate.v1.CheckpointR\x15rememberedCheckpoints\x12\"\n" +
+	"\fsettled_runs\x18\xde\x01 \x03(\x06R\vsettledRuns\"\x8a\x01\n" +
 	"\x05Clone\x124\n" +
 	"\x05older\x18\x01 \x01(\v2\x1e.postroad.linkstate.v1.ProcessR\x05older\x124\n" +
 	"\x05newer\x18\x02 \x01(\v2\x1e.postroad.linkstate.v1.ProcessR\x05newer\x12\x15\n" +
@@ -3226,7 +3378,7 @@ func file_postroad_linkstate_v1_linkstate_proto_rawDescGZIP() []byte {
 }
 
 var file_postroad_linkstate_v1_linkstate_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_postroad_linkstate_v1_linkstate_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_postroad_linkstate_v1_linkstate_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_postroad_linkstate_v1_linkstate_proto_goTypes = []any{
 	(Status)(0),              // 0: postroad.linkstate.v1.Status
 	(Drain)(0),               // 1: postroad.linkstate.v1.Drain
@@ -3240,33 +3392,34 @@ var file_postroad_linkstate_v1_linkstate_proto_goTypes = []any{
 	(*Want)(nil),             // 9: postroad.linkstate.v1.Want
 	(*Records)(nil),          // 10: postroad.linkstate.v1.Records
 	(*WaitingMail)(nil),      // 11: postroad.linkstate.v1.WaitingMail
-	(*Patch)(nil),            // 12: postroad.linkstate.v1.Patch
-	(*PatchedConnector)(nil), // 13: postroad.linkstate.v1.PatchedConnector
-	(*Keepalive)(nil),        // 14: postroad.linkstate.v1.Keepalive
-	(*Clone)(nil),            // 15: postroad.linkstate.v1.Clone
-	(*Process)(nil),          // 16: postroad.linkstate.v1.Process
-	(*AccountCount)(nil),     // 17: postroad.linkstate.v1.AccountCount
-	(*AccountUsage)(nil),     // 18: postroad.linkstate.v1.AccountUsage
-	(*AccountUse)(nil),       // 19: postroad.linkstate.v1.AccountUse
-	(*ExchangeRequest)(nil),  // 20: postroad.linkstate.v1.ExchangeRequest
-	(*ExchangeResponse)(nil), // 21: postroad.linkstate.v1.ExchangeResponse
-	(*WatchRequest)(nil),     // 22: postroad.linkstate.v1.WatchRequest
-	(*WatchResponse)(nil),    // 23: postroad.linkstate.v1.WatchResponse
-	(*LinkChange)(nil),       // 24: postroad.linkstate.v1.LinkChange
-	(*GetRequest)(nil),       // 25: postroad.linkstate.v1.GetRequest
-	(*GetResponse)(nil),      // 26: postroad.linkstate.v1.GetResponse
-	(*DiffRequest)(nil),      // 27: postroad.linkstate.v1.DiffRequest
-	(*DiffResponse)(nil),     // 28: postroad.linkstate.v1.DiffResponse
-	(*Difference)(nil),       // 29: postroad.linkstate.v1.Difference
-	(*ValidateRequest)(nil),  // 30: postroad.linkstate.v1.ValidateRequest
-	(*ValidateResponse)(nil), // 31: postroad.linkstate.v1.ValidateResponse
-	(*Check)(nil),            // 32: postroad.linkstate.v1.Check
-	(*ListRequest)(nil),      // 33: postroad.linkstate.v1.ListRequest
-	(*ListResponse)(nil),     // 34: postroad.linkstate.v1.ListResponse
-	(*TableEntry)(nil),       // 35: postroad.linkstate.v1.TableEntry
-	(*ConnectorEntry)(nil),   // 36: postroad.linkstate.v1.ConnectorEntry
-	(*NodeDigest)(nil),       // 37: postroad.linkstate.v1.NodeDigest
-	(*Neighbour)(nil),        // 38: postroad.linkstate.v1.Neighbour
+	(*Checkpoint)(nil),       // 12: postroad.linkstate.v1.Checkpoint
+	(*Patch)(nil),            // 13: postroad.linkstate.v1.Patch
+	(*PatchedConnector)(nil), // 14: postroad.linkstate.v1.PatchedConnector
+	(*Keepalive)(nil),        // 15: postroad.linkstate.v1.Keepalive
+	(*Clone)(nil),            // 16: postroad.linkstate.v1.Clone
+	(*Process)(nil),          // 17: postroad.linkstate.v1.Process
+	(*AccountCount)(nil),     // 18: postroad.linkstate.v1.AccountCount
+	(*AccountUsage)(nil),     // 19: postroad.linkstate.v1.AccountUsage
+	(*AccountUse)(nil),       // 20: postroad.linkstate.v1.AccountUse
+	(*ExchangeRequest)(nil),  // 21: postroad.linkstate.v1.ExchangeRequest
+	(*ExchangeResponse)(nil), // 22: postroad.linkstate.v1.ExchangeResponse
+	(*WatchRequest)(nil),     // 23: postroad.linkstate.v1.WatchRequest
+	(*WatchResponse)(nil),    // 24: postroad.linkstate.v1.WatchResponse
+	(*LinkChange)(nil),       // 25: postroad.linkstate.v1.LinkChange
+	(*GetRequest)(nil),       // 26: postroad.linkstate.v1.GetRequest
+	(*GetResponse)(nil),      // 27: postroad.linkstate.v1.GetResponse
+	(*DiffRequest)(nil),      // 28: postroad.linkstate.v1.DiffRequest
+	(*DiffResponse)(nil),     // 29: postroad.linkstate.v1.DiffResponse
+	(*Difference)(nil),       // 30: postroad.linkstate.v1.Difference
+	(*ValidateRequest)(nil),  // 31: postroad.linkstate.v1.ValidateRequest
+	(*ValidateResponse)(nil), // 32: postroad.linkstate.v1.ValidateResponse
+	(*Check)(nil),            // 33: postroad.linkstate.v1.Check
+	(*ListRequest)(nil),      // 34: postroad.linkstate.v1.ListRequest
+	(*ListResponse)(nil),     // 35: postroad.linkstate.v1.ListResponse
+	(*TableEntry)(nil),       // 36: postroad.linkstate.v1.TableEntry
+	(*ConnectorEntry)(nil),   // 37: postroad.linkstate.v1.ConnectorEntry
+	(*NodeDigest)(nil),       // 38: postroad.linkstate.v1.NodeDigest
+	(*Neighbour)(nil),        // 39: postroad.linkstate.v1.Neighbour
 }
 var file_postroad_linkstate_v1_linkstate_proto_depIdxs = []int32{
 	0,  // 0: postroad.linkstate.v1.Record.status:type_name -> postroad.linkstate.v1.Status
@@ -3275,54 +3428,57 @@ var file_postroad_linkstate_v1_linkstate_proto_depIdxs = []int32{
 	6,  // 3: postroad.linkstate.v1.Frame.hello:type_name -> postroad.linkstate.v1.Hello
 	7,  // 4: postroad.linkstate.v1.Frame.digest:type_name -> postroad.linkstate.v1.Digest
 	10, // 5: postroad.linkstate.v1.Frame.records:type_name -> postroad.linkstate.v1.Records
-	14, // 6: postroad.linkstate.v1.Frame.keepalive:type_name -> postroad.linkstate.v1.Keepalive
+	15, // 6: postroad.linkstate.v1.Frame.keepalive:type_name -> postroad.linkstate.v1.Keepalive
 	9,  // 7: postroad.linkstate.v1.Frame.want:type_name -> postroad.linkstate.v1.Want
 	8,  // 8: postroad.linkstate.v1.Digest.entries:type_name -> postroad.linkstate.v1.DigestEntry
 	0,  // 9: postroad.linkstate.v1.DigestEntry.status:type_name -> postroad.linkstate.v1.Status
 	3,  // 10: postroad.linkstate.v1.Records.records:type_name -> postroad.linkstate.v1.Record
-	12, // 11: postroad.linkstate.v1.Records.patches:type_name -> postroad.linkstate.v1.Patch
+	13, // 11: postroad.linkstate.v1.Records.patches:type_name -> postroad.linkstate.v1.Patch
 	11, // 12: postroad.linkstate.v1.Records.waiting:type_name -> postroad.linkstate.v1.WaitingMail
-	0,  // 13: postroad.linkstate.v1.Patch.status:type_name -> postroad.linkstate.v1.Status
-	1,  // 14: postroad.linkstate.v1.Patch.drain:type_name -> postroad.linkstate.v1.Drain
-	13, // 15: postroad.linkstate.v1.Patch.connectors:type_name -> postroad.linkstate.v1.PatchedConnector
-	11, // 16: postroad.linkstate.v1.Keepalive.remembered:type_name -> postroad.linkstate.v1.WaitingMail
-	18, // 17: postroad.linkstate.v1.Keepalive.accounts:type_name -> postroad.linkstate.v1.AccountUsage
-	17, // 18: postroad.linkstate.v1.Keepalive.counts:type_name -> postroad.linkstate.v1.AccountCount
-	15, // 19: postroad.linkstate.v1.Keepalive.clone:type_name -> postroad.linkstate.v1.Clone
-	16, // 20: postroad.linkstate.v1.Clone.older:type_name -> postroad.linkstate.v1.Process
-	16, // 21: postroad.linkstate.v1.Clone.newer:type_name -> postroad.linkstate.v1.Process
-	19, // 22: postroad.linkstate.v1.AccountCount.day:type_name -> postroad.linkstate.v1.AccountUse
-	19, // 23: postroad.linkstate.v1.AccountUsage.minute:type_name -> postroad.linkstate.v1.AccountUse
-	19, // 24: postroad.linkstate.v1.AccountUsage.day:type_name -> postroad.linkstate.v1.AccountUse
-	5,  // 25: postroad.linkstate.v1.ExchangeRequest.frame:type_name -> postroad.linkstate.v1.Frame
-	5,  // 26: postroad.linkstate.v1.ExchangeResponse.frame:type_name -> postroad.linkstate.v1.Frame
-	24, // 27: postroad.linkstate.v1.WatchResponse.changes:type_name -> postroad.linkstate.v1.LinkChange
-	35, // 28: postroad.linkstate.v1.GetResponse.entry:type_name -> postroad.linkstate.v1.TableEntry
-	29, // 29: postroad.linkstate.v1.DiffResponse.differences:type_name -> postroad.linkstate.v1.Difference
-	32, // 30: postroad.linkstate.v1.ValidateResponse.checks:type_name -> postroad.linkstate.v1.Check
-	2,  // 31: postroad.linkstate.v1.Check.result:type_name -> postroad.linkstate.v1.CheckResult
-	35, // 32: postroad.linkstate.v1.ListResponse.entries:type_name -> postroad.linkstate.v1.TableEntry
-	37, // 33: postroad.linkstate.v1.ListResponse.nodes:type_name -> postroad.linkstate.v1.NodeDigest
-	38, // 34: postroad.linkstate.v1.ListResponse.neighbours:type_name -> postroad.linkstate.v1.Neighbour
-	3,  // 35: postroad.linkstate.v1.TableEntry.record:type_name -> postroad.linkstate.v1.Record
-	36, // 36: postroad.linkstate.v1.TableEntry.connectors:type_name -> postroad.linkstate.v1.ConnectorEntry
-	20, // 37: postroad.linkstate.v1.GossipService.Exchange:input_type -> postroad.linkstate.v1.ExchangeRequest
-	33, // 38: postroad.linkstate.v1.LinkStateService.List:input_type -> postroad.linkstate.v1.ListRequest
-	25, // 39: postroad.linkstate.v1.LinkStateService.Get:input_type -> postroad.linkstate.v1.GetRequest
-	27, // 40: postroad.linkstate.v1.LinkStateService.Diff:input_type -> postroad.linkstate.v1.DiffRequest
-	30, // 41: postroad.linkstate.v1.LinkStateService.Validate:input_type -> postroad.linkstate.v1.ValidateRequest
-	22, // 42: postroad.linkstate.v1.LinkStateService.Watch:input_type -> postroad.linkstate.v1.WatchRequest
-	21, // 43: postroad.linkstate.v1.GossipService.Exchange:output_type -> postroad.linkstate.v1.ExchangeResponse
-	34, // 44: postroad.linkstate.v1.LinkStateService.List:output_type -> postroad.linkstate.v1.ListResponse
-	26, // 45: postroad.linkstate.v1.LinkStateService.Get:output_type -> postroad.linkstate.v1.GetResponse
-	28, // 46: postroad.linkstate.v1.LinkStateService.Diff:output_type -> postroad.linkstate.v1.DiffResponse
-	31, // 47: postroad.linkstate.v1.LinkStateService.Validate:output_type -> postroad.linkstate.v1.ValidateResponse
-	23, // 48: postroad.linkstate.v1.LinkStateService.Watch:output_type -> postroad.linkstate.v1.WatchResponse
-	43, // [43:49] is the sub-list for method output_type
-	37, // [37:43] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	12, // 13: postroad.linkstate.v1.Records.checkpoints:type_name -> postroad.linkstate.v1.Checkpoint
+	0,  // 14: postroad.linkstate.v1.Patch.status:type_name -> postroad.linkstate.v1.Status
+	1,  // 15: postroad.linkstate.v1.Patch.drain:type_name -> postroad.linkstate.v1.Drain
+	14, // 16: postroad.linkstate.v1.Patch.connectors:type_name -> postroad.linkstate.v1.PatchedConnector
+	11, // 17: postroad.linkstate.v1.Keepalive.remembered:type_name -> postroad.linkstate.v1.WaitingMail
+	19, // 18: postroad.linkstate.v1.Keepalive.accounts:type_name -> postroad.linkstate.v1.AccountUsage
+	18, // 19: postroad.linkstate.v1.Keepalive.counts:type_name -> postroad.linkstate.v1.AccountCount
+	16, // 20: postroad.linkstate.v1.Keepalive.clone:type_name -> postroad.linkstate.v1.Clone
+	12, // 21: postroad.linkstate.v1.Keepalive.checkpoint:type_name -> postroad.linkstate.v1.Checkpoint
+	12, // 22: postroad.linkstate.v1.Keepalive.remembered_checkpoints:type_name -> postroad.linkstate.v1.Checkpoint
+	17, // 23: postroad.linkstate.v1.Clone.older:type_name -> postroad.linkstate.v1.Process
+	17, // 24: postroad.linkstate.v1.Clone.newer:type_name -> postroad.linkstate.v1.Process
+	20, // 25: postroad.linkstate.v1.AccountCount.day:type_name -> postroad.linkstate.v1.AccountUse
+	20, // 26: postroad.linkstate.v1.AccountUsage.minute:type_name -> postroad.linkstate.v1.AccountUse
+	20, // 27: postroad.linkstate.v1.AccountUsage.day:type_name -> postroad.linkstate.v1.AccountUse
+	5,  // 28: postroad.linkstate.v1.ExchangeRequest.frame:type_name -> postroad.linkstate.v1.Frame
+	5,  // 29: postroad.linkstate.v1.ExchangeResponse.frame:type_name -> postroad.linkstate.v1.Frame
+	25, // 30: postroad.linkstate.v1.WatchResponse.changes:type_name -> postroad.linkstate.v1.LinkChange
+	36, // 31: postroad.linkstate.v1.GetResponse.entry:type_name -> postroad.linkstate.v1.TableEntry
+	30, // 32: postroad.linkstate.v1.DiffResponse.differences:type_name -> postroad.linkstate.v1.Difference
+	33, // 33: postroad.linkstate.v1.ValidateResponse.checks:type_name -> postroad.linkstate.v1.Check
+	2,  // 34: postroad.linkstate.v1.Check.result:type_name -> postroad.linkstate.v1.CheckResult
+	36, // 35: postroad.linkstate.v1.ListResponse.entries:type_name -> postroad.linkstate.v1.TableEntry
+	38, // 36: postroad.linkstate.v1.ListResponse.nodes:type_name -> postroad.linkstate.v1.NodeDigest
+	39, // 37: postroad.linkstate.v1.ListResponse.neighbours:type_name -> postroad.linkstate.v1.Neighbour
+	3,  // 38: postroad.linkstate.v1.TableEntry.record:type_name -> postroad.linkstate.v1.Record
+	37, // 39: postroad.linkstate.v1.TableEntry.connectors:type_name -> postroad.linkstate.v1.ConnectorEntry
+	21, // 40: postroad.linkstate.v1.GossipService.Exchange:input_type -> postroad.linkstate.v1.ExchangeRequest
+	34, // 41: postroad.linkstate.v1.LinkStateService.List:input_type -> postroad.linkstate.v1.ListRequest
+	26, // 42: postroad.linkstate.v1.LinkStateService.Get:input_type -> postroad.linkstate.v1.GetRequest
+	28, // 43: postroad.linkstate.v1.LinkStateService.Diff:input_type -> postroad.linkstate.v1.DiffRequest
+	31, // 44: postroad.linkstate.v1.LinkStateService.Validate:input_type -> postroad.linkstate.v1.ValidateRequest
+	23, // 45: postroad.linkstate.v1.LinkStateService.Watch:input_type -> postroad.linkstate.v1.WatchRequest
+	22, // 46: postroad.linkstate.v1.GossipService.Exchange:output_type -> postroad.linkstate.v1.ExchangeResponse
+	35, // 47: postroad.linkstate.v1.LinkStateService.List:output_type -> postroad.linkstate.v1.ListResponse
+	27, // 48: postroad.linkstate.v1.LinkStateService.Get:output_type -> postroad.linkstate.v1.GetResponse
+	29, // 49: postroad.linkstate.v1.LinkStateService.Diff:output_type -> postroad.linkstate.v1.DiffResponse
+	32, // 50: postroad.linkstate.v1.LinkStateService.Validate:output_type -> postroad.linkstate.v1.ValidateResponse
+	24, // 51: postroad.linkstate.v1.LinkStateService.Watch:output_type -> postroad.linkstate.v1.WatchResponse
+	46, // [46:52] is the sub-list for method output_type
+	40, // [40:46] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_postroad_linkstate_v1_linkstate_proto_init() }
@@ -3337,14 +3493,14 @@ func file_postroad_linkstate_v1_linkstate_proto_init() {
 		(*Frame_Keepalive)(nil),
 		(*Frame_Want)(nil),
 	}
-	file_postroad_linkstate_v1_linkstate_proto_msgTypes[33].OneofWrappers = []any{}
+	file_postroad_linkstate_v1_linkstate_proto_msgTypes[34].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_linkstate_v1_linkstate_proto_rawDesc), len(file_postroad_linkstate_v1_linkstate_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -1925,7 +1925,7 @@ func (x *CertificateInUse) GetBeginsUnixMs() int64 {
 	return 0
 }
 
-// LostSpool is an earlier spool of a node, as other nodes remember it.
+// LostSpool is an earlier spool of a node, or a lost state of its spool, as other nodes remember it.
 type LostSpool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The random identity of the spool.
@@ -1935,7 +1935,13 @@ type LostSpool struct {
 	// The time when other nodes last heard of the spool, in milliseconds since 1970.
 	HeardUnixMs int64 `protobuf:"varint,3,opt,name=heard_unix_ms,json=heardUnixMs,proto3" json:"heard_unix_ms,omitempty"`
 	// The number of messages that each node has taken over. It is set only if all nodes were asked.
-	TakenOver     map[string]int64 `protobuf:"bytes,4,rep,name=taken_over,json=takenOver,proto3" json:"taken_over,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	TakenOver map[string]int64 `protobuf:"bytes,4,rep,name=taken_over,json=takenOver,proto3" json:"taken_over,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// True if the node still has the spool, but in an older state, as after a return to a snapshot.
+	// The field messages then leaves out the mail that the older state has too, and the field spool
+	// identifies the rollback.
+	RolledBack bool `protobuf:"varint,5,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`
+	// The number of messages in that older state that had left the node since, and are sent again.
+	SentAgain     int64 `protobuf:"varint,6,opt,name=sent_again,json=sentAgain,proto3" json:"sent_again,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1996,6 +2002,20 @@ func (x *LostSpool) GetTakenOver() map[string]int64 {
 		return x.TakenOver
 	}
 	return nil
+}
+
+func (x *LostSpool) GetRolledBack() bool {
+	if x != nil {
+		return x.RolledBack
+	}
+	return false
+}
+
+func (x *LostSpool) GetSentAgain() int64 {
+	if x != nil {
+		return x.SentAgain
+	}
+	return 0
 }
 
 // SecondCopyStatus describes a node as the owner of mail, and as the keeper of copies for other
@@ -2893,13 +2913,17 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12&\n" +
 	"\x0fexpires_unix_ms\x18\x03 \x01(\x03R\rexpiresUnixMs\x12\x14\n" +
 	"\x05fault\x18\x04 \x01(\tR\x05fault\x12%\n" +
-	"\x0ebegins_unix_ms\x18\xb6\x02 \x01(\x03R\fbeginsUnixMs\"\xea\x01\n" +
+	"\x0ebegins_unix_ms\x18\xb6\x02 \x01(\x03R\fbeginsUnixMs\"\xaa\x02\n" +
 	"\tLostSpool\x12\x14\n" +
 	"\x05spool\x18\x01 \x01(\fR\x05spool\x12\x1a\n" +
 	"\bmessages\x18\x02 \x01(\x03R\bmessages\x12\"\n" +
 	"\rheard_unix_ms\x18\x03 \x01(\x03R\vheardUnixMs\x12I\n" +
 	"\n" +
-	"taken_over\x18\x04 \x03(\v2*.postroad.node.v1.LostSpool.TakenOverEntryR\ttakenOver\x1a<\n" +
+	"taken_over\x18\x04 \x03(\v2*.postroad.node.v1.LostSpool.TakenOverEntryR\ttakenOver\x12\x1f\n" +
+	"\vrolled_back\x18\x05 \x01(\bR\n" +
+	"rolledBack\x12\x1d\n" +
+	"\n" +
+	"sent_again\x18\x06 \x01(\x03R\tsentAgain\x1a<\n" +
 	"\x0eTakenOverEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa1\x03\n" +
