@@ -30,7 +30,10 @@ func settingsOf(conf *directory.Configuration, self directory.GUID) *settings {
 		s := conf.SecondCopy(self, v)
 		return mode{s.Wanted(), s.Required()}
 	}
-	server, _ := conf.ServerByGUID(self)
+	server, exists := conf.ServerByGUID(self)
+	if exists && !conf.MakesCopies(server) { // a deleted server has no keepers, and must not have its copies dropped for that
+		return &settings{}
+	}
 	usual := of(directory.GUID{})
 	s, used := &settings{modes: map[mail.GUID]mode{{}: usual}}, usual.wanted
 	for _, v := range conf.VirtualServers() { // includes those of other nodes, for mail that was taken over

@@ -14,6 +14,11 @@ type SecondCopy struct {
 	Mode          directoryv1.SecondCopyMode
 	TakeOverAfter time.Duration
 	KeptIn        []string
+
+	// optional: the mode is the Organization's prefer, which `init` sets before any server has a keeper.
+	optional bool
+	// placed: a setting names KeptIn.
+	placed bool
 }
 
 // Wanted says whether copies are made.
@@ -22,6 +27,19 @@ func (s SecondCopy) Wanted() bool { return s.Mode != directoryv1.SecondCopyMode_
 // Required says whether mail is refused without one.
 func (s SecondCopy) Required() bool {
 	return s.Mode == directoryv1.SecondCopyMode_SECOND_COPY_MODE_REQUIRE
+}
+
+// demanded says whether copies are wanted even of a server that has no possible keeper.
+func (s SecondCopy) demanded() bool { return s.Wanted() && !s.optional }
+
+// MakesCopies says whether any mail on a server is to have a second copy. The Organization's mode
+// prefer applies only to servers that have a possible keeper.
+func (c *Configuration) MakesCopies(s Server) bool {
+	all := c.SecondCopies(s)
+	if slices.ContainsFunc(all, SecondCopy.demanded) {
+		return true
+	}
+	return slices.ContainsFunc(all, SecondCopy.Wanted) && len(c.Keepers(s.GUID)) > 0
 }
 
 // SecondCopy is the setting for mail on a server that a virtual server took; zero: none did.
@@ -41,14 +59,18 @@ func (c *Configuration) SecondCopies(s Server) []SecondCopy {
 	return all
 }
 
-// secondCopyOf lays settings over the defaults of a group, the most specific last.
+// secondCopyOf lays settings over the defaults of a group, the Organization's first and the most specific last.
 func secondCopyOf(group string, sets ...*directoryv1.SecondCopy) SecondCopy {
 	out := SecondCopy{Mode: directoryv1.SecondCopyMode_SECOND_COPY_MODE_OFF, TakeOverAfter: 15 * time.Minute, KeptIn: []string{group}}
-	for _, set := range sets {
-		out.Mode = cmp.Or(set.GetMode(), out.Mode)
+	for i, set := range sets {
+		if set.GetMode() != directoryv1.SecondCopyMode_SECOND_COPY_MODE_UNSPECIFIED {
+			out.Mode = set.GetMode()
+			out.optional = i == 0 && !out.Required()
+		}
 		out.TakeOverAfter = cmp.Or(set.GetTakeOverAfter().AsDuration(), out.TakeOverAfter)
 		if len(set.GetKeptIn()) > 0 {
 			out.KeptIn = set.GetKeptIn()
+			out.placed = true
 		}
 	}
 	return out
@@ -59,22 +81,32 @@ const keepersInGroup = 4
 
 // Keepers are the servers that may keep second copies for one, the preferred first. Each
 // begins with another, so that all keep about as much. Drained ones count only if there is no other.
+// A perimeter server keeps the mail of the inside only if keptIn is set, or as the last resort for demanded copies.
 func (c *Configuration) Keepers(server GUID) []Server {
-	if keepers := c.keepers(server, false); len(keepers) > 0 {
-		return keepers
-	}
-	return c.keepers(server, true)
-}
-
-func (c *Configuration) keepers(server GUID, drainedToo bool) []Server {
 	self, ok := c.ServerByGUID(server)
 	if !ok {
 		return nil
 	}
+	perimeterToo := self.Spec.GetPerimeter() || c.SecondCopy(server, GUID{}).placed
+	keepers := c.bestKeepers(self, perimeterToo)
+	if len(keepers) == 0 && slices.ContainsFunc(c.SecondCopies(self), SecondCopy.demanded) {
+		return c.bestKeepers(self, true)
+	}
+	return keepers
+}
+
+func (c *Configuration) bestKeepers(self Server, perimeterToo bool) []Server {
+	if keepers := c.keepers(self, perimeterToo, false); len(keepers) > 0 {
+		return keepers
+	}
+	return c.keepers(self, perimeterToo, true)
+}
+
+func (c *Configuration) keepers(self Server, perimeterToo, drainedToo bool) []Server {
 	var keepers []Server
-	for place, group := range c.SecondCopy(server, GUID{}).KeptIn {
+	for place, group := range c.SecondCopy(self.GUID, GUID{}).KeptIn {
 		ring := slices.DeleteFunc(slices.Clone(c.Servers()), func(s Server) bool {
-			return s.Spec.GetRoutingGroup() != group || !sameSide(s.Spec, self.Spec)
+			return s.Spec.GetRoutingGroup() != group || !sameSide(s.Spec, self.Spec) || s.Spec.GetPerimeter() && !perimeterToo
 		})
 		var first int
 		if group == self.Spec.GetRoutingGroup() {

@@ -33,11 +33,12 @@ func (c *checker) secondCopies() {
 		}
 		group := s.GetRoutingGroup()
 		own := secondCopyOf(group, organization, groups[group])
-		wanted, effect := own.Wanted(), "its mail will have no second copy"
+		wanted, effect := own.demanded(), "its mail will have no second copy"
 		var refusing []Key
 		for _, name := range takers[c.at.Name] {
 			set := secondCopyOf(group, organization, groups[group], c.virtualServers[name].GetSecondCopy())
-			if wanted = wanted || set.Wanted(); set.Required() {
+			wanted = wanted || set.demanded()
+			if set.Required() {
 				refusing = append(refusing, Key{KindVirtualServer, name})
 			}
 		}
@@ -77,7 +78,12 @@ func (c *Configuration) NoKeeper(s Server) string {
 	for _, other := range c.Servers() {
 		servers[other.Name] = other.Spec
 	}
-	return noKeeper(s.Name, servers, c.SecondCopy(s.GUID, GUID{}).KeptIn)
+	why := noKeeper(s.Name, servers, c.SecondCopy(s.GUID, GUID{}).KeptIn)
+	if why == "" && len(c.Keepers(s.GUID)) == 0 {
+		return fmt.Sprintf("the other servers of routing group %s are in the perimeter; add one inside, or set secondCopy.keptIn of RoutingGroup/%[1]s",
+			s.Spec.GetRoutingGroup())
+	}
+	return why
 }
 
 func noKeeper(name string, servers map[string]*directoryv1.Server, keptIn []string) string {

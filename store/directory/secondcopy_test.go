@@ -100,8 +100,10 @@ func TestServerWithoutKeeperIsWarnedOf(t *testing.T) {
 		{[3]string{1: "mode: require, keptIn: [b]"}, "b", "[]"},
 		{[3]string{1: "mode: prefer"}, "b", "no second copy: there is no other server in routing group a; add one"},
 		{[3]string{2: "mode: require"}, "b", "VirtualServer/v will REFUSE ALL MAIL"},
-		{[3]string{"mode: prefer"}, "a, failureDomain: RACK", "outside the failureDomain rack"},
-		{[3]string{"mode: prefer"}, "a, hashedRecipients: true", "with the same hashedRecipients"},
+		{[3]string{"mode: prefer"}, "b", "[]"},
+		{[3]string{"mode: prefer"}, "a, perimeter: true", "[]"},
+		{[3]string{1: "mode: prefer"}, "a, failureDomain: RACK", "outside the failureDomain rack"},
+		{[3]string{1: "mode: prefer"}, "a, hashedRecipients: true", "with the same hashedRecipients"},
 	} {
 		all, c := copying(t, tc.settings, "a, failureDomain: rack", tc.other)
 		got := slices.DeleteFunc(directory.Warnings(all), func(p directory.Problem) bool { return !strings.Contains(p.Rule, "secondCopy") })
@@ -110,6 +112,32 @@ func TestServerWithoutKeeperIsWarnedOf(t *testing.T) {
 		}
 		if s := c.Servers()[0]; (c.NoKeeper(s) == "") != (len(c.Keepers(s.GUID)) > 0) {
 			t.Errorf("%q: keepers %v, and %q", tc, directory.NamesOf(c.Keepers(s.GUID)), c.NoKeeper(s))
+		}
+	}
+}
+
+func TestCopiesStayOutOfThePerimeter(t *testing.T) {
+	const inside, exposed = "a", "a, perimeter: true"
+	for _, tc := range []struct {
+		settings [3]string
+		servers  []string
+		keepers  string // of s0
+		copies   bool
+	}{
+		{[3]string{"mode: prefer"}, []string{inside}, "[]", false},
+		{[3]string{"mode: prefer"}, []string{inside, exposed}, "[]", false},
+		{[3]string{"mode: prefer"}, []string{inside, exposed, inside}, "[s2]", true},
+		{[3]string{"mode: prefer"}, []string{inside, exposed, inside + ", drain: soft"}, "[s2]", true},
+		{[3]string{"mode: prefer"}, []string{exposed, inside, exposed}, "[s1 s2]", true},
+		{[3]string{"mode: prefer", "keptIn: [a]"}, []string{inside, exposed}, "[s1]", true},
+		{[3]string{"mode: require"}, []string{inside, exposed, inside}, "[s2]", true},
+		{[3]string{"mode: require"}, []string{inside, exposed}, "[s1]", true}, // or all mail would be refused
+		{[3]string{1: "mode: prefer"}, []string{inside}, "[]", true},
+	} {
+		_, c := copying(t, tc.settings, tc.servers...)
+		s := c.Servers()[0]
+		if got := fmt.Sprint(directory.NamesOf(c.Keepers(s.GUID))); got != tc.keepers || c.MakesCopies(s) != tc.copies {
+			t.Errorf("%+v: keepers %s, makes copies: %v", tc, got, c.MakesCopies(s))
 		}
 	}
 }

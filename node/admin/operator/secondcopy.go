@@ -56,7 +56,7 @@ func (sc *secondCopies) SecondCopyMode(server string) string {
 	switch all := conf.SecondCopies(s); {
 	case slices.ContainsFunc(all, directory.SecondCopy.Required):
 		return "require"
-	case slices.ContainsFunc(all, directory.SecondCopy.Wanted):
+	case conf.MakesCopies(s):
 		return "prefer"
 	}
 	return "off"

@@ -2771,6 +2771,8 @@ func (x *Tracking) GetSubjects() bool {
 type SecondCopy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether second copies are made, and what happens when no other server can store one.
+	// `postroad init` sets prefer in the Organization, where it applies only to servers that have a
+	// possible keeper.
 	// Default: off. Example: prefer.
 	Mode SecondCopyMode `protobuf:"varint,1,opt,name=mode,proto3,enum=postroad.directory.v1.SecondCopyMode" json:"mode,omitempty"`
 	// How long a server may be unreachable before the servers that keep its copies send its mail.
@@ -2779,6 +2781,7 @@ type SecondCopy struct {
 	TakeOverAfter *durationpb.Duration `protobuf:"bytes,2,opt,name=take_over_after,json=takeOverAfter,proto3" json:"take_over_after,omitempty"`
 	// The routing groups whose servers keep the copies, in order of preference. An SMTP client waits
 	// for the round trip to that routing group. This field cannot be set on a virtual server.
+	// Setting it allows the perimeter servers of those groups to keep mail from the inside.
 	// Default: the server's own group. Example: [berlin].
 	KeptIn        []string `protobuf:"bytes,3,rep,name=kept_in,json=keptIn,proto3" json:"kept_in,omitempty"`
 	unknownFields protoimpl.UnknownFields
