@@ -61,3 +61,14 @@ func TestQuote(t *testing.T) {
 		}
 	}
 }
+
+// The search for a key in its text takes the square of the key's length.
+func TestVeryLongKeyIsNotSoughtInItsText(t *testing.T) {
+	for length, want := range map[int]bool{60: true, 2000: false} {
+		key := strings.Repeat("a", length)
+		err := FromYAML(fmt.Errorf("yaml: unmarshal errors:\n  line 3: key %q already set in map", key), []byte("? "+key+"\n: 1\n"))
+		if named := strings.Contains(err.Error(), key); named != want {
+			t.Errorf("a key of %d letters gives %.80q", length, err)
+		}
+	}
+}

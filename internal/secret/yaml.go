@@ -14,6 +14,9 @@ import (
 // CureOfSplitValue says how a part of a value can come to be read as the name of a field, and what to do.
 const CureOfSplitValue = "put a blank behind each colon, and quotes around a value that has a comma"
 
+// maxName is far more octets than the name of a field has. It also bounds the time in which a key is sought in its text.
+const maxName = 128
+
 var (
 	// nameLike leaves room for the invisible characters and typographic quotes that a copied name may have.
 	nameLike = lazyregexp.New(`^[\pL\p{Cf}\pZ\p{Pi}\p{Pf}._-]+\d?$`)
@@ -30,7 +33,7 @@ var (
 
 // IsName reports whether an error may repeat a key that no field has. In "{password: a,b}" and
 // "{password:a}", YAML takes a password or its end for a key.
-func IsName(key string) bool { return nameLike().MatchString(key) }
+func IsName(key string) bool { return len(key) <= maxName && nameLike().MatchString(key) }
 
 // FromYAML rewords an error of the YAML libraries, or of the JSON decoder behind them, so that it repeats no value
 // of the text. An error of YAML that it does not know loses its words, because it may quote anything.
