@@ -36,6 +36,23 @@ type underWay struct {
 func (u *underWay) add(account string, n int64) (own, all int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	return u.addLocked(account, n)
+}
+
+// grow adds octets to a body of some size if they fit into the shares. Otherwise the whole body stops
+// counting in the same step, because requests that overlap could all refuse each other.
+func (u *underWay) grow(account string, size, octets, share int64) (fits bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	own, all := u.addLocked(account, octets)
+	fits = own <= share && all <= 2*share
+	if !fits {
+		u.addLocked(account, -size-octets)
+	}
+	return fits
+}
+
+func (u *underWay) addLocked(account string, n int64) (own, all int64) {
 	u.all += n
 	if u.byAccount[account] += n; u.byAccount[account] == 0 {
 		delete(u.byAccount, account)
@@ -61,17 +78,19 @@ func (b *body) Write(p []byte) (int, error) {
 }
 
 func (b *body) count(octets int64) *failure {
-	b.size += octets
+	size := b.size + octets
+	if size > maxBody {
+		return tooLarge()
+	}
 	share := int64(maxBody)
-	if b.size <= smallBody {
+	if size <= smallBody {
 		share += smallReserve
 	}
-	switch own, all := b.underWay.add(b.account, octets); {
-	case b.size > maxBody:
-		return tooLarge()
-	case own > share || all > 2*share:
+	if !b.underWay.grow(b.account, b.size, octets, share) {
+		b.size = 0
 		return unavailable("Too many large requests are under way; try again later")
 	}
+	b.size = size
 	return nil
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/cluster/intake/intaketest"
+	"github.com/postroad/postroad/node/mail/draft"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
 )
 
@@ -159,5 +160,29 @@ func TestEncodingTakesNoMemory(t *testing.T) {
 	// The text is copied once on its way to the encoder.
 	if written < 6*size || taken > 2*size {
 		t.Errorf("a message of %d MiB took %d MiB", written>>20, taken>>20)
+	}
+}
+
+func TestLargestRequestsThatOverlapDoNotAllRefuseEachOther(t *testing.T) {
+	const compressed = 61 << 10
+	shared := &underWay{byAccount: map[string]int64{}}
+	bodies := make([]*body, 16)
+	for i := range bodies {
+		bodies[i] = &body{content: draft.NewBody(t.TempDir()), underWay: shared, account: "ada"}
+		if f := bodies[i].count(compressed); f != nil {
+			t.Fatal(f)
+		}
+	}
+	admitted := 0
+	for _, b := range bodies { // each is inflated before the answer to another has been written
+		if b.count(maxBody-compressed) == nil {
+			admitted++
+		}
+	}
+	for _, b := range bodies {
+		b.release()
+	}
+	if admitted != 1 || shared.all != 0 || len(shared.byAccount) != 0 {
+		t.Errorf("%d requests were admitted, and %d octets still count for %v", admitted, shared.all, shared.byAccount)
 	}
 }
