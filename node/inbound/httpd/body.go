@@ -21,6 +21,9 @@ const (
 	bodyGrowth = 4
 	// itemCost is the memory for one address, header field or attachment, in octets.
 	itemCost = 1 << 10
+	// usualItems is the memory for the items of an ordinary message. A request waits for it together with that
+	// of its body, because a claim that grows later does not wait.
+	usualItems = 256 << 10
 	// headerGrowth is what an octet of the header of a raw message can become: four octets make an address.
 	headerGrowth = 48
 )
@@ -116,7 +119,7 @@ func (c *call) collect(from io.Reader) *failure {
 
 // reserve claims the memory in which the body that was collected is decoded and composed.
 func (c *call) reserve(ctx context.Context) *failure {
-	room, err := c.memory.Take(ctx, budget.SignedIn, c.account, bodyGrowth*c.body.size)
+	room, err := c.memory.Take(ctx, budget.SignedIn, c.account, bodyGrowth*c.body.size+usualItems)
 	if err != nil {
 		return busy()
 	}

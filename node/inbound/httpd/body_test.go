@@ -186,3 +186,20 @@ func TestLargestRequestsThatOverlapDoNotAllRefuseEachOther(t *testing.T) {
 		t.Errorf("%d requests were admitted, and %d octets still count for %v", admitted, shared.all, shared.byAccount)
 	}
 }
+
+func TestAnOrdinaryRequestWaitsForAllTheMemoryThatItNeeds(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		const request = `{"from":"a@x.test","to":["b@x.test"]}`
+		forBody := r.memory.Open(budget.SignedIn, "")
+		if err := forBody.Grow(int64(bodyGrowth * len(request))); err != nil {
+			t.Fatal(err)
+		}
+		release := r.useUpMemory()
+		forBody.Release()
+		answer := make(chan string)
+		go func() { answer <- r.ask("ada", "", "", strings.NewReader(request)) }()
+		synctest.Wait()
+		release()
+		r.want(<-answer, "202 ")
+	})
+}

@@ -107,7 +107,7 @@ func (c *call) send(ctx context.Context, req *submissionv1.SendRequest) (*submis
 	if err != nil {
 		return nil, invalid(err)
 	}
-	if c.room.Grow(itemsWeight(req)) != nil {
+	if c.room.Resize(bodyGrowth*c.body.size+itemsWeight(req)) != nil {
 		return nil, busy()
 	}
 	now := time.Now()
