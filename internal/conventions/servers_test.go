@@ -12,6 +12,7 @@ import (
 var bounded = map[string]string{
 	"node/admin/console/server.go":  "TestEveryRouteBoundsItsBody",
 	"node/admin/server.go":          "TestEveryMethodClaimsItsMemory",
+	"node/admin/withdrawn.go":       "TestNoMethodOfAWithdrawnNodeTakesALargeRequest",
 	"node/border/acme/http01.go":    "TestTheChallengePortReadsNoBody",
 	"node/cluster/gossip/server.go": "TestEveryMethodClaimsItsMemory",
 	"node/cluster/intake/server.go": "TestRequestsAreBoundedByWhatTheyBecome",

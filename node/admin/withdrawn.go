@@ -10,8 +10,12 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/node/cluster/intake"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
+
+// maxQuestion is enough for the calls that a withdrawn node answers.
+const maxQuestion = 64 << 10
 
 // ServeWithdrawn serves the socket of a node whose certificate is withdrawn, until ctx ends. It
 // answers doctor and the health check, and refuses every other call with the notice.
@@ -20,17 +24,23 @@ func ServeWithdrawn(ctx context.Context, socket, notice string, examine func(con
 	if err != nil {
 		return err
 	}
-	refusal := status.Error(codes.FailedPrecondition, notice)
-	g := grpc.NewServer(grpc.Creds(socketCredentials{}), grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return refusal }))
-	doctorv1.RegisterDoctorServiceServer(g, withdrawnDoctor{examine: examine, refusal: refusal})
-	notServing := health.NewServer()
-	notServing.Shutdown()
-	healthv1.RegisterHealthServer(g, notServing)
+	g := withdrawnServer(notice, examine)
 	defer context.AfterFunc(ctx, g.Stop)()
 	if err := g.Serve(l); !errors.Is(err, grpc.ErrServerStopped) {
 		return err
 	}
 	return nil
+}
+
+func withdrawnServer(notice string, examine func(context.Context, []string) *doctorv1.ExamineResponse) *intake.Server {
+	refusal := status.Error(codes.FailedPrecondition, notice)
+	bounds := intake.Config{Credentials: socketCredentials{}, MaxMessage: maxQuestion, Window: requestWindow, MaxCalls: maxCalls}
+	g := intake.NewServer(bounds, grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return refusal }))
+	doctorv1.RegisterDoctorServiceServer(g, withdrawnDoctor{examine: examine, refusal: refusal})
+	notServing := health.NewServer()
+	notServing.Shutdown()
+	healthv1.RegisterHealthServer(g, notServing)
+	return g
 }
 
 type withdrawnDoctor struct {
