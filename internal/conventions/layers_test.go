@@ -69,7 +69,7 @@ var rules = []rule{
 	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
 	{pkg: "node/queue/schedule", imports: []string{"filter", "node/mail"}, not: impure},
-	{pkg: "node/secondcopy", imports: []string{"node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
+	{pkg: "node/secondcopy", imports: []string{"node/cluster/intake", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"node/border/dane", "node/mail", "store/directory"}},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"math"
 	"net"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/node/cluster/cutoff"
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/cluster/trust"
 )
@@ -37,13 +37,14 @@ type peers struct {
 	dial    func(ctx context.Context, address string) (net.Conn, error)
 	open    *cutoff.Set
 	timeout time.Duration
+	most    int64 // the memory that one answer may take
 
 	mu    sync.Mutex
 	conns map[Peer]*grpc.ClientConn
 }
 
 func newPeers(c Config, timeout time.Duration) *peers {
-	return &peers{list: c.Node.Peers, tls: c.ClientTLS, dial: c.Dial, open: c.Connections,
+	return &peers{list: c.Node.Peers, tls: c.ClientTLS, dial: c.Dial, open: c.Connections, most: c.Memory.Most(),
 		timeout: cmp.Or(c.PeerTimeout, timeout), conns: make(map[Peer]*grpc.ClientConn)}
 }
 
@@ -57,7 +58,7 @@ func (p *peers) conn(to Peer) (*grpc.ClientConn, error) {
 	again.MaxDelay = time.Second // else a node that was away for long stays silent for minutes more
 	c, err := grpc.NewClient("passthrough:///"+to.Address, grpc.WithTransportCredentials(p.open.Credentials(p.tls(to.Name))),
 		grpc.WithContextDialer(p.dial), grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: connectTimeout}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32))) // what was asked for is taken
+		intake.BoundAnswers(p.most/2, p.most))
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/secondcopy/custody"
@@ -50,7 +51,7 @@ func (c *Config) dial(server mail.GUID) (*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(c.Connections.Credentials(tls)), grpc.WithContextDialer(c.Dial),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: dialLimit}),
 		grpc.WithStaticStreamWindowSize(inFlight), grpc.WithStaticConnWindowSize(inFlight),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(MaxRequest)))
+		intake.BoundAnswers(MaxRequest, MaxRequest))
 }
 
 // inWords explains to an administrator why a stream ended.

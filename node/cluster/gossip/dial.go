@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/linkstate"
+	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
@@ -167,6 +168,7 @@ func (r *Runner) connect(n *neighbour, reached *atomic.Bool) (*grpc.ClientConn, 
 	}
 	return grpc.NewClient("passthrough:///"+address,
 		grpc.WithTransportCredentials(creds), grpc.WithContextDialer(dial), grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
+		intake.BoundAnswers(maxFrame, maxFrameWeight),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 2 * busyTimeout}))
 }
 

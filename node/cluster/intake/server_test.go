@@ -97,12 +97,12 @@ func (s *stalling) Write(p []byte) (int, error) {
 	return s.Conn.Write(p)
 }
 
-func (r *rig) dialUntil(closed context.Context, octets int) *grpc.ClientConn {
-	conn, err := grpc.NewClient("passthrough:///x.test", grpc.WithTransportCredentials(insecure.NewCredentials()),
+func (r *rig) dialUntil(closed context.Context, octets int, options ...grpc.DialOption) *grpc.ClientConn {
+	conn, err := grpc.NewClient("passthrough:///x.test", append(options, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			conn, err := r.listener.DialContext(ctx)
 			return &stalling{conn, octets, closed}, err
-		}))
+		}))...)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -186,5 +186,23 @@ func TestAHolderHasOnlySoManyCalls(t *testing.T) {
 		end()
 		synctest.Wait()
 		r.want("a call after the others", r.apply(r.dial(), 1), codes.OK)
+	})
+}
+
+// Get answers with as many empty objects as the name has letters.
+func (*rig) Get(_ context.Context, req *directoryv1.GetRequest) (*directoryv1.GetResponse, error) {
+	return &directoryv1.GetResponse{Objects: make([]*directoryv1.Object, len(req.GetName()))}, nil
+}
+
+func TestAnswersAreBoundedByWhatTheyBecome(t *testing.T) {
+	withRig(t, true, func(t *testing.T, r *rig) {
+		client := directoryv1.NewDirectoryServiceClient(r.dialUntil(t.Context(), 1<<30, BoundAnswers(mib/4, mib)))
+		for objects, code := range map[int]codes.Code{1000: codes.OK, 50_000: codes.Internal, 200_000: codes.ResourceExhausted} {
+			resp, err := client.Get(t.Context(), &directoryv1.GetRequest{Name: strings.Repeat("a", objects)})
+			r.want("an answer", err, code)
+			if err == nil && len(resp.GetObjects()) != objects {
+				t.Errorf("%d of %d objects have arrived", len(resp.GetObjects()), objects)
+			}
+		}
 	})
 }
