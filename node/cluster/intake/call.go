@@ -28,10 +28,14 @@ func (c *call) receive(next func(any) error, into any) error {
 		_ = c.hold(0) // less memory is never refused while the call lasts
 	}
 	var raw undecoded
-	c.conn.change(func() { c.conn.receiving++ })
+	c.conn.change(func() {
+		c.conn.receiving++
+		c.conn.collected += c.kept
+	})
 	err := next(&raw)
 	c.conn.change(func() {
 		c.conn.receiving--
+		c.conn.collected -= c.kept
 		c.conn.buffered = max(c.conn.buffered-int64(raw.Len()), 0)
 	})
 	defer raw.Free()

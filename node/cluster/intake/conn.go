@@ -3,9 +3,13 @@ package intake
 import (
 	"net"
 	"sync"
+	"time"
 
 	"github.com/postroad/postroad/internal/budget"
 )
+
+// maxSilence is how long a client may send nothing while its unfinished request holds memory that others wait for.
+const maxSilence = 2 * time.Minute
 
 // meteredConn claims the memory of messages that have arrived in part. gRPC tells nobody of a message
 // before it is whole, so only the connection can count it. A connection that gets no memory is
@@ -20,7 +24,9 @@ type meteredConn struct {
 	buffered  int64 // at least the octets that gRPC has read and not handed to a call
 	claimed   int64
 	calls     int64
-	receiving int // calls that wait for a message
+	receiving int         // calls that wait for a message
+	collected int64       // the weight of the earlier messages that those calls keep
+	silence   *time.Timer // nil unless the client owes the rest of a large request
 }
 
 func (c *meteredConn) Read(p []byte) (int, error) {
@@ -48,11 +54,26 @@ func (c *meteredConn) change(count func()) bool {
 	if c.buffered > int64(c.server.cfg.MaxMessage)+windows+c.server.free() {
 		return false
 	}
+	c.watchSilence()
 	needed := max(c.buffered-c.server.free(), 0)
 	if needed != c.claimed && c.claim.Resize(needed) == nil {
 		c.claimed = needed
 	}
 	return needed <= c.claimed
+}
+
+// watchSilence gives the client maxSilence from now on, if a large request of it is unfinished.
+func (c *meteredConn) watchSilence() {
+	owes := c.receiving > 0 && c.buffered+c.collected > c.server.free()
+	switch {
+	case owes && c.silence == nil:
+		c.silence = time.AfterFunc(maxSilence, func() { _ = c.Close() }) // gRPC then ends the calls
+	case owes:
+		c.silence.Reset(maxSilence)
+	case c.silence != nil:
+		c.silence.Stop()
+		c.silence = nil
+	}
 }
 
 // LocalAddr lets a call find its connection. gRPC passes nothing else of it on.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -203,6 +204,45 @@ func TestAnswersAreBoundedByWhatTheyBecome(t *testing.T) {
 			if err == nil && len(resp.GetObjects()) != objects {
 				t.Errorf("%d of %d objects have arrived", len(resp.GetObjects()), objects)
 			}
+		}
+	})
+}
+
+// A suspended postroadctl would otherwise keep every large request out, also those of applications.
+func TestAClientThatStopsSendingLosesItsMemory(t *testing.T) {
+	part := &directoryv1.ApplyAllRequest{Part: &directoryv1.ApplyRequest{Reason: strings.Repeat("a", 2*mib)}}
+	for name, stop := range map[string]func(*rig){
+		"within a message": func(r *rig) { go r.apply(r.dialUntil(r.t.Context(), 5*mib), 7*mib) },
+		"between messages": func(r *rig) {
+			stream, err := directoryv1.NewDirectoryServiceClient(r.dial()).ApplyAll(r.t.Context())
+			r.want("opening a stream", err, codes.OK)
+			r.want("its first part", stream.Send(part), codes.OK)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRig(t, true, func(t *testing.T, r *rig) {
+				stop(r)
+				synctest.Wait()
+				r.want("a large request meanwhile", r.apply(r.dial(), 7*mib), codes.Unavailable)
+				time.Sleep(maxSilence + time.Second)
+				r.want("a large request afterwards", r.apply(r.dial(), 7*mib), codes.OK)
+			})
+		})
+	}
+}
+
+func TestSlowAndIdleClientsKeepTheirCalls(t *testing.T) {
+	withRig(t, true, func(t *testing.T, r *rig) {
+		stream, err := directoryv1.NewDirectoryServiceClient(r.dial()).ApplyAll(t.Context())
+		r.want("opening a stream", err, codes.OK)
+		time.Sleep(time.Hour) // it holds no memory yet
+		for range 5 {
+			r.want("a part", stream.Send(&directoryv1.ApplyAllRequest{Part: &directoryv1.ApplyRequest{Reason: strings.Repeat("a", mib)}}), codes.OK)
+			time.Sleep(maxSilence - time.Second)
+		}
+		stream.CloseSend()
+		if _, err := stream.Recv(); !errors.Is(err, io.EOF) {
+			t.Errorf("the stream ended with %v", err)
 		}
 	})
 }
