@@ -78,6 +78,8 @@ func (p probe) sendmail(t *testing.T, id string, command ...string) reply {
 // stored finds the copies of a probe in the mailboxes of the machine. Both servers deliver into the same ones.
 func stored(t *testing.T, id string) (found []delivery) {
 	returnPath, arguments := regexp.MustCompile(`(?m)^Return-Path: <(.*)>`), regexp.MustCompile(`(?m)^X-Arguments:.*`)
+	// The domain may differ: Postroad completes a bare name, and resolves addresses before a filter.
+	originalTo := regexp.MustCompile(`(?m)^X-Original-To: [^@\n]*`)
 	for _, root := range []string{"/var/mail", "/home"} {
 		harness.Must(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() {
@@ -93,8 +95,12 @@ func stored(t *testing.T, id string) (found []delivery) {
 			}
 			for message := range strings.SplitSeq(string(text), "\nFrom ") {
 				if sender := returnPath.FindStringSubmatch(message); sender != nil && strings.Contains(message, "\nX-Probe: "+id+"\n") {
+					header := arguments.FindString(message)
+					if byLMTP := strings.Contains(message, "with LMTP"); !byLMTP { // there Postfix writes no such field
+						header += originalTo.FindString(message)
+					}
 					found = append(found, delivery{Host: fmt.Sprint(path, " uid=", info.Sys().(*syscall.Stat_t).Uid, " ", info.Mode()),
-						Sender: sender[1], Header: arguments.FindString(message)})
+						Sender: sender[1], Header: header})
 				}
 			}
 			return nil
