@@ -146,7 +146,7 @@ func (i *Issuer) redeemable(req *issuerv1.JoinRequest) (grant, directory.Server,
 	switch {
 	case subtle.ConstantTimeCompare(g.SecretHash, sum[:]) != 1:
 		return g, server, errUnknownToken
-	case i.now().After(g.Expires):
+	case g.UsedBy == nil && i.now().After(g.Expires): // a host that was off for long may still finish its join
 		return g, server, fmt.Errorf("the token expired at %s; "+newToken, g.Expires.UTC().Format(time.RFC3339), name)
 	case !exists || server.GUID.String() != g.Server:
 		return g, server, fmt.Errorf("the Server %s was deleted after the token was made; "+newToken, name, name)

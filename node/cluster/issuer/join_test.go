@@ -38,6 +38,19 @@ func TestJoinGivesAHostAllThatItNeeds(t *testing.T) {
 	}
 }
 
+func TestInterruptedJoinOutlivesItsToken(t *testing.T) {
+	w := newWorld(t)
+	w.apply("oslo", "127.0.0.2:6910")
+	at := w.place()
+	w.paris.now = func() time.Time { return time.Now().Add(-2 * day) }
+	token := w.token("oslo", nil)
+	must(Join(t.Context(), token, at))
+
+	w.paris.now = time.Now
+	w.refused(errorOf(Join(t.Context(), token, w.place())), "the token was used")
+	must(Join(t.Context(), token, at))
+}
+
 func TestTokenWorksOnce(t *testing.T) {
 	w := newWorld(t)
 	w.apply("oslo", "127.0.0.2:6910")
