@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -255,27 +254,15 @@ func (h *Host) certify(a Answers) (*trust.Authority, trust.Record, error) {
 	return ca, record, h.handOverCertificates(true)
 }
 
-// authority opens the CA. A new one gets its name only when it is complete, because half of a CA
-// would be refused by every later run.
+// authority opens the CA, or makes it if the host has no certificates yet.
 func (h *Host) authority(organization string) (*trust.Authority, error) {
 	folder := h.etc("ca")
 	switch {
 	case !vacant(folder):
 	case exists(h.etc("ca.crt")):
 		return nil, fmt.Errorf("%s is missing, and is needed until the setup is complete; put it back", folder)
-	case exists(folder): // A volume, which keeps the key apart from the host, cannot be renamed.
+	case exists(folder): // a volume, which keeps the key apart from the host
 		if err := os.Chmod(folder, 0o700); err != nil {
-			return nil, err
-		}
-	default:
-		next := folder + safefile.Suffix
-		if err := os.RemoveAll(next); err != nil {
-			return nil, err
-		}
-		if _, err := trust.OpenAuthority(next, organization, time.Now()); err != nil {
-			return nil, err
-		}
-		if err := errors.Join(os.Rename(next, folder), safefile.SyncFolder(filepath.Dir(folder))); err != nil {
 			return nil, err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -41,11 +42,17 @@ const (
 	AuthorityCert = "ca.crt"
 	AuthorityKey  = "ca.key"
 	IssuedFolder  = "issued" // a copy of each certificate that the root has signed
+
+	// stagedCert is the certificate of a new authority, until its key is on disk too.
+	stagedCert = "ca.crt.staged"
 )
 
 // OpenAuthority loads the authority in dir, or makes one when the folder has
 // none. It never replaces a key: a folder with only half of the pair is refused.
 func OpenAuthority(dir, organization string, now time.Time) (*Authority, error) {
+	if err := completeAuthority(dir); err != nil {
+		return nil, err
+	}
 	certPEM, errCert := os.ReadFile(filepath.Join(dir, AuthorityCert))
 	keyPEM, errKey := os.ReadFile(filepath.Join(dir, AuthorityKey))
 	switch {
@@ -105,10 +112,13 @@ func createAuthority(dir, organization string, now time.Time) (*Authority, error
 	if err := safefile.MakeFolder(dir, 0o700); err != nil {
 		return nil, err
 	}
+	if err := writeCert(filepath.Join(dir, stagedCert), der); err != nil {
+		return nil, err
+	}
 	if err := writeKey(filepath.Join(dir, AuthorityKey), key); err != nil {
 		return nil, err
 	}
-	if err := writeCert(filepath.Join(dir, AuthorityCert), der); err != nil {
+	if err := completeAuthority(dir); err != nil {
 		return nil, err
 	}
 	cert, err := x509.ParseCertificate(der)
@@ -116,6 +126,23 @@ func createAuthority(dir, organization string, now time.Time) (*Authority, error
 		return nil, err
 	}
 	return &Authority{organization, cert, key, dir}, nil
+}
+
+// completeAuthority gives the staged certificate its name once its key exists. A crash while an
+// authority is made therefore never leaves half of the pair.
+func completeAuthority(dir string) error {
+	staged := filepath.Join(dir, stagedCert)
+	cert := filepath.Join(dir, AuthorityCert)
+	if _, err := os.Lstat(cert); !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if _, err := tls.LoadX509KeyPair(staged, filepath.Join(dir, AuthorityKey)); err != nil {
+		return nil // there is no pair to complete
+	}
+	if err := os.Rename(staged, cert); err != nil {
+		return err
+	}
+	return safefile.SyncFolder(dir)
 }
 
 // Issue gives name a key and a certificate, written to certFile and keyFile.
