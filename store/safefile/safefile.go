@@ -26,6 +26,15 @@ func Write(path string, data []byte, mode fs.FileMode) error {
 	return disk{(*os.File).Sync}.write(path, data, mode)
 }
 
+// WriteOwned is [Write] for a file of another user or group. The file has its owner, and exactly
+// that mode, before it gets its name. An ID of -1 is left as it is.
+func WriteOwned(path string, data []byte, mode fs.FileMode, uid, gid int) error {
+	return disk{(*os.File).Sync}.create(path, mode&0o700, func(f *os.File) error {
+		_, err := f.Write(data)
+		return errors.Join(err, f.Chown(uid, gid), f.Chmod(mode))
+	})
+}
+
 // Replace is for content that is streamed, or that needs a temporary name of the caller's choice.
 // It has fill write the new file f, syncs and closes f, and renames it to path. After a failure
 // f is removed, and an error of fill is returned unchanged. The new name is on disk only after
@@ -46,6 +55,10 @@ func SyncFolder(path string) error { return disk{(*os.File).Sync}.syncFolder(pat
 type disk struct{ sync func(*os.File) error }
 
 func (d disk) write(path string, data []byte, mode fs.FileMode) error {
+	return d.create(path, mode, func(f *os.File) error { _, err := f.Write(data); return err })
+}
+
+func (d disk) create(path string, mode fs.FileMode, fill func(*os.File) error) error {
 	// A leftover would keep its own mode, and a key must not inherit a wider one.
 	next := path + Suffix
 	if err := os.Remove(next); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -55,7 +68,7 @@ func (d disk) write(path string, data []byte, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	if err := d.replace(path, f, func(w io.Writer) error { _, err := w.Write(data); return err }); err != nil {
+	if err := d.replace(path, f, func(io.Writer) error { return fill(f) }); err != nil {
 		return err
 	}
 	return d.syncIfPossible(filepath.Dir(path))

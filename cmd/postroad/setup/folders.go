@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,9 +29,7 @@ func (h *Host) makeFolders(member bool) error {
 func (h *Host) makeFolder(path string, mode fs.FileMode, to owner) error {
 	_, err := os.ReadDir(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = safefile.MakeFolder(path, 0o755); err == nil {
-			err = os.Chmod(path, mode)
-		}
+		err = cmp.Or(safefile.MakeFolder(filepath.Dir(path), 0o755), safefile.MakeFolder(path, mode), os.Chmod(path, mode))
 	}
 	if err != nil {
 		return h.notOurs(err)
@@ -38,7 +37,7 @@ func (h *Host) makeFolder(path string, mode fs.FileMode, to owner) error {
 	if os.Geteuid() != 0 || !vacant(path) {
 		return nil
 	}
-	return errors.Join(os.Chmod(path, mode), os.Chown(path, to.uid, to.gid))
+	return changeFile(path, func(f *os.File, _ fs.FileInfo) error { return give(f, to, mode) })
 }
 
 // makeDataFolder makes a folder in which the services write, and refuses one in which they could not.
@@ -75,7 +74,7 @@ func (h *Host) takeVolumes(path string) error {
 	to := h.userOf(path)
 	for _, name := range names {
 		if info, failed := root.Lstat(name); failed == nil && info.IsDir() && ownerOf(info).uid == 0 {
-			err = errors.Join(err, root.Lchown(name, to.uid, to.gid))
+			err = errors.Join(err, chownIn(root, name, to))
 		}
 	}
 	return err

@@ -121,25 +121,47 @@ func (h *Host) open() (release func(), err error) {
 
 // write puts a file into /etc/postroad that the services can read and, under root, cannot change.
 func (h *Host) write(name string, content []byte) error {
-	if err := safefile.Write(h.etc(name), content, 0o600); err != nil {
-		return err
+	to := h.sharedOwner()
+	return safefile.WriteOwned(h.etc(name), content, 0o640, to.uid, to.gid)
+}
+
+// sharedOwner owns the files in /etc/postroad that the services read. Only root can choose an owner.
+func (h *Host) sharedOwner() owner {
+	if os.Geteuid() != 0 {
+		return owner{-1, -1}
 	}
-	return h.share(h.etc(name))
+	return owner{0, h.gid}
 }
 
 // share lets the services read files, whatever the umask is.
 func (h *Host) share(paths ...string) error {
 	for _, path := range paths {
-		if os.Geteuid() == 0 {
-			if err := os.Chown(path, 0, h.gid); err != nil {
-				return err
-			}
-		}
-		if err := os.Chmod(path, 0o640); err != nil {
+		if err := changeFile(path, func(f *os.File, _ fs.FileInfo) error { return give(f, h.sharedOwner(), 0o640) }); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// shareLeftovers gives the node the files that an interrupted run has left to root alone. The node
+// could not start without them, and a later run may not write them again.
+func (h *Host) shareLeftovers() (err error) {
+	if os.Geteuid() != 0 || h.uid == 0 {
+		return nil
+	}
+	for _, name := range []string{"node.yaml", "etcd.env", "ca.crt", "node.crt", "node.key"} {
+		info, missing := os.Lstat(h.etc(name))
+		rootsAlone := missing == nil && info.Mode() == 0o600 && ownerOf(info).uid == 0
+		if rootsAlone {
+			err = errors.Join(err, h.share(h.etc(name)))
+		}
+	}
+	for _, folder := range []string{"trust", "issuer"} {
+		if exists(filepath.Join(h.data(), folder)) {
+			err = errors.Join(err, h.handOver(h.data(), folder))
+		}
+	}
+	return err
 }
 
 // handOver gives a folder below a data folder, and all that is in it, to the user of that service.

@@ -69,7 +69,7 @@ func (h *Host) takeFromNode(path string) error {
 			return nil
 		}
 		mode := info.Mode().Perm()
-		return errors.Join(f.Chown(0, h.gid), f.Chmod((mode|mode>>3&0o050)&^0o022))
+		return give(f, owner{0, h.gid}, (mode|mode>>3&0o050)&^0o022)
 	})
 }
 
@@ -86,8 +86,13 @@ func (h *Host) giveMemberKey(gid int) error {
 		if direct, err := os.Lstat(path); err != nil || !os.SameFile(direct, info) && !ours {
 			return err
 		}
-		return errors.Join(f.Chown(0, gid), f.Chmod(0o640))
+		return give(f, owner{0, gid}, 0o640)
 	})
+}
+
+// give sets the owner and the mode of a file, and returns when they are on disk.
+func give(f *os.File, to owner, mode fs.FileMode) error {
+	return errors.Join(f.Chown(to.uid, to.gid), f.Chmod(mode), f.Sync())
 }
 
 // changeFile opens a file, if it exists, so that change looks at the same file that it changes.
@@ -120,7 +125,7 @@ func chownTree(data, folder string, to owner) error {
 			return fs.SkipDir
 		}
 		if err == nil {
-			err = root.Lchown(path, to.uid, to.gid)
+			err = chownIn(root, path, to)
 		}
 		if failed == nil {
 			failed = err
@@ -128,4 +133,24 @@ func chownTree(data, folder string, to owner) error {
 		return nil
 	})
 	return errors.Join(err, failed)
+}
+
+// chownIn gives one file to an owner, and returns when that is on disk.
+func chownIn(root *os.Root, path string, to owner) error {
+	info, err := root.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) { // a running service has renamed it
+		return nil
+	}
+	if err != nil || ownerOf(info) == to {
+		return err
+	}
+	syncable := info.IsDir() || info.Mode().IsRegular()
+	if err := root.Lchown(path, to.uid, to.gid); err != nil || !syncable {
+		return err
+	}
+	f, err := root.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/postroad/postroad/cmd/contexts"
@@ -53,11 +54,11 @@ func (h *Host) startBackups(ctx context.Context, a Answers, ca *trust.Authority,
 // a terminal, and that of a script end up in logs.
 func (h *Host) handOverKey(key recovery.Key) error {
 	h.say("\nBackups are made by themselves in %s. Only the recovery key opens them.", recovery.Folder(h.etcdData()))
+	path := h.etc(recovery.KeyFile)
 	if !h.Foreground && recovery.IsTerminal(h.Out) {
 		h.say("\n%s", key.Notice())
-		return nil
+		return os.RemoveAll(path) // an interrupted run may have left a key that opens nothing
 	}
-	path := h.etc(recovery.KeyFile)
 	h.say("The recovery key is in %s. 'postroadctl recovery show' shows it once, and deletes that file.", path)
 	return safefile.Write(path, []byte(key.Secret()+"\n"), 0o600)
 }

@@ -48,6 +48,9 @@ func (h *Host) run(ctx context.Context, work func(context.Context, services) err
 	} else if h.beside {
 		s = supervised{}
 	}
+	if err := h.shareLeftovers(); err != nil {
+		fmt.Fprintln(h.Log, "not all files of the node could be given to its user:", err)
+	}
 	if err := work(ctx, s); err != nil {
 		err = fmt.Errorf("%w\nWhen the cause is cured, run the same command again to continue", err)
 		stop(err)

@@ -102,6 +102,8 @@ type process struct {
 	cmd      *exec.Cmd
 	out, log output
 	ended    chan struct{}
+	// cut says that the test has killed the process, so its output explains no failure.
+	cut bool
 }
 
 type output struct {
@@ -134,7 +136,7 @@ func (h *host) start(line string) *process {
 	harness.Must(h.t, h.Start(p.cmd))
 	go func() { _ = p.cmd.Wait(); close(p.ended) }()
 	h.t.Cleanup(func() {
-		if h.t.Failed() && slices.Contains(words, "--foreground") {
+		if h.t.Failed() && !p.cut && slices.Contains(words, "--foreground") {
 			log := p.log.String()
 			h.t.Logf("%s: %s\n%s\n%s", h.Name, line, &p.out, log[max(0, len(log)-4000):])
 		}

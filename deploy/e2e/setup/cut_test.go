@@ -1,0 +1,169 @@
+package setup
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/postroad/postroad/deploy/e2e/harness"
+	"github.com/postroad/postroad/deploy/e2e/wan"
+)
+
+var cutServices = flag.Bool("cut-services", false, "also cut init, join and recover at the first writes of etcd and the node")
+
+// cutter ends all processes of a host at the first write at which it has not done so before.
+type cutter struct {
+	*host
+	mu    sync.Mutex
+	armed bool
+	// cuts are the writes that have had their cut, and last is the latest of them.
+	cuts map[string]bool
+	last string
+	// previous is the command's latest write in this run, and repeats counts the writes of the services in it.
+	previous string
+	repeats  map[string]int
+}
+
+func newCutter(h *host) *cutter {
+	c := &cutter{host: h, cuts: map[string]bool{}}
+	h.BeforeWrites(h.t, c.before)
+	return c
+}
+
+// varying matches the serial numbers and times in the names of files.
+var varying = regexp.MustCompile(`[0-9a-f]{8,}|[0-9]+`)
+
+func (c *cutter) before(w wan.Write) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", w.Thread))
+	words := strings.Split(string(line), "\x00")
+	if !c.armed || len(words) < 2 {
+		return
+	}
+	write := w.Call + " " + varying.ReplaceAllString(strings.TrimPrefix(w.Path, c.root), "N")
+	var point string
+	switch command := words[1]; {
+	case command == "init" || command == "join" || command == "recover":
+		if write == c.previous { // a signal has made the thread repeat its call
+			return
+		}
+		point = write + ", after " + c.previous
+		c.previous = write
+	case *cutServices:
+		const mostRepeats = 6 // the services write their logs without end
+		c.repeats[write] = min(c.repeats[write]+1, mostRepeats)
+		point = fmt.Sprintf("%s, number %d of %s", write, c.repeats[write], command)
+	default:
+		return
+	}
+	if !c.cuts[point] {
+		c.cuts[point] = true
+		c.last = point
+		c.armed = false
+		c.kill()
+	}
+}
+
+// kill returns when no process is left that has the host's root folder.
+func (h *host) kill() {
+	for found := true; found; {
+		found = false
+		links, _ := filepath.Glob("/proc/[0-9]*/root")
+		for _, link := range links {
+			if root, _ := os.Readlink(link); root == h.root {
+				pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(link)))
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+				found = true
+			}
+		}
+	}
+}
+
+// finishes runs a line again and again. Each run is cut one write later than the one before, until a run says the text.
+func (c *cutter) finishes(line, text string) *process {
+	c.t.Helper()
+	for {
+		c.mu.Lock()
+		earlier := c.last
+		c.armed = true
+		c.previous = "the start"
+		c.repeats = map[string]int{}
+		c.mu.Unlock()
+
+		p := c.start(line)
+		p.awaitEndOr(text)
+
+		c.mu.Lock()
+		wasCut := !c.armed
+		c.armed = false
+		c.mu.Unlock()
+		if wasCut {
+			p.result()
+			p.cut = true
+			continue
+		}
+		if !strings.Contains(p.out.String(), text) && !strings.Contains(p.out.String(), alreadySetUp) {
+			c.t.Fatalf("%s does not finish after a cut before %s", line, earlier)
+		}
+		c.t.Logf("%s has finished after %d cuts", strings.Fields(line)[2], len(c.cuts))
+		return p
+	}
+}
+
+// alreadySetUp is what a command says if the cut came after its last write.
+const alreadySetUp = "This host is already set up."
+
+// awaitEndOr waits until the process has ended or has finished its work, or until it has given up.
+func (p *process) awaitEndOr(text string) {
+	for limit := time.After(4 * time.Minute); !strings.Contains(p.out.String(), text) && !strings.Contains(p.out.String(), alreadySetUp); {
+		select {
+		case <-p.ended:
+			return
+		case <-limit:
+			return
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+// init and join are cut before each of their writes in turn. The same command then finishes the job.
+func TestCutAtEachWrite(t *testing.T) {
+	t.Parallel()
+	hosts := newHosts(t, "mail", "second")
+	first, second := hosts["mail"], hosts["second"]
+	first.mount("/etc/postroad/ca")
+
+	newCutter(first).finishes(initMail, setUp)
+	first.prints("sudo postroadctl recovery test --key-file /etc/postroad/recovery.key", "ada")
+	first.prints("postroadctl get Organization example -o yaml", "security: strict")
+
+	newCutter(second).finishes(first.joinLine("postroadctl node add second --etcd"), setUp)
+	first.prints("postroadctl node list", "follower")
+	harness.Eventually(t, time.Minute, func() error { return first.send(second, "pat@partner.test", "ada@example.test", "cut@partner.test") })
+	first.receives("ada@example.test", "cut")
+	for _, h := range hosts {
+		harness.Must(t, h.run("sudo postroadctl doctor --one --check mail-lost").Err())
+	}
+}
+
+// Earlier versions gave node.yaml to the services only after they had written it.
+func TestFilesThatACutHasLeftToRoot(t *testing.T) {
+	t.Parallel()
+	h := newHosts(t, "mail")["mail"]
+	h.start(initMail).says(setUp).stop().OK(t)
+	for _, file := range []string{"/etc/postroad/node.yaml", "/etc/postroad/node.crt", "/var/lib/postroad/trust/record.json"} {
+		harness.Must(t, os.Chown(h.path(file), 0, 0))
+		harness.Must(t, os.Chmod(h.path(file), 0o600))
+	}
+	h.start(initMail).says(alreadySetUp)
+	h.prints("postroadctl get Server", "mail")
+}
