@@ -80,6 +80,10 @@ func (h *Host) writeChannel(a Answers) error {
 	if old, err := post.ReadSecret(h.etc(channelFile)); err == nil && old != a.channelURL {
 		return fmt.Errorf("%s has another URL, and nothing is overwritten; delete the file, or name it with --channel-url-file", h.etc(channelFile))
 	}
+	// In a container, a folder with other files than setup.json would be taken for the user's own.
+	if err := h.writeProgress(progress{}); err != nil {
+		return err
+	}
 	return h.write(channelFile, []byte(a.channelURL+"\n"))
 }
 

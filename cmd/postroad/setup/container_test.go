@@ -69,6 +69,7 @@ func TestLayout(t *testing.T) {
 		"three new volumes":       {mounted: []string{packaged.Etc, packaged.Etcd}, want: packaged},
 		"three used volumes":      {mounted: []string{packaged.Etc, packaged.Etcd}, files: []string{packaged.Etc + "/setup.json"}, want: packaged},
 		"folder with the file":    {mounted: []string{packaged.Etc}, files: []string{packaged.Etc + "/organization.yaml"}, want: one},
+		"cut at the first write":  {mounted: []string{packaged.Etc, packaged.Etcd}, files: []string{packaged.Etc + "/setup.json.new"}, want: packaged},
 		"folder emptied later":    {mounted: []string{packaged.Etc}, files: []string{one.Etc + "/setup.json"}, want: one},
 		"etcd has a volume":       {mounted: []string{packaged.Etcd}, want: container.Layout{Etc: one.Etc, Etcd: packaged.Etcd, Socket: one.Socket}},
 		"etcd gets a volume late": {mounted: []string{packaged.Etcd}, files: []string{one.Etcd + "/member/db"}, want: one},
@@ -83,6 +84,15 @@ func TestLayout(t *testing.T) {
 		if got := h.chooseLayout(container.ParseMounts(mounts)); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+func TestLayoutOutlivesACutAfterTheChannel(t *testing.T) {
+	h := newContainer(t)
+	h.layout = container.Packaged()
+	noError(t, h.writeChannel(Answers{channelURL: "https://chat.example.com/hook"}))
+	if got := h.chooseLayout(container.ParseMounts("2 1 8:1 / /etc/postroad rw - ext4 /dev/sda1 rw\n")); got != h.layout {
+		t.Errorf("the next start uses %v", got)
 	}
 }
 

@@ -96,10 +96,12 @@ func (h *Host) notOurs(err error) error {
 	return fmt.Errorf("%w; run this command as root, or give the folder to the user %d", err, h.uid)
 }
 
-// vacant says that nothing is at a path, or a folder as empty as a new volume.
+// vacant says that nothing is at a path, or a folder as empty as a new volume. A file whose
+// writing was interrupted does not count.
 func vacant(path string) bool {
 	entries, err := os.ReadDir(path)
-	return !exists(path) || err == nil && len(slices.DeleteFunc(entries, ofFileSystem)) == 0
+	counts := func(e fs.DirEntry) bool { return !ofFileSystem(e) && !strings.HasSuffix(e.Name(), safefile.Suffix) }
+	return !exists(path) || err == nil && !slices.ContainsFunc(entries, counts)
 }
 
 // ofFileSystem recognises the folders that file systems make for themselves, such as lost+found and .snapshot.
