@@ -26,8 +26,9 @@ A new host needs --backup, and takes the place of a Server in that backup.
 If the recovery key is lost too, run the command with --new-authority on one surviving host. It
 prints a line to run on each other host.
 
-In a container, run the command beside the one that runs the services. If the host has to start a
-new member of etcd, stop that command, and run this one with --foreground in its place.`,
+In a container, run the command with "docker exec -it". If the host is new or has to start a new
+member of etcd, run it with --foreground in place of the container's usual command, on the same
+volume. Go back to the usual command when the recovery is complete.`,
 		Example: `  postroad recover --dry-run
   postroad recover
   postroad recover --backup /mnt/backups --as paris-1 --key-file /dev/shm/recovery.key --yes`,

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"time"
 
@@ -29,13 +28,7 @@ func (h *Host) connect(ctx context.Context, a Answers, admin contexts.Context) (
 	if err != nil {
 		return nil, err
 	}
-	c := etcd.Config{Endpoints: []string{"https://" + a.At(portEtcd)}, TLS: id.EtcdTLS(), Organization: a.Organization}
-	if h.ownName != "" {
-		c.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+portEtcd)
-		}
-	}
-	return etcd.Open(ctx, c)
+	return etcd.Open(ctx, etcd.Config{Endpoints: []string{"https://" + a.At(portEtcd)}, TLS: id.EtcdTLS(), Organization: a.Organization, Dial: h.dial})
 }
 
 // openAsAdministrator waits until etcd answers to the stored context.

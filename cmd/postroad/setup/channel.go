@@ -73,7 +73,7 @@ func checkChannelURL(s string) (string, error) {
 }
 
 // writeChannel stores the URL before the answers are stored, because a later run does not ask for it again.
-func (h *Host) writeChannel(a Answers) error {
+func (h *Host) writeChannel(a Answers, p progress) error {
 	if a.channelURL == "" {
 		return nil
 	}
@@ -81,7 +81,7 @@ func (h *Host) writeChannel(a Answers) error {
 		return fmt.Errorf("%s has another URL, and nothing is overwritten; delete the file, or name it with --channel-url-file", h.etc(channelFile))
 	}
 	// In a container, a folder with other files than setup.json would be taken for the user's own.
-	if err := h.writeProgress(progress{}); err != nil {
+	if err := h.writeProgress(p); err != nil {
 		return err
 	}
 	return h.write(channelFile, []byte(a.channelURL+"\n"))

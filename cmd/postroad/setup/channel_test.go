@@ -37,7 +37,7 @@ func TestChannelQuestions(t *testing.T) {
 		if err := os.MkdirAll(h.etc(), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		err = h.writeChannel(a)
+		err = h.writeChannel(a, progress{})
 		if got, _ := os.ReadFile(h.etc(channelFile)); err != nil || (string(got) == url+"\n") != strings.Contains(typed, url) {
 			t.Errorf("the file has %q, %v", got, err)
 		}

@@ -90,7 +90,7 @@ func TestLayout(t *testing.T) {
 func TestLayoutOutlivesACutAfterTheChannel(t *testing.T) {
 	h := newContainer(t)
 	h.layout = container.Packaged()
-	noError(t, h.writeChannel(Answers{channelURL: "https://chat.example.com/hook"}))
+	noError(t, h.writeChannel(Answers{channelURL: "https://chat.example.com/hook"}, progress{}))
 	if got := h.chooseLayout(container.ParseMounts("2 1 8:1 / /etc/postroad rw - ext4 /dev/sda1 rw\n")); got != h.layout {
 		t.Errorf("the next start uses %v", got)
 	}

@@ -71,6 +71,16 @@ func (h *Host) identity(of string) trust.Files {
 
 func (h *Host) say(format string, args ...any) { fmt.Fprintf(h.Out, format+"\n", args...) }
 
+// locate finds the folders of a container.
+func (h *Host) locate() {
+	if h.inImage = container.Inside(); h.inImage {
+		h.layout = h.chooseLayout(container.ReadMounts())
+	}
+}
+
+// errLocked says that another command has opened the host.
+var errLocked = errors.New("another 'postroad init', 'postroad join' or 'postroad recover' runs on this host; stop it first")
+
 // open finds the programs and the user of the services, and keeps a second run out until release is called.
 func (h *Host) open() (release func(), err error) {
 	if h.executable, err = os.Executable(); err != nil {
@@ -79,9 +89,7 @@ func (h *Host) open() (release func(), err error) {
 	if !exists(h.ctl()) {
 		return nil, fmt.Errorf("%s is missing; install postroadctl in the same folder as postroad", h.ctl())
 	}
-	if h.inImage = container.Inside(); h.inImage {
-		h.layout = h.chooseLayout(container.ReadMounts())
-	}
+	h.locate()
 	h.uid, h.gid = os.Geteuid(), os.Getegid()
 	node, noUser := lookupOwner(serviceUser)
 	if h.uid == 0 && noUser == nil {
@@ -110,7 +118,7 @@ func (h *Host) open() (release func(), err error) {
 	}
 	if err := unix.Flock(int(folder.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		folder.Close()
-		return nil, fmt.Errorf("%s is locked: another 'postroad init', 'postroad join' or 'postroad recover' runs on this host; stop it first", h.etc())
+		return nil, fmt.Errorf("%s is locked: %w", h.etc(), errLocked)
 	}
 	if err := h.forgetReports(); err != nil {
 		folder.Close()

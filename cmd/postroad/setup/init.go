@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"time"
@@ -37,9 +38,14 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 	if err == nil {
 		err = h.chooseFile(p)
 	}
+	if err == nil && h.Foreground && p.replacedByRecovery() {
+		err = h.resumeAsFirst(ctx, &p, a)
+	}
 	switch {
 	case err != nil:
 		return err
+	case p.Recovering:
+		return h.unfinishedRecovery()
 	case p.Init == nil && p.Server != "":
 		return fmt.Errorf("this host has joined the organisation %s as %s; 'postroad join' starts it. %s", p.Organization, p.Server, h.anew())
 	case p.Init != nil && h.inImage:
@@ -53,7 +59,7 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 		if err := h.plan(ctx, &a); err != nil {
 			return err
 		}
-		if err := h.writeChannel(a); err != nil {
+		if err := h.writeChannel(a, p); err != nil {
 			return err
 		}
 		p = progress{Organization: a.Organization, Server: a.Server, Init: &a}
@@ -66,9 +72,7 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 			return err
 		}
 	}
-	if h.inImage && a.Address == "" {
-		h.ownName = a.Hostname
-	}
+	h.useOwnName(p)
 	return h.run(ctx, func(ctx context.Context, s services) (err error) {
 		if p.Done {
 			err = h.resume(ctx, s)
@@ -81,6 +85,24 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 		}
 		return err
 	})
+}
+
+// resumeAsFirst lets the command of a lost first host run the host that `postroad recover` has put in its
+// place. Without it, nothing would follow the mounted file, whose objects no other means may change.
+func (h *Host) resumeAsFirst(ctx context.Context, p *progress, a Answers) error {
+	silent := &Host{Out: io.Discard}
+	if err := silent.complete(ctx, &a); err != nil {
+		return fmt.Errorf("%w; 'postroad recover' has set this host up, so give the flags of the lost host, or start it with 'postroad join'", err)
+	}
+	if a.Organization != p.Organization || a.Server != p.Server {
+		return fmt.Errorf("'postroad recover' has set this host up as %s of the organisation %s, and the flags are for %s of %s; "+
+			"give the flags of the lost host, or start this one with 'postroad join'", p.Server, p.Organization, a.Server, a.Organization)
+	}
+	if err := h.writeChannel(a, *p); err != nil {
+		return err
+	}
+	p.Init = &a
+	return h.writeProgress(*p)
 }
 
 // plan completes the answers, and checks all that can be checked before anything is written.

@@ -33,10 +33,11 @@ func Join(ctx context.Context, h *Host, token string) error {
 	case p.Init != nil && !p.Done:
 		return fmt.Errorf("'postroad init' has not finished on this host; run it again. %s", h.anew())
 	case p.Recovering:
-		return fmt.Errorf("'postroad recover' has not finished on this host; run it again. %s", h.anew())
+		return h.unfinishedRecovery()
 	case token == "" && p.Server == "":
 		return errors.New("a token is required; 'postroadctl node add NAME --group GROUP' prints one")
 	}
+	h.useOwnName(p)
 	redeemed := false
 	var own *issuerv1.Token // a token of this host's own node, which has yet to be started
 	if token != "" {

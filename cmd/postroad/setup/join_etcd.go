@@ -28,7 +28,7 @@ func (h *Host) openEtcd(ctx context.Context, p progress) (*etcd.Directory, error
 	if err != nil {
 		return nil, err
 	}
-	return etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(h.data(), c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: p.Organization})
+	return etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(h.data(), c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: p.Organization, Dial: h.dial})
 }
 
 // checkEtcd ends a join early if the other members of etcd keep it from succeeding.

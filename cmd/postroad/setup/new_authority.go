@@ -106,6 +106,8 @@ func (h *Host) openSurvivor() (*trust.Identity, error) {
 	if _, err := h.open(); err != nil {
 		return nil, err
 	}
+	p, _ := h.readProgress() // a host that was set up by hand has none
+	h.useOwnName(p)
 	id, err := h.nodeIdentity()
 	if err != nil {
 		return nil, fmt.Errorf("%w; run this command as root, on a host that has its node's files", err)
@@ -118,7 +120,7 @@ func (h *Host) openEtcdAs(ctx context.Context, id *trust.Identity) (*etcd.Direct
 	if err != nil {
 		return nil, err
 	}
-	d, err := etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(c.Data, c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: c.Organization})
+	d, err := etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(c.Data, c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: c.Organization, Dial: h.dial})
 	if err == nil {
 		d.KeepToCluster(c.Data, c.Etcd.Endpoints)
 	}
@@ -154,6 +156,7 @@ func (h *Host) moveToNewRoot(ctx context.Context, d *etcd.Directory, id *trust.I
 	h.env = []string{contexts.PathVariable + "=" + path, "POSTROAD_CONTEXT=" + saved.Name}
 	h.say("\nRun this line on each other host, also on one that is switched off now and returns later:\n\n  sudo postroad recover --trust %s\n",
 		base64.RawURLEncoding.EncodeToString(root.Raw))
+	addresses[id.Name.Name] = h.reach(addresses[id.Name.Name])
 	if err := h.awaitTrust(ctx, id, root, addresses); err != nil {
 		return err
 	}

@@ -31,9 +31,16 @@ type progress struct {
 	// Recovering is set while `postroad recover` builds a new etcd here, and Address is its --address.
 	Recovering bool   `json:"recovering,omitempty"`
 	Address    string `json:"address,omitempty"`
+	// OwnName is the host name of a container in which `postroad recover` has built a new etcd. It need not resolve there.
+	OwnName string `json:"ownName,omitempty"`
 	// Done keeps later runs from making anything again, such as a CA whose key was moved off the host,
 	// or a first configuration in an etcd that has lost its data.
 	Done bool `json:"done"`
+}
+
+// replacedByRecovery reports whether `postroad recover` has set the host up, and no other command has since.
+func (p progress) replacedByRecovery() bool {
+	return p.Done && !p.Recovering && p.Init == nil && p.Token == ""
 }
 
 // Made reports whether `postroad init` or `postroad join` has written the files in a folder.
@@ -92,6 +99,10 @@ func (h *Host) lacksNodeConfig() bool {
 	text, err := os.ReadFile(h.etc("node.yaml"))
 	sum := sha256.Sum256(text)
 	return errors.Is(err, fs.ErrNotExist) || hex.EncodeToString(sum[:]) == templateSum
+}
+
+func (h *Host) unfinishedRecovery() error {
+	return fmt.Errorf("'postroad recover' has not finished on this host; run it again. %s", h.anew())
 }
 
 // anew is the cure for a host that was set up for something else.

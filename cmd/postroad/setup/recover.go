@@ -85,7 +85,19 @@ func Recover(ctx context.Context, h *Host, options Recovery) error {
 
 // openForRecovery is open for a command that may also run beside the one that runs a container's services.
 func (h *Host) openForRecovery(r Recovery) (release func(), err error) {
-	h.beside = !h.Foreground && (r.DryRun || !exists("/run/systemd/system") && exists(h.etc(progressFile)))
+	h.locate()
+	setUp := Made(h.etc())
+	h.beside = !h.Foreground && (r.DryRun || setUp && !exists("/run/systemd/system"))
+	release, err = h.open()
+	if !errors.Is(err, errLocked) || !h.Foreground {
+		return release, err
+	}
+	if p, _ := h.readProgress(); !p.Done || p.Recovering { // the other command is still at its own work
+		return nil, err
+	}
+	h.say("Another command runs the services of this host, so this one works beside it.")
+	h.Foreground = false
+	h.beside = true
 	return h.open()
 }
 
@@ -117,6 +129,7 @@ func (r *rescue) prepare(ctx context.Context) (err error) {
 		return fmt.Errorf("%w. 'postroad recover' works on a new host, and on one that 'postroad init' or 'postroad join' has set up", err)
 	}
 	r.fresh, r.interrupted, r.server = r.progress.Server == "", r.progress.Recovering, r.progress.Server
+	r.useOwnName(r.progress)
 	if r.Admin, err = plainName(cmp.Or(r.Admin, os.Getenv("SUDO_USER"), "admin")); err != nil {
 		return fmt.Errorf("--admin: %w", err)
 	}

@@ -29,6 +29,9 @@ func (r *rescue) adviseNext(steps []step) {
 	if slices.Contains(steps, restoreAuthority) {
 		advice = append(advice, fmt.Sprintf("Move %s to a safe place off this host. Anybody who has it can make administrators.", r.etc("ca")))
 	}
+	if r.inImage && r.Foreground && !r.DryRun && slices.Contains(steps, foundEtcd) {
+		advice = append(advice, "Stop this container, and start one with the usual command, 'init' or 'join', on the same volume.")
+	}
 	if len(advice) > 0 {
 		r.say("\nWhat to do next:\n- %s", strings.Join(advice, "\n- "))
 	}

@@ -131,7 +131,7 @@ func (r *rescue) findBackups(ctx context.Context, own *trust.Identity) (found []
 	if err != nil || len(found) > 0 || r.Backup != "" || own == nil || len(r.endpoints) == 0 {
 		return found, err
 	}
-	d, err := etcd.Open(ctx, etcd.Config{Endpoints: r.endpoints, TLS: own.EtcdTLS(), Organization: own.Name.Organization})
+	d, err := etcd.Open(ctx, etcd.Config{Endpoints: r.endpoints, TLS: own.EtcdTLS(), Organization: own.Name.Organization, Dial: r.dial})
 	if err != nil {
 		return nil, err
 	}

@@ -39,6 +39,7 @@ func (r *rescue) examine(ctx context.Context) error {
 	}
 	r.withdrawals = lacking(r.backup.Record, r.visitor.Record().Withdrawn)
 	r.hasData, r.canStart = member.HasData(r.etcdData()), !r.beside || r.DryRun
+	r.caFolder = r.etc("ca")
 	r.hasACME, r.hasAuthority = len(r.backup.ACME[r.server]) > 0, r.findAuthority()
 	return cmp.Or(r.noteEtcd(ctx, survivors), ctx.Err())
 }
@@ -92,6 +93,10 @@ func (r *rescue) takePlace(ctx context.Context) error {
 			return err
 		}
 		return r.readdress()
+	}
+	if r.inImage && net.ParseIP(hostOf(s)) == nil { // as for init, a container reaches itself without DNS
+		r.progress.OwnName = hostOf(s)
+		return nil
 	}
 	if found, _ := lookup(ctx, hostOf(s)); r.fresh && (len(found) == 0 || !leadsHere(ctx, found) || net.ParseIP(hostOf(s)) != nil && !isHere(ctx, hostOf(s))) {
 		return fmt.Errorf("other nodes reach %s at %s, which does not lead to this host; correct DNS, or give this host's IP address with --address",
@@ -227,7 +232,7 @@ func (r *rescue) noteLag(ctx context.Context, survivors map[string]*survivor) er
 }
 
 func (r *rescue) openEtcd(ctx context.Context, endpoints []string) (*etcd.Directory, error) {
-	return etcd.Open(ctx, etcd.Config{Endpoints: endpoints, TLS: r.visitor.EtcdTLS(), Organization: r.backup.Organization})
+	return etcd.Open(ctx, etcd.Config{Endpoints: endpoints, TLS: r.visitor.EtcdTLS(), Organization: r.backup.Organization, Dial: r.dial})
 }
 
 // serverOf names the host of a member. While no member answers, only their addresses are known.

@@ -20,6 +20,7 @@ type findings struct {
 	hasData, canStart bool
 	// hasAuthority says that the host has the CA's key and a valid context that names it.
 	hasAuthority bool
+	caFolder     string
 	// hasACME says that the backup holds ACME keys of server.
 	hasACME bool
 
@@ -219,7 +220,7 @@ func (f findings) describe(s step) string {
 	}
 	switch s {
 	case restoreAuthority:
-		return "Write the certificate authority to /etc/postroad/ca, and make an administrator's context."
+		return "Write the certificate authority to " + f.caFolder + ", and make an administrator's context."
 	case restoreACME:
 		return "Put back the keys of the public certificates of " + f.server + "."
 	case moveIssuer:

@@ -108,6 +108,7 @@ func (r *rescue) beginRebuild() error {
 	}
 	p := &r.progress
 	p.Organization, p.Server, p.Address, p.Recovering = r.backup.Organization, r.server, r.Address, true
+	r.useOwnName(*p)
 	if err := checkPorts(ports); err != nil {
 		return err
 	}

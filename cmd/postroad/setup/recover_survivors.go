@@ -144,7 +144,7 @@ func (r *rescue) askAll(ctx context.Context, servers []directory.Server, found m
 	var asking sync.WaitGroup
 	for _, server := range servers {
 		asking.Go(func() {
-			conn, err := (&net.Dialer{Timeout: connectWithin}).DialContext(ctx, "tcp", directory.AdminAddress(server.Spec))
+			conn, err := (&net.Dialer{Timeout: connectWithin}).DialContext(ctx, "tcp", r.reach(directory.AdminAddress(server.Spec)))
 			if err != nil {
 				return
 			}
@@ -183,7 +183,7 @@ func keptIdentity(ctx context.Context, conn *grpc.ClientConn) string {
 
 // call runs f with an administrator's connection to a node.
 func (r *rescue) call(ctx context.Context, s directory.Server, within time.Duration, f func(context.Context, *grpc.ClientConn) error) error {
-	conn, err := grpc.NewClient("passthrough:///"+directory.AdminAddress(s.Spec), grpc.WithNoProxy(),
+	conn, err := grpc.NewClient("passthrough:///"+r.reach(directory.AdminAddress(s.Spec)), grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(credentials.NewTLS(r.visitor.ClientTLS(s.Name))), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)))
 	if err != nil {
 		return err
