@@ -68,7 +68,8 @@ func NewAuthority(ctx context.Context, h *Host, r Recovery) error {
 		return fmt.Errorf("%w\nRun the same command again to continue", err)
 	}
 	h.say("\nWhat to do next:\n- Make a new recovery key with 'sudo postroadctl recovery create --replace'." +
-		"\n- Take each lost host out with 'postroadctl node remove NAME --lost', or bring it back with 'postroadctl node add NAME'." +
+		"\n- Take each lost host out with 'postroadctl node remove NAME --lost', or bring it back with 'postroadctl node add NAME'" +
+		" and then 'postroadctl node replace NAME'." +
 		"\n- Give the other people new contexts with 'sudo postroadctl user add'. Then end the trust in the lost root with 'sudo postroadctl ca retire'.")
 	h.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", h.etc("ca"))
 	return nil

@@ -13,6 +13,7 @@ func (r *rescue) adviseNext(steps []step) {
 	advice := r.waysOut(r.config)
 	if r.fresh && !slices.Contains(steps, foundEtcd) {
 		advice = []string{fmt.Sprintf("etcd works, so this host only has to join: run 'postroadctl node add %s', and here the line that it prints.\n"+
+			"  Then run 'postroadctl node replace %[1]s'.\n"+
 			"  If no administrator has a context, first run 'postroad recover' on a host that has survived.", r.server)}
 	} else {
 		advice = append(advice, r.lostHosts(steps)...)
@@ -26,6 +27,7 @@ func (r *rescue) adviseNext(steps []step) {
 			}
 		}
 	}
+	advice = append(advice, r.lostKeys(steps)...)
 	if slices.Contains(steps, restoreAuthority) {
 		advice = append(advice, fmt.Sprintf("Move %s to a safe place off this host. Anybody who has it can make administrators.", r.etc("ca")))
 	}
@@ -40,16 +42,34 @@ func (r *rescue) adviseNext(steps []step) {
 // lostHosts has the commands that replace the lost hosts.
 func (f findings) lostHosts(steps []step) (advice []string) {
 	if len(f.lost) > 0 {
-		lines := "Replace each lost host. Run its command, and on the new host the line that it prints:"
+		lines := "Replace each lost host. Run 'node add', then on the new host the line that it prints, and then 'node replace':"
 		for _, name := range f.lost {
 			if lines += "\n    postroadctl node add " + name; f.isVoter(name) {
 				lines += " --etcd"
 			}
+			lines += "\n    postroadctl node replace " + name
 		}
 		advice = append(advice, lines, "Give up a host that will not be replaced with 'postroadctl node remove NAME --lost'.")
 	}
 	if slices.Contains(steps, foundEtcd) || slices.Contains(steps, shrinkEtcd) {
 		advice = append(advice, "etcd has one member now. With two more ('postroadctl node add NAME --etcd') it survives the loss of a host.")
+	}
+	return advice
+}
+
+// lostKeys says how to end the trust in the keys that the lost hosts had.
+func (f findings) lostKeys(steps []step) (advice []string) {
+	if slices.Contains(steps, moveIssuer) {
+		advice = append(advice, "When every lost host is replaced or removed, run 'postroadctl ca retire'. Until then, the earlier issuer's key can sign for hosts.\n"+
+			"  If a lost host had ca.key and may be in the wrong hands, run 'postroadctl ca replace FOLDER' first.")
+	}
+	if slices.Contains(steps, withdrawAdmins) {
+		for _, name := range f.lostAdmins {
+			advice = append(advice, fmt.Sprintf("The earlier contexts of %s are withdrawn. For a workstation, make a new one with "+
+				"'postroadctl user renew %[1]s', or with 'postroadctl user add %[1]s --role admin' if 'user list' lacks the name.", name))
+		}
+	} else if slices.Contains(steps, restoreAuthority) && (f.fresh || len(f.lost) > 0) {
+		advice = append(advice, "If a lost host had a context of somebody in 'postroadctl user list', withdraw it with 'postroadctl ca withdraw KEY --reason lost'.")
 	}
 	return advice
 }

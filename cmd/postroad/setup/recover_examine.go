@@ -40,7 +40,8 @@ func (r *rescue) examine(ctx context.Context) error {
 	r.withdrawals = lacking(r.backup.Record, r.visitor.Record().Withdrawn)
 	r.hasData, r.canStart = member.HasData(r.etcdData()), !r.beside || r.DryRun
 	r.caFolder = r.etc("ca")
-	r.hasACME, r.hasAuthority = len(r.backup.ACME[r.server]) > 0, r.findAuthority()
+	r.hasACME, r.hasAuthority = len(r.backup.ACME[r.server]) > 0, r.ownContext() != nil
+	r.lostAdmins = r.findLostAdmins()
 	return cmp.Or(r.noteEtcd(ctx, survivors), ctx.Err())
 }
 
@@ -261,17 +262,20 @@ func (r *rescue) answers() Answers {
 	return Answers{Organization: r.backup.Organization, Server: s.Name, Admin: r.Admin, Hostname: hostOf(s)}
 }
 
-// findAuthority reports whether root has the CA's key here, and a valid context for it.
-func (r *rescue) findAuthority() bool {
+// ownContext returns root's valid context for the CA's key on this host, or nil if either is missing.
+func (r *rescue) ownContext() *contexts.Context {
 	path, err := contexts.Path()
 	f, unread := contexts.Read(path)
 	if errors.Join(err, unread) != nil || !exists(filepath.Join(r.etc("ca"), trust.AuthorityKey)) {
-		return false
+		return nil
 	}
-	return slices.ContainsFunc(f.Contexts, func(c contexts.Context) bool {
+	for _, c := range f.Contexts {
 		holder, err := r.visitor.Verify(trust.ParseCertificates([]byte(c.Cert)))
-		return err == nil && holder.Role == trust.RoleAdmin && c.CADir == r.etc("ca")
-	})
+		if err == nil && holder.Role == trust.RoleAdmin && c.CADir == r.etc("ca") {
+			return &c
+		}
+	}
+	return nil
 }
 
 // hostOf is the name or the IP address at which other nodes reach a Server.

@@ -21,6 +21,8 @@ type findings struct {
 	// hasAuthority says that the host has the CA's key and a valid context that names it.
 	hasAuthority bool
 	caFolder     string
+	// lostAdmins are the administrators with a valid context on a lost host.
+	lostAdmins []string
 	// hasACME says that the backup holds ACME keys of server.
 	hasACME bool
 
@@ -67,6 +69,7 @@ type step int
 // The steps are in the order in which they are taken.
 const (
 	restoreAuthority step = iota
+	withdrawAdmins
 	restoreACME
 	moveIssuer
 	foundEtcd
@@ -121,7 +124,8 @@ func (f findings) plan(force bool) (steps []step, err error) {
 			steps = append(steps, s)
 		}
 	}
-	add(restoreAuthority, !f.hasAuthority)
+	add(restoreAuthority, !f.hasAuthority || len(f.lostAdmins) > 0) // the withdrawal may end this host's context too
+	add(withdrawAdmins, len(f.lostAdmins) > 0)
 	add(restoreACME, f.hasACME && (f.fresh || f.interrupted))
 	add(moveIssuer, rebuild || !f.issuerWorks)
 	add(foundEtcd, rebuild)
@@ -221,6 +225,9 @@ func (f findings) describe(s step) string {
 	switch s {
 	case restoreAuthority:
 		return "Write the certificate authority to " + f.caFolder + ", and make an administrator's context."
+	case withdrawAdmins:
+		return "Withdraw all earlier certificates of the administrator " + strings.Join(f.lostAdmins, " and of ") +
+			", whose context was on a lost host. This cannot be undone."
 	case restoreACME:
 		return "Put back the keys of the public certificates of " + f.server + "."
 	case moveIssuer:

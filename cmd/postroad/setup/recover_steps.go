@@ -72,6 +72,9 @@ func (r *rescue) writeFiles(steps []step) error {
 			return err
 		}
 	}
+	if _, err := r.visitor.Learn(trust.Record{Withdrawn: r.adminWithdrawals()}); err != nil {
+		return err
+	}
 	if slices.Contains(steps, restoreACME) {
 		if err := r.writeACME(); err != nil {
 			return err
@@ -184,12 +187,18 @@ func (r *rescue) writeEtcd(ctx context.Context, s services, steps []step) error 
 	defer d.Close()
 	record, restore := r.visitor.Record(), slices.Contains(steps, restoreConfiguration)
 	if !restore && !slices.Contains(steps, shrinkEtcd) {
-		record.Withdrawn = nil // etcd has lost none, and the plan has shown none
+		record.Withdrawn = r.adminWithdrawals() // etcd has lost none, and the plan has shown no others
 	}
 	var has *directoryv1.BackupOrigin
 	if err := await(ctx, func(ctx context.Context) (err error) {
 		if has, err = d.Origin(ctx); err != nil {
 			return err
+		}
+		// The record comes last, because a run that finds it complete takes no step.
+		if !restore {
+			if err := r.noteContext(ctx, d); err != nil {
+				return err
+			}
 		}
 		return trustsync.Add(ctx, d, record)
 	}); err != nil {
@@ -205,7 +214,10 @@ func (r *rescue) writeEtcd(ctx context.Context, s services, steps []step) error 
 		}
 		r.say("Restored the configuration, which has %d objects.", len(r.objects))
 	}
-	return r.backup.PutBack(ctx, d)
+	if err := r.backup.PutBack(ctx, d); err != nil {
+		return err
+	}
+	return r.noteContext(ctx, d)
 }
 
 // awaitNodes tells the nodes where etcd is, and waits until this host's node works with it.

@@ -26,6 +26,8 @@ func TestRecoveryPlan(t *testing.T) {
 		"all is well": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, majority: true, voters: three(true, true, true)}},
 		"the first host is lost": {findings: findings{hasData: true, majority: true, voters: three(false, true, true)},
 			want: []step{restoreAuthority, moveIssuer}},
+		"a lost host had a context": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, majority: true, lostAdmins: []string{"ada"}},
+			want: []step{restoreAuthority, withdrawAdmins}},
 		"the own member is only stopped": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, false, true)}},
 		"two members are lost": {findings: findings{hasData: true, hasAuthority: true, issuerWorks: true, voters: three(false, true, false)},
 			want: []step{shrinkEtcd}},

@@ -28,6 +28,9 @@ func (h *Host) startBackups(ctx context.Context, a Answers, ca *trust.Authority,
 	if err != nil {
 		return err
 	}
+	if e, err = withContext(e, ca, a.Server, admin); err != nil {
+		return err
+	}
 	d, err := h.connect(ctx, a, admin)
 	if err != nil {
 		return err

@@ -94,6 +94,26 @@ func (a *accident) copyBackup(from, to *host, path string, parts ...string) {
 	})
 }
 
+// stealContext copies the context of a host. The result uses it at a node.
+func (a *accident) stealContext(name string) func(node *host) harness.Result {
+	thief := a.hosts["outside"]
+	thief.write("/home/ada/.config/postroad/contexts.yaml", a.hosts[name].read("/home/ada/.config/postroad/contexts.yaml"))
+	return func(node *host) harness.Result {
+		return thief.run(fmt.Sprintf("postroadctl get Server --endpoint %s:6910", node.Addr))
+	}
+}
+
+// shutOut waits until a node that answers its own host refuses a stolen context.
+func (a *accident) shutOut(stolen func(*host) harness.Result, node *host) {
+	a.t.Helper()
+	harness.Eventually(a.t, time.Minute, func() error {
+		if stolen(node).Code == 0 {
+			return errors.New("the context of the lost host is still valid")
+		}
+		return node.run("sudo postroadctl get Server").Err()
+	})
+}
+
 // advised returns the command that `postroad recover` has printed.
 func advised(t *testing.T, output, start string) string {
 	t.Helper()
@@ -111,9 +131,11 @@ func TestRecoverOnSurvivors(t *testing.T) {
 	second, third := a.hosts["paris-2"], a.hosts["paris-3"]
 	a.copyBackup(second, a.hosts["spare"], "/root/backup.zip.age")
 	a.copyBackup(third, a.hosts["spare"], "/root/backup.zip.age")
+	stolen := a.stealContext("paris-1")
 	a.burn("paris-1")
 	a.send("paris-3", "pat@partner.test", "outbound")
 	a.send("paris-3", "ada@example.test", "inbound")
+	harness.Eventually(t, time.Minute, func() error { return stolen(third).Err() })
 
 	before := second.files()
 	harness.Must(t, second.run(recoverLine+" --dry-run").Says(0, "paris-1 is lost", "Make paris-2 the issuer", "dry run"))
@@ -126,6 +148,8 @@ func TestRecoverOnSurvivors(t *testing.T) {
 		t.Error("a run that was to change nothing has changed /etc/postroad")
 	}
 	said := second.run(recoverLine + " --yes").OK(t).Stdout
+	harness.Has(t, said, "postroadctl node replace paris-1", "postroadctl ca retire")
+	a.shutOut(stolen, third)
 	second.prints(advised(t, said, "postroadctl group bridgeheads"), "")
 	a.outside.Wait("pat@partner.test", "Subject: outbound")
 	harness.Must(t, second.run(recoverLine).Says(0, "nothing to recover"))
@@ -135,10 +159,14 @@ func TestRecoverOnSurvivors(t *testing.T) {
 	harness.Must(t, spare.run(line+" --as paris-1").Says(0, "only has to join"))
 
 	t.Log("two of three members are gone")
+	stolen = a.stealContext("paris-2")
+	second.prints("sudo postroadctl user add kim --role admin", "kim")
+	a.copyBackup(third, spare, "/root/backup.zip.age", "kim") // so this backup is later than the recovery
 	a.burn("paris-2")
 	a.send("paris-3", "pat@partner.test", "later")
 	r := third.run(recoverLine + " --yes")
 	harness.Must(t, r.Says(0, "only member of etcd", "paris-3 is the issuer"))
+	a.shutOut(stolen, third)
 	third.prints(advised(t, r.Stdout, "postroadctl group bridgeheads"), "")
 	a.outside.Wait("pat@partner.test", "Subject: later")
 	a.join(third, advised(t, r.Stdout, "postroadctl node add paris-1 --etcd"))

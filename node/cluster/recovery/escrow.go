@@ -44,6 +44,8 @@ type Escrow struct {
 	// Members names the certificates with the role server that belong to members of etcd, as those do
 	// that were issued by hand. Nothing else tells them from a node's, which may sign no backup.
 	Members []string `json:"members,omitempty"`
+	// Contexts are the administrators' contexts that were saved on hosts. They are lost with those hosts.
+	Contexts []HostContext `json:"contexts,omitempty"`
 
 	signed signed
 }
@@ -89,11 +91,15 @@ func (e *Escrow) Update(ca *trust.Authority, dir string, now time.Time, members 
 			return nil, err
 		}
 	}
-	if next.signed.Text, err = json.Marshal(next); err != nil {
-		return nil, err
+	return &next, next.sign(ca)
+}
+
+func (e *Escrow) sign(ca *trust.Authority) (err error) {
+	if e.signed.Text, err = json.Marshal(e); err != nil {
+		return err
 	}
-	next.signed.Signature, err = ca.SignText(escrowPurpose, next.signed.Text)
-	return &next, err
+	e.signed.Signature, err = ca.SignText(escrowPurpose, e.signed.Text)
+	return err
 }
 
 // issued joins the known certificates with those in the CA's folder, the newest first. An expired
