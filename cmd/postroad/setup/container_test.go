@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -93,6 +94,17 @@ func TestLayoutOutlivesACutAfterTheChannel(t *testing.T) {
 	noError(t, h.writeChannel(Answers{channelURL: "https://chat.example.com/hook"}, progress{}))
 	if got := h.chooseLayout(container.ParseMounts("2 1 8:1 / /etc/postroad rw - ext4 /dev/sda1 rw\n")); got != h.layout {
 		t.Errorf("the next start uses %v", got)
+	}
+}
+
+func TestInitWarnsOfTheGateway(t *testing.T) {
+	gateways := []netip.Addr{netip.MustParseAddr("172.17.0.1"), netip.MustParseAddr("fd00:1::1")}
+	for networks, want := range map[string]int{"": 0, "10.1.0.0/16": 0, "10.1.0.0/16, 172.16.0.0/12": 1, "172.17.0.1/32, fd00::/8": 2} {
+		var log strings.Builder
+		(&Host{Log: &log}).warnOfGateways(Answers{RelayNetworks: networks}, gateways)
+		if got := strings.Count(log.String(), "may relay"); got != want {
+			t.Errorf("%q: got %d warnings, want %d:\n%s", networks, got, want, &log)
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/postroad/postroad/cmd/contexts"
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/cluster/issuer"
 	"github.com/postroad/postroad/node/cluster/member"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -73,6 +74,7 @@ func Init(ctx context.Context, h *Host, a Answers) error {
 		}
 	}
 	h.useOwnName(p)
+	h.warnOfGateways(a, container.Gateways())
 	return h.run(ctx, func(ctx context.Context, s services) (err error) {
 		if p.Done {
 			err = h.resume(ctx, s)

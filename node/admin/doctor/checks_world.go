@@ -135,10 +135,12 @@ var worldChecks = []Check{
 	{Code: OpenRelay, Area: World, Limit: time.Second, Cheap: true, Passed: "No virtual server relays for strangers.",
 		Explanation: "The node applies its relay rules to addresses from all over the Internet, without opening a connection. " +
 			"It tries a foreign domain, and sender-specified routing with `%`, `!` and a quoted `@` at your own, shared and relayed domains. " +
-			"An open relay is a failure on a public address. On a private address it is a warning, because a firewall may protect it."},
+			"An open relay is a failure on a public address. On a private address it is a warning, because a firewall may protect it. " +
+			"In a container, the check also warns if the [default gateway](../containers.md#which-clients-may-relay) may relay."},
 	{Code: WideNetworks, Area: World, Limit: time.Second, Cheap: true, Causes: []string{OpenRelay}, Passed: "Only narrow or private networks are trusted.",
 		Explanation: "Clients in `relay.networks` may relay, and clients in `protocol.proxyNetworks` and `protocol.xclientNetworks` may claim any address. " +
-			"The check warns of public networks that are wider than /16, or /32 for IPv6."},
+			"The check warns of public networks that are wider than /16, or /32 for IPv6. " +
+			"In a container, it also warns of the other lists of trusted clients that hold the default gateway."},
 	{Code: SharedPort, Area: World, Limit: 5 * time.Second, Passed: "No list of clients keeps another node from delivering.",
 		Explanation: "Virtual servers that share a port are chosen by the client's address, and that holds for your other nodes too. " +
 			"The check looks up the address of each node, and warns if that address leads to no virtual server, or to one where nodes cannot sign in."},

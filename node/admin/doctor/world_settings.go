@@ -18,6 +18,8 @@ type Listener struct {
 	Strangers, OpenRelay bool
 	// Users says that somebody has a password with which to sign in.
 	Users bool
+	// Gateways are empty outside a container.
+	Gateways []Gateway
 }
 
 // Object is the virtual server's kind and name.
@@ -33,7 +35,7 @@ func SettingChecks() []string {
 // JudgeSettings finds the settings that are unsafe where this node runs.
 func JudgeSettings(conf *directory.Configuration, self directory.Server, listeners []Listener) (found []Finding) {
 	for _, l := range listeners {
-		found = slices.Concat(found, l.judgeRelay(conf), l.judgeExposure(), l.judgeOldDevices(listeners))
+		found = slices.Concat(found, l.judgeRelay(conf), l.judgeGateways(conf), l.judgeExposure(), l.judgeOldDevices(listeners))
 	}
 	org := directory.KindOrganization + "/" + conf.Organization().Name
 	exposed := slices.ContainsFunc(listeners, func(l Listener) bool { return l.Strangers && l.exposed() })

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/mail"
@@ -27,6 +28,7 @@ type world struct {
 	exits     func() []route.Exit
 	addresses func() []netip.Addr // of the host
 	routed    func() []netip.Addr // from which the kernel connects to the Internet
+	gateways  func() []netip.Addr // of the container
 	listeners func() []doctor.Listener
 	dns       func() nameService
 	faces     func() doctor.Faces
@@ -42,6 +44,7 @@ func (n *Node) newWorld() *world {
 	w.self, _ = w.conf.Server(n.Stages.Self.Name)
 	w.exits, w.addresses = sync.OnceValue(n.Stages.Table.Exits), sync.OnceValue(resolve.OwnAddresses)
 	w.routed = sync.OnceValue(func() []netip.Addr { return defaultSources(w.addresses()) })
+	w.gateways = sync.OnceValue(container.Gateways)
 	w.listeners, w.dns, w.faces = sync.OnceValue(w.findListeners), sync.OnceValue(w.askNameServers), sync.OnceValue(w.findFaces)
 	return w
 }
@@ -141,7 +144,11 @@ func (w *world) findListeners() (all []doctor.Listener) {
 		auth := v.Spec.GetAuthentication()
 		l.Users = len(w.conf.Accounts()) > 0 || auth.GetDovecotSocket() != "" || auth.GetLdap() != nil
 		l.Strangers = mostOfTheInternet(rules.MaySend)
-		l.OpenRelay = mostOfTheInternet(func(ip netip.Addr) bool { return rules.MayRelay(ip, "no-domain-of-ours.com") || rules.MayRoute(ip) })
+		relays := func(ip netip.Addr) bool { return rules.MayRelay(ip, "no-domain-of-ours.com") || rules.MayRoute(ip) }
+		l.OpenRelay = mostOfTheInternet(relays)
+		for _, gateway := range w.gateways() {
+			l.Gateways = append(l.Gateways, doctor.Gateway{Address: gateway, MayRelay: relays(gateway)})
+		}
 		all = append(all, l)
 	}
 	return all

@@ -51,6 +51,7 @@ type worldRig struct {
 	t         *testing.T
 	node      *Node
 	addresses []netip.Addr
+	gateways  []netip.Addr
 	questions atomic.Int64
 	// onPort25 makes a virtual server on a loopback port count as one on port 25 of the addresses.
 	onPort25 bool
@@ -127,6 +128,7 @@ func (r *worldRig) examine(codes ...string) []*doctorv1.Finding {
 	w := r.node.newWorld()
 	w.addresses = func() []netip.Addr { return r.addresses }
 	w.routed = w.addresses
+	w.gateways = func() []netip.Addr { return r.gateways }
 	w.lookUp = func(context.Context, string) ([]string, error) { return nil, r.lookUpFault }
 	if r.onPort25 {
 		l := w.listeners()

@@ -179,6 +179,30 @@ func TestUnsafeSettings(t *testing.T) {
 	}
 }
 
+func TestTrustedGatewayOfAContainer(t *testing.T) {
+	const device = "---\n{kind: Device, name: host, spec: {addresses: [172.17.0.1], virtualServers: [mx]}}"
+	for yaml, want := range map[string]string{
+		withSettings("relay: {networks: [172.16.0.0/12]}"):                                              "WARN open-relay",
+		withSettings("relay: {networks: ['fd00::/8']}"):                                                 "WARN open-relay",
+		withSettings("relay: {networks: [172.17.0.2, 10.0.0.0/8]}"):                                     "",
+		withSettings("relay: {networks: [172.16.0.0/12]}, authentication: {required: true}"):            "",
+		withSettings("relay: {networks: [172.16.0.0/12]}, connectionControl: {networks: [172.17.0.1]}"): "",
+		withSettings("relay: {networks: [172.16.0.0/12]}, bindings: ['127.0.0.1:25']"):                  "",
+		withSettings("relay: {allExcept: true, force: true}"):                                           "WARN open-relay",
+		withSettings("preset: relay, clients: [172.17.0.1-172.17.0.9]"):                                 "WARN open-relay",
+		internetHost + device: "WARN open-relay",
+		withSettings("protocol: {xclientNetworks: [172.17.0.0/16]}"):                                       "WARN wide-networks",
+		withSettings("protocol: {proxyNetworks: ['fd00:1::1']}"):                                           "WARN wide-networks",
+		withSettings("senderAuthentication: {exemptNetworks: [172.17.0.0/16]}"):                            "WARN wide-networks",
+		withSettings("connectionControl: {only: true, networks: [172.17.0.0/16]}"):                         "WARN wide-networks",
+		withSettings("rateLimits: [{per: client, recipients: 10, period: 1h, except: [app, 172.17.0.1]}]"): "WARN wide-networks",
+	} {
+		r := newWorldRig(t, yaml, "", "172.17.0.2")
+		r.gateways = []netip.Addr{netip.MustParseAddr("172.17.0.1"), netip.MustParseAddr("fd00:1::1")}
+		r.expect(want, doctor.OpenRelay, doctor.WideNetworks)
+	}
+}
+
 func TestKernelTellsTheSourceAddress(t *testing.T) {
 	if ip, ok := sourceFor(netip.MustParseAddr("127.0.0.9")); !ok || ip != netip.MustParseAddr("127.0.0.1") {
 		t.Errorf("the source for loopback is %v, %v", ip, ok)
