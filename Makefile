@@ -178,7 +178,7 @@ PREVIOUS := 9f436889
 YEAR_NEEDS := man $(TOOLS)/nfpm $(BIN)/$(PREVIOUS).deb
 
 # Each part is a target, so that a failed one can be repeated alone. Long ones come early, for `make -j`.
-NIGHTLY := $(addprefix nightly-,year kills notices accidents properties worlds explain movein renewal secondcopy refusals moves certificates faults compose)
+NIGHTLY := $(addprefix nightly-,year kills notices accidents properties worlds explain movein renewal secondcopy refusals moves certificates faults setup-cuts compose)
 LONG = $(TEST) -count 1 -timeout 0
 .PHONY: $(NIGHTLY)
 
@@ -221,6 +221,8 @@ nightly-certificates:
 	$(LONG) ./deploy/e2e/hosts -run 'TestCertificateExpires|TestEtcdFollowsItsAuthority' -certificates
 nightly-faults:
 	$(LONG) ./store/spool -run EveryOperation -args -each
+nightly-setup-cuts:
+	$(LONG) ./deploy/e2e/setup -run TestCutAtEachWrite -v -power-cuts
 nightly-compose: image
 	$(LONG) ./deploy/e2e/setup -run 'TestContainer|TestCompose|TestGitPage' -image $(IMAGE)
 

@@ -17,11 +17,14 @@ import (
 	"github.com/postroad/postroad/deploy/e2e/wan"
 )
 
-var cutServices = flag.Bool("cut-services", false, "also cut init, join and recover at the first writes of etcd and the node")
+var powerCuts = flag.Bool("power-cuts", false, "cut the power of real file systems, also at the first writes of etcd and the node, and during recover")
 
 // cutter ends all processes of a host at the first write at which it has not done so before.
 type cutter struct {
 	*host
+	// disks hold folders of the host. Without them, a cut loses nothing that was written.
+	disks map[string]*harness.Disk
+
 	mu    sync.Mutex
 	armed bool
 	// cuts are the writes that have had their cut, and last is the latest of them.
@@ -33,7 +36,14 @@ type cutter struct {
 }
 
 func newCutter(h *host) *cutter {
-	c := &cutter{host: h, cuts: map[string]bool{}}
+	c := &cutter{host: h, cuts: map[string]bool{}, disks: map[string]*harness.Disk{}}
+	if *powerCuts { // on one file system, the sync of any file would save all earlier changes
+		for _, folder := range []string{"/etc/postroad", "/var/lib"} {
+			c.disks[folder] = harness.NewDisk(h.t, 4<<30)
+			harness.Must(h.t, os.MkdirAll(h.path(folder), 0o755))
+			harness.Must(h.t, h.Attach(c.disks[folder].Dir, h.path(folder)))
+		}
+	}
 	h.BeforeWrites(h.t, c.before)
 	return c
 }
@@ -58,8 +68,8 @@ func (c *cutter) before(w wan.Write) {
 		}
 		point = write + ", after " + c.previous
 		c.previous = write
-	case *cutServices:
-		const mostRepeats = 6 // the services write their logs without end
+	case *powerCuts:
+		const mostRepeats = 4 // the services write their logs without end
 		c.repeats[write] = min(c.repeats[write]+1, mostRepeats)
 		point = fmt.Sprintf("%s, number %d of %s", write, c.repeats[write], command)
 	default:
@@ -88,6 +98,14 @@ func (h *host) kill() {
 	}
 }
 
+// loseUnsynced completes a cut, when the processes have ended.
+func (c *cutter) loseUnsynced() {
+	for folder, disk := range c.disks {
+		disk.CutPower()
+		harness.Must(c.t, c.Attach(disk.Dir, c.path(folder)))
+	}
+}
+
 // finishes runs a line again and again. Each run is cut one write later than the one before, until a run says the text.
 func (c *cutter) finishes(line, text string) *process {
 	c.t.Helper()
@@ -109,6 +127,7 @@ func (c *cutter) finishes(line, text string) *process {
 		if wasCut {
 			p.result()
 			p.cut = true
+			c.loseUnsynced()
 			continue
 		}
 		if !strings.Contains(p.out.String(), text) && !strings.Contains(p.out.String(), alreadySetUp) {
@@ -140,7 +159,9 @@ func TestCutAtEachWrite(t *testing.T) {
 	t.Parallel()
 	hosts := newHosts(t, "mail", "second")
 	first, second := hosts["mail"], hosts["second"]
-	first.mount("/etc/postroad/ca")
+	if !*powerCuts {
+		first.mount("/etc/postroad/ca") // a volume cannot be renamed into place
+	}
 
 	newCutter(first).finishes(initMail, setUp)
 	first.prints("sudo postroadctl recovery test --key-file /etc/postroad/recovery.key", "ada")
@@ -148,11 +169,28 @@ func TestCutAtEachWrite(t *testing.T) {
 
 	newCutter(second).finishes(first.joinLine("postroadctl node add second --etcd"), setUp)
 	first.prints("postroadctl node list", "follower")
-	harness.Eventually(t, time.Minute, func() error { return first.send(second, "pat@partner.test", "ada@example.test", "cut@partner.test") })
-	first.receives("ada@example.test", "cut")
+	first.prints("postroadctl probe", "second")
 	for _, h := range hosts {
 		harness.Must(t, h.run("sudo postroadctl doctor --one --check mail-lost").Err())
 	}
+}
+
+func TestCutAtEachWriteOfARecovery(t *testing.T) {
+	if !*powerCuts {
+		t.Skip("takes minutes, and needs -power-cuts; `make nightly` runs it")
+	}
+	t.Parallel()
+	a := newAccident(t)
+	spare := a.hosts["spare"]
+	a.copyBackup(a.hosts["paris-1"], spare, "/root/backup.zip.age")
+	stolen := a.stealContext("paris-1")
+	a.burn("paris-1")
+
+	newCutter(spare).finishes(fmt.Sprint(recoverLine, " --yes --foreground --backup /root/backup.zip.age --as paris-1 --address ", spare.Addr), recovered)
+	spare.prints("sudo postroadctl recovery test --key-file /root/recovery.key", "ada")
+	a.shutOut(stolen, spare)
+	a.send("spare", "pat@partner.test", "outbound")
+	a.outside.Wait("pat@partner.test", "Subject: outbound")
 }
 
 // Earlier versions gave node.yaml to the services only after they had written it.

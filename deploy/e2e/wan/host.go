@@ -158,6 +158,22 @@ func (h *Host) Mount(file, at string) error {
 	return err
 }
 
+// Attach is [Host.Mount] for a file system that was mounted after the host's first Mount, and that the host
+// therefore cannot see. It replaces what was attached at that place before.
+func (h *Host) Attach(folder, at string) error {
+	tree, err := unix.OpenTree(unix.AT_FDCWD, folder, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(tree)
+	err = errors.New("the host is gone")
+	h.on(func() {
+		_ = unix.Unmount(at, unix.MNT_DETACH) // nothing is there at first
+		err = unix.MoveMount(tree, "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH)
+	})
+	return err
+}
+
 // on runs f on the host's own thread.
 func (h *Host) on(f func()) {
 	ran := make(chan struct{})
