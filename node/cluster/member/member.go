@@ -144,6 +144,9 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("embedded etcd: %w", err)
 	}
+	if err := c.undoFirstStart(cfg); err != nil {
+		return nil, fmt.Errorf("embedded etcd in %s: %w", c.Dir, err)
+	}
 	if err := c.leaveRollback(ctx, cfg); err != nil {
 		return nil, fmt.Errorf("embedded etcd in %s: %w", c.Dir, err)
 	}

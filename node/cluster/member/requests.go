@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"go.etcd.io/etcd/server/v3/storage/wal"
-
 	"github.com/postroad/postroad/store/safefile"
 )
 
@@ -39,9 +37,6 @@ func (r request) remove(dir string) error {
 	}
 	return nil
 }
-
-// HasData reports whether the member with this data folder has a database.
-func HasData(dir string) bool { return wal.Exist(filepath.Join(dir, "member", "wal")) }
 
 // AllowFounding lets the member with this data folder begin a new, empty etcd if it has no
 // database, whatever its --join says. The member must be running, or start within ten minutes.
