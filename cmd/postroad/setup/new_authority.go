@@ -40,10 +40,7 @@ func NewAuthority(ctx context.Context, h *Host, r Recovery) error {
 		return err
 	}
 	defer d.Close()
-	alone := !d.HasMajority(ctx)
-	if alone { // the first attempt may have met an election
-		alone = !d.HasMajority(ctx)
-	}
+	alone := !awaitMajority(ctx, d)
 	if alone && (!r.Force || !member.HasData(h.etcdData())) {
 		return errors.New("etcd has no majority, so a new root cannot be recorded; start its members. If most of them are lost for good, " +
 			"run this command with --force on a host whose member has survived, and that member goes on alone")
@@ -73,6 +70,18 @@ func NewAuthority(ctx context.Context, h *Host, r Recovery) error {
 		"\n- Give the other people new contexts with 'sudo postroadctl user add'. Then end the trust in the lost root with 'sudo postroadctl ca retire'.")
 	h.say("- Move %s to a safe place off this host. Anybody who has it can make administrators.", h.etc("ca"))
 	return nil
+}
+
+// awaitMajority outlasts an election, and the restart of a member whose CA file an interrupted run has changed.
+func awaitMajority(ctx context.Context, d *etcd.Directory) bool {
+	ctx, cancel := context.WithTimeout(ctx, obstacleLasts)
+	defer cancel()
+	for !d.HasMajority(ctx) {
+		if !pace.Sleep(ctx, 250*time.Millisecond) {
+			return false
+		}
+	}
+	return true
 }
 
 // TrustRoot makes the node and the member of this host trust the root that [NewAuthority] has printed.

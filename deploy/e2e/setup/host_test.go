@@ -172,7 +172,7 @@ func (p *process) says(text string) *process {
 	harness.Eventually(p.t, 2*time.Minute, func() error {
 		select {
 		case <-p.ended:
-			p.t.Fatalf("%s has ended without %q", p.cmd.Args, text)
+			p.t.Fatalf("%s has ended without %q:\n%s\n%s", p.cmd.Args, text, &p.out, &p.log)
 		default:
 		}
 		if !strings.Contains(p.out.String(), text) {
