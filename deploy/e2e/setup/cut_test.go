@@ -56,7 +56,7 @@ func (c *cutter) before(w wan.Write) {
 	defer c.mu.Unlock()
 	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", w.Thread))
 	words := strings.Split(string(line), "\x00")
-	if !c.armed || len(words) < 2 {
+	if !c.armed || len(words) < 2 || !filepath.IsAbs(w.Path) { // a log syncs its pipe
 		return
 	}
 	write := w.Call + " " + varying.ReplaceAllString(strings.TrimPrefix(w.Path, c.root), "N")
