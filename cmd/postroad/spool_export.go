@@ -61,7 +61,7 @@ func (x *exporter) run(ctx context.Context, dir string, ids []string) (err error
 		return err
 	}
 	defer func() { err = errors.Join(err, x.spool.Close()) }()
-	if err := os.MkdirAll(x.to, 0o700); err != nil {
+	if err := safefile.MakeFolder(x.to, 0o700); err != nil {
 		return err
 	}
 	if len(ids) == 0 {
@@ -147,7 +147,7 @@ when it starts.`,
 				}
 			}
 			dir := filepath.Join(data, pickup.Folder)
-			if err := os.MkdirAll(dir, 0o700); err != nil {
+			if err := safefile.MakeFolder(dir, 0o700); err != nil {
 				return err
 			}
 			for i, path := range args {

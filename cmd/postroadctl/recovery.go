@@ -128,7 +128,11 @@ func writeRecoveryKey(file string, key recovery.Key) error {
 	} else if err != nil {
 		return err
 	}
-	return safefile.Replace(file, f, func(w io.Writer) error { return printText(w, key.Secret()+"\n") })
+	if err := safefile.Replace(file, f, func(w io.Writer) error { return printText(w, key.Secret()+"\n") }); err != nil {
+		return err
+	}
+	_ = safefile.SyncFolder(filepath.Dir(file)) // some file systems sync no folders
+	return nil
 }
 
 func recoveryShow(c *cli) *cobra.Command {
