@@ -74,6 +74,7 @@ Use this when etcd has lost its data and you have no backup.`,
 			if err := safefile.Replace(args[0], f, write); err != nil {
 				return err
 			}
+			_ = safefile.SyncFolder(filepath.Dir(args[0])) // some file systems sync no folders
 			fmt.Fprintf(c.out, "%s in %s\n", syntax.Count(n, "object"), args[0])
 			return nil
 		}),
