@@ -19,6 +19,8 @@ type delivery struct {
 	// tagRefused says that a host has refused a subaddress, such as "ada+shop@". untagged is then
 	// set on the next connection, which leaves "+shop" out.
 	tagRefused, untagged bool
+	// direct is the number of targets that the sender has named by their own addresses. It is counted only for LMTP.
+	direct int
 }
 
 func newDelivery(t *mail.Transaction) *delivery {

@@ -9,6 +9,8 @@ import (
 
 // Whoever stores a mailbox's copy writes X-Original-To into it. Nodes and postroad-local get the address in the parameter
 // XORIGINALTO of RCPT. Any other LMTP store gets the field in the content, and so one transaction for each such address.
+// Several mailboxes that the sender has named by their own addresses share one transaction without the field, so that
+// mail without aliases is transferred only once.
 
 // appendOriginalTo writes the parameter, unless RCPT names that address already or the peer is an outside host.
 func (s *session) appendOriginalTo(b []byte, d *delivery, target int, named mail.Address) []byte {
@@ -30,10 +32,23 @@ func (s *session) originalToField(d *delivery, target int) string {
 	}
 	pl := d.plan.of(target)
 	original := d.t.Envelope.OriginalTo(t)
+	if original == t.Address && d.direct > 1 {
+		return ""
+	}
 	if pl.check(original) != nil {
 		original = t.Address // the store could not take the address in a header either
 	}
 	return "X-Original-To: " + string(mail.Visible([]byte(pl.address(original)))) + "\r\n"
+}
+
+// countDirect counts the targets that the sender has named by their own addresses.
+func (d *delivery) countDirect() (count int) {
+	for _, t := range d.t.Targets {
+		if d.t.Envelope.OriginalTo(t) == t.Address {
+			count++
+		}
+	}
+	return count
 }
 
 // byOriginalTo splits targets so that no copy names the address of another recipient.

@@ -45,3 +45,19 @@ func TestOriginalRecipientReachesTheStore(t *testing.T) {
 		}
 	}
 }
+
+func TestMailWithoutAliasesReachesTheStoreOnce(t *testing.T) {
+	store := mail.Hop{Kind: mail.HopLMTP, Hosts: []string{"192.0.2.1:24"}}
+	f := &fake{lmtp: true}
+	m := message(body, "ada@x.example", "bob@x.example", "cyd@x.example", "dan@x.example")
+	m.Envelope.Recipients[1].Address = address("sales@x.example")
+	for i := range m.Targets {
+		m.Targets[i].Mailbox = mail.GUID{1, byte(i)}
+	}
+	if err := serve(t, store, newFeed(t, m), f.serve); err != nil || len(f.taken) != len(m.Targets) {
+		t.Fatalf("%v, taken %v", err, f.taken)
+	}
+	if want := []string{body, "X-Original-To: sales@x.example\r\n" + body}; !slices.Equal(f.bodies, want) {
+		t.Errorf("the store got %q, want %q", f.bodies, want)
+	}
+}

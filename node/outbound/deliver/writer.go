@@ -165,6 +165,9 @@ func (s *session) prepare(d *delivery) [][]int {
 		}
 	}
 	limit := cmp.Or(s.peer.ext.rcptMax, s.peer.set.MaxRecipients, maxRecipients)
+	if s.lmtp {
+		d.direct = d.countDirect()
+	}
 	var groups [][]int
 	for _, sameCopy := range append(s.byOriginalTo(d, send), s.byOriginalTo(d, packed)...) {
 		for _, part := range s.byDomains(d.plan.targets, sameCopy) {
