@@ -102,8 +102,6 @@ type Node struct {
 	connections *cutoff.Set
 	// record follows the authorities and withdrawals in etcd; the boot starts it.
 	record *trustsync.Follower
-	// askedEtcd is when record began to ask.
-	askedEtcd time.Time
 	// withdrawn is nil until the node knows that its certificate is withdrawn. It then says so to people.
 	withdrawn atomic.Pointer[string]
 	// issuer and renewer look after the certificates of hosts; the boot starts them.
@@ -294,7 +292,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 	if err != nil {
 		return err
 	}
-	if err := n.awaitStanding(ctx, listenWithin); err != nil {
+	if err := n.identity.OwnWithdrawal(); err != nil {
 		return err
 	}
 	p.run("certificates", n.followIdentity)

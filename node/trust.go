@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"path/filepath"
-	"time"
 
 	"github.com/postroad/postroad/node/admin"
 	"github.com/postroad/postroad/node/cluster/changes"
@@ -15,7 +14,6 @@ import (
 // followTrust keeps the node's authorities and withdrawals in step with etcd.
 func (n *Node) followTrust(p *parts, d *etcd.Directory) {
 	n.record = &trustsync.Follower{Identity: n.identity, Store: d, Recheck: n.recheck, Logger: n.log}
-	n.askedEtcd = time.Now()
 	p.run("trust record", n.record.Run)
 	p.run("watch over the own certificate", n.watchWithdrawal)
 	p.run("watch over connections", n.connections.Run)

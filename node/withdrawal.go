@@ -21,34 +21,26 @@ import (
 	"github.com/postroad/postroad/store/spool"
 )
 
-// A node that has been off may have been removed meanwhile, and others may have sent its mail. It
-// cannot tell that from being cut off, so it gives etcd only so long after its start to say it.
-const (
-	// listenWithin delays the listeners.
-	listenWithin = 2 * time.Second
-	// sendWithin delays outbound mail, if mail from an earlier run is waiting.
-	sendWithin = 10 * time.Second
-)
+// sendWithin is how long mail from an earlier run waits for etcd's first answer. The node may have been
+// removed while it was off, and others may have sent that mail. It cannot tell that from being cut off.
+const sendWithin = 10 * time.Second
 
 // recheckWithin is the time for a new connection to etcd and one request.
 const recheckWithin = 5 * time.Second
 
-// awaitStanding waits until etcd has accepted or refused the node's certificate, but only until so
-// long after the first question. It fails if the certificate is withdrawn.
-func (n *Node) awaitStanding(ctx context.Context, within time.Duration) error {
-	if left := within - time.Since(n.askedEtcd); left > 0 {
-		pace.Doze(ctx, left, n.record.Answered())
-	}
-	return errors.Join(n.identity.OwnWithdrawal(), ctx.Err())
-}
-
-// maySend returns the function that a connection calls before it sends mail.
+// maySend returns the function that a connection calls before it sends mail. That function fails if
+// the node's certificate is withdrawn.
 func (n *Node) maySend(s *spool.Spool) func(context.Context) error {
-	within := sendWithin
+	until := time.Now().Add(sendWithin)
 	if waiting, counted := s.Count(); counted && waiting == 0 {
-		within = 0
+		until = time.Now()
 	}
-	return func(ctx context.Context) error { return n.awaitStanding(ctx, within) }
+	return func(ctx context.Context) error {
+		if left := time.Until(until); left > 0 {
+			pace.Doze(ctx, left, n.record.Answered())
+		}
+		return errors.Join(n.identity.OwnWithdrawal(), ctx.Err())
+	}
 }
 
 // recheck returns etcd's refusal of the node's present certificate, or nil. It opens a new
