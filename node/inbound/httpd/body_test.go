@@ -59,7 +59,10 @@ func TestNoRouteReadsTheBodyOfAStranger(t *testing.T) {
 func TestNoRouteOrMethodTakesMemoryWithoutAClaim(t *testing.T) {
 	const size, most = 24 << 20, 20 << 20 // the client and the transport allocate too
 	withRig(t, func(t *testing.T, r *rig) {
+		// A claim for the compressed size would still fit.
+		little, _ := r.memory.Take(t.Context(), budget.SignedIn, "", 1<<20)
 		defer r.useUpMemory()()
+		little.Release()
 		for _, route := range intaketest.Routes(t, r.routes(Binding{})) {
 			for _, body := range intaketest.Bodies(size) {
 				req, _ := http.NewRequest(route.Method, "https://x.test"+route.Path, body)
