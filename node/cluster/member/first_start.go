@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/store/safefile"
 )
@@ -23,8 +25,8 @@ const firstSegment = "0000000000000000-0000000000000000.wal"
 // HasData reports whether the member with this data folder has a database.
 func HasData(dir string) bool { return wal.Exist(datadir.ToWALDir(dir)) && !hasBlankLog(dir) }
 
-// hasBlankLog reports whether the member's log ends before its first state of raft. Such a member has
-// neither voted nor acknowledged an entry.
+// hasBlankLog reports whether the member's log ends before its first commit and its first vote. Such a
+// member knows no other member, and has promised nothing. A learner may have noted the leader's term.
 func hasBlankLog(dir string) bool {
 	segments, _ := filepath.Glob(filepath.Join(datadir.ToWALDir(dir), "*.wal")) // etcd reports a folder that cannot be read
 	if len(segments) != 1 || filepath.Base(segments[0]) != firstSegment {
@@ -43,7 +45,10 @@ func hasBlankLog(dir string) bool {
 			return begun && errors.Is(err, io.EOF)
 		}
 		if r.GetType() == wal.StateType {
-			return false
+			var state raftpb.HardState
+			if proto.Unmarshal(r.GetData(), &state) != nil || state.GetCommit() > 0 || state.GetVote() != 0 {
+				return false
+			}
 		}
 		begun = begun || r.GetType() == wal.SnapshotType
 	}

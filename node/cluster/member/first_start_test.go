@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 )
@@ -20,6 +21,7 @@ func TestFirstStartAfterACut(t *testing.T) {
 	succeeds(t, err)
 	log, err := wal.Create(zap.NewNop(), datadir.ToWALDir(dir), ids)
 	succeeds(t, err)
+	succeeds(t, log.Save(&raftpb.HardState{Term: new(uint64(2))}, nil)) // as after a leader's first heartbeat
 	succeeds(t, log.Close())
 	if HasData(dir) {
 		t.Error("a log without members counts as a database")
