@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/goleak"
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -362,6 +364,17 @@ func TestKilledFirstStart(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, lockFile), nil, 0o600))
 	must(t, os.WriteFile(filepath.Join(dir, formatFile+".new"), []byte("post"), 0o600))
+	closed(t, open(t, dir, Options{}))
+}
+
+func TestFirstStartThatEndsAfterTheStoreIsMade(t *testing.T) {
+	dir := t.TempDir()
+	obstacle := filepath.Join(dir, formatFile+".new")
+	must(t, os.MkdirAll(filepath.Join(obstacle, "file"), 0o700))
+	if _, err := openStore(dir, vfs.Default, zap.NewNop()); err == nil {
+		t.Fatal("the format file was written past its obstacle")
+	}
+	must(t, os.RemoveAll(obstacle))
 	closed(t, open(t, dir, Options{}))
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -20,6 +21,7 @@ const (
 	formatFile   = "FORMAT"
 	formatText   = "postroad-catalog 1\n"
 	formatHashed = "postroad-catalog 1 hashed\n" // keeps out versions that would take hashes for nobody
+	creatingFile = "CREATING"                    // exists from before a new store is made until formatFile is written
 	lockFile     = "LOCK"
 	storeFolder  = "db"
 	cacheSize    = 32 << 20
@@ -79,10 +81,13 @@ func checkFolder(dir string) error {
 	if err != nil {
 		return err
 	}
+	// A process that was killed at its first start leaves these names. A new volume comes with lost+found.
+	harmless := []string{lockFile, "lost+found", formatFile + safefile.Suffix, creatingFile + safefile.Suffix}
+	if _, err := os.Stat(filepath.Join(dir, creatingFile)); err == nil {
+		harmless = append(harmless, creatingFile, storeFolder)
+	}
 	for _, e := range entries {
-		// A process that was killed at its first start leaves the lock, or the
-		// unfinished format file. A new volume comes with lost+found.
-		if e.Name() != lockFile && e.Name() != "lost+found" && e.Name() != formatFile+safefile.Suffix {
+		if !slices.Contains(harmless, e.Name()) {
 			return fmt.Errorf("holds %s and no file %s; %w", e.Name(), formatFile, ErrFolder)
 		}
 	}
@@ -96,6 +101,9 @@ func openLocked(dir string, fs vfs.FS, log *zap.Logger) (*pebble.DB, error) {
 	if isNew {
 		// The store is complete before the format file says that there is one;
 		// what a killed first start left of it has nothing to lose.
+		if err := safefile.Write(filepath.Join(dir, creatingFile), nil, 0o600); err != nil {
+			return nil, err
+		}
 		if err := os.RemoveAll(path); err != nil {
 			return nil, err
 		}
@@ -127,6 +135,7 @@ func openLocked(dir string, fs vfs.FS, log *zap.Logger) (*pebble.DB, error) {
 		if err := writeFormat(dir, formatText); err != nil {
 			return nil, errors.Join(err, db.Close())
 		}
+		_ = os.Remove(filepath.Join(dir, creatingFile)) // beside formatFile it has no effect
 	}
 	return db, nil
 }
