@@ -14,10 +14,11 @@ type SecondCopy struct {
 	Mode          directoryv1.SecondCopyMode
 	TakeOverAfter time.Duration
 	KeptIn        []string
+	InsideOnly    bool
 
-	// optional: the mode is the Organization's prefer, which `init` sets before any server has a keeper.
+	// optional says that the mode is the Organization's prefer, which `init` sets before any server has a keeper.
 	optional bool
-	// placed: a setting names KeptIn.
+	// placed says that a setting names KeptIn.
 	placed bool
 }
 
@@ -30,7 +31,7 @@ func (s SecondCopy) Required() bool {
 }
 
 // demanded says whether copies are wanted even of a server that has no possible keeper.
-func (s SecondCopy) demanded() bool { return s.Wanted() && !s.optional }
+func (s SecondCopy) demanded() bool { return s.Wanted() && (s.placed || !s.optional) }
 
 // MakesCopies says whether any mail on a server is to have a second copy. The Organization's mode
 // prefer applies only to servers that have a possible keeper.
@@ -68,6 +69,7 @@ func secondCopyOf(group string, sets ...*directoryv1.SecondCopy) SecondCopy {
 			out.optional = i == 0 && !out.Required()
 		}
 		out.TakeOverAfter = cmp.Or(set.GetTakeOverAfter().AsDuration(), out.TakeOverAfter)
+		out.InsideOnly = out.InsideOnly || set.GetInsideOnly()
 		if len(set.GetKeptIn()) > 0 {
 			out.KeptIn = set.GetKeptIn()
 			out.placed = true
@@ -81,15 +83,16 @@ const keepersInGroup = 4
 
 // Keepers are the servers that may keep second copies for one, the preferred first. Each
 // begins with another, so that all keep about as much. Drained ones count only if there is no other.
-// A perimeter server keeps the mail of the inside only if keptIn is set, or as the last resort for demanded copies.
+// A perimeter server keeps the mail of the inside only if keptIn is set or as the last resort, and never with insideOnly.
 func (c *Configuration) Keepers(server GUID) []Server {
 	self, ok := c.ServerByGUID(server)
 	if !ok {
 		return nil
 	}
-	perimeterToo := self.Spec.GetPerimeter() || c.SecondCopy(server, GUID{}).placed
+	setting := c.SecondCopy(server, GUID{})
+	perimeterToo := self.Spec.GetPerimeter() || setting.placed && !setting.InsideOnly
 	keepers := c.bestKeepers(self, perimeterToo)
-	if len(keepers) == 0 && slices.ContainsFunc(c.SecondCopies(self), SecondCopy.demanded) {
+	if len(keepers) == 0 && !setting.InsideOnly {
 		return c.bestKeepers(self, true)
 	}
 	return keepers

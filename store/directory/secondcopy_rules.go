@@ -48,7 +48,7 @@ func (c *checker) secondCopies() {
 		if len(refusing) > 0 {
 			effect = "secondCopy.mode is require, so " + listed(refusing) + " will REFUSE ALL MAIL (451)"
 		}
-		if why := noKeeper(c.at.Name, c.servers, own.KeptIn); why != "" {
+		if why := noKeeper(c.at.Name, c.servers, own); why != "" {
 			c.warnf("", "%s: %s", effect, why)
 		}
 	})
@@ -61,8 +61,12 @@ func (c *checker) secondCopy(s *directoryv1.SecondCopy) {
 	if d := s.GetTakeOverAfter(); d != nil && (d.CheckValid() != nil || d.AsDuration() < time.Second) {
 		c.failf("secondCopy.takeOverAfter", "must be 1s or more; leave it out for the default")
 	}
+	const misplaced = "is the same for all mail of a server; move it to the RoutingGroup or the Organization"
+	if c.at.Kind == KindVirtualServer && s.GetInsideOnly() {
+		c.failf("secondCopy.insideOnly", misplaced)
+	}
 	if c.at.Kind == KindVirtualServer && len(s.GetKeptIn()) > 0 {
-		c.failf("secondCopy.keptIn", "is the same for all mail of a server; move it to the RoutingGroup or the Organization")
+		c.failf("secondCopy.keptIn", misplaced)
 		return
 	}
 	for i, name := range s.GetKeptIn() {
@@ -78,22 +82,19 @@ func (c *Configuration) NoKeeper(s Server) string {
 	for _, other := range c.Servers() {
 		servers[other.Name] = other.Spec
 	}
-	why := noKeeper(s.Name, servers, c.SecondCopy(s.GUID, GUID{}).KeptIn)
-	if why == "" && len(c.Keepers(s.GUID)) == 0 {
-		return fmt.Sprintf("the other servers of routing group %s are in the perimeter; add one inside, or set secondCopy.keptIn of RoutingGroup/%[1]s",
-			s.Spec.GetRoutingGroup())
-	}
-	return why
+	return noKeeper(s.Name, servers, c.SecondCopy(s.GUID, GUID{}))
 }
 
-func noKeeper(name string, servers map[string]*directoryv1.Server, keptIn []string) string {
+func noKeeper(name string, servers map[string]*directoryv1.Server, setting SecondCopy) string {
 	self := servers[name]
 	var side, domain string
 	for other, s := range servers {
 		switch {
-		case other == name || !slices.Contains(keptIn, s.GetRoutingGroup()):
+		case other == name || !slices.Contains(setting.KeptIn, s.GetRoutingGroup()):
 		case !sameSide(s, self):
 			side = " with the same hashedRecipients"
+		case setting.InsideOnly && s.GetPerimeter() && !self.GetPerimeter():
+			side = " that is not in the perimeter, as secondCopy.insideOnly demands"
 		case lostTogether(s, self):
 			domain = " outside the failureDomain " + self.GetFailureDomain()
 		default:
@@ -102,5 +103,5 @@ func noKeeper(name string, servers map[string]*directoryv1.Server, keptIn []stri
 	}
 	return fmt.Sprintf(
 		"there is no other server in routing group %s%s%s; add one, name another group in secondCopy.keptIn of RoutingGroup/%s, or set the mode to off",
-		strings.Join(keptIn, " or "), side, domain, self.GetRoutingGroup())
+		strings.Join(setting.KeptIn, " or "), side, domain, self.GetRoutingGroup())
 }

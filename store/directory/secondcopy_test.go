@@ -101,7 +101,9 @@ func TestServerWithoutKeeperIsWarnedOf(t *testing.T) {
 		{[3]string{1: "mode: prefer"}, "b", "no second copy: there is no other server in routing group a; add one"},
 		{[3]string{2: "mode: require"}, "b", "VirtualServer/v will REFUSE ALL MAIL"},
 		{[3]string{"mode: prefer"}, "b", "[]"},
-		{[3]string{"mode: prefer"}, "a, perimeter: true", "[]"},
+		{[3]string{"mode: prefer, insideOnly: true"}, "a, perimeter: true", "[]"},
+		{[3]string{"mode: require, insideOnly: true"}, "a, perimeter: true", "as secondCopy.insideOnly demands"},
+		{[3]string{"mode: prefer, insideOnly: true", "keptIn: [b]"}, "b, perimeter: true", "as secondCopy.insideOnly demands"},
 		{[3]string{1: "mode: prefer"}, "a, failureDomain: RACK", "outside the failureDomain rack"},
 		{[3]string{1: "mode: prefer"}, "a, hashedRecipients: true", "with the same hashedRecipients"},
 	} {
@@ -125,13 +127,16 @@ func TestCopiesStayOutOfThePerimeter(t *testing.T) {
 		copies   bool
 	}{
 		{[3]string{"mode: prefer"}, []string{inside}, "[]", false},
-		{[3]string{"mode: prefer"}, []string{inside, exposed}, "[]", false},
+		{[3]string{"mode: prefer"}, []string{inside, exposed}, "[s1]", true},
+		{[3]string{"mode: prefer, insideOnly: true"}, []string{inside, exposed}, "[]", false},
+		{[3]string{"mode: prefer, insideOnly: true"}, []string{exposed, inside, exposed}, "[s1 s2]", true},
+		{[3]string{"mode: require, insideOnly: true", "keptIn: [a]"}, []string{inside, exposed}, "[]", true},
 		{[3]string{"mode: prefer"}, []string{inside, exposed, inside}, "[s2]", true},
 		{[3]string{"mode: prefer"}, []string{inside, exposed, inside + ", drain: soft"}, "[s2]", true},
 		{[3]string{"mode: prefer"}, []string{exposed, inside, exposed}, "[s1 s2]", true},
 		{[3]string{"mode: prefer", "keptIn: [a]"}, []string{inside, exposed}, "[s1]", true},
 		{[3]string{"mode: require"}, []string{inside, exposed, inside}, "[s2]", true},
-		{[3]string{"mode: require"}, []string{inside, exposed}, "[s1]", true}, // or all mail would be refused
+		{[3]string{"mode: require"}, []string{inside, exposed}, "[s1]", true},
 		{[3]string{1: "mode: prefer"}, []string{inside}, "[]", true},
 	} {
 		_, c := copying(t, tc.settings, tc.servers...)

@@ -2781,9 +2781,12 @@ type SecondCopy struct {
 	TakeOverAfter *durationpb.Duration `protobuf:"bytes,2,opt,name=take_over_after,json=takeOverAfter,proto3" json:"take_over_after,omitempty"`
 	// The routing groups whose servers keep the copies, in order of preference. An SMTP client waits
 	// for the round trip to that routing group. This field cannot be set on a virtual server.
-	// Setting it allows the perimeter servers of those groups to keep mail from the inside.
 	// Default: the server's own group. Example: [berlin].
-	KeptIn        []string `protobuf:"bytes,3,rep,name=kept_in,json=keptIn,proto3" json:"kept_in,omitempty"`
+	KeptIn []string `protobuf:"bytes,3,rep,name=kept_in,json=keptIn,proto3" json:"kept_in,omitempty"`
+	// Keeps the copies of inside servers off perimeter servers, even if no other server can keep them.
+	// `postroad init` sets it in the Organization. This field cannot be set on a virtual server.
+	// Default: false.
+	InsideOnly    bool `protobuf:"varint,4,opt,name=inside_only,json=insideOnly,proto3" json:"inside_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2837,6 +2840,13 @@ func (x *SecondCopy) GetKeptIn() []string {
 		return x.KeptIn
 	}
 	return nil
+}
+
+func (x *SecondCopy) GetInsideOnly() bool {
+	if x != nil {
+		return x.InsideOnly
+	}
+	return false
 }
 
 // Rate limits for the bounces and other reports that one server sends. They protect people whose
@@ -12227,12 +12237,14 @@ const file_postroad_directory_v1_directory_proto_rawDesc = "" +
 	"\bTracking\x122\n" +
 	"\amax_age\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06maxAge\x12\x19\n" +
 	"\bmax_size\x18\x02 \x01(\x03R\amaxSize\x12\x1a\n" +
-	"\bsubjects\x18\x03 \x01(\bR\bsubjects\"\xa3\x01\n" +
+	"\bsubjects\x18\x03 \x01(\bR\bsubjects\"\xc4\x01\n" +
 	"\n" +
 	"SecondCopy\x129\n" +
 	"\x04mode\x18\x01 \x01(\x0e2%.postroad.directory.v1.SecondCopyModeR\x04mode\x12A\n" +
 	"\x0ftake_over_after\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\rtakeOverAfter\x12\x17\n" +
-	"\akept_in\x18\x03 \x03(\tR\x06keptIn\"b\n" +
+	"\akept_in\x18\x03 \x03(\tR\x06keptIn\x12\x1f\n" +
+	"\vinside_only\x18\x04 \x01(\bR\n" +
+	"insideOnly\"b\n" +
 	"\fReportLimits\x12\x1d\n" +
 	"\n" +
 	"per_sender\x18\x01 \x01(\x05R\tperSender\x12\x1d\n" +
