@@ -34,8 +34,12 @@ const (
 	noteLoss   = notePrefix + "l" // the loss that nobody has accepted yet
 )
 
+// repairMargin allows for a witness whose clock is ahead, when a checkpoint is compared with the time of a repair.
+const repairMargin = time.Minute
+
 // Spool is the part of *spool.Spool that a Detector needs.
 type Spool interface {
+	Healed() time.Time
 	Identity() (own [16]byte, accepted [][16]byte)
 	Ledger() spool.Ledger
 	ScanNotes(prefix, from string, f func(spool.Note) bool) error
@@ -64,7 +68,8 @@ type Detector struct {
 	spool   Spool
 	log     *zap.Logger
 	atStart totals
-	blind   bool // the notes cannot be read, so a missing checkpoint proves nothing
+	blind   bool      // the notes cannot be read, so a missing checkpoint proves nothing
+	healed  time.Time // of the last repair, which may have lost notes
 
 	writing sync.Mutex // held while notes are written; taken before mu
 
@@ -81,6 +86,7 @@ type Detector struct {
 // Open reads the checkpoints of a spool. It must be called before mail moves.
 func Open(s Spool, log *zap.Logger) *Detector {
 	d := &Detector{spool: s, log: log, atStart: totalsOf(s.Ledger()), run: rand.Uint64()}
+	d.healed = s.Healed()
 	d.passed = map[uint64]uint64{}
 	d.takenOver = map[string]int64{}
 	d.newest = &linkstatev1.Checkpoint{}
@@ -186,6 +192,9 @@ func (d *Detector) Judge(c *linkstatev1.Checkpoint) (settled bool) {
 	if c.GetNumber() <= d.passed[c.GetRun()] {
 		return c.GetRun() != d.newest.GetRun()
 	}
+	if c.GetRun() != d.run && d.precedesRepair(c) {
+		return true
+	}
 	if c.GetRun() == d.run { // the machine went back with its memory, and would use the lost numbers again
 		d.run = rand.Uint64()
 	}
@@ -194,6 +203,11 @@ func (d *Detector) Judge(c *linkstatev1.Checkpoint) (settled bool) {
 		d.logLoss()
 	}
 	return false
+}
+
+// precedesRepair reports whether a checkpoint may have been lost with a damaged block. The repair reports its own losses.
+func (d *Detector) precedesRepair(c *linkstatev1.Checkpoint) bool {
+	return time.UnixMilli(c.GetHeardUnixMs()).Before(d.healed.Add(repairMargin))
 }
 
 // TakenOver counts messages that a keeper has taken over and that the spool lacks. proved says that the spool

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/zap"
@@ -149,6 +150,36 @@ func TestNoAlarmWithoutALoss(t *testing.T) {
 	}
 	h.Judge(newHost(t).move(1, 0)) // another spool has an alarm of its own
 	h.isQuiet()
+}
+
+// repaired is a spool whose tables were repaired at a time.
+type repaired struct {
+	*spool.Spool
+	at time.Time
+}
+
+func (r repaired) Healed() time.Time { return r.at }
+
+func TestARepairIsNoRollback(t *testing.T) {
+	repair := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	h := newHost(t)
+	before := h.move(3, 0)
+	before.HeardUnixMs = repair.Add(time.Second).UnixMilli() // the witness's clock is a little ahead
+
+	h.must(h.spool.SetNotes(spool.Note{Key: runNote(before.GetRun(), 0).Key})) // its block was damaged
+	older := h.snapshot()
+	h.Detector = Open(repaired{h.spool, repair}, zap.NewNop())
+	if !h.Judge(before) {
+		t.Error("the witness may not forget a checkpoint from before the repair")
+	}
+	h.isQuiet()
+
+	after := h.move(5, 0)
+	after.HeardUnixMs = repair.Add(time.Hour).UnixMilli()
+	h.boot(older)
+	h.Detector = Open(repaired{h.spool, repair}, zap.NewNop())
+	h.Judge(after)
+	h.misses(5, 0)
 }
 
 func TestTheAlarmLastsUntilItIsAccepted(t *testing.T) {
