@@ -92,6 +92,7 @@ func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 		return
 	}
 	d.pickSuspects(outcomes)
+	d.markOverflow(outcomes)
 	if slices.ContainsFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Deferred }) {
 		se.giveUp(d, outcomes, se.dispatcher.retryPolicy(f.hop).Of(d.Envelope.Priority, schedule.IsLocal(f.hop)))
 	}
@@ -108,7 +109,6 @@ func (se *settler) finish(d *delivery, outcomes []mail.Outcome, f *connection) {
 		se.log.Error("report_not_written", zap.Stringer("id", d.Envelope.ID), zap.Error(err))
 		d.postpone(outcomes, err)
 	}
-	d.markOverflow(outcomes)
 	var batch []*settled
 	for _, p := range d.parts {
 		if s := se.settlement(d, p, outcomes, f.hop, now); s != nil {
@@ -145,7 +145,7 @@ func (se *settler) giveBack(d *delivery, outcomes []mail.Outcome) bool {
 	return all
 }
 
-// giveUp fails the deferred recipients of an expired message.
+// giveUp fails the deferred recipients of an expired message. Recipients that follow at once have not had their last attempt yet.
 func (se *settler) giveUp(d *delivery, outcomes []mail.Outcome, c schedule.RetryPolicy) {
 	begins, by := d.Envelope.Begins().UnixMilli(), d.Envelope.DeliverBy
 	end, now := se.dispatcher.ends(begins, c)
@@ -160,7 +160,7 @@ func (se *settler) giveUp(d *delivery, outcomes []mail.Outcome, c schedule.Retry
 		case o.Result != mail.Deferred || o.Quarantine:
 		case late:
 			outcomes[i] = missed(o)
-		case now >= end:
+		case now >= end && !o.Follows:
 			outcomes[i] = expired(c, o)
 		}
 	}

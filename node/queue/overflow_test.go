@@ -77,6 +77,29 @@ func TestRecipientsOverAHostsLimitFollowAtOnce(t *testing.T) {
 	}
 }
 
+// The host answers only when the message has expired, so this attempt is the last one.
+func TestRecipientsFollowInTheLastAttemptToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig()
+		g.takeTwo(100, tooMany)
+		answer := g.agent.answer
+		g.agent.answer = func(hop mail.Hop, tx *mail.Transaction, to mail.Target) mail.Outcome {
+			if to.Address.Local == "a" {
+				time.Sleep(20 * time.Second)
+			}
+			return answer(hop, tx, to)
+		}
+		defer g.start(noNotice, func(c *Config) { c.Retry.Expiration = 10 * time.Second }).stop()
+		pass(time.Hour)
+		g.send(1, "a@x", "b@x", "c@x", "d@x", "e@x")
+		pass(time.Minute)
+		equal(t, "delivered", g.agent.got(), []string{"x a@x", "x b@x", "x c@x", "x d@x", "x e@x"})
+		if bounces := g.reporter.got(); len(bounces) > 0 {
+			t.Errorf("bounces: %q", bounces)
+		}
+	})
+}
+
 func TestFurtherTransactionsKeepToAProvidersLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, w := newRig(), &fakeWebhooks{}
