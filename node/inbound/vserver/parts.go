@@ -134,7 +134,7 @@ func (c *searchClock) over() bool {
 	}
 	c.yield()
 	c.left -= used
-	if c.left <= 0 {
+	if c.left <= 0 || c.ctx.Err() != nil {
 		return true
 	}
 	select {
