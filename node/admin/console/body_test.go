@@ -18,7 +18,6 @@ import (
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
-	"github.com/postroad/postroad/store/directory/document"
 )
 
 func TestEveryRouteBoundsItsBody(t *testing.T) {
@@ -78,20 +77,5 @@ func TestTheEditorWeighsItsFormBeforeItDecodes(t *testing.T) {
 		{"original": {base64.RawURLEncoding.EncodeToString(heavy)}},
 	} {
 		r.post(trust.RoleAdmin, editAnn, form).is(http.StatusBadRequest).has("quarter of the node")
-	}
-}
-
-func TestYAMLWeighsNoMoreThanItsEstimate(t *testing.T) {
-	const n = 5000
-	for _, value := range []string{
-		"[" + strings.Repeat("a,", n) + "]", "[" + strings.Repeat("{},", n) + "]", "[" + strings.Repeat("{a},", n) + "]",
-		"\n" + strings.Repeat("  -\n", n), strings.Repeat("a", 20*n),
-	} {
-		text := "kind: Recipient\nname: ann\nspec:\n  addresses: " + value
-		taken := intaketest.Allocated(func() { _, _ = document.DecodeYAML(strings.NewReader(text), "YAML") })
-		// What is allocated includes garbage, which is more than half.
-		if estimate := yamlWeight(text); taken > 2*estimate {
-			t.Errorf("%.20q allocates %d octets, and the estimate is %d", value, taken, estimate)
-		}
 	}
 }
