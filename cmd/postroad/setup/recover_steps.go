@@ -161,7 +161,9 @@ func (r *rescue) becomeIssuer(rebuild bool) error {
 		return err
 	}
 	at := r.place(rebuild && !r.hasData)
-	if _, err := r.nodeIdentity(); err == nil {
+	node, err := r.nodeIdentity()
+	hasCertificate := err == nil
+	if hasCertificate {
 		at.Node = trust.Files{} // the node may be running, and renews its certificate by itself
 	}
 	s := r.serverCalled(r.server)
@@ -169,6 +171,11 @@ func (r *rescue) becomeIssuer(rebuild bool) error {
 	record, err := issuer.Refound(ca, r.visitor.Record(), r.server, hosts, at, time.Now())
 	if err != nil {
 		return err
+	}
+	if hasCertificate && !exists(trust.Folder(r.data())) { // an earlier run was cut between the certificate and the record
+		if _, err := node.Learn(record); err != nil {
+			return err
+		}
 	}
 	_, err = r.visitor.Learn(record)
 	return errors.Join(err, r.handOverCertificates(rebuild))
