@@ -9,20 +9,6 @@ LDFLAGS := -X main.version=$(VERSION)
 # The programs are static, and so are the tests.
 export CGO_ENABLED = 0
 
-# The compiler is faster without the tables for debuggers. `make release` and `make build DWARF=true` write them.
-DWARF ?= false
-
-# The checks compile more code than they run. For them the compiler inlines only in the standard library (-l), takes one
-# thread for a package (-c), and collects its garbage later. All other targets, `nightly` too, optimise as a release does.
-programs test unit race lint: QUICK = -l -c=1 -d=gcstart=384
-
-# Most processes of the checks live for a moment, and need not collect garbage in that time.
-programs test unit race lint: export GOGC ?= 400
-
-# The caller's flags come last, so that they win.
-GIVEN := $(shell $(GO) env GOFLAGS)
-export GOFLAGS = '-gcflags=all=-dwarf=$(DWARF) $(QUICK)' '-gcflags=std=-dwarf=$(DWARF) $(filter-out -l,$(QUICK))' $(GIVEN)
-
 # One commit, one verdict: property tests draw the same cases here. `make nightly` and a plain
 # `go test` draw new ones.
 test unit race: export RAPID_SEED ?= 1
@@ -57,7 +43,7 @@ peers: ## the Debian packages that the end-to-end folders talk to
 # The compiler works while packages and modules are fetched. It gives way to dpkg, which can use only one core and
 # would otherwise end last. grpcurl comes late, because it reuses much of the build.
 programs: ## all programs that the end-to-end folders start
-	deploy/e2e/tuned.sh $(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(TOOLS)/nfpm $(TOOLS)/grpcurl compiled-tests
+	$(MAKE) -j3 GO='nice $(GO)' peers $(TOOLS)/pebble build $(TOOLS)/nfpm $(TOOLS)/grpcurl compiled-tests
 
 # `go test` finds these in the build cache.
 compiled-tests: build
@@ -65,13 +51,13 @@ compiled-tests: build
 
 # The folders that are named first wait long, and would leave the processors idle at the end.
 test: programs ## every test; installs the Debian peers that the end-to-end folders need
-	deploy/e2e/tuned.sh $(TEST) -p $(JOBS) -timeout 20m ./deploy/e2e/setup ./store/... ./...
+	$(TEST) -p $(JOBS) -timeout 20m ./deploy/e2e/setup ./store/... ./...
 
 unit: ## tests that need no other program
 	$(TEST) -timeout 10m $(UNIT)
 
 race: ## the unit tests under the race detector
-	CGO_ENABLED=1 deploy/e2e/tuned.sh $(TEST) -race -timeout 20m $(RACE)
+	CGO_ENABLED=1 $(TEST) -race -timeout 20m $(RACE)
 
 lint: $(TOOLS)/staticcheck proto-check packages-check module-check ## gofmt, vet, staticcheck, schemas, Go packages for others, docs/reference
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "not gofmt-clean:"; echo "$$out"; exit 1; fi
@@ -137,7 +123,7 @@ deb: build man $(TOOLS)/nfpm ## bin/postroad_VERSION_ARCH.deb, with units for sy
 release: build man $(TOOLS)/nfpm ## bin/release: Debian and RPM packages and archives for amd64 and arm64, with checksums
 	rm -rf $(BIN)/release
 	for arch in amd64 arm64; do \
-		GOOS=linux GOARCH=$$arch $(GO) build -gcflags=all= -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" -o $(BIN)/linux-$$arch/ ./cmd/postroad ./cmd/postroadctl && \
+		GOOS=linux GOARCH=$$arch $(GO) build -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" -o $(BIN)/linux-$$arch/ ./cmd/postroad ./cmd/postroadctl && \
 		ARCH=$$arch PROGRAMS=$(BIN)/linux-$$arch deploy/package/build.sh $(VERSION) $(BIN)/release deb rpm tar || exit 1; \
 	done
 	cd $(BIN)/release && LC_ALL=C sha256sum $$(LC_ALL=C ls) >../SHA256SUMS && mv ../SHA256SUMS .
