@@ -3,7 +3,11 @@
 GO      ?= go
 BIN     := bin
 TOOLS   := $(BIN)/tools
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
+
+# The version stands in the source. Between two releases the commit is added to it, as in 1.2.0-dev+3f9a1c2e.
+NUMBER  := $(shell sed -n 's/^const Number = "\(.*\)"$$/\1/p' cmd/buildinfo/buildinfo.go)
+COMMIT  := $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
+VERSION ?= $(NUMBER)$(if $(filter %-dev,$(NUMBER)),$(COMMIT:%=+%))
 LDFLAGS := -X main.version=$(VERSION)
 
 # The programs are static, and so are the tests.
@@ -132,7 +136,8 @@ release-check: release peers ## that release runs on both architectures, and ano
 	deploy/e2e/peers.sh qemu-user
 	deploy/package/check.sh $(VERSION) $(BIN)/release
 
-IMAGE ?= postroad:$(VERSION)
+# The tag of an image cannot have a plus sign.
+IMAGE ?= postroad:$(subst +,-,$(VERSION))
 ROOTS ?= /etc/ssl/certs/ca-certificates.crt
 image: build ## a container image of the static binary; needs a container engine
 	install -D -t $(BIN)/image $(BIN)/postroad $(BIN)/postroadctl

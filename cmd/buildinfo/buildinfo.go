@@ -1,16 +1,11 @@
 // Package buildinfo tells which version a program is.
 package buildinfo
 
-import "runtime/debug"
+import "cmp"
 
-// Version gives what the linker has set or, for a program made by `go install …@VERSION`, the
-// version of its module.
-func Version(linked string) string {
-	if linked != "" {
-		return linked
-	}
-	if b, ok := debug.ReadBuildInfo(); ok && b.Main.Version != "" && b.Main.Version != "(devel)" {
-		return b.Main.Version
-	}
-	return "devel"
-}
+// Number is the version of this source. Between two releases it is the number of the next one, followed by "-dev".
+// The Makefile reads this line.
+const Number = "0.6.0-dev"
+
+// Version returns the version that the linker has set, or else [Number]. The Makefile sets one that also names the commit.
+func Version(linked string) string { return cmp.Or(linked, Number) }

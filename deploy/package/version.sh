@@ -1,14 +1,14 @@
 #!/bin/sh
-# Prints the version of a package for the output of `git describe`: version.sh VERSION.
-# Both dpkg and rpm rank a tilde below the end of a version, and a dot above it.
+# Prints the version of a package for the version of the programs: version.sh VERSION.
+# Both dpkg and rpm rank a tilde below the end of a version, so 1.2.0-dev comes before 1.2.0.
+# A commit's hash has no order, so the time of the commit is put before it.
 set -eu
 case $1 in
-v[0-9]* | [0-9]*.*)
-	# The steps: changes without a commit, commits after the tag, and a pre-release.
-	echo "${1#v}" | sed -E \
-		-e '/-g[0-9a-f]+-dirty$/!s/-dirty$/.0.dirty/' \
-		-e 's/-([0-9]+)-(g[0-9a-f]+(-dirty)?)$/.\1.\2/' \
-		-e 's/^([0-9.]+)-/\1~/'
+v[0-9]*.* | [0-9]*.*) ;;
+*)
+	echo "version.sh: $1 is no version; give one such as 1.2.0 or 1.2.0-rc1" >&2
+	exit 1
 	;;
-*) echo "0~$(git show -s --date=format:%Y%m%d%H%M%S --format=%cd HEAD 2>/dev/null || echo 0).$1" ;; # before the first tag
-esac | tr - .
+esac
+time=$(TZ=UTC git show -s --date=format-local:%Y%m%d%H%M%S --format=%cd HEAD 2>/dev/null || echo 0)
+echo "${1#v}" | sed -E -e 's/^([0-9.]+)-/\1~/' -e "s/\+/.$time./" | tr - .
