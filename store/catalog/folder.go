@@ -28,6 +28,10 @@ const (
 	memTableSize = 8 << 20
 )
 
+// storeFormat is the format of Pebble's files. Pebble raises the format of a store when it opens it, and an older version
+// of Postroad could then no longer read the catalog. An update of the library must therefore not change this value.
+const storeFormat = pebble.FormatValueSeparation
+
 var (
 	// ErrFolder: the folder is no catalog, or a damaged one. Nothing in it was changed.
 	ErrFolder = errors.New("not a usable catalog; move the folder away, and the node fetches its contents again from the directory")
@@ -116,7 +120,7 @@ func openLocked(dir string, fs vfs.FS, log *zap.Logger) (*pebble.DB, error) {
 		CacheSize:          cacheSize,
 		Cleaner:            deleteLogs{},
 		MemTableSize:       memTableSize,
-		FormatMajorVersion: pebble.FormatNewest,
+		FormatMajorVersion: storeFormat,
 		// An empty store in place of one that was there means that it is lost.
 		ErrorIfNotExists: !isNew,
 	}
