@@ -5,15 +5,10 @@ package lazyregexp
 import (
 	"regexp"
 	"sync"
-	"testing"
 )
 
-// New returns a function that returns the compiled expression.
-// In a test the expression is compiled at once, so that a wrong one cannot be released.
+// New returns a function that returns the compiled expression. That function panics if the expression is wrong,
+// so a test in internal/conventions compiles the expression of each call.
 func New(expression string) func() *regexp.Regexp {
-	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
-	if testing.Testing() {
-		compiled()
-	}
-	return compiled
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }

@@ -8,12 +8,3 @@ func TestCompilesOnce(t *testing.T) {
 		t.Errorf("got %v, and then %v", first, digits())
 	}
 }
-
-func TestWrongExpressionFailsAnyTest(t *testing.T) {
-	defer func() {
-		if recover() == nil {
-			t.Error("a wrong expression waits for its first use")
-		}
-	}()
-	New(`(`)
-}
