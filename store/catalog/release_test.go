@@ -40,3 +40,10 @@ func TestCatalogsOfReleases(t *testing.T) {
 		})
 	}
 }
+
+// Version 0.5.0 wrote format 24 of Pebble, and cannot open a later one.
+func TestTheFormatOnDiskIsThatOfTheLastRelease(t *testing.T) {
+	if got := opened(t, Options{}).db.FormatMajorVersion(); got != 24 {
+		t.Errorf("the store has format %d", got)
+	}
+}
