@@ -306,6 +306,27 @@ func (a *actionRun) markUnrouted(list []unroutedMessage) error {
 	}
 	if err != nil {
 		a.log.Error("order_not_kept", zap.Stringer("action", o.Verb), zap.Int("messages", len(list)), zap.Error(err))
+		return err
 	}
-	return err
+	if o.Verb == VerbFreeze {
+		a.noteFrozen(list)
+	}
+	return nil
+}
+
+// noteFrozen tells webhooks of messages that are frozen before they have a plan. Their plan repeats the acceptance, with the same ID.
+func (a *actionRun) noteFrozen(list []unroutedMessage) {
+	var notes []spool.Note
+	for _, m := range list {
+		if a.c.heard(m.env) {
+			notes = append(notes, a.c.acceptedNotes(m.env)...)
+			notes = append(notes, a.c.actionNotes(m.env, &a.action, unresolved(m.env.Recipients))...)
+		}
+	}
+	if len(notes) == 0 {
+		return
+	}
+	if err := a.c.Webhooks.Write(notes); err != nil {
+		a.log.Error("webhook_backlog_failed", zap.Error(err))
+	}
 }

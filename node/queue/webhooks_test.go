@@ -108,6 +108,18 @@ func TestSlowConnectionAttemptsRepeatNoEvent(t *testing.T) {
 	})
 }
 
+func TestMailThatIsFrozenBeforeItsLookupIsAcceptedAndHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, w := newRig(), &fakeWebhooks{}
+		g.dir.set(errAway)
+		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
+		env := g.send(1, "b@x")
+		synctest.Wait()
+		g.act(t, Selection{IDs: []mail.ID{env.ID}}, byHand)
+		equal(t, "events", w.take(), []string{"accepted b@x ", "held b@x "})
+	})
+}
+
 func TestASenderFilterSelectsTheCopyOfAList(t *testing.T) {
 	env := envelope(1, "member@x")
 	env.From, env.Author = mail.Address{Local: "owner", Domain: "x"}, mail.Address{Local: "shop", Domain: "x"}

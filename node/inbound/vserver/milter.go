@@ -184,11 +184,6 @@ func complete(sub *mail.Submission, d *draft.Draft) {
 	}
 }
 
-func messageIDOf(h header.Fields) string {
-	id, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(h.Values("Message-ID")...), "<"), ">")
-	return string(mail.Visible([]byte(id[:min(len(id), 998)])))
-}
-
 // missing are the recipients of before that after lacks.
 func missing(before, after []mail.Recipient) []mail.Recipient {
 	kept := make(map[mail.Address]bool, len(after))

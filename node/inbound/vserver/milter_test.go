@@ -218,6 +218,9 @@ func TestEventsOfDiscardedMailAreStoredBeforeTheAnswer(t *testing.T) {
 				if e.Origin.IsZero() {
 					t.Errorf("%s: the message has no ID", c.from)
 				}
+				if e.MessageID != "order-17@shop.test" {
+					t.Errorf("%s: the Message-ID is %q", c.from, e.MessageID)
+				}
 				if store == nil {
 					noted <- to[0].Address.Local + " " + why + ", alone"
 					return c.failure
@@ -228,7 +231,7 @@ func TestEventsOfDiscardedMailAreStoredBeforeTheAnswer(t *testing.T) {
 		})
 		p := s.connect()
 		p.say("EHLO c.example", "250")
-		p.mailToBob(c.from, "\r\ntext", c.reply)
+		p.mailToBob(c.from, "Message-ID: <order-17@shop.test>\r\n\r\ntext", c.reply)
 		if len(noted) != 1 || <-noted != c.want {
 			t.Errorf("%s: no event %q", c.from, c.want)
 		}

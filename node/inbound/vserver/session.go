@@ -431,6 +431,10 @@ func (c measured) Read(p []byte) (int, error) {
 func (s *session) filtered(content io.Reader) error {
 	m := s.filter
 	s.env.ID, s.env.Received = newID(), time.Now().UTC()
+	content, err := s.noteMessageID(content)
+	if err != nil {
+		return err
+	}
 	if m.archive {
 		if err := s.v.deps.Archive(s.env, "message filter "+m.name, content); err != nil {
 			s.log.Error("filtered_message_not_kept", zap.String("filter", m.name), zap.Error(err))

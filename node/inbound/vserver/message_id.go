@@ -1,0 +1,29 @@
+package vserver
+
+import (
+	"bytes"
+	"cmp"
+	"io"
+	"strings"
+
+	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/header"
+)
+
+// noteMessageID puts the Message-ID into the envelope of a message that will not be submitted, because tracking and webhooks
+// find a message by it. It returns the whole content.
+func (s *session) noteMessageID(content io.Reader) (io.Reader, error) {
+	start, err := io.ReadAll(io.LimitReader(content, header.SmallSize))
+	if err != nil {
+		return nil, err
+	}
+	if fields, _, err := header.Read(bytes.NewReader(start)); err == nil {
+		s.env.MessageID = messageIDOf(fields)
+	}
+	return io.MultiReader(bytes.NewReader(start), content), nil
+}
+
+func messageIDOf(h header.Fields) string {
+	id, _, _ := strings.Cut(strings.TrimPrefix(cmp.Or(h.Values("Message-ID")...), "<"), ">")
+	return string(mail.Visible([]byte(id[:min(len(id), 998)])))
+}
