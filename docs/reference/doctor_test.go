@@ -12,6 +12,7 @@ import (
 
 func TestReferenceDoctor(t *testing.T) {
 	titles := map[doctorv1.Area]string{doctor.Host: "The host", doctor.Cluster: "The cluster", doctor.World: "The outside world", doctor.FiltersAndStores: "Filters and mailbox stores"}
+	impacts := map[doctor.Impact]string{doctor.Hurts: "hurts mail now", doctor.Endangers: "endangers mail", doctor.Advice: "is standing advice"}
 	var page strings.Builder
 	var area doctorv1.Area
 	for _, c := range doctor.Checks() {
@@ -19,7 +20,11 @@ func TestReferenceDoctor(t *testing.T) {
 			area = c.Area
 			fmt.Fprintf(&page, "## %s\n\n", titles[area])
 		}
-		fmt.Fprintf(&page, "### %s\n\n%s\n\nThe time limit is %v.", c.Code, c.Explanation, c.Limit)
+		impact := "A finding " + impacts[c.Impact]
+		if c.OfWarning != 0 {
+			impact = "A failure " + impacts[c.Impact] + ", and a warning " + impacts[c.OfWarning]
+		}
+		fmt.Fprintf(&page, "### %s\n\n%s\n\n%s. The time limit is %v.", c.Code, c.Explanation, impact, c.Limit)
 		if c.Cheap {
 			page.WriteString(" Each node also runs this check by itself.")
 		}

@@ -17,10 +17,12 @@ const NoChannelInDemo = "The node listens on a loopback address, as in a demo."
 // NoChannel is not Cheap, or it would raise an alert in each organisation that relies on Prometheus.
 var channelChecks = []Check{
 	{Code: NoChannel, Area: Cluster, Limit: localLimit, Passed: "The organisation has a channel for notices.",
+		Impact: Advice, Title: "there is no channel for notices",
 		Explanation: "The organisation has no Channel, so nobody is told when a check fails, unless Prometheus watches the nodes. " +
 			"[Notices](../notices.md) shows how to add one."},
 	{Code: ChannelFails, Area: World, Limit: localLimit, Cheap: true, Causes: []string{LinkDown, ProviderHold, SmartHost},
 		Passed: "No channel has failed.",
+		Impact: Endangers, Title: "a channel for notices does not work",
 		Explanation: "A node cannot read the URL of a Channel, or its last notice, test or heartbeat was not accepted. The check sends nothing " +
 			"itself. The warning ends when the node next reaches the channel, as with `postroadctl notify test`."},
 }

@@ -34,6 +34,14 @@ type Check struct {
 	// NodeWide marks a check whose findings affect all that a node does, such as a full disk.
 	// Other findings explain only effects that name their object.
 	NodeWide bool
+	// Impact says what a finding of the check means for mail. Every check must have one.
+	Impact Impact
+	// OfWarning is the impact of a warning, if that is lower than the impact of a failure.
+	OfWarning Impact
+	// Title says in a few plain words what is wrong. In a notice, it follows the name of the host.
+	Title string
+	// Consequence is set for a finding so grave that people must hear of it even if it is only the effect of another.
+	Consequence string
 	// Passed is the sentence that is shown if the check finds nothing.
 	Passed string
 	// Explanation is the manual's text, in Markdown: what is checked, and why it matters.

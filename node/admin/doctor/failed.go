@@ -21,12 +21,15 @@ const BadmailAge = 7 * 24 * time.Hour
 // The checks are not Cheap, or every mistyped address would raise an alert for a week.
 var failedChecks = []Check{
 	{Code: MailFailed, Area: Cluster, Limit: LongestLimit, Passed: "No failed mail is kept.",
+		Impact: Endangers, Title: "failed mail waits to be sent again",
 		Explanation: "Mail has failed or expired, and the node keeps it so that `postroadctl message resend` can send it again. The warning " +
 			"ends when the mail is sent again, is deleted, or reaches `failedMail.maxAge`. The check also warns if the disk had no room for failed mail."},
 	{Code: FailedMailNotKept, Area: Cluster, Limit: localLimit, Passed: "Mail that fails is kept, so it can be sent again.",
+		Impact: Advice, Title: "failed mail is not kept",
 		Explanation: "The Organization does not set `failedMail.keep`, so the content of a bounced message is gone. Printers and programs " +
 			"read no bounces, and their mail is then lost unnoticed. Set it to false to silence this check."},
 	{Code: Badmail, Area: Cluster, Limit: LongestLimit, Passed: "No badmail has arrived in the last seven days.",
+		Impact: Endangers, Title: "mail could be neither delivered nor bounced",
 		Explanation: "In the last seven days, the node has put mail into a badmail folder, because it could neither deliver nor bounce it. " +
 			"Most badmail is a bounce that was refused, so a sender does not know that a message has failed."},
 }

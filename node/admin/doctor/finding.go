@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -104,7 +105,8 @@ func FirstFailure(findings []*doctorv1.Finding) string {
 	if n == 0 {
 		return ""
 	}
-	f, more := findings[0], ""
+	f := findings[slices.IndexFunc(findings, func(f *doctorv1.Finding) bool { return f.GetResult() == Fail })]
+	more := ""
 	if n > 1 {
 		more = fmt.Sprintf(" (and %d more)", n-1)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Fold merges the equal findings of several nodes, sorts them, and puts each effect behind its
-// cause. No fault is dropped.
+// cause. The causes stand in the order of [Groups]. No fault is dropped.
 //
 // A finding is an effect of another if its check lists the other's code under Causes, the other is
 // at least as serious, and the two are related. They are related if the effect names the object
@@ -43,7 +43,11 @@ func Fold(findings []*doctorv1.Finding) []*doctorv1.Finding {
 		}
 	}
 	add(nil)
-	return ordered
+	var ranked []*doctorv1.Finding
+	for _, g := range Groups(ordered) {
+		ranked = append(ranked, g.Findings()...)
+	}
+	return ranked
 }
 
 // merge returns copies of the findings, with those joined that differ only in their nodes. A

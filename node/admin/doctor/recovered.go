@@ -10,6 +10,7 @@ import (
 const SmartHostRecovered = "smart-host-recovered"
 
 var smartHostRecoveredCheck = Check{Code: SmartHostRecovered, Area: World, Limit: answerLimit, Passed: "No mail waits for a smart host that works again.",
+	Impact: Hurts, Title: "mail still waits for a smart host that works again",
 	Explanation: "The node's last attempt at a smart host failed, but the check has just connected and signed in, for example with a corrected secret. " +
 		"The link and the queues keep their last error until the next attempt, so their findings become warnings behind this one."}
 

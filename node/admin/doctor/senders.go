@@ -22,31 +22,39 @@ const (
 // senderChecks are rows of the area World.
 var senderChecks = []Check{
 	{Code: AccountSenders, Area: World, Limit: localLimit, Passed: "Every account has a sender address.",
+		Impact: Advice, Title: "an account has no sender address",
 		Explanation: "In a strict organisation, an account may send only from the addresses of its Recipient or from those in `sendAs`. " +
 			"The check warns of an account that has neither. Where the organisation is not strict yet, the check is " +
 			"skipped, and its text names the accounts that would be refused."},
 	{Code: LocalSender, Area: World, Limit: localLimit, Cheap: true, Passed: "No local program has used a sender address that it may not use.",
+		Impact: Advice, Title: "a local program has used a forbidden sender address",
 		Explanation: "In a strict organisation, a node replaces a sender address that a user of the host may not use. The check shows the " +
 			"last such address for a day, or until `localSenders` of the Server allows it."},
 	rewritingCheck,
 	devicesCheck,
 	{Code: ClientLimit, Area: World, Limit: time.Second, Cheap: true, Passed: "No client address can take all connections of a public virtual server.",
+		Impact: Advice, Title: "one client can take all connections",
 		Explanation: "The check warns if `limits.maxConnectionsPerAddress` is not below `limits.maxConnections` on a virtual server that " +
 			"strangers can reach. An organisation that is not strict has no limit for an address unless you set one."},
 	{Code: RateLimit, Area: World, Limit: time.Second, Cheap: true, Passed: "No client or account has exceeded a rate limit.",
+		Impact: Hurts, Title: "a client or account has exceeded a rate limit",
 		Explanation: "The check names the clients and accounts whose mail has exceeded an entry of `rateLimits` in the last 15 minutes, also in a dry run. " +
 			"The cause may be a stolen password, a program in a loop, or a limit that is too low."},
 	{Code: RateLimitGap, Area: World, Limit: time.Second, Cheap: true, Passed: "No account can avoid its rate limit by using another port.",
+		Impact: Advice, Title: "an account can avoid its rate limit",
 		Explanation: "A virtual server applies only its own `rateLimits`. If one virtual server of a node limits accounts, the check warns of each other one " +
 			"that accepts passwords and has no such limit."},
 	{Code: WeakPassword, Area: World, Limit: localLimit, Passed: "No account has one of the most obvious passwords.",
+		Impact: Endangers, Title: "an account has an obvious password",
 		Explanation: "The node tries a few obvious passwords, such as the account's name, on the stored password hashes. It stops after a second, " +
 			"and begins with other accounts in each run. The finding names no account, because viewers can read it. " +
 			"`apply` names the account, and judges a password more thoroughly."},
 	{Code: DKIMKeyHolder, Area: World, Limit: time.Second, Cheap: true, Passed: "The node has the private DKIM keys only if it should.",
+		Impact: Hurts, OfWarning: Advice, Title: "the node lacks DKIM keys, or should not have them",
 		Explanation: "In a strict organisation, only servers that can send mail to outside hosts get the private DKIM keys. The check fails if such a " +
 			"server lacks them. It warns if another server has them, or if a server in the perimeter has them only because no connector takes its mail."},
 	{Code: DKIMRotation, Area: World, Limit: time.Second, Cheap: true, Passed: "No DKIM key rotation waits for an administrator.",
+		Impact: Advice, Title: "a DKIM key rotation waits",
 		Explanation: "In a strict organisation, the check warns while a successor key waits for its record in DNS, " +
 			"and if no node has made the key sign half an hour after that was due."},
 }

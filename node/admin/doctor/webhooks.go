@@ -26,13 +26,16 @@ const (
 
 var webhookChecks = []Check{
 	{Code: WebhookUnusable, Area: FiltersAndStores, Limit: localLimit, Cheap: true, Passed: "No webhook lacks its secret or its URL.",
+		Impact: Endangers, Title: "a webhook lacks its secret or its URL",
 		Explanation: "Each node sends the events of its own mail, so each needs the files in `secretFiles` and `urlFile` of a Webhook. " +
 			"A node without them keeps the events until the files are there."},
 	{Code: WebhookFailing, Area: FiltersAndStores, Limit: localLimit, Cheap: true, Causes: []string{WebhookUnusable},
 		Passed: "No events wait long for a webhook.",
+		Impact: Endangers, Title: "events wait for a webhook",
 		Explanation: "The check fails if the receiver of a Webhook has taken no event for a minute. It warns if the receiver works, but an event " +
 			"has waited for 15 minutes, because the receiver refuses that event or is too slow. Mail is not delayed."},
 	{Code: WebhookDropped, Area: FiltersAndStores, Limit: localLimit, Cheap: true, Passed: "No events of webhooks were dropped in the last day.",
+		Impact: Endangers, Title: "events of a webhook were dropped",
 		Explanation: "The node has dropped events in the last 24 hours, because the backlog of a Webhook was full or the disk short of space, " +
 			"or because the receiver refused them for three days. The application does not know what became of that mail."},
 }
