@@ -34,6 +34,9 @@
 // names of all. An absent header field is like no pattern. "client" equals each network
 // that has its address.
 //
+// "addressee" has the address of "recipient", the same address without its tag, and all other
+// addresses of the mailbox, contact or group that gets its mail.
+//
 // "error.redacted", "reason.redacted" and "authentication.redacted" are those fields as a person sees
 // them who may not read the header of a message.
 //

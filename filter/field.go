@@ -87,6 +87,8 @@ const (
 	ClientIP
 	ReverseName
 
+	Addressee
+
 	fieldCount
 )
 
@@ -184,6 +186,8 @@ var table = [fieldCount]spec{
 	BodyLine:    {name: "body-line", sessions: true},
 	ClientIP:    {name: "client-ip", sessions: true},
 	ReverseName: {name: "reverse-name", sessions: true},
+
+	Addressee: {name: "addressee", form: formAddress, messages: true, sessions: true},
 }
 
 func (f Field) spec() spec { return table[f] }

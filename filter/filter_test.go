@@ -101,7 +101,7 @@ func TestErrors(t *testing.T) {
 		{Messages, `sender < b`, `filter, column 10: sender is a text and has no order; write =, !=, ~ or =~`},
 		{Messages, `priority = urgent`, `filter, column 12: priority has no value "urgent"; write one of high, normal, low`},
 		{Messages, `priority ~ h*`, `filter, column 12: priority is one of a few words and has no pattern; write = or !=, with one of high, normal, low`},
-		{Messages, `oldest > 2h`, `filter, column 1: messages have no field "oldest", only queues have; fields are node, queue, kind, destination, nexthop, connector, state, error, sender, recipient, size, age, priority, attempts, message-id, hold, header, virtualserver, client, account, submitter, authentication`},
+		{Messages, `oldest > 2h`, `filter, column 1: messages have no field "oldest", only queues have; fields are node, queue, kind, destination, nexthop, connector, state, error, sender, recipient, size, age, priority, attempts, message-id, hold, header, virtualserver, client, account, submitter, authentication, addressee`},
 		{Queues, `sender = a`, `filter, column 1: queues have no field "sender", only messages have; fields are node, queue, kind, destination, nexthop, connector, state, error, messages, bytes, oldest, class, reason`},
 		{Messages, `subject ~ x`, `filter, column 1: messages have no field "subject"; write header.subject`},
 		{Messages, `sender == a`, `filter, column 8: there is no operator ==; write =`},

@@ -188,7 +188,7 @@ func (c Compare) text(values []string) bool {
 // domain says whether the filter names the domain of an address: "@shop.example" or
 // "*@shop.example", and "*.shop.example" for those below it.
 func (c Compare) domain(address string) bool {
-	return (c.Field == Sender || c.Field == Recipient) && syntax.InDomain(c.Text, address)
+	return (c.Field == Sender || c.Field == Recipient || c.Field == Addressee) && syntax.InDomain(c.Text, address)
 }
 
 // network says whether the filter names a network that has the address.

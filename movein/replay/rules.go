@@ -22,7 +22,7 @@ type logged struct {
 
 func (s *server) logged(env *mail.Envelope, to mail.Address) *logged {
 	taker, _ := s.cluster.conf.VirtualServerByGUID(directory.GUID(env.Source().VirtualServer))
-	return &logged{Message: mailrule.Message{Node: s.Name, VirtualServer: taker.Name, Envelope: env, Recipient: to}}
+	return &logged{Message: mailrule.Message{Node: s.Name, VirtualServer: taker.Name, Envelope: env, Recipient: to, Directory: s.cluster.Organization}}
 }
 
 func (l *logged) Text(f filter.Field) ([]string, bool) {

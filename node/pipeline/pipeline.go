@@ -354,6 +354,7 @@ func (p *Pipeline) wireQueues() {
 		Describe:    describe,
 
 		VirtualServer: p.Rules.virtualServer,
+		Addressee:     func(a mail.Address) ([]string, error) { return c.Catalog.Config().Addressee(a, c.Catalog.Lookup) },
 		SizeLimits:    p.Table.SizeLimits,
 		Events:        p.events.record,
 		Webhooks:      p.Webhooks,

@@ -169,6 +169,8 @@ type Config struct {
 	Describe func(mail.Destination) string
 	// VirtualServer returns the name of a virtual server, or "". If it is nil, filters cannot test that name.
 	VirtualServer func(mail.GUID) string
+	// Addressee returns the values of the filter field addressee for an address. If it is nil, filters cannot test that field.
+	Addressee func(mail.Address) ([]string, error)
 
 	// Rules are the initial mail rules; see [Runner.SetRules].
 	Rules []Rule

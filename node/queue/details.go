@@ -74,3 +74,25 @@ func (d *details) source(f filter.Field, e *mail.Envelope) ([]string, bool) {
 	}
 	return []string{d.c.VirtualServer(from.VirtualServer)}, known
 }
+
+// addressees returns the filter field addressee. A lookup that fails counts like a header that cannot
+// be read, so that a new message does not slip past a rule.
+func (d *details) addressees(recipients []string) (values []string, known bool) {
+	if d == nil || d.c.Addressee == nil {
+		return nil, false
+	}
+	for _, text := range recipients {
+		a, err := mail.ParseAddress(text)
+		if err != nil { // an address of another type than SMTP
+			values = append(values, text)
+			continue
+		}
+		more, err := d.c.Addressee(a)
+		if err != nil {
+			d.err = err
+			return nil, false
+		}
+		values = append(values, more...)
+	}
+	return values, true
+}

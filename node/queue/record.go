@@ -72,6 +72,7 @@ type filtered interface {
 	state() string
 	hold() string
 	source(filter.Field, *mail.Envelope) ([]string, bool)
+	addressees(recipients []string) ([]string, bool)
 	size() int64
 	created() time.Time
 	attempts() (n int, text string)
@@ -96,6 +97,8 @@ func messageText(f filter.Field, m filtered) ([]string, bool) {
 		return []string{m.envelope().From.String()}, true
 	case filter.Recipient:
 		return m.recipients(), true
+	case filter.Addressee:
+		return m.addressees(m.recipients())
 	case filter.Priority:
 		return []string{m.envelope().Priority.String()}, true
 	case filter.MessageID:

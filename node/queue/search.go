@@ -165,13 +165,18 @@ func (f *finder) quarantinePlace(m *Message) *place {
 	return &f.quarantine
 }
 
+// notedRecord is a quarantined message as a filter sees it.
+func (f *finder) notedRecord(m *Message) *record {
+	return &record{node: f.search.Node, now: f.now, at: f.quarantinePlace(m), id: m.ID, noted: m, config: f.reader.c}
+}
+
 // upTo searches the quarantined messages up to an ID. It returns false if the page is full.
 func (f *finder) upTo(id mail.ID) bool {
 	for len(f.pending) > 0 && f.pending[0].Compare(id) <= 0 {
 		m := f.noted[f.pending[0]]
 		f.pending = f.pending[1:]
 		if (Cursor{m.ID, m.Queue}).Compare(f.search.After) <= 0 ||
-			f.search.Filter.Judge(&record{node: f.search.Node, now: f.now, at: f.quarantinePlace(m), id: m.ID, noted: m}) != filter.Yes {
+			f.search.Filter.Judge(f.notedRecord(m)) != filter.Yes {
 			continue
 		}
 		if !f.give(*m) {

@@ -22,6 +22,7 @@ type record struct {
 	entry  *spool.Entry
 	tag    schedule.Tag
 	noted  *Message       // set for a quarantined message; st is nil then
+	config *Config        // set with noted
 	action unroutedAction // for a message that was not routed yet
 
 	*details // nil if st is
@@ -55,6 +56,9 @@ func (r *record) decode() {
 func (r *record) Text(f filter.Field) ([]string, bool) {
 	if text, ok := queueText(f, r.node, &r.at.Info, func() string { return r.at.destination }); ok {
 		return text, true
+	}
+	if r.noted != nil && f == filter.Addressee {
+		return (&details{c: r.config}).addressees(r.noted.Recipients)
 	}
 	if r.noted != nil {
 		return r.noted.text(f)

@@ -79,7 +79,8 @@ var doubledBackslash = lazyregexp.New(`(?:^|[^\\])(?:\\\\)+[.dws]`)
 // have none, so the comparison would never hold.
 func (c *checker) ruleExpressions(f *filter.Filter) {
 	for _, is := range f.Comparisons() {
-		if is.Op == filter.Regexp && (is.Field == filter.Sender || is.Field == filter.Recipient) && doubledBackslash().MatchString(is.Text) {
+		ofAddress := is.Field == filter.Sender || is.Field == filter.Recipient || is.Field == filter.Addressee
+		if is.Op == filter.Regexp && ofAddress && doubledBackslash().MatchString(is.Text) {
 			c.warnf("match", `%s looks for a backslash in the address; write single backslashes, as in \. and \d`, is)
 		}
 	}

@@ -161,6 +161,7 @@ func (c *checker) configuration() {
 	c.bindings()
 	c.sending()
 	c.policyOverlaps()
+	c.hashedAddressees()
 	c.formatDomains()
 	c.oneWay()
 	c.secondCopies()

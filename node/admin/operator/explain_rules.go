@@ -139,7 +139,7 @@ func (w *ruleWatch) later(env *mail.Envelope, t mail.Target, way *topologyv1.Rou
 	}
 	open := append([]filter.Field{filter.Node, filter.Queue, filter.Kind, filter.Destination, filter.NextHop, filter.Connector}, w.open...)
 	if t.Destination.Inside() {
-		open = append(open, filter.Recipient) // a server inside resolves it
+		open = append(open, filter.Recipient, filter.Addressee) // a server inside resolves it
 	}
 	it := queue.Item{Envelope: env, Target: t, Created: env.Created.UnixMilli(), Queue: schedule.Info{State: schedule.Ready}}
 	it.Recipients = []string{it.Recipient()}

@@ -1,11 +1,13 @@
 package mailrule
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/header"
+	"github.com/postroad/postroad/store/directory"
 )
 
 // Message is what an SMTP dialogue has told of a message so far, as a filter sees it. The fields
@@ -17,6 +19,18 @@ type Message struct {
 	Recipient mail.Address
 	// Content is nil until the client has sent it.
 	Content *Content
+	// Directory tells the field addressee, which is unknown without it.
+	Directory Directory
+	// LookupErr is set when the directory has failed to tell that field.
+	LookupErr error
+	// Unknown are further fields that have no value, because a rehearsal was not told them.
+	Unknown []filter.Field
+}
+
+// Directory finds recipients by their addresses.
+type Directory interface {
+	Config() *directory.Configuration
+	Lookup(addressKey string) (*directory.Object, bool, error)
 }
 
 // Content is the part of a message that follows its envelope.
@@ -30,6 +44,7 @@ type Content struct {
 
 func (m *Message) Text(f filter.Field) ([]string, bool) {
 	switch e := m.Envelope; {
+	case slices.Contains(m.Unknown, f):
 	case f == filter.Node:
 		return []string{m.Node}, true
 	case f == filter.VirtualServer:
@@ -44,6 +59,8 @@ func (m *Message) Text(f filter.Field) ([]string, bool) {
 		return []string{e.From.String()}, true
 	case f == filter.Recipient:
 		return []string{m.Recipient.String()}, !m.Recipient.IsZero()
+	case f == filter.Addressee:
+		return m.addressee()
 	case m.Content == nil:
 	case f == filter.MessageID:
 		return []string{m.Content.MessageID}, true
@@ -51,6 +68,17 @@ func (m *Message) Text(f filter.Field) ([]string, bool) {
 		return append(strings.Fields(e.Authentication), e.Authentication), true
 	}
 	return nil, false
+}
+
+func (m *Message) addressee() ([]string, bool) {
+	if m.Recipient.IsZero() || m.Directory == nil {
+		return nil, false
+	}
+	values, err := m.Directory.Config().Addressee(m.Recipient, m.Directory.Lookup)
+	if err != nil {
+		m.LookupErr = err
+	}
+	return values, err == nil
 }
 
 // Number implements filter.Record. The size that a client declares does not count: it may be wrong.
@@ -63,7 +91,7 @@ func (m *Message) Number(f filter.Field) (int64, bool) {
 
 func (m *Message) JudgeHeader(is filter.Compare) filter.Verdict {
 	c := m.Content
-	if c == nil {
+	if c == nil || slices.Contains(m.Unknown, filter.Header) {
 		return filter.Unknown
 	}
 	if c.matcher == nil {

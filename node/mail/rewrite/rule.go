@@ -116,7 +116,8 @@ func (r *Rule) setStage(stage directoryv1.RewriteStage, bad *faults) {
 			if r.Stage = Departure; stage == directoryv1.RewriteStage_REWRITE_STAGE_ARRIVAL {
 				bad.add("stage", "is arrival, but match names a connector, which is chosen later; write departure, or match by client, account or sender")
 			}
-		case filter.Queue, filter.Kind, filter.Destination, filter.NextHop, filter.State, filter.Error, filter.Age, filter.Attempts, filter.Hold:
+		case filter.Queue, filter.Kind, filter.Destination, filter.NextHop, filter.State, filter.Error, filter.Age, filter.Attempts, filter.Hold,
+			filter.Addressee:
 			bad.add("match", "has the field %s, which a rewrite rule cannot test; use others, such as client, account, sender or connector", c.Field)
 		}
 	}

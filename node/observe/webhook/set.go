@@ -134,7 +134,7 @@ type scanned struct{ filter.Record }
 
 func (r scanned) Text(f filter.Field) ([]string, bool) {
 	switch f {
-	case filter.Sender, filter.Recipient, filter.MessageID:
+	case filter.Sender, filter.Recipient, filter.Addressee, filter.MessageID:
 		return r.Record.Text(f)
 	case filter.Submitter:
 		return []string{"scanner"}, true

@@ -5161,7 +5161,7 @@ func (x *BlockList) GetDryRun() bool {
 type Check struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The mail that is checked, as a condition with the fields submitter, client, client-ip, client-name,
-	// reverse-name, account, helo, sender, sender-mx, recipient, mime-header and body-line.
+	// reverse-name, account, helo, sender, sender-mx, recipient, addressee, mime-header and body-line.
 	// Default: all mail, also that of your own users. Example: submitter = stranger.
 	Match string `protobuf:"bytes,1,opt,name=match,proto3" json:"match,omitempty"`
 	// The defects for which mail is refused. They are tested in the order of this list.
@@ -11464,8 +11464,8 @@ type Webhook struct {
 	// server needs the files. Requests are signed with all of them, so that a secret can be replaced.
 	// Required. Range: 1 to 4 files. Example: [/etc/postroad/shop.secret].
 	SecretFiles []string `protobuf:"bytes,3,rep,name=secret_files,json=secretFiles,proto3" json:"secret_files,omitempty"`
-	// A condition that selects the mail, with the fields account, sender, recipient, message-id,
-	// submitter, virtualserver, client, authentication, priority and size.
+	// A condition that selects the mail, with the fields account, sender, recipient, addressee,
+	// message-id, submitter, virtualserver, client, authentication, priority and size.
 	// Default: all mail. Example: account = shop.
 	Filter string `protobuf:"bytes,4,opt,name=filter,proto3" json:"filter,omitempty"`
 	// The types of events that are sent.
