@@ -53,6 +53,9 @@ func (l *clientList) hasAddress(ip netip.Addr) bool {
 // has says whether the client is on the list. The name of its address is asked
 // for only where the address does not decide. err tells that DNS could not say.
 func (l *clientList) has(c client) (bool, error) {
+	if c.supposed != nil {
+		return c.supposed.onList(l, c.ip), nil
+	}
 	if l.hasAddress(c.ip) {
 		return true, nil
 	}

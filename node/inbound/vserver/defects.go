@@ -92,6 +92,9 @@ func (f finding) unsure(cause error, verb access.Verb) finding {
 // defect tests for one defect. The zero finding means that the mail does not have it.
 func (in *inspection) defect(r *restriction, d directoryv1.Defect) finding {
 	s := in.s
+	if f, open := s.v.supposed.defect(r, d); open {
+		return f
+	}
 	if directory.NeedsZone(d) {
 		return in.listed(r, d)
 	}

@@ -52,6 +52,7 @@ type inspection struct {
 func (s *session) beginInspection(r *rules, size int64) {
 	if len(r.restrictions) > 0 && !s.client.node && !s.env.Scanned && !s.conn.Turned() {
 		s.inspection = &inspection{Message: mailrule.Message{Envelope: s.env}, s: s, restrictions: r.restrictions, instance: newID(), size: size}
+		s.inspection.Directory = s.v.deps.Directory
 		s.inspection.mx = sync.OnceValue(s.inspection.senderMX)
 	}
 }
@@ -79,6 +80,10 @@ func (in *inspection) Text(f filter.Field) ([]string, bool) {
 		return in.mx(), true
 	case filter.Recipient:
 		return []string{in.Recipient.String()}, true
+	case filter.Addressee:
+		if in.Recipient.IsZero() {
+			return nil, true
+		}
 	}
 	return in.Message.Text(f)
 }
@@ -114,6 +119,7 @@ func (in *inspection) refusal(stage directoryv1.CheckStage, to mail.Address) *de
 			continue
 		}
 		for _, f := range in.findings(r) {
+			in.s.v.supposed.met(r, f)
 			switch {
 			case r.dry && !slices.Contains([]access.Verb{access.OK, access.Prepend, access.Warn}, f.Verb):
 				in.wouldRefuse(r, f)
@@ -151,10 +157,22 @@ func (f finding) denial(r *restriction) *denial {
 // findings are the results of one check. A defect that refuses is the last of them.
 func (in *inspection) findings(r *restriction) (found []finding) {
 	if r.match != nil {
+		in.LookupErr = nil
 		switch r.match.Judge(in) {
 		case filter.No:
 			return nil
 		case filter.Unknown:
+			if in.LookupErr != nil {
+				f := refusing(reasonDirectory, 451, mail.StatusDirectory, "Directory lookup failed, try again later")
+				f.cause = in.LookupErr
+				return []finding{f}
+			}
+			if supposed := in.s.v.supposed; supposed != nil {
+				if !supposed.matches(r) {
+					return nil
+				}
+				break
+			}
 			if f, undecided := in.partsOf(r).failure(); r.readsParts && undecided {
 				return []finding{f}
 			}

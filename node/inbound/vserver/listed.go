@@ -32,6 +32,9 @@ func (in *inspection) listed(r *restriction, d directoryv1.Defect) finding {
 // ask looks up the client's address for the defect listed-client, and otherwise the name.
 func (in *inspection) ask(l *blockList, d directoryv1.Defect, name string) (listed bool, err error) {
 	s := in.s
+	if s.v.supposed != nil {
+		return s.v.supposed.suppose(l, FactDNS), nil
+	}
 	question, discriminates := name+"."+l.zone, l.discriminatesNames
 	if d == directoryv1.Defect_DEFECT_LISTED_CLIENT && s.client.ip.IsValid() {
 		question, discriminates = l.question(s.client.ip), l.discriminates

@@ -23,7 +23,8 @@ func (s *session) screenMail(r *rules) error {
 		return nil
 	}
 	s.env.Screened = r.mailRules.Revision()
-	sc := &screening{message: mailrule.Message{Node: r.server, VirtualServer: s.v.name, Envelope: s.env}}
+	sc := &screening{message: mailrule.Message{Node: r.server, VirtualServer: s.v.name, Envelope: s.env, Directory: s.v.deps.Directory}}
+	sc.message.Unknown = s.v.untold
 	if sc.rules = r.mailRules.Narrow(&sc.message, time.Now()); len(sc.rules) > 0 {
 		s.screening = sc
 	}
@@ -36,8 +37,11 @@ func (s *session) screenRcpt(a mail.Address) error {
 	if sc == nil {
 		return nil
 	}
-	sc.message.Recipient = a
+	sc.message.Recipient, sc.message.LookupErr = a, nil
 	rule, open := sc.rules.Refusing(&sc.message)
+	if err := sc.message.LookupErr; err != nil {
+		return directoryDown(err)
+	}
 	sc.open = sc.open || open
 	return ruleDenial(rule)
 }
@@ -48,8 +52,12 @@ func (s *session) screenContent(_ *mail.Submission, d *draft.Draft) error {
 	m := &s.screening.message
 	m.Content = &mailrule.Content{Header: d.Header, MessageID: messageIDOf(d.Header), Size: d.Size()}
 	for _, to := range s.env.Recipients {
-		m.Recipient = to.Address
-		if rule, _ := s.screening.rules.Refusing(m); rule != nil {
+		m.Recipient, m.LookupErr = to.Address, nil
+		rule, _ := s.screening.rules.Refusing(m)
+		if m.LookupErr != nil {
+			return directoryDown(m.LookupErr)
+		}
+		if rule != nil {
 			s.env.MessageID = m.Content.MessageID // for tracking
 			return ruleDenial(rule)
 		}

@@ -50,6 +50,9 @@ func misconfigured() access.Action {
 // service is working and may have meant a refusal.
 func (in *inspection) askPolicy(r *restriction) finding {
 	s, p := in.s, r.service
+	if s.v.supposed != nil {
+		return s.v.supposed.policy(r)
+	}
 	request := in.request(p)
 	ctx, cancel := context.WithTimeout(s.conn.Context(), p.timeout)
 	defer cancel()

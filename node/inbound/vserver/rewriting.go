@@ -95,6 +95,7 @@ func (s *session) serverName(conf *directory.Configuration) string {
 func (s *session) ahead(conf *directory.Configuration, e *mail.Envelope, to ...mail.Address) rewrite.Message {
 	m := Rewritable(conf, s.serverName(conf), e, to, nil)
 	m.Unknown = []filter.Field{filter.Size, filter.MessageID, filter.Priority, filter.Authentication}
+	m.Unknown = append(m.Unknown, s.v.untold...)
 	return m
 }
 

@@ -214,6 +214,7 @@ type client struct {
 	node    bool
 	// revision of the directory that the node had when it sent the message.
 	revision int64
+	supposed *suppositions // nil except in [Inquire]
 }
 
 // stranger is who has not said who he is.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -73,6 +74,7 @@ type filters struct {
 	list []messageFilter
 	// unfiltered are the bindings at which none applies.
 	unfiltered map[string]bool
+	supposed   *suppositions // nil except in [Inquire]
 }
 
 func newFilters(u *directoryv1.FilterUse, conf *directory.Configuration) filters {
@@ -103,6 +105,9 @@ func newFilters(u *directoryv1.FilterUse, conf *directory.Configuration) filters
 func (f *filters) match(dir Directory, sender mail.Address, binding string) (*messageFilter, error) {
 	if len(f.list) == 0 || f.unfiltered[binding] {
 		return nil, nil
+	}
+	if f.supposed.lacks(filter.Sender) {
+		return f.supposed.catching(f.list), nil
 	}
 	key, err := untagged(dir, sender)
 	if err != nil {
@@ -148,6 +153,8 @@ type senderRules struct {
 	anyone    bool // accounts without sendAs have every address
 	nullMX    bool // strangers from domains that take no mail
 	primary   bool // other addresses of a mailbox become its primary one
+
+	supposed *suppositions // nil except in [Inquire]
 }
 
 func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
@@ -166,7 +173,11 @@ func (r *rules) forged(conf *directory.Configuration, c client, sender mail.Addr
 	if !r.sender.refuseOwn || sender.IsZero() {
 		return false
 	}
-	if ours, shared := conf.Domain(sender.Domain); !ours || shared {
+	ours, shared := conf.Domain(sender.Domain)
+	if c.supposed.lacks(filter.Sender) {
+		ours = c.supposed.suppose("own domain", FactSender)
+	}
+	if !ours || shared {
 		return false // in a shared domain the other system's users are outside
 	}
 	if listed, _ := r.sender.ownFrom.has(c); listed {
@@ -194,6 +205,11 @@ func (r *rules) unreachable(ctx context.Context, dns Resolver, c client, sender 
 // maySendAs says whether a user may use an address as sender. Reports, which
 // have none, are always allowed. An error means that nobody knows now.
 func (r *rules) maySendAs(dir Directory, u user, a mail.Address) (bool, error) {
+	may, err := r.allowsSender(dir, u, a)
+	return may || r.sender.supposed.excusesSender(), err
+}
+
+func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error) {
 	if a.IsZero() {
 		return true, nil
 	}

@@ -294,6 +294,9 @@ func (s *session) listed(r *rules, a mail.Address) error {
 		}
 	}
 	if hit == nil {
+		hit = s.v.supposed.listing(r.lists.lists)
+	}
+	if hit == nil {
 		return nil
 	}
 	return blocked(hit.text(s.client.ip))

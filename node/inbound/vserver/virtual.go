@@ -33,6 +33,7 @@ type virtual struct {
 	guard    *smtpd.AuthGuard // the node's
 	nodes    nodeAddresses
 	untold   []filter.Field // that a rehearsal does not know of its client
+	supposed *suppositions  // nil except in [Inquire]
 	policies policy.Client
 	patient  patientClients
 	// These belong to the node too, and are nil in a rehearsal.
@@ -180,7 +181,7 @@ func (v *virtual) clientOf(c *smtpd.Conn) client {
 		h.asked, h.found = true, mail.DomainKey(f.Name)
 		h.reverse = h.found
 	}
-	return client{ip: ip, host: h}
+	return client{ip: ip, host: h, supposed: v.supposed}
 }
 
 // Greet implements smtpd.Greeter: while nothing is known of the organisation

@@ -840,9 +840,8 @@ type ExplainResponse struct {
 	CatalogAgeMs int64 `protobuf:"varint,6,opt,name=catalog_age_ms,json=catalogAgeMs,proto3" json:"catalog_age_ms,omitempty"`
 	// The rules that journal the message, or may do so. Each also has a line in category.
 	Journals []*RuleEffect `protobuf:"bytes,7,rep,name=journals,proto3" json:"journals,omitempty"`
-	// The status with which an SMTP client is refused at RCPT, because a refuse rule matches, the
-	// address has no route, or its mailbox is full. Other rules do not see such mail. It is empty if
-	// the client is not refused.
+	// The status with which an SMTP client is refused, whatever the facts are that the request leaves
+	// open. It is empty if the client may be accepted. The field refusals has the details.
 	Refusal string `protobuf:"bytes,8,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// What rewrite rules do when the message arrives. Each also has a line in category.
 	Rewritings []*Rewriting `protobuf:"bytes,9,rep,name=rewritings,proto3" json:"rewritings,omitempty"`
@@ -854,7 +853,10 @@ type ExplainResponse struct {
 	// The revision of the configuration that the node uses.
 	DirectoryRevision int64 `protobuf:"varint,22,opt,name=directory_revision,json=directoryRevision,proto3" json:"directory_revision,omitempty"`
 	// True if the client of the request is refused because it may not relay to the address.
-	RelayDenied   bool `protobuf:"varint,320,opt,name=relay_denied,json=relayDenied,proto3" json:"relay_denied,omitempty"`
+	RelayDenied bool `protobuf:"varint,320,opt,name=relay_denied,json=relayDenied,proto3" json:"relay_denied,omitempty"`
+	// The settings that refuse or drop the message in the SMTP dialogue, or may do so. It is empty if
+	// every virtual server accepts the message. A node of an older version leaves it empty.
+	Refusals      []*Refusal `protobuf:"bytes,400,rep,name=refusals,proto3" json:"refusals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -980,6 +982,88 @@ func (x *ExplainResponse) GetRelayDenied() bool {
 	return false
 }
 
+func (x *ExplainResponse) GetRefusals() []*Refusal {
+	if x != nil {
+		return x.Refusals
+	}
+	return nil
+}
+
+// Refusal is a setting that refuses or drops a message in the SMTP dialogue, or may do so.
+type Refusal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The virtual server that holds the dialogue.
+	VirtualServer string `protobuf:"bytes,1,opt,name=virtual_server,json=virtualServer,proto3" json:"virtual_server,omitempty"`
+	// The setting, such as "relay", "checks[2]" or "MailRule/no-ads".
+	Setting string `protobuf:"bytes,2,opt,name=setting,proto3" json:"setting,omitempty"`
+	// The reply to the client. It is empty if only DNS or another program can tell it. Its code is
+	// 250 if the message is dropped in silence.
+	Reply string `protobuf:"bytes,3,opt,name=reply,proto3" json:"reply,omitempty"`
+	// The open facts that decide, such as "client", "sender", "helo", "TLS", "sign-in" or "DNS". It is
+	// empty if the virtual server accepts the message in no case.
+	DependsOn     []string `protobuf:"bytes,4,rep,name=depends_on,json=dependsOn,proto3" json:"depends_on,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Refusal) Reset() {
+	*x = Refusal{}
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Refusal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Refusal) ProtoMessage() {}
+
+func (x *Refusal) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
+func (*Refusal) Descriptor() ([]byte, []int) {
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Refusal) GetVirtualServer() string {
+	if x != nil {
+		return x.VirtualServer
+	}
+	return ""
+}
+
+func (x *Refusal) GetSetting() string {
+	if x != nil {
+		return x.Setting
+	}
+	return ""
+}
+
+func (x *Refusal) GetReply() string {
+	if x != nil {
+		return x.Reply
+	}
+	return ""
+}
+
+func (x *Refusal) GetDependsOn() []string {
+	if x != nil {
+		return x.DependsOn
+	}
+	return nil
+}
+
 // Route says where the mail for one final recipient goes, and why.
 type Route struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1027,7 +1111,7 @@ type Route struct {
 
 func (x *Route) Reset() {
 	*x = Route{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[8]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1123,7 @@ func (x *Route) String() string {
 func (*Route) ProtoMessage() {}
 
 func (x *Route) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[8]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1136,7 @@ func (x *Route) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Route.ProtoReflect.Descriptor instead.
 func (*Route) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{8}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Route) GetRecipient() string {
@@ -1195,7 +1279,7 @@ type RuleEffect struct {
 
 func (x *RuleEffect) Reset() {
 	*x = RuleEffect{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[9]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1291,7 @@ func (x *RuleEffect) String() string {
 func (*RuleEffect) ProtoMessage() {}
 
 func (x *RuleEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[9]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1304,7 @@ func (x *RuleEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleEffect.ProtoReflect.Descriptor instead.
 func (*RuleEffect) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{9}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RuleEffect) GetRule() string {
@@ -1275,7 +1359,7 @@ type Rewriting struct {
 
 func (x *Rewriting) Reset() {
 	*x = Rewriting{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[10]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1287,7 +1371,7 @@ func (x *Rewriting) String() string {
 func (*Rewriting) ProtoMessage() {}
 
 func (x *Rewriting) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[10]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1300,7 +1384,7 @@ func (x *Rewriting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rewriting.ProtoReflect.Descriptor instead.
 func (*Rewriting) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{10}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Rewriting) GetRule() string {
@@ -1352,7 +1436,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[11]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1364,7 +1448,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[11]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1377,7 +1461,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{11}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Candidate) GetConnector() string {
@@ -1441,7 +1525,7 @@ type RankedBridgehead struct {
 
 func (x *RankedBridgehead) Reset() {
 	*x = RankedBridgehead{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[12]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1537,7 @@ func (x *RankedBridgehead) String() string {
 func (*RankedBridgehead) ProtoMessage() {}
 
 func (x *RankedBridgehead) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[12]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1550,7 @@ func (x *RankedBridgehead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RankedBridgehead.ProtoReflect.Descriptor instead.
 func (*RankedBridgehead) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{12}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RankedBridgehead) GetServer() string {
@@ -1517,7 +1601,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[13]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1613,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[13]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1626,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{13}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *HistoryRequest) GetFrom() string {
@@ -1572,7 +1656,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[14]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1584,7 +1668,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[14]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1597,7 +1681,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{14}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *HistoryResponse) GetNode() string {
@@ -1640,7 +1724,7 @@ type TableChange struct {
 
 func (x *TableChange) Reset() {
 	*x = TableChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[15]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1736,7 @@ func (x *TableChange) String() string {
 func (*TableChange) ProtoMessage() {}
 
 func (x *TableChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[15]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1749,7 @@ func (x *TableChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableChange.ProtoReflect.Descriptor instead.
 func (*TableChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{15}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TableChange) GetTableVersion() uint64 {
@@ -1751,7 +1835,7 @@ type WhatIfRequest struct {
 
 func (x *WhatIfRequest) Reset() {
 	*x = WhatIfRequest{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[16]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1847,7 @@ func (x *WhatIfRequest) String() string {
 func (*WhatIfRequest) ProtoMessage() {}
 
 func (x *WhatIfRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[16]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1860,7 @@ func (x *WhatIfRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhatIfRequest.ProtoReflect.Descriptor instead.
 func (*WhatIfRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{16}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WhatIfRequest) GetDown() []string {
@@ -1855,7 +1939,7 @@ type NewCost struct {
 
 func (x *NewCost) Reset() {
 	*x = NewCost{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[17]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +1951,7 @@ func (x *NewCost) String() string {
 func (*NewCost) ProtoMessage() {}
 
 func (x *NewCost) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[17]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +1964,7 @@ func (x *NewCost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewCost.ProtoReflect.Descriptor instead.
 func (*NewCost) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{17}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *NewCost) GetConnector() string {
@@ -1910,7 +1994,7 @@ type NewDrain struct {
 
 func (x *NewDrain) Reset() {
 	*x = NewDrain{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[18]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +2006,7 @@ func (x *NewDrain) String() string {
 func (*NewDrain) ProtoMessage() {}
 
 func (x *NewDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[18]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2019,7 @@ func (x *NewDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewDrain.ProtoReflect.Descriptor instead.
 func (*NewDrain) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{18}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NewDrain) GetName() string {
@@ -1992,7 +2076,7 @@ type WhatIfResponse struct {
 
 func (x *WhatIfResponse) Reset() {
 	*x = WhatIfResponse{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[19]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2004,7 +2088,7 @@ func (x *WhatIfResponse) String() string {
 func (*WhatIfResponse) ProtoMessage() {}
 
 func (x *WhatIfResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[19]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2017,7 +2101,7 @@ func (x *WhatIfResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhatIfResponse.ProtoReflect.Descriptor instead.
 func (*WhatIfResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{19}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WhatIfResponse) GetNode() string {
@@ -2135,7 +2219,7 @@ type SendingChange struct {
 
 func (x *SendingChange) Reset() {
 	*x = SendingChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[20]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2147,7 +2231,7 @@ func (x *SendingChange) String() string {
 func (*SendingChange) ProtoMessage() {}
 
 func (x *SendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[20]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2160,7 +2244,7 @@ func (x *SendingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendingChange.ProtoReflect.Descriptor instead.
 func (*SendingChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{20}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SendingChange) GetServers() []string {
@@ -2200,7 +2284,7 @@ type SettingChange struct {
 
 func (x *SettingChange) Reset() {
 	*x = SettingChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[21]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2296,7 @@ func (x *SettingChange) String() string {
 func (*SettingChange) ProtoMessage() {}
 
 func (x *SettingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[21]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2309,7 @@ func (x *SettingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingChange.ProtoReflect.Descriptor instead.
 func (*SettingChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{21}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SettingChange) GetSetting() string {
@@ -2266,7 +2350,7 @@ type Takeover struct {
 
 func (x *Takeover) Reset() {
 	*x = Takeover{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[22]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2278,7 +2362,7 @@ func (x *Takeover) String() string {
 func (*Takeover) ProtoMessage() {}
 
 func (x *Takeover) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[22]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2291,7 +2375,7 @@ func (x *Takeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Takeover.ProtoReflect.Descriptor instead.
 func (*Takeover) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{22}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Takeover) GetConnector() string {
@@ -2341,7 +2425,7 @@ type LoadChange struct {
 
 func (x *LoadChange) Reset() {
 	*x = LoadChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[23]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2353,7 +2437,7 @@ func (x *LoadChange) String() string {
 func (*LoadChange) ProtoMessage() {}
 
 func (x *LoadChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[23]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2366,7 +2450,7 @@ func (x *LoadChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadChange.ProtoReflect.Descriptor instead.
 func (*LoadChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{23}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LoadChange) GetConnector() string {
@@ -2421,7 +2505,7 @@ type Way struct {
 
 func (x *Way) Reset() {
 	*x = Way{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[24]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2517,7 @@ func (x *Way) String() string {
 func (*Way) ProtoMessage() {}
 
 func (x *Way) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[24]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2530,7 @@ func (x *Way) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Way.ProtoReflect.Descriptor instead.
 func (*Way) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{24}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Way) GetCost() int32 {
@@ -2498,7 +2582,7 @@ type WayChange struct {
 
 func (x *WayChange) Reset() {
 	*x = WayChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[25]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +2594,7 @@ func (x *WayChange) String() string {
 func (*WayChange) ProtoMessage() {}
 
 func (x *WayChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[25]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +2607,7 @@ func (x *WayChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WayChange.ProtoReflect.Descriptor instead.
 func (*WayChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{25}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *WayChange) GetFrom() string {
@@ -2589,7 +2673,7 @@ type Exit struct {
 
 func (x *Exit) Reset() {
 	*x = Exit{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[26]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2685,7 @@ func (x *Exit) String() string {
 func (*Exit) ProtoMessage() {}
 
 func (x *Exit) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[26]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2698,7 @@ func (x *Exit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Exit.ProtoReflect.Descriptor instead.
 func (*Exit) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{26}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Exit) GetResult() string {
@@ -2683,7 +2767,7 @@ type SpaceChange struct {
 
 func (x *SpaceChange) Reset() {
 	*x = SpaceChange{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[27]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2779,7 @@ func (x *SpaceChange) String() string {
 func (*SpaceChange) ProtoMessage() {}
 
 func (x *SpaceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[27]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2792,7 @@ func (x *SpaceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpaceChange.ProtoReflect.Descriptor instead.
 func (*SpaceChange) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{27}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SpaceChange) GetFrom() string {
@@ -2775,7 +2859,7 @@ type CutOff struct {
 
 func (x *CutOff) Reset() {
 	*x = CutOff{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[28]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +2871,7 @@ func (x *CutOff) String() string {
 func (*CutOff) ProtoMessage() {}
 
 func (x *CutOff) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[28]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +2884,7 @@ func (x *CutOff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CutOff.ProtoReflect.Descriptor instead.
 func (*CutOff) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{28}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CutOff) GetGroup() string {
@@ -2833,7 +2917,7 @@ type TrafficRequest struct {
 
 func (x *TrafficRequest) Reset() {
 	*x = TrafficRequest{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[29]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2845,7 +2929,7 @@ func (x *TrafficRequest) String() string {
 func (*TrafficRequest) ProtoMessage() {}
 
 func (x *TrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[29]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2858,7 +2942,7 @@ func (x *TrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficRequest.ProtoReflect.Descriptor instead.
 func (*TrafficRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{29}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{30}
 }
 
 // TrafficResponse is the answer of the call Traffic.
@@ -2883,7 +2967,7 @@ type TrafficResponse struct {
 
 func (x *TrafficResponse) Reset() {
 	*x = TrafficResponse{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[30]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2895,7 +2979,7 @@ func (x *TrafficResponse) String() string {
 func (*TrafficResponse) ProtoMessage() {}
 
 func (x *TrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[30]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2908,7 +2992,7 @@ func (x *TrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrafficResponse.ProtoReflect.Descriptor instead.
 func (*TrafficResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{30}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TrafficResponse) GetNode() string {
@@ -2978,7 +3062,7 @@ type Flow struct {
 
 func (x *Flow) Reset() {
 	*x = Flow{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[31]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3074,7 @@ func (x *Flow) String() string {
 func (*Flow) ProtoMessage() {}
 
 func (x *Flow) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[31]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3087,7 @@ func (x *Flow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flow.ProtoReflect.Descriptor instead.
 func (*Flow) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{31}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Flow) GetConnector() string {
@@ -3079,7 +3163,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[32]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3091,7 +3175,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[32]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3104,7 +3188,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{32}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DrainRequest) GetKind() string {
@@ -3176,7 +3260,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[33]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3188,7 +3272,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[33]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3201,7 +3285,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{33}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DrainResponse) GetKind() string {
@@ -3279,7 +3363,7 @@ type LoadFile struct {
 
 func (x *LoadFile) Reset() {
 	*x = LoadFile{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[34]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3291,7 +3375,7 @@ func (x *LoadFile) String() string {
 func (*LoadFile) ProtoMessage() {}
 
 func (x *LoadFile) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[34]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3304,7 +3388,7 @@ func (x *LoadFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadFile.ProtoReflect.Descriptor instead.
 func (*LoadFile) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{34}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LoadFile) GetSeries() []*LoadSeries {
@@ -3333,7 +3417,7 @@ type LoadSeries struct {
 
 func (x *LoadSeries) Reset() {
 	*x = LoadSeries{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[35]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3345,7 +3429,7 @@ func (x *LoadSeries) String() string {
 func (*LoadSeries) ProtoMessage() {}
 
 func (x *LoadSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[35]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3358,7 +3442,7 @@ func (x *LoadSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadSeries.ProtoReflect.Descriptor instead.
 func (*LoadSeries) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{35}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LoadSeries) GetConnector() string {
@@ -3403,7 +3487,7 @@ type LoadHour struct {
 
 func (x *LoadHour) Reset() {
 	*x = LoadHour{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[36]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3499,7 @@ func (x *LoadHour) String() string {
 func (*LoadHour) ProtoMessage() {}
 
 func (x *LoadHour) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[36]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3512,7 @@ func (x *LoadHour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadHour.ProtoReflect.Descriptor instead.
 func (*LoadHour) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{36}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LoadHour) GetHour() int64 {
@@ -3487,7 +3571,7 @@ type HistoryStep struct {
 
 func (x *HistoryStep) Reset() {
 	*x = HistoryStep{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[37]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3499,7 +3583,7 @@ func (x *HistoryStep) String() string {
 func (*HistoryStep) ProtoMessage() {}
 
 func (x *HistoryStep) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[37]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3512,7 +3596,7 @@ func (x *HistoryStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryStep.ProtoReflect.Descriptor instead.
 func (*HistoryStep) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{37}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *HistoryStep) GetChange() *TableChange {
@@ -3573,7 +3657,7 @@ type ResolveRequest struct {
 
 func (x *ResolveRequest) Reset() {
 	*x = ResolveRequest{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[38]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3585,7 +3669,7 @@ func (x *ResolveRequest) String() string {
 func (*ResolveRequest) ProtoMessage() {}
 
 func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[38]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3598,7 +3682,7 @@ func (x *ResolveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveRequest.ProtoReflect.Descriptor instead.
 func (*ResolveRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{38}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ResolveRequest) GetDomain() string {
@@ -3648,7 +3732,7 @@ type ResolveResponse struct {
 
 func (x *ResolveResponse) Reset() {
 	*x = ResolveResponse{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[39]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3660,7 +3744,7 @@ func (x *ResolveResponse) String() string {
 func (*ResolveResponse) ProtoMessage() {}
 
 func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[39]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3673,7 +3757,7 @@ func (x *ResolveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveResponse.ProtoReflect.Descriptor instead.
 func (*ResolveResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{39}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ResolveResponse) GetNode() string {
@@ -3752,7 +3836,7 @@ type ResolvedHost struct {
 
 func (x *ResolvedHost) Reset() {
 	*x = ResolvedHost{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[40]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3764,7 +3848,7 @@ func (x *ResolvedHost) String() string {
 func (*ResolvedHost) ProtoMessage() {}
 
 func (x *ResolvedHost) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[40]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3777,7 +3861,7 @@ func (x *ResolvedHost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolvedHost.ProtoReflect.Descriptor instead.
 func (*ResolvedHost) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{40}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ResolvedHost) GetPreference() int32 {
@@ -3837,7 +3921,7 @@ type HostProof struct {
 
 func (x *HostProof) Reset() {
 	*x = HostProof{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[41]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3849,7 +3933,7 @@ func (x *HostProof) String() string {
 func (*HostProof) ProtoMessage() {}
 
 func (x *HostProof) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[41]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3862,7 +3946,7 @@ func (x *HostProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostProof.ProtoReflect.Descriptor instead.
 func (*HostProof) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{41}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *HostProof) GetAddress() string {
@@ -3927,7 +4011,7 @@ type DNSQuestion struct {
 
 func (x *DNSQuestion) Reset() {
 	*x = DNSQuestion{}
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[42]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3939,7 +4023,7 @@ func (x *DNSQuestion) String() string {
 func (*DNSQuestion) ProtoMessage() {}
 
 func (x *DNSQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_topology_v1_topology_proto_msgTypes[42]
+	mi := &file_postroad_topology_v1_topology_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3952,7 +4036,7 @@ func (x *DNSQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DNSQuestion.ProtoReflect.Descriptor instead.
 func (*DNSQuestion) Descriptor() ([]byte, []int) {
-	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{42}
+	return file_postroad_topology_v1_topology_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DNSQuestion) GetName() string {
@@ -4099,7 +4183,7 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"at_version\x18\x14 \x01(\x04H\x00R\tatVersion\x12\x1e\n" +
 	"\n" +
 	"at_unix_ms\x18\x15 \x01(\x03H\x00R\batUnixMsB\x04\n" +
-	"\x02at\"\x8d\x04\n" +
+	"\x02at\"\xc9\x04\n" +
 	"\x0fExplainResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1a\n" +
@@ -4116,7 +4200,14 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"fromUnixMs\x12\"\n" +
 	"\runtil_unix_ms\x18\x15 \x01(\x03R\vuntilUnixMs\x12-\n" +
 	"\x12directory_revision\x18\x16 \x01(\x03R\x11directoryRevision\x12\"\n" +
-	"\frelay_denied\x18\xc0\x02 \x01(\bR\vrelayDenied\"\x89\x05\n" +
+	"\frelay_denied\x18\xc0\x02 \x01(\bR\vrelayDenied\x12:\n" +
+	"\brefusals\x18\x90\x03 \x03(\v2\x1d.postroad.topology.v1.RefusalR\brefusals\"\x7f\n" +
+	"\aRefusal\x12%\n" +
+	"\x0evirtual_server\x18\x01 \x01(\tR\rvirtualServer\x12\x18\n" +
+	"\asetting\x18\x02 \x01(\tR\asetting\x12\x14\n" +
+	"\x05reply\x18\x03 \x01(\tR\x05reply\x12\x1d\n" +
+	"\n" +
+	"depends_on\x18\x04 \x03(\tR\tdependsOn\"\x89\x05\n" +
 	"\x05Route\x12\x1c\n" +
 	"\trecipient\x18\x01 \x01(\tR\trecipient\x12 \n" +
 	"\vdestination\x18\x02 \x01(\tR\vdestination\x12\x16\n" +
@@ -4391,7 +4482,7 @@ func file_postroad_topology_v1_topology_proto_rawDescGZIP() []byte {
 	return file_postroad_topology_v1_topology_proto_rawDescData
 }
 
-var file_postroad_topology_v1_topology_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_postroad_topology_v1_topology_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_postroad_topology_v1_topology_proto_goTypes = []any{
 	(*ShowRequest)(nil),      // 0: postroad.topology.v1.ShowRequest
 	(*ShowResponse)(nil),     // 1: postroad.topology.v1.ShowResponse
@@ -4401,108 +4492,110 @@ var file_postroad_topology_v1_topology_proto_goTypes = []any{
 	(*Bridgehead)(nil),       // 5: postroad.topology.v1.Bridgehead
 	(*ExplainRequest)(nil),   // 6: postroad.topology.v1.ExplainRequest
 	(*ExplainResponse)(nil),  // 7: postroad.topology.v1.ExplainResponse
-	(*Route)(nil),            // 8: postroad.topology.v1.Route
-	(*RuleEffect)(nil),       // 9: postroad.topology.v1.RuleEffect
-	(*Rewriting)(nil),        // 10: postroad.topology.v1.Rewriting
-	(*Candidate)(nil),        // 11: postroad.topology.v1.Candidate
-	(*RankedBridgehead)(nil), // 12: postroad.topology.v1.RankedBridgehead
-	(*HistoryRequest)(nil),   // 13: postroad.topology.v1.HistoryRequest
-	(*HistoryResponse)(nil),  // 14: postroad.topology.v1.HistoryResponse
-	(*TableChange)(nil),      // 15: postroad.topology.v1.TableChange
-	(*WhatIfRequest)(nil),    // 16: postroad.topology.v1.WhatIfRequest
-	(*NewCost)(nil),          // 17: postroad.topology.v1.NewCost
-	(*NewDrain)(nil),         // 18: postroad.topology.v1.NewDrain
-	(*WhatIfResponse)(nil),   // 19: postroad.topology.v1.WhatIfResponse
-	(*SendingChange)(nil),    // 20: postroad.topology.v1.SendingChange
-	(*SettingChange)(nil),    // 21: postroad.topology.v1.SettingChange
-	(*Takeover)(nil),         // 22: postroad.topology.v1.Takeover
-	(*LoadChange)(nil),       // 23: postroad.topology.v1.LoadChange
-	(*Way)(nil),              // 24: postroad.topology.v1.Way
-	(*WayChange)(nil),        // 25: postroad.topology.v1.WayChange
-	(*Exit)(nil),             // 26: postroad.topology.v1.Exit
-	(*SpaceChange)(nil),      // 27: postroad.topology.v1.SpaceChange
-	(*CutOff)(nil),           // 28: postroad.topology.v1.CutOff
-	(*TrafficRequest)(nil),   // 29: postroad.topology.v1.TrafficRequest
-	(*TrafficResponse)(nil),  // 30: postroad.topology.v1.TrafficResponse
-	(*Flow)(nil),             // 31: postroad.topology.v1.Flow
-	(*DrainRequest)(nil),     // 32: postroad.topology.v1.DrainRequest
-	(*DrainResponse)(nil),    // 33: postroad.topology.v1.DrainResponse
-	(*LoadFile)(nil),         // 34: postroad.topology.v1.LoadFile
-	(*LoadSeries)(nil),       // 35: postroad.topology.v1.LoadSeries
-	(*LoadHour)(nil),         // 36: postroad.topology.v1.LoadHour
-	(*HistoryStep)(nil),      // 37: postroad.topology.v1.HistoryStep
-	(*ResolveRequest)(nil),   // 38: postroad.topology.v1.ResolveRequest
-	(*ResolveResponse)(nil),  // 39: postroad.topology.v1.ResolveResponse
-	(*ResolvedHost)(nil),     // 40: postroad.topology.v1.ResolvedHost
-	(*HostProof)(nil),        // 41: postroad.topology.v1.HostProof
-	(*DNSQuestion)(nil),      // 42: postroad.topology.v1.DNSQuestion
-	nil,                      // 43: postroad.topology.v1.ShowResponse.MissingEntry
-	nil,                      // 44: postroad.topology.v1.WhatIfResponse.MissingEntry
-	nil,                      // 45: postroad.topology.v1.TrafficResponse.QueuedEntry
-	(*v1.Object)(nil),        // 46: postroad.directory.v1.Object
-	(*v11.Record)(nil),       // 47: postroad.linkstate.v1.Record
+	(*Refusal)(nil),          // 8: postroad.topology.v1.Refusal
+	(*Route)(nil),            // 9: postroad.topology.v1.Route
+	(*RuleEffect)(nil),       // 10: postroad.topology.v1.RuleEffect
+	(*Rewriting)(nil),        // 11: postroad.topology.v1.Rewriting
+	(*Candidate)(nil),        // 12: postroad.topology.v1.Candidate
+	(*RankedBridgehead)(nil), // 13: postroad.topology.v1.RankedBridgehead
+	(*HistoryRequest)(nil),   // 14: postroad.topology.v1.HistoryRequest
+	(*HistoryResponse)(nil),  // 15: postroad.topology.v1.HistoryResponse
+	(*TableChange)(nil),      // 16: postroad.topology.v1.TableChange
+	(*WhatIfRequest)(nil),    // 17: postroad.topology.v1.WhatIfRequest
+	(*NewCost)(nil),          // 18: postroad.topology.v1.NewCost
+	(*NewDrain)(nil),         // 19: postroad.topology.v1.NewDrain
+	(*WhatIfResponse)(nil),   // 20: postroad.topology.v1.WhatIfResponse
+	(*SendingChange)(nil),    // 21: postroad.topology.v1.SendingChange
+	(*SettingChange)(nil),    // 22: postroad.topology.v1.SettingChange
+	(*Takeover)(nil),         // 23: postroad.topology.v1.Takeover
+	(*LoadChange)(nil),       // 24: postroad.topology.v1.LoadChange
+	(*Way)(nil),              // 25: postroad.topology.v1.Way
+	(*WayChange)(nil),        // 26: postroad.topology.v1.WayChange
+	(*Exit)(nil),             // 27: postroad.topology.v1.Exit
+	(*SpaceChange)(nil),      // 28: postroad.topology.v1.SpaceChange
+	(*CutOff)(nil),           // 29: postroad.topology.v1.CutOff
+	(*TrafficRequest)(nil),   // 30: postroad.topology.v1.TrafficRequest
+	(*TrafficResponse)(nil),  // 31: postroad.topology.v1.TrafficResponse
+	(*Flow)(nil),             // 32: postroad.topology.v1.Flow
+	(*DrainRequest)(nil),     // 33: postroad.topology.v1.DrainRequest
+	(*DrainResponse)(nil),    // 34: postroad.topology.v1.DrainResponse
+	(*LoadFile)(nil),         // 35: postroad.topology.v1.LoadFile
+	(*LoadSeries)(nil),       // 36: postroad.topology.v1.LoadSeries
+	(*LoadHour)(nil),         // 37: postroad.topology.v1.LoadHour
+	(*HistoryStep)(nil),      // 38: postroad.topology.v1.HistoryStep
+	(*ResolveRequest)(nil),   // 39: postroad.topology.v1.ResolveRequest
+	(*ResolveResponse)(nil),  // 40: postroad.topology.v1.ResolveResponse
+	(*ResolvedHost)(nil),     // 41: postroad.topology.v1.ResolvedHost
+	(*HostProof)(nil),        // 42: postroad.topology.v1.HostProof
+	(*DNSQuestion)(nil),      // 43: postroad.topology.v1.DNSQuestion
+	nil,                      // 44: postroad.topology.v1.ShowResponse.MissingEntry
+	nil,                      // 45: postroad.topology.v1.WhatIfResponse.MissingEntry
+	nil,                      // 46: postroad.topology.v1.TrafficResponse.QueuedEntry
+	(*v1.Object)(nil),        // 47: postroad.directory.v1.Object
+	(*v11.Record)(nil),       // 48: postroad.linkstate.v1.Record
 }
 var file_postroad_topology_v1_topology_proto_depIdxs = []int32{
 	2,  // 0: postroad.topology.v1.ShowResponse.groups:type_name -> postroad.topology.v1.Group
 	4,  // 1: postroad.topology.v1.ShowResponse.connectors:type_name -> postroad.topology.v1.Connector
-	43, // 2: postroad.topology.v1.ShowResponse.missing:type_name -> postroad.topology.v1.ShowResponse.MissingEntry
+	44, // 2: postroad.topology.v1.ShowResponse.missing:type_name -> postroad.topology.v1.ShowResponse.MissingEntry
 	3,  // 3: postroad.topology.v1.Group.servers:type_name -> postroad.topology.v1.Server
 	5,  // 4: postroad.topology.v1.Connector.bridgeheads:type_name -> postroad.topology.v1.Bridgehead
-	8,  // 5: postroad.topology.v1.ExplainResponse.routes:type_name -> postroad.topology.v1.Route
-	9,  // 6: postroad.topology.v1.ExplainResponse.journals:type_name -> postroad.topology.v1.RuleEffect
-	10, // 7: postroad.topology.v1.ExplainResponse.rewritings:type_name -> postroad.topology.v1.Rewriting
-	11, // 8: postroad.topology.v1.Route.candidates:type_name -> postroad.topology.v1.Candidate
-	12, // 9: postroad.topology.v1.Route.bridgeheads:type_name -> postroad.topology.v1.RankedBridgehead
-	9,  // 10: postroad.topology.v1.Route.rules:type_name -> postroad.topology.v1.RuleEffect
-	8,  // 11: postroad.topology.v1.Route.spread:type_name -> postroad.topology.v1.Route
-	10, // 12: postroad.topology.v1.Route.rewritings:type_name -> postroad.topology.v1.Rewriting
-	15, // 13: postroad.topology.v1.HistoryResponse.changes:type_name -> postroad.topology.v1.TableChange
-	17, // 14: postroad.topology.v1.WhatIfRequest.costs:type_name -> postroad.topology.v1.NewCost
-	18, // 15: postroad.topology.v1.WhatIfRequest.drains:type_name -> postroad.topology.v1.NewDrain
-	46, // 16: postroad.topology.v1.WhatIfRequest.objects:type_name -> postroad.directory.v1.Object
-	25, // 17: postroad.topology.v1.WhatIfResponse.ways:type_name -> postroad.topology.v1.WayChange
-	27, // 18: postroad.topology.v1.WhatIfResponse.spaces:type_name -> postroad.topology.v1.SpaceChange
-	28, // 19: postroad.topology.v1.WhatIfResponse.cut_off:type_name -> postroad.topology.v1.CutOff
-	44, // 20: postroad.topology.v1.WhatIfResponse.missing:type_name -> postroad.topology.v1.WhatIfResponse.MissingEntry
-	23, // 21: postroad.topology.v1.WhatIfResponse.loads:type_name -> postroad.topology.v1.LoadChange
-	22, // 22: postroad.topology.v1.WhatIfResponse.takeovers:type_name -> postroad.topology.v1.Takeover
-	20, // 23: postroad.topology.v1.WhatIfResponse.sending:type_name -> postroad.topology.v1.SendingChange
-	19, // 24: postroad.topology.v1.WhatIfResponse.as_configured:type_name -> postroad.topology.v1.WhatIfResponse
-	21, // 25: postroad.topology.v1.SendingChange.settings:type_name -> postroad.topology.v1.SettingChange
-	24, // 26: postroad.topology.v1.WayChange.before:type_name -> postroad.topology.v1.Way
-	24, // 27: postroad.topology.v1.WayChange.after:type_name -> postroad.topology.v1.Way
-	26, // 28: postroad.topology.v1.SpaceChange.before:type_name -> postroad.topology.v1.Exit
-	26, // 29: postroad.topology.v1.SpaceChange.after:type_name -> postroad.topology.v1.Exit
-	31, // 30: postroad.topology.v1.TrafficResponse.flows:type_name -> postroad.topology.v1.Flow
-	45, // 31: postroad.topology.v1.TrafficResponse.queued:type_name -> postroad.topology.v1.TrafficResponse.QueuedEntry
-	19, // 32: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
-	35, // 33: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
-	36, // 34: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
-	15, // 35: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
-	46, // 36: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
-	47, // 37: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
-	40, // 38: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
-	42, // 39: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
-	41, // 40: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
-	0,  // 41: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
-	6,  // 42: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
-	38, // 43: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
-	13, // 44: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
-	16, // 45: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
-	29, // 46: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
-	32, // 47: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
-	1,  // 48: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
-	7,  // 49: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
-	39, // 50: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
-	14, // 51: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
-	19, // 52: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
-	30, // 53: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
-	33, // 54: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
-	48, // [48:55] is the sub-list for method output_type
-	41, // [41:48] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	9,  // 5: postroad.topology.v1.ExplainResponse.routes:type_name -> postroad.topology.v1.Route
+	10, // 6: postroad.topology.v1.ExplainResponse.journals:type_name -> postroad.topology.v1.RuleEffect
+	11, // 7: postroad.topology.v1.ExplainResponse.rewritings:type_name -> postroad.topology.v1.Rewriting
+	8,  // 8: postroad.topology.v1.ExplainResponse.refusals:type_name -> postroad.topology.v1.Refusal
+	12, // 9: postroad.topology.v1.Route.candidates:type_name -> postroad.topology.v1.Candidate
+	13, // 10: postroad.topology.v1.Route.bridgeheads:type_name -> postroad.topology.v1.RankedBridgehead
+	10, // 11: postroad.topology.v1.Route.rules:type_name -> postroad.topology.v1.RuleEffect
+	9,  // 12: postroad.topology.v1.Route.spread:type_name -> postroad.topology.v1.Route
+	11, // 13: postroad.topology.v1.Route.rewritings:type_name -> postroad.topology.v1.Rewriting
+	16, // 14: postroad.topology.v1.HistoryResponse.changes:type_name -> postroad.topology.v1.TableChange
+	18, // 15: postroad.topology.v1.WhatIfRequest.costs:type_name -> postroad.topology.v1.NewCost
+	19, // 16: postroad.topology.v1.WhatIfRequest.drains:type_name -> postroad.topology.v1.NewDrain
+	47, // 17: postroad.topology.v1.WhatIfRequest.objects:type_name -> postroad.directory.v1.Object
+	26, // 18: postroad.topology.v1.WhatIfResponse.ways:type_name -> postroad.topology.v1.WayChange
+	28, // 19: postroad.topology.v1.WhatIfResponse.spaces:type_name -> postroad.topology.v1.SpaceChange
+	29, // 20: postroad.topology.v1.WhatIfResponse.cut_off:type_name -> postroad.topology.v1.CutOff
+	45, // 21: postroad.topology.v1.WhatIfResponse.missing:type_name -> postroad.topology.v1.WhatIfResponse.MissingEntry
+	24, // 22: postroad.topology.v1.WhatIfResponse.loads:type_name -> postroad.topology.v1.LoadChange
+	23, // 23: postroad.topology.v1.WhatIfResponse.takeovers:type_name -> postroad.topology.v1.Takeover
+	21, // 24: postroad.topology.v1.WhatIfResponse.sending:type_name -> postroad.topology.v1.SendingChange
+	20, // 25: postroad.topology.v1.WhatIfResponse.as_configured:type_name -> postroad.topology.v1.WhatIfResponse
+	22, // 26: postroad.topology.v1.SendingChange.settings:type_name -> postroad.topology.v1.SettingChange
+	25, // 27: postroad.topology.v1.WayChange.before:type_name -> postroad.topology.v1.Way
+	25, // 28: postroad.topology.v1.WayChange.after:type_name -> postroad.topology.v1.Way
+	27, // 29: postroad.topology.v1.SpaceChange.before:type_name -> postroad.topology.v1.Exit
+	27, // 30: postroad.topology.v1.SpaceChange.after:type_name -> postroad.topology.v1.Exit
+	32, // 31: postroad.topology.v1.TrafficResponse.flows:type_name -> postroad.topology.v1.Flow
+	46, // 32: postroad.topology.v1.TrafficResponse.queued:type_name -> postroad.topology.v1.TrafficResponse.QueuedEntry
+	20, // 33: postroad.topology.v1.DrainResponse.effects:type_name -> postroad.topology.v1.WhatIfResponse
+	36, // 34: postroad.topology.v1.LoadFile.series:type_name -> postroad.topology.v1.LoadSeries
+	37, // 35: postroad.topology.v1.LoadSeries.hours:type_name -> postroad.topology.v1.LoadHour
+	16, // 36: postroad.topology.v1.HistoryStep.change:type_name -> postroad.topology.v1.TableChange
+	47, // 37: postroad.topology.v1.HistoryStep.objects:type_name -> postroad.directory.v1.Object
+	48, // 38: postroad.topology.v1.HistoryStep.records:type_name -> postroad.linkstate.v1.Record
+	41, // 39: postroad.topology.v1.ResolveResponse.hosts:type_name -> postroad.topology.v1.ResolvedHost
+	43, // 40: postroad.topology.v1.ResolveResponse.questions:type_name -> postroad.topology.v1.DNSQuestion
+	42, // 41: postroad.topology.v1.ResolvedHost.proofs:type_name -> postroad.topology.v1.HostProof
+	0,  // 42: postroad.topology.v1.TopologyService.Show:input_type -> postroad.topology.v1.ShowRequest
+	6,  // 43: postroad.topology.v1.TopologyService.Explain:input_type -> postroad.topology.v1.ExplainRequest
+	39, // 44: postroad.topology.v1.TopologyService.Resolve:input_type -> postroad.topology.v1.ResolveRequest
+	14, // 45: postroad.topology.v1.TopologyService.History:input_type -> postroad.topology.v1.HistoryRequest
+	17, // 46: postroad.topology.v1.TopologyService.WhatIf:input_type -> postroad.topology.v1.WhatIfRequest
+	30, // 47: postroad.topology.v1.TopologyService.Traffic:input_type -> postroad.topology.v1.TrafficRequest
+	33, // 48: postroad.topology.v1.TopologyService.Drain:input_type -> postroad.topology.v1.DrainRequest
+	1,  // 49: postroad.topology.v1.TopologyService.Show:output_type -> postroad.topology.v1.ShowResponse
+	7,  // 50: postroad.topology.v1.TopologyService.Explain:output_type -> postroad.topology.v1.ExplainResponse
+	40, // 51: postroad.topology.v1.TopologyService.Resolve:output_type -> postroad.topology.v1.ResolveResponse
+	15, // 52: postroad.topology.v1.TopologyService.History:output_type -> postroad.topology.v1.HistoryResponse
+	20, // 53: postroad.topology.v1.TopologyService.WhatIf:output_type -> postroad.topology.v1.WhatIfResponse
+	31, // 54: postroad.topology.v1.TopologyService.Traffic:output_type -> postroad.topology.v1.TrafficResponse
+	34, // 55: postroad.topology.v1.TopologyService.Drain:output_type -> postroad.topology.v1.DrainResponse
+	49, // [49:56] is the sub-list for method output_type
+	42, // [42:49] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_postroad_topology_v1_topology_proto_init() }
@@ -4520,7 +4613,7 @@ func file_postroad_topology_v1_topology_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_topology_v1_topology_proto_rawDesc), len(file_postroad_topology_v1_topology_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   46,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
