@@ -44,7 +44,7 @@ func newSenderAuthentication(p *directoryv1.SenderAuthentication, conf *director
 }
 
 // authentication is the check of this transaction's sender; nil: there is none.
-func (s *session) authentication(r *rules) check {
+func (s *session) authentication(r *rules) contentStep {
 	a := &r.senderAuth
 	switch {
 	case a.id == "", s.env.Trusted, s.env.Scanned: // a scanner of ours brings the genuine field back
@@ -81,7 +81,7 @@ func (s *session) authenticateSender(r *rules, sub *mail.Submission, d *draft.Dr
 	action, err := a.enforce(report.DMARC, env)
 	s.noteAuthentication(report, action)
 	if err != nil {
-		return err
+		return bySetting("senderAuthentication", err)
 	}
 	d.Header = slices.Insert(authenticate.RemoveForged(d.Header, a.id), 0, report.Field(a.id))
 	sub.Above++

@@ -49,7 +49,7 @@ func (s *session) ownAuthors(r *rules, content io.Reader) (io.Reader, error) {
 			if may, err := r.maySendAs(s.v.deps.Directory, s.user, a); err != nil {
 				return nil, directoryDown(err)
 			} else if !may {
-				return nil, notYours(s.user, a, f.Name()+" header field")
+				return nil, bySetting(r.sendAsSetting(s.user), notYours(s.user, a, f.Name()+" header field"))
 			}
 			allowed[a.Key()] = true
 		}

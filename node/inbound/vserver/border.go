@@ -12,11 +12,11 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
-// check judges a whole message, and may change it and its envelope. An error refuses it.
-type check func(*mail.Submission, *draft.Draft) error
+// contentStep judges a whole message, and may change it and its envelope. An error refuses it.
+type contentStep func(*mail.Submission, *draft.Draft) error
 
-// checked holds the whole message until all checks have seen it. The caller closes the draft.
-func (s *session) checked(checks []check, sub *mail.Submission, content io.Reader) (*draft.Draft, error) {
+// checked holds the whole message until all steps have seen it. The caller closes the draft.
+func (s *session) checked(steps []contentStep, sub *mail.Submission, content io.Reader) (*draft.Draft, error) {
 	d, err := draft.Read(content, s.v.deps.Data)
 	if err != nil {
 		return nil, notHeld(err)
@@ -25,8 +25,8 @@ func (s *session) checked(checks []check, sub *mail.Submission, content io.Reade
 		d.Close()
 		return nil, notHeld(header.ErrTooLarge)
 	}
-	for _, c := range checks {
-		if err := c(sub, d); err != nil {
+	for _, step := range steps {
+		if err := step(sub, d); err != nil {
 			d.Close()
 			return nil, err
 		}
@@ -50,36 +50,6 @@ func notHeld(err error) error {
 	}
 	d.cause = err
 	return d
-}
-
-// checks are those that the message of this transaction has to pass, in their order.
-func (s *session) checks(r *rules) (list []check) {
-	if s.client.node {
-		return nil
-	}
-	if limits := r.fieldLimits(); len(limits) > 0 && !s.env.Scanned {
-		list = append(list, withinLimits(limits))
-	}
-	if c := s.authentication(r); c != nil { // before any change: signatures are of the message as it came
-		list = append(list, c)
-	}
-	if s.screening != nil && s.screening.open {
-		list = append(list, s.screenContent)
-	}
-	if s.inspection.needsContent() {
-		list = append(list, s.inspection.content)
-	}
-	rewriting := s.rewriting()
-	if len(list) > 0 || rewriting != nil || s.milters != nil {
-		list = append(list, s.ownNames)
-	}
-	if rewriting != nil {
-		list = append(list, rewriting)
-	}
-	if s.milters != nil {
-		list = append(list, s.milterContent)
-	}
-	return list
 }
 
 // ownNames puts primary addresses and display names into a message that is held for checks.

@@ -49,7 +49,9 @@ func (s Strangers) MaySend(ip netip.Addr) bool {
 			return false
 		}
 	}
-	return s.rules.inClients(ip) && !s.rules.authRequired && s.rules.admission.admit(client{ip: ip}) == nil
+	c := client{ip: ip}
+	admitted := s.rules.admission.control(c) == nil && s.rules.admission.byPreset(c) == nil
+	return admitted && s.rules.inClients(ip) && !s.rules.authRequired
 }
 
 // MayRelay says whether the client at an address may send to a domain that is not ours.

@@ -88,22 +88,32 @@ func newAdmission(v directory.VirtualServer) admission {
 	return a
 }
 
-// admit is nil for who may connect. A DNS that is silent keeps nobody out whom
-// only his name would keep out, and makes wait whom only his name would let in.
-func (a *admission) admit(c client) error {
+// controls says whether connectionControl can refuse a client.
+func (a *admission) controls() bool { return a.only || len(a.list.networks)+len(a.list.domains) > 0 }
+
+// control applies connectionControl. While DNS is silent, a client that only its name would keep out
+// may connect, and a client that only its name would let in has to wait.
+func (a *admission) control(c client) error {
 	listed, err := a.list.has(c)
 	switch {
 	case a.only && !listed && err != nil:
 		return hostUnknown(421, err)
 	case a.only != listed:
 		return notAdmitted()
-	case a.also == nil:
-		return nil
-	}
-	if listed, err = a.also.has(c); !listed && err != nil {
-		return hostUnknown(421, err)
-	} else if !listed {
-		return notAdmitted()
 	}
 	return nil
+}
+
+// byPreset lets only the clients that may relay connect to a virtual server with the preset relay.
+func (a *admission) byPreset(c client) error {
+	if a.also == nil {
+		return nil
+	}
+	switch listed, err := a.also.has(c); {
+	case listed:
+		return nil
+	case err != nil:
+		return hostUnknown(421, err)
+	}
+	return notAdmitted()
 }

@@ -49,12 +49,13 @@ type inspection struct {
 
 // beginInspection leaves out the clients that pass on mail which was checked before, or whose
 // refusal would lose it: nodes, scanners, and providers from which mail is fetched.
-func (s *session) beginInspection(r *rules, size int64) {
+func (s *session) beginInspection(r *rules) error {
 	if len(r.restrictions) > 0 && !s.client.node && !s.env.Scanned && !s.conn.Turned() {
-		s.inspection = &inspection{Message: mailrule.Message{Envelope: s.env}, s: s, restrictions: r.restrictions, instance: newID(), size: size}
+		s.inspection = &inspection{Message: mailrule.Message{Envelope: s.env}, s: s, restrictions: r.restrictions, instance: newID(), size: s.mail.options.Size}
 		s.inspection.Directory = s.v.deps.Directory
 		s.inspection.mx = sync.OnceValue(s.inspection.senderMX)
 	}
+	return nil
 }
 
 // Text implements filter.Record.
@@ -150,7 +151,9 @@ type finding struct {
 
 func (f finding) denial(r *restriction) *denial {
 	d := deny(f.reason, f.Code, f.Status, "%s", f.Text)
-	d.cause, d.check = f.cause, r.name
+	d.cause = f.cause
+	d.check = r.name
+	bySetting(r.name, d)
 	return d
 }
 
@@ -267,17 +270,15 @@ func (in *inspection) note(r *restriction, a access.Action) {
 	}
 }
 
-// CheckData implements smtpd.DataChecker.
-func (s *session) CheckData() error {
+// checkData makes the checks of the stage data, unless the message has passed them.
+func (s *session) checkData(*rules) error {
 	in := s.inspection
 	if in == nil || in.dataPassed {
 		return nil
 	}
-	if err := in.run(stageData, mail.Address{}); err != nil {
-		return s.refuseMessage(err)
-	}
-	in.dataPassed = true
-	return nil
+	err := in.run(stageData, mail.Address{})
+	in.dataPassed = err == nil
+	return err
 }
 
 // needsContent says whether the message has to be held until it is complete.

@@ -18,7 +18,6 @@ type screening struct {
 // screenMail asks the mail rules about a new transaction. Mail from another node or back from a
 // scanner was asked about when it entered the organisation, and its client is not its sender.
 func (s *session) screenMail(r *rules) error {
-	s.screening = nil
 	if len(r.mailRules) == 0 || s.client.node || s.env.Scanned {
 		return nil
 	}
@@ -32,12 +31,12 @@ func (s *session) screenMail(r *rules) error {
 }
 
 // screenRcpt asks them about a recipient.
-func (s *session) screenRcpt(a mail.Address) error {
+func (s *session) screenRcpt(*rules) error {
 	sc := s.screening
 	if sc == nil {
 		return nil
 	}
-	sc.message.Recipient, sc.message.LookupErr = a, nil
+	sc.message.Recipient, sc.message.LookupErr = s.rcpt.Address, nil
 	rule, open := sc.rules.Refusing(&sc.message)
 	if err := sc.message.LookupErr; err != nil {
 		return directoryDown(err)
@@ -66,11 +65,11 @@ func (s *session) screenContent(_ *mail.Submission, d *draft.Draft) error {
 }
 
 // withinLimits refuses a message whose header the mail rules would take too long to search.
-func withinLimits(limits mailrule.FieldLimits) check {
+func withinLimits(limits mailrule.FieldLimits) contentStep {
 	return func(_ *mail.Submission, d *draft.Draft) error {
 		if name, limit := limits.Exceeded(d.Header); limit > 0 {
-			return deny(reasonContent, 552, mail.StatusTooLarge,
-				"Header field %s: longer than the %d bytes that this server's mail rules can search; shorten it", name, limit)
+			return bySetting("MailRule", deny(reasonContent, 552, mail.StatusTooLarge,
+				"Header field %s: longer than the %d bytes that this server's mail rules can search; shorten it", name, limit))
 		}
 		return nil
 	}
@@ -81,5 +80,5 @@ func ruleDenial(rule *mailrule.Rule) error {
 		return nil
 	}
 	r := rule.Reply()
-	return deny(reasonRule, r.Code, r.Status, "%s", r.Lines[0])
+	return bySetting("MailRule "+rule.Name, deny(reasonRule, r.Code, r.Status, "%s", r.Lines[0]))
 }

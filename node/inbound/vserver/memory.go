@@ -38,7 +38,7 @@ func (s *session) releaseMemory() {
 
 // roomForRecipient lets a client send the message to the recipients so far, and to the rest in another
 // transaction (RFC 5321 section 4.5.3.1.10).
-func (s *session) roomForRecipient() error {
+func (s *session) roomForRecipient(*rules) error {
 	have := len(s.env.Recipients)
 	if s.client.node || have < recipientGroup*(s.paidGroups+1) {
 		return nil

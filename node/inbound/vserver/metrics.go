@@ -52,6 +52,9 @@ func (m *metrics) refuse(virtualServer string, log *zap.Logger, event string, er
 		return err
 	}
 	fields = append(fields, zap.String("reason", d.reason), zap.Int("code", d.Code), zap.Error(err))
+	if d.setting != "" {
+		fields = append(fields, zap.String("setting", d.setting))
+	}
 	if d.milter != "" {
 		fields = append(fields, zap.String("milter", d.milter))
 	}

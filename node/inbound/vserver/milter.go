@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/emersion/go-smtp"
-
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/draft"
@@ -23,7 +21,7 @@ var errDiscarded = errors.New("discarded by a milter or a check")
 
 // milterMail begins a transaction with the milters, if it has any. They hear of the connection
 // only now: before STARTTLS and AUTH a node looks like anybody else, and it must never wait for one.
-func (s *session) milterMail(r *rules, opts *smtp.MailOptions) error {
+func (s *session) milterMail(r *rules) error {
 	filters := s.v.deps.Milters.Of(r.guid)
 	if len(filters) == 0 || s.client.node || s.filter != nil {
 		s.closeMilters()
@@ -34,6 +32,7 @@ func (s *session) milterMail(r *rules, opts *smtp.MailOptions) error {
 		s.milters = milter.NewSession(s.conn.Context(), filters, c)
 	}
 	s.env.ID = newID()
+	opts := s.mail.options
 	author := ""
 	if opts.Auth != nil {
 		author = *opts.Auth
@@ -87,22 +86,27 @@ func commonNames(chain []*x509.Certificate, roots *x509.CertPool) *certified {
 	return &certified{chain[0].Subject.CommonName, chain[0].Issuer.CommonName}
 }
 
-// milterRcpt has the last word on a recipient, unless the virtual server has refused it.
-func (s *session) milterRcpt(rcpt mail.Recipient, refused error) error {
+func (s *session) milterRcpt(*rules) error {
 	if s.milters == nil {
-		return refused
+		return nil
 	}
-	if refused == nil {
-		return milterDenial(s.milters.Rcpt(rcpt))
-	}
-	if d, ok := errors.AsType[*denial](refused); ok {
-		code := d.EnhancedCode
-		s.milters.Refused(rcpt.Address, mail.Status{Class: uint16(code[0]), Subject: uint16(code[1]), Detail: uint16(code[2])}, d.Message)
-	}
-	return refused
+	return milterDenial(s.milters.Rcpt(s.rcpt.Recipient))
 }
 
-// milterContent is the last check. Milters may sign, so all our changes come before them.
+// tellMiltersOfRefusal lets the milters hear of a recipient that was refused before their turn.
+func (s *session) tellMiltersOfRefusal(to mail.Address, refused error) {
+	d, ok := errors.AsType[*denial](refused)
+	if !ok || s.milters == nil {
+		return
+	}
+	if d.reason == reasonMilter || d.reason == reasonMilterDown {
+		return
+	}
+	code := d.EnhancedCode
+	s.milters.Refused(to, mail.Status{Class: uint16(code[0]), Subject: uint16(code[1]), Detail: uint16(code[2])}, d.Message)
+}
+
+// milterContent is the last step. Milters may sign, so all our changes come before them.
 func (s *session) milterContent(sub *mail.Submission, d *draft.Draft) (err error) {
 	r := s.rules()
 	s.removed, err = s.v.deps.filterContent(s.milters, sub, d, func(a mail.Address) error { return s.mayAdd(r, a) })
@@ -206,7 +210,9 @@ func milterDenial(r *milter.Refusal) error {
 		return nil
 	}
 	d := deny(reasonMilter, r.Reply.Code, r.Reply.Status, "%s", strings.Join(r.Reply.Lines, "\n"))
-	if d.milter = r.Milter; r.Cause != nil {
+	d.milter = r.Milter
+	d.setting = "milters[" + r.Milter + "]"
+	if r.Cause != nil {
 		d.reason, d.cause = reasonMilterDown, r.Cause
 	}
 	return d

@@ -53,7 +53,7 @@ func (g *oversizeGuard) refusal() (err error) {
 		if o == nil {
 			return nil
 		}
-		err = foreseen(*o)
+		err = bySetting(settingPrecheck, foreseen(*o))
 	}
 	return err
 }

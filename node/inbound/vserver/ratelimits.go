@@ -154,9 +154,13 @@ func (s *session) withinRate(r *rules, recipients int) error {
 	return nil
 }
 
+func (r *rules) limitsConnections() bool {
+	return slices.ContainsFunc(r.rateLimits, func(l rateLimit) bool { return l.connections > 0 })
+}
+
 // withinConnectionRate counts a new connection, or refuses it.
 func (v *virtual) withinConnectionRate(r *rules, c *smtpd.Conn) (err error) {
-	if !slices.ContainsFunc(r.rateLimits, func(l rateLimit) bool { return l.connections > 0 }) || v.nodes.has(c.ClientIP()) {
+	if !r.limitsConnections() || v.nodes.has(c.ClientIP()) {
 		return nil
 	}
 	s := newSession(v, c)

@@ -27,61 +27,80 @@ func newRecipientRules(v *directoryv1.VirtualServer) recipientRules {
 	}
 }
 
-// accept decides on one recipient; nil means yes. The order matters: what is
-// ours needs no permission, what is not ours is refused before anybody learns
-// whether it exists.
+// accept judges an address that the client has not named in RCPT, such as the result of a rewrite
+// rule, by the three entries of rcptOrder that are about the address itself. nil means yes.
 func (r *rules) accept(dir Directory, c client, a mail.Address) error {
-	if a.Domain == "" {
-		return nil // the engine lets only postmaster come without a domain
-	}
-	if c.stranger() {
-		if refused, err := r.recipient.refused.covers(dir, a); err != nil {
-			return directoryDown(err)
-		} else if refused {
-			return recipientDenied(a)
-		}
-	}
 	conf := dir.Config()
-	if _, is, invalid := conf.ReverseSRS(a, time.Now()); invalid != nil {
-		return deny(reasonUnknown, 550, mail.StatusUnknownUser, "%s: %v", a, invalid)
-	} else if is {
-		return nil // the forecast refuses all senders but those of reports
+	if err := r.filterRecipient(dir, c, a); err != nil {
+		return bySetting(settingRefusedRecipients, err)
 	}
-	ours, shared := conf.Domain(a.Domain)
-	var allowed bool
-	var unsure error
-	switch {
-	case shared:
+	if err := r.controlRelay(dir, conf, c, a); err != nil {
+		return bySetting(settingRelay, err)
+	}
+	return r.requireKnown(dir, conf, c, a)
+}
+
+// filterRecipient applies recipientFilter.refused. The engine lets only postmaster come without a domain.
+func (r *rules) filterRecipient(dir Directory, c client, a mail.Address) error {
+	if a.Domain == "" || !c.stranger() {
 		return nil
-	case !ours && isPostmaster(a) && isServer(conf, a.Domain):
-		return nil // RFC 5321 section 4.5.1: where reports come from, somebody answers
-	case !ours:
-		if allowed, unsure = r.relay.allows(c, a.Domain); allowed {
-			return nil
-		}
 	}
-	o, found, err := conf.Find(a, dir.Lookup)
-	if err != nil {
+	switch refused, err := r.recipient.refused.covers(dir, a); {
+	case err != nil:
 		return directoryDown(err)
+	case refused:
+		return recipientDenied(a)
 	}
-	if ours {
-		if found || r.recipient.unknown || isPostmaster(a) {
-			return nil
-		}
-		// The node before knew the recipient, by a catalog newer than this one.
-		if c.revision > conf.Revision() {
-			return catalogBehind(a)
-		}
-		return unknownUser(a)
-	}
-	// A contact leads outside: to send to it is to relay.
-	if found && o.GetRecipient().GetContact() == nil {
+	return nil
+}
+
+// controlRelay refuses an address outside our domains, unless the client may relay or the address
+// belongs to one of our mailboxes or groups.
+func (r *rules) controlRelay(dir Directory, conf *directory.Configuration, c client, a mail.Address) error {
+	if ours, _ := conf.Domain(a.Domain); ours || a.Domain == "" {
 		return nil
 	}
-	if unsure != nil {
+	if isPostmaster(a) && isServer(conf, a.Domain) {
+		return nil // RFC 5321 section 4.5.1: where reports come from, somebody answers
+	}
+	allowed, unsure := r.relay.allows(c, a.Domain)
+	if allowed {
+		return nil
+	}
+	switch o, found, err := conf.Find(a, dir.Lookup); {
+	case err != nil:
+		return directoryDown(err)
+	case found && o.GetRecipient().GetContact() == nil: // a contact leads outside, so to send to it is to relay
+		return nil
+	case unsure != nil:
 		return hostUnknown(451, unsure)
 	}
 	return relayDenied(a)
+}
+
+// requireKnown refuses an address that nobody has in a domain that is ours alone.
+func (r *rules) requireKnown(dir Directory, conf *directory.Configuration, c client, a mail.Address) error {
+	ours, shared := conf.Domain(a.Domain)
+	if !ours || a.Domain == "" {
+		return nil
+	}
+	switch _, isBounce, invalid := conf.ReverseSRS(a, time.Now()); {
+	case invalid != nil:
+		return bySetting("SRS", deny(reasonUnknown, 550, mail.StatusUnknownUser, "%s: %v", a, invalid))
+	case isBounce: // the precheck refuses all senders but those of reports
+		return nil
+	case shared:
+		return nil
+	}
+	switch _, found, err := conf.Find(a, dir.Lookup); {
+	case err != nil:
+		return directoryDown(err)
+	case found || r.recipient.unknown || isPostmaster(a):
+		return nil
+	case c.revision > conf.Revision(): // the node before knew the recipient, by a catalog newer than this one
+		return catalogBehind(a)
+	}
+	return unknownUser(a)
 }
 
 // owner is the recipient whose own an address is; see [directory.Configuration.Holder].

@@ -71,6 +71,9 @@ type Refusal struct {
 	// Reason is the word of the log and of postroad_smtp_refused_total. It is empty if the protocol
 	// engine has refused, as it does for syntax and sizes.
 	Reason string
+	// Setting names the setting that has refused, as users write it: "relay", "checks[2]" or
+	// "MailRule NAME". It is empty if no setting has, as for bad syntax.
+	Setting string
 }
 
 // Answer is how an attempt ends.
@@ -122,7 +125,7 @@ func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 		answer.Recipients[i] = refusalOf(dialogue.Rcpt(to))
 	}
 	if s.filter != nil { // it would take the content first
-		dropped := Refusal{mail.Reply{Code: 250, Lines: []string{"dropped by message filter " + s.filter.name}}, reasonFilter}
+		dropped := Refusal{mail.Reply{Code: 250, Lines: []string{"dropped by message filter " + s.filter.name}}, reasonFilter, s.filter.setting()}
 		if s.filter.verdict() != nil {
 			dropped.Reply = mail.Reply{Code: 554, Lines: []string{"refused by message filter " + s.filter.name}}
 		}
@@ -178,7 +181,7 @@ func (h *Rehearsal) signIn(s *session, mechanism, name string) *Refusal {
 }
 
 func failedSignIn(reason, text string) *Refusal {
-	return &Refusal{mail.Reply{Code: 535, Status: mail.Status{Class: 5, Subject: 7, Detail: 8}, Lines: []string{text}}, reason}
+	return &Refusal{Reply: mail.Reply{Code: 535, Status: mail.Status{Class: 5, Subject: 7, Detail: 8}, Lines: []string{text}}, Reason: reason}
 }
 
 func refusalOf(r *smtpd.Refusal) *Refusal {
@@ -188,6 +191,7 @@ func refusalOf(r *smtpd.Refusal) *Refusal {
 	out := &Refusal{Reply: r.Reply}
 	if d, ok := errors.AsType[*denial](r.Err); ok {
 		out.Reason = d.reason
+		out.Setting = d.setting
 	}
 	return out
 }

@@ -3,7 +3,6 @@ package vserver
 import (
 	"strings"
 
-	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -98,19 +97,4 @@ func (r *relayRules) allows(c client, domain string) (bool, error) {
 		}
 	}
 	return r.trusts(c)
-}
-
-// serves refuses a recipient, even one of ours, to a client that an inside relay does not work for.
-// A printer would delete its scan after a 250, and the provider would then refuse the sender.
-func (s *session) serves(r *rules, a mail.Address) error {
-	if !r.relay.only || !s.client.stranger() || s.conn.Turned() {
-		return nil
-	}
-	switch allowed, unsure := r.relay.allows(s.client, a.Domain); {
-	case allowed:
-		return nil
-	case unsure != nil:
-		return hostUnknown(451, unsure)
-	}
-	return relayDenied(a)
 }

@@ -63,10 +63,12 @@ const (
 type denial struct {
 	*smtp.SMTPError
 	reason string
-	cause  error
-	hangUp bool
-	milter string // that refused; "": none
-	check  string // that refused, as "checks[2]"; "": none
+	// setting is the one that has refused, as users write it. It is "" if none has, as when the disk is full.
+	setting string
+	cause   error
+	hangUp  bool
+	milter  string // that refused; "": none
+	check   string // that refused, as "checks[2]"; "": none
 }
 
 func (d *denial) Unwrap() []error {
@@ -187,9 +189,10 @@ func needAuth() error {
 	return deny(reasonAuth, 530, mail.Status{Class: 5, Subject: 7}, "Authentication required")
 }
 
-func senderDenied(hangUp bool) error {
+func senderDenied(by *messageFilter, hangUp bool) error {
 	d := deny(reasonFilter, 554, mail.Status{Class: 5, Subject: 1}, "Sender denied")
 	d.hangUp = hangUp
+	d.setting = by.setting()
 	return d
 }
 

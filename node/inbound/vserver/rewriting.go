@@ -125,33 +125,13 @@ func (s *session) expectedEnvelope() *mail.Envelope {
 	return &e
 }
 
-// acceptRewritten is accept for a recipient that the rules may replace, and returns the address that
-// is expected to get the mail. The client must be allowed to name a, and the new address must exist.
-func (s *session) acceptRewritten(r *rules, a mail.Address) (mail.Address, error) {
-	dir := s.v.deps.Directory
-	conf, err := dir.Config(), r.accept(dir, s.client, a)
-	set := s.arrivalRules(conf)
-	if set == nil || err != nil && !deniedFor(err, reasonUnknown) {
-		return a, err
-	}
-	to := set.Apply(rewrite.Arrival, s.ahead(conf, s.env, a)).Recipients[0]
-	if to == a {
-		return a, err
-	}
-	// The rules have judged the right to relay: an address that they spell out is like an alias.
-	if err = r.accept(dir, s.client, to); deniedFor(err, reasonRelay) {
-		err = nil
-	}
-	return to, err
-}
-
 func deniedFor(err error, reason string) bool {
 	d, ok := errors.AsType[*denial](err)
 	return ok && d.reason == reason
 }
 
-// rewriting is the check that applies the arrival rules; nil: none can match, so the message streams.
-func (s *session) rewriting() check {
+// rewriting is the step that applies the arrival rules; nil: none can match, so the message streams.
+func (s *session) rewriting() contentStep {
 	conf := s.v.deps.Directory.Config()
 	set := s.arrivalRules(conf)
 	if set == nil {
@@ -186,10 +166,10 @@ func (s *session) mayBecome(r *rules, sender mail.Address, field string, a mail.
 		if err != nil {
 			return directoryDown(err)
 		} else if !may {
-			return deny(reasonSendAs, 550, mail.StatusNoPermission,
+			return bySetting(r.sendAsSetting(s.user), deny(reasonSendAs, 550, mail.StatusNoPermission,
 				"Account %s does not have permission to send as %s, to which rule %s rewrites %s; "+
 					"ask your administrator to add the new address to sendAs of the Account",
-				s.user.name, mail.Visible([]byte(step.New.String())), step.Rule, mail.Visible([]byte(a.String())))
+				s.user.name, mail.Visible([]byte(step.New.String())), step.Rule, mail.Visible([]byte(a.String()))))
 		}
 	}
 	return nil

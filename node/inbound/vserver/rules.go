@@ -72,12 +72,15 @@ type rules struct {
 	server      string
 	mailRules   mailrule.Rules
 	fieldLimits func() mailrule.FieldLimits
+
+	// order has the entries of the settings that are set, and fullOrder has all.
+	order, fullOrder order
 }
 
 func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 	server, _ := conf.Server(v.Spec.GetServer())
 	auth := v.Spec.GetAuthentication()
-	return &rules{
+	r := &rules{
 		guid:           v.GUID,
 		daemon:         v.Spec.GetMilterDaemonName(),
 		fqdn:           cmp.Or(v.Spec.GetFqdn(), server.Spec.GetFqdn(), server.Name),
@@ -118,6 +121,9 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		fieldLimits:      sync.OnceValue(func() mailrule.FieldLimits { return mailrule.FieldLimitsOf(conf) }),
 		names:            newDisplayNames(v.Spec.GetDisplayNames()),
 	}
+	r.fullOrder = newOrder(r)
+	r.order = r.fullOrder.withoutUnset()
+	return r
 }
 
 // inClients says whether the field clients lets a client in.

@@ -131,15 +131,18 @@ func untagged(dir Directory, a mail.Address) (string, error) {
 	return a.Key(), nil
 }
 
+// setting is the filter's name as a refusal gives it.
+func (m *messageFilter) setting() string { return "MessageFilter " + m.name }
+
 // verdict is what the client is told; nil lets it believe that all is well.
 func (m *messageFilter) verdict() error {
 	switch m.action {
 	case directoryv1.FilterAction_FILTER_ACTION_SILENT:
 		return nil
 	case directoryv1.FilterAction_FILTER_ACTION_DISCONNECT:
-		return senderDenied(true)
+		return senderDenied(m, true)
 	}
-	return senderDenied(false)
+	return senderDenied(m, false)
 }
 
 // takes says whether the message is taken to its end first.
@@ -230,6 +233,17 @@ func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error
 		return r.strict && u.recipient == "" && strings.Contains(u.name, "@") && directory.AddressKey(u.name) == a.Key(), nil
 	}
 	return u.owns(o), nil
+}
+
+// sendAsSetting names the setting by which maySendAs refuses an address to a user.
+func (r *rules) sendAsSetting(u user) string {
+	switch {
+	case len(u.sendAs) > 0:
+		return "sendAs"
+	case r.sender.ownOnly:
+		return "senderPolicy.ownAddressesOnly"
+	}
+	return "security"
 }
 
 // SendAsCovers says whether a sendAs list allows an address. An error means that nobody knows now.

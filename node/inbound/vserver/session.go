@@ -1,7 +1,6 @@
 package vserver
 
 import (
-	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
@@ -14,12 +13,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/border/milter"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
-	"github.com/postroad/postroad/node/mail/rewrite"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -39,6 +36,12 @@ type session struct {
 	// hostName is the verified name of the client's address, if it is to be told.
 	hostName string
 	octets   int64 // of accepted messages
+
+	// These hold a command only while its entries decide on it.
+	mail mailCommand
+	rcpt rcptCommand
+
+	openedWith *rules // the rules at MAIL
 
 	passport *codec.Passport
 	env      *mail.Envelope // between MAIL and the end of the content
@@ -89,237 +92,13 @@ func newSession(v *virtual, c *smtpd.Conn) *session {
 // rules are those of now, so that a change applies to open connections too.
 func (s *session) rules() *rules { return s.v.rules.Load() }
 
-// Mail opens a transaction.
-func (s *session) Mail(from string, opts *smtp.MailOptions) error {
+// CheckData implements smtpd.DataChecker.
+func (s *session) CheckData() error {
 	r := s.rules()
-	if err := s.mayMail(r); err != nil {
-		return s.v.refuse(s.log, "smtp_mail_refused", err, zap.String("sender", from))
-	}
-	sender, err := parseSender(from)
-	if err != nil {
-		return s.v.refuse(s.log, "smtp_mail_refused", badAddress(mail.StatusBadSender), zap.String("sender", from))
-	}
-	s.trusted = false
-	if !s.client.node { // a node is known by its certificate, and its mail must not wait for DNS
-		s.trusted, _ = r.relay.trusts(s.client)
-	}
-	s.slow(s.conn.Context())
-	filter, err := s.maySend(r, sender)
-	if err != nil {
-		return s.v.refuse(s.log, "smtp_sender_refused", err, zap.Stringer("sender", sender))
-	}
-	s.complete = !s.client.node && (s.client.account != "" || s.trusted)
-	if s.primary = r.sender.primary && s.complete; s.primary {
-		if sender, err = primaryOf(s.v.deps.Directory, sender, opts.UTF8); err != nil {
-			return s.v.refuse(s.log, "smtp_sender_refused", directoryDown(err), zap.Stringer("sender", sender))
-		}
-	}
-	s.filter, s.env = filter, s.envelope(sender, opts)
-	if err := s.screenMail(r); err != nil {
-		s.Reset()
-		return s.v.refuse(s.log, "smtp_sender_refused", err, zap.Stringer("sender", sender))
-	}
-	if err := s.withinRate(r, 0); err != nil {
-		s.Reset()
-		return s.v.refuse(s.log, "smtp_mail_refused", err, zap.Stringer("sender", sender))
-	}
-	if foresee := s.v.deps.Precheck; foresee != nil && !s.client.node {
-		if e := s.expectedEnvelope(); e != nil {
-			s.forecast = foresee(e, opts.Size)
-		}
-	}
-	if r.reverse && !s.client.node {
-		s.hostName, _ = s.client.host.name()
-	}
-	s.beginInspection(r, opts.Size)
-	s.with = s.conn.Protocol(opts.UTF8)
-	if !s.trusted && !s.conn.Turned() && r.lists.concern(s.client) && s.listing == nil {
-		s.listing = r.lists.search(s.conn.Context(), s.v.deps.Resolver, s.client.ip, s.log)
-	}
-	if err := s.milterMail(r, opts); err != nil {
-		s.Reset()
-		return s.v.refuse(s.log, "smtp_sender_refused", err, zap.Stringer("sender", sender))
+	if err := s.order(r).data.decide(s, r); err != nil {
+		return s.refuseMessage(err)
 	}
 	return nil
-}
-
-// mayMail is about the client and the state of this node.
-func (s *session) mayMail(r *rules) error {
-	switch {
-	case s.v.deps.Full():
-		return noRoom()
-	case s.v.deps.Copies != nil && !s.v.deps.Copies(r.guid):
-		return noSecondCopy()
-	case s.client.node:
-		return nil
-	case r.paused && s.conn.Request() != nil:
-		return paused()
-	case s.v.deps.drained():
-		return drained()
-	case s.conn.Turned():
-		return nil // the provider; who it is was settled when it was called
-	case r.tlsRequired && s.cipher == "":
-		return needTLS()
-	case r.authRequired && s.client.account == "":
-		return needAuth()
-	case r.maxSessionSize > 0 && s.octets >= r.maxSessionSize:
-		return sessionFull()
-	}
-	return nil
-}
-
-// maySend is about the sender. A node has asked its own client already. The
-// filter is one that takes the message before it drops or refuses it.
-func (s *session) maySend(r *rules, sender mail.Address) (*messageFilter, error) {
-	if s.client.node {
-		return nil, nil
-	}
-	conf := s.v.deps.Directory.Config()
-	var binding string
-	if len(r.filters.unfiltered) > 0 {
-		binding = s.v.bindingAt(s.conn.LocalAddr())
-	}
-	filter, err := r.filters.match(s.v.deps.Directory, sender, binding)
-	if err != nil {
-		return nil, directoryDown(err)
-	}
-	if filter != nil && !filter.takes() {
-		return nil, filter.verdict()
-	}
-	if s.client.account == "" {
-		if r.forged(conf, s.client, sender) {
-			return nil, ownDomain(sender)
-		}
-		if !s.conn.Turned() && r.unreachable(s.conn.Context(), s.v.deps.Resolver, s.client, sender) {
-			return nil, takesNoMail(sender)
-		}
-		return filter, nil
-	}
-	if account, ok := conf.Account(s.client.account); ok && s.credential.account != nil {
-		s.user = userOf(account) // sendAs may have changed
-	}
-	may, err := r.maySendAs(s.v.deps.Directory, s.user, sender)
-	if err != nil {
-		return nil, directoryDown(err)
-	}
-	if !may && r.strict {
-		return nil, notYours(s.user, sender, "envelope sender")
-	}
-	if !may {
-		return nil, senderNotYours(s.user.name, sender)
-	}
-	return filter, s.mayBecome(r, sender, rewrite.Sender, sender)
-}
-
-func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
-	r := s.rules()
-	a, err := parseRecipient(to)
-	if err != nil {
-		return s.v.refuse(s.log, "smtp_recipient_refused", badAddress(mail.StatusBadSyntax), zap.String("recipient", to))
-	}
-	original := ""
-	if s.isOwnLiteral(a.Domain) {
-		a.Domain, original = s.v.deps.Directory.Config().FirstDomain(), mail.OriginalRecipient("rfc822", to)
-	}
-	expected, err := a, s.serves(r, a)
-	if err == nil {
-		expected, err = s.acceptRewritten(r, a)
-	}
-	if err == nil {
-		err = r.acceptRouting(s.v.deps.Directory, s.client, a)
-	}
-	if err == nil {
-		err = s.listed(r, a)
-	}
-	if err == nil {
-		err = s.screenRcpt(a)
-	}
-	if err == nil {
-		err = s.precheckRecipient(r, expected)
-	}
-	if err == nil && a.Domain != "" { // the postmaster is there to hear of mistakes
-		err = s.inspection.run(stageRcpt, a)
-	}
-	if err == nil {
-		err = s.roomForRecipient()
-	}
-	if err == nil {
-		err = s.withinRate(r, len(s.env.Recipients)+1)
-	}
-	rcpt := mail.Recipient{Address: a, Original: original, Notify: notify(opts.Notify), OriginalTo: s.conn.OriginalTo()}
-	if given := s.conn.OriginalRecipient(); given != "" {
-		rcpt.Original = given
-	}
-	if err = s.milterRcpt(rcpt, err); err != nil {
-		s.v.refuse(s.log, "smtp_recipient_refused", err, zap.Stringer("sender", s.env.From), zap.Stringer("recipient", a))
-		s.tarpit(r, err)
-		return err
-	}
-	s.env.Recipients = append(s.env.Recipients, rcpt)
-	s.oversize.recipients = append(s.oversize.recipients, expected)
-	return nil
-}
-
-// precheckRecipient refuses a recipient whose mail could only be returned: the client tells its
-// sender, and nobody's forged sender gets a report. A node before has asked already;
-// what has come so far is not refused for what has changed since.
-func (s *session) precheckRecipient(r *rules, a mail.Address) error {
-	if s.forecast == nil {
-		return nil
-	}
-	o := s.forecast.Recipient(a)
-	if o == nil || o.Result != mail.Failed || o.Status == mail.StatusUnknownUser && r.recipient.unknown {
-		return nil
-	}
-	return foreseen(*o)
-}
-
-// listed refuses a recipient to a client that is on a block list. The postmaster is
-// there to hear of mistakes (RFC 5321 section 4.5.1).
-func (s *session) listed(r *rules, a mail.Address) error {
-	if s.listing == nil || isPostmaster(a) {
-		return nil
-	}
-	if exempt, err := r.lists.exemptRecipients.covers(s.v.deps.Directory, a); err != nil {
-		return directoryDown(err)
-	} else if exempt {
-		return nil
-	}
-	hit, dry := s.listing.first()
-	if !s.spared {
-		s.spared = true
-		for _, l := range dry {
-			s.v.metrics.refused.WithLabelValues(s.v.name, reasonBlockListDry).Inc()
-			s.log.Info("block_list_would_refuse", zap.String("zone", l.zone))
-		}
-	}
-	if hit == nil {
-		hit = s.v.supposed.listing(r.lists.lists)
-	}
-	if hit == nil {
-		return nil
-	}
-	return blocked(hit.text(s.client.ip))
-}
-
-// slowFor is how long MAIL of a client from outside waits while the node is short
-// of something.
-const slowFor = 5 * time.Second
-
-func (s *session) slow(ctx context.Context) {
-	if s.client.stranger() && !s.trusted && s.v.deps.Slow() {
-		pace.Sleep(ctx, slowFor)
-	}
-}
-
-// tarpit holds back the answer to a guess.
-func (s *session) tarpit(r *rules, err error) {
-	if r.recipient.tarpit <= 0 || !s.client.stranger() || s.trusted {
-		return
-	}
-	if d, ok := errors.AsType[*denial](err); ok && d.Code/100 == 5 {
-		pace.Sleep(s.conn.Context(), r.recipient.tarpit)
-	}
 }
 
 // Data hands the message to the Submitter; its nil is this node's promise.
@@ -336,11 +115,8 @@ func (s *session) take(content io.Reader) error {
 		return s.filtered(content)
 	}
 	r := s.rules()
-	if err := s.withinRate(r, len(s.env.Recipients)); err != nil {
+	if err := s.order(r).content.decide(s, r); err != nil {
 		return s.refuseMessage(err)
-	}
-	if err := s.CheckData(); err != nil {
-		return err
 	}
 	content = s.oversize.guard(content, s.forecast)
 	sub := &mail.Submission{
@@ -362,24 +138,24 @@ func (s *session) take(content io.Reader) error {
 		content = s.withDomains(content, r.old)
 		sub.MaxSize = 0 // the engine counts what the client sends
 	}
-	checks := s.checks(r)
+	steps := s.contentSteps(r)
 	judgesAuthors := r.strict && s.client.account != "" && !s.client.node
-	if judgesAuthors || len(checks) > 0 {
+	if judgesAuthors || len(steps) > 0 {
 		content = s.withHeaderMemory(content)
 	}
 	if judgesAuthors {
 		var err error
 		if content, err = s.ownAuthors(r, content); err != nil {
-			return s.refuseMessage(err)
+			return s.refuseMessage(bySetting("security", err))
 		}
 	}
 	named := r.names.concern(s.client, s.trusted)
-	if named || s.primary || len(checks) > 0 {
+	if named || s.primary || len(steps) > 0 {
 		// Limits are for what the client sends, which the engine counts; what is rewritten comes on top.
 		content, sub.MaxSize = measured{content, &s.env.SentSize}, 0
 	}
-	if len(checks) > 0 {
-		d, err := s.checked(checks, sub, content)
+	if len(steps) > 0 {
+		d, err := s.checked(steps, sub, content)
 		if errors.Is(err, errDiscarded) {
 			s.octets += s.env.Size
 			return nil
@@ -530,6 +306,7 @@ func (s *session) Passport(value string) error {
 // Reset ends a transaction.
 func (s *session) Reset() {
 	s.batched, s.inspection = false, nil
+	s.openedWith = nil
 	s.settleRate(false)
 	s.releaseMemory()
 	s.ended, s.oversize = s.env, oversizeGuard{recipients: s.oversize.recipients[:0]}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -82,10 +83,13 @@ func newSharing(shares []share, nodePort bool) *sharing {
 func (sh *share) serves() bool { return sh.v != nil && !sh.v.rules.Load().paused }
 
 func (sh *share) whyNot() error {
-	if sh.v == nil {
-		return notRunning()
+	switch {
+	case sh.v != nil:
+		return bySetting("state", paused())
+	case sh.Spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED:
+		return bySetting("state", notRunning())
 	}
-	return paused()
+	return notRunning()
 }
 
 // serve accepts connections until the socket is closed. A socket that ends by itself leaves a
@@ -170,14 +174,14 @@ func (s *Set) dispatch(t *sharing, c net.Conn, local, client netip.AddrPort, pro
 	switch peer := addrPort(c.RemoteAddr()).Addr(); {
 	case proxied && !inNetworks(sh.proxies, peer):
 		// The proxy of one virtual server must not be able to claim the clients of another.
-		s.turnAway(sh, c, client,
-			unknownProxy(fmt.Errorf("the client came through the proxy %s; add the proxy to protocol.proxyNetworks of %s", peer, sh.Name)))
+		cause := fmt.Errorf("the client came through the proxy %s; add the proxy to protocol.proxyNetworks of %s", peer, sh.Name)
+		s.turnAway(sh, c, client, bySetting("protocol.proxyNetworks", unknownProxy(cause)))
 	case listed && !sh.serves() && t.nodes != nil && directory.TakesNodes(sh.Spec) && !proxied:
 		s.start(sh, t.nodes, c, smtpd.Terms{NodesOnly: func() error { return s.refused(sh, client, sh.whyNot()) }})
 	case sh.v == nil:
-		s.turnAway(sh, c, client, notRunning())
+		s.turnAway(sh, c, client, sh.whyNot())
 	case !listed:
-		s.start(sh, sh.v, c, smtpd.Terms{Refusal: s.refused(sh, client, notListed())})
+		s.start(sh, sh.v, c, smtpd.Terms{Refusal: s.refused(sh, client, bySetting("clients", notListed()))})
 	default:
 		s.start(sh, sh.v, c, smtpd.Terms{})
 	}

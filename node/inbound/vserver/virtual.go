@@ -184,32 +184,6 @@ func (v *virtual) clientOf(c *smtpd.Conn) client {
 	return client{ip: ip, host: h, supposed: v.supposed}
 }
 
-// Greet implements smtpd.Greeter: while nothing is known of the organisation
-// every answer would be a guess.
-func (v *virtual) Greet(c *smtpd.Conn) (err error) {
-	r := v.rules.Load()
-	// A request may ask for a state, or repeat a message that only this node knows. If it has new mail, MAIL refuses it.
-	bySMTP := c.Request() == nil
-	switch {
-	case !v.deps.Directory.Config().HasOrganization():
-		err = notReady()
-	case bySMTP && r.paused:
-		err = paused()
-	case bySMTP && r.noIntegrated && v.deps.drained() && !c.Turned(): // where nodes may come in, only MAIL tells who is none
-		err = drained()
-	case !bySMTP && !r.inClients(c.ClientIP()): // for SMTP, the socket has seen to this
-		err = notListed()
-	case !c.Turned(): // whom this side called may speak
-		if err = r.admission.admit(v.clientOf(c)); err == nil && bySMTP {
-			err = v.withinConnectionRate(r, c)
-		}
-	}
-	if err != nil {
-		return v.refuse(v.log, "smtp_connection_refused", err, zap.Stringer("client", c.RemoteAddr()))
-	}
-	return nil
-}
-
 func (v *virtual) NewSession(c *smtpd.Conn) (smtpd.Session, error) {
 	s := newSession(v, c)
 	if s.rules().verify {

@@ -1,0 +1,115 @@
+package vserver
+
+// This file has the order in which the settings of a virtual server decide. The first entry that
+// refuses a command gives the reply. An entry without a name belongs to no setting.
+
+// always marks an entry that is in its list whatever the virtual server's settings are. Such an
+// entry has a default that refuses, or it reads something that can change without new rules.
+const always = true
+
+func connectOrder(r *rules) list[arrival] {
+	return list[arrival]{
+		{"", always, arrival.needOrganization},
+		{"state", r.paused, arrival.refuseWhilePaused},
+		{"drain", r.noIntegrated, arrival.refuseWhileDrained},
+		{"clients", r.listed, arrival.refuseUnlisted},
+		{"connectionControl", r.admission.controls(), arrival.controlConnection},
+		{"preset", r.admission.also != nil, arrival.admitOnlyRelayClients},
+		{"rateLimits", r.limitsConnections(), arrival.limitConnectionRate},
+	}
+}
+
+// HELO has no list. As in Postfix, the checks of its name wait for RCPT, where the log can name the mail.
+
+func mailOrder(r *rules) list[*session] {
+	return list[*session]{
+		{"", always, (*session).needRoom},
+		{"secondCopy", always, (*session).needSecondCopy},
+		{"state", r.paused, (*session).refuseWhilePaused},
+		{"drain", always, (*session).refuseWhileDrained},
+		{"tls.required", r.tlsRequired, (*session).requireTLS},
+		{"authentication.required", r.authRequired, (*session).requireSignIn},
+		{"limits.maxSessionSize", r.maxSessionSize > 0, (*session).limitSessionSize},
+		{"", always, (*session).readSender},
+		{"", always, (*session).decideTrust},
+		{"", always, (*session).slowDownStrangers},
+		{"MessageFilter", len(r.filters.list) > 0, (*session).filterSender},
+		{"senderPolicy.refuseOwnDomains", r.sender.refuseOwn, (*session).refuseOwnDomains},
+		{"senderPolicy.refuseNullMx", r.sender.nullMX, (*session).refuseNullMX},
+		{"sendAs", always, (*session).requireOwnSender},
+		{"", r.sender.primary, (*session).usePrimaryAddress},
+		{"", always, (*session).openTransaction},
+		{"MailRule", len(r.mailRules) > 0, (*session).screenMail},
+		{"rateLimits", len(r.rateLimits) > 0, (*session).limitMessageRate},
+		{"", always, (*session).beginPrecheck},
+		{"", r.reverse, (*session).lookUpClientName},
+		{"", len(r.restrictions) > 0, (*session).beginInspection},
+		{"", len(r.lists.lists) > 0, (*session).beginBlockListSearch},
+		{"milters", always, (*session).milterMail},
+	}
+}
+
+// rcptOrder refuses to relay before a client can learn whether an address exists. No entry can
+// overrule an earlier one, so no check, rule or milter can open the relay.
+func rcptOrder(r *rules) list[*session] {
+	return list[*session]{
+		{"relay.only", r.relay.only, (*session).serveOnlyRelayClients},
+		{settingRefusedRecipients, len(r.recipient.refused) > 0, (*session).filterRecipient},
+		{settingRelay, always, (*session).controlRelay},
+		{"recipientFilter.acceptUnknown", always, (*session).requireKnownRecipient},
+		{settingRelay, always, (*session).refuseSenderRouting},
+		{"blockLists", len(r.lists.lists) > 0, (*session).refuseListedClient},
+		{"MailRule", len(r.mailRules) > 0, (*session).screenRcpt},
+		{settingPrecheck, always, (*session).precheckRecipient},
+		{"checks", len(r.restrictions) > 0, (*session).checkRecipient},
+		{"", always, (*session).roomForRecipient},
+		{"rateLimits", len(r.rateLimits) > 0, (*session).limitRecipientRate},
+		{"milters", always, (*session).milterRcpt},
+	}
+}
+
+func dataOrder(r *rules) list[*session] {
+	return list[*session]{
+		{"checks", len(r.restrictions) > 0, (*session).checkData},
+	}
+}
+
+// contentOrder decides before the content is read. A client that sends BDAT or uses the mail API
+// has no DATA command, so it meets the checks of that stage here.
+func contentOrder(r *rules) list[*session] {
+	return list[*session]{
+		{"rateLimits", len(r.rateLimits) > 0, (*session).limitMessageRate},
+		{"checks", len(r.restrictions) > 0, (*session).checkData},
+	}
+}
+
+// contentSteps are the steps that need the whole message, in their order. They are chosen for each
+// message, because a message without any streams to the spool.
+func (s *session) contentSteps(r *rules) (steps []contentStep) {
+	if s.client.node {
+		return nil
+	}
+	if limits := r.fieldLimits(); len(limits) > 0 && !s.env.Scanned {
+		steps = append(steps, withinLimits(limits))
+	}
+	if step := s.authentication(r); step != nil { // before any change: signatures are of the message as it came
+		steps = append(steps, step)
+	}
+	if s.screening != nil && s.screening.open {
+		steps = append(steps, s.screenContent)
+	}
+	if s.inspection.needsContent() {
+		steps = append(steps, s.inspection.content)
+	}
+	rewriting := s.rewriting()
+	if len(steps) > 0 || rewriting != nil || s.milters != nil {
+		steps = append(steps, s.ownNames)
+	}
+	if rewriting != nil {
+		steps = append(steps, rewriting)
+	}
+	if s.milters != nil {
+		steps = append(steps, s.milterContent)
+	}
+	return steps
+}
