@@ -10,7 +10,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 func ndrExplain(c *cli) *cobra.Command {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 func TestReferenceStatusCodes(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // Each status code of Exchange 2000 has a row that names the tests which show it.

@@ -77,12 +77,12 @@ var rules = []rule{
 	{pkg: "node/outbound/departure", imports: []string{"node/mail", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/deliver", "store/catalog", "store/directory"}},
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
 	{pkg: "node/outbound/callout", imports: []string{"node/mail"}},
-	{pkg: "node/outbound/sizes", imports: []string{"node/mail", "node/outbound/dsn/codes", "store/counts"}},
+	{pkg: "node/outbound/sizes", imports: []string{"node/mail", "node/mail/codes", "store/counts"}},
 	{pkg: "node/outbound/local", imports: []string{"node/mail", "proto/", "store/directory", "store/maildir"}},
 	{pkg: "node/outbound/hostusers", imports: []string{"node/mail"}},
 	{pkg: "node/outbound/report", imports: []string{"node/border/authenticate", "node/mail", "node/mail/codec", "node/mail/header", "node/outbound/badmail", "node/outbound/dsn", "store/counts", "store/directory", "store/spool"}},
-	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/outbound/dsn/codes"}, not: impure},
-	{pkg: "node/outbound/dsn/codes", imports: []string{"node/mail"}, not: impure},
+	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/mail/codes"}, not: impure},
+	{pkg: "node/mail/codes", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/outbound/failed", imports: []string{"node/mail", "node/mail/codec", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
 	{pkg: "node/outbound/badmail", imports: []string{"node/mail", "store/safefile"}},
 
@@ -158,14 +158,14 @@ var rules = []rule{
 	// admin serves the API. client, view, draw and verify are for every front end.
 	{pkg: "node/admin", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/grants", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/cluster/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "internal/syntax"}},
-	{pkg: "node/admin/console", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/grants", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
+	{pkg: "node/admin/console", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/grants", "node/cluster/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/doctor", imports: []string{"node/admin/verify", "node/mail", "proto/", "store/directory", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/takeaway", imports: []string{"node/categorize", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/directory", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/draw", imports: []string{"proto/", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/operator", imports: []string{"filter", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/verify", imports: []string{"node/border/mtasts", "node/cluster/topo", "node/mail", "proto/", "routing", "internal/syntax"}, not: impure},
-	{pkg: "node/admin/view", imports: []string{"filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/export", "internal/syntax"}, not: impure},
+	{pkg: "node/admin/view", imports: []string{"filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/export", "internal/syntax"}, not: impure},
 
 	// pipeline connects the stages, and node starts and stops everything.
 	{pkg: "node/pipeline", imports: []string{"filter", "linkstate", "node/border/", "node/categorize", "node/cluster/", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
@@ -217,7 +217,7 @@ var rules = []rule{
 	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/cluster/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
 	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/border/post", "node/cluster/changes", "node/cluster/grants", "node/cluster/identity", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
-	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/takeaway", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/takeaway", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests
 	// import the packages that those pages describe. The harness reads an organisation's file to make it strict.

@@ -15,8 +15,8 @@ import (
 	"github.com/postroad/postroad/deploy/standin"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/outbound/deliver"
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // The table of replies also serves webhooks and bounces. A row that is added for them must not change

@@ -13,7 +13,7 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/queue"
 	"github.com/postroad/postroad/node/queue/schedule"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // StatusCodes lists the status codes that have an explanation of their own.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	"github.com/postroad/postroad/node/mail/codes"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 

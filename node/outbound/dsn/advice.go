@@ -2,7 +2,7 @@ package dsn
 
 import (
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // advise finds the words for the status of an outcome; a subject that nobody has defined gets

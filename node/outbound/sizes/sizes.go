@@ -12,7 +12,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/node/outbound/dsn/codes"
+	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/store/counts"
 )
 
