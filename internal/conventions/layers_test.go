@@ -66,14 +66,14 @@ var rules = []rule{
 	{pkg: "node/categorize", imports: []string{"node/mail", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/route", imports: []string{"node/mail", "proto/", "routing", "store/directory", "store/directory/document"}},
 	{pkg: "node/route/live", imports: []string{"linkstate", "node/cluster/gossip", "node/cluster/history", "node/cluster/mailports", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/catalog", "store/directory"}},
-	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
+	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
-	{pkg: "node/queue/schedule", imports: []string{"filter", "node/mail"}, not: impure},
+	{pkg: "node/queue/schedule", imports: []string{"filter", "node/mail", "node/mail/codes"}, not: impure},
 	{pkg: "node/secondcopy", imports: []string{"node/cluster/intake", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"node/border/dane", "node/mail", "store/directory"}},
-	{pkg: "node/outbound/deliver", imports: []string{"node/border/dane", "node/border/mtasts", "node/border/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
+	{pkg: "node/outbound/deliver", imports: []string{"node/border/dane", "node/border/mtasts", "node/border/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
 	{pkg: "node/outbound/departure", imports: []string{"node/mail", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/deliver", "store/catalog", "store/directory"}},
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
 	{pkg: "node/outbound/callout", imports: []string{"node/mail"}},
@@ -82,7 +82,6 @@ var rules = []rule{
 	{pkg: "node/outbound/hostusers", imports: []string{"node/mail"}},
 	{pkg: "node/outbound/report", imports: []string{"node/border/authenticate", "node/mail", "node/mail/codec", "node/mail/header", "node/outbound/badmail", "node/outbound/dsn", "store/counts", "store/directory", "store/spool"}},
 	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/mail/codes"}, not: impure},
-	{pkg: "node/mail/codes", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/outbound/failed", imports: []string{"node/mail", "node/mail/codec", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
 	{pkg: "node/outbound/badmail", imports: []string{"node/mail", "store/safefile"}},
 
@@ -91,7 +90,7 @@ var rules = []rule{
 	{pkg: "node/observe/pressure"},
 	{pkg: "node/observe/probe", imports: []string{"node/mail", "proto/", "store/directory"}},
 	{pkg: "node/observe/top", imports: []string{"node/mail", "proto/", "store/safefile"}},
-	{pkg: "node/observe/webhook", imports: []string{"filter", "node/border/post", "node/mail", "proto/", "store/directory", "store/spool"}},
+	{pkg: "node/observe/webhook", imports: []string{"filter", "node/border/post", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},
 
 	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/border/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
@@ -113,7 +112,7 @@ var rules = []rule{
 	{pkg: "node/border/post", imports: []string{"store/textfile"}},
 	{pkg: "node/border/vouch", imports: []string{"node/border/authenticate", "node/border/dkim", "node/mail", "node/mail/header", "node/mail/srs", "store/directory"}},
 	{pkg: "node/border/winauth"},
-	{pkg: "node/border/signin", imports: []string{"internal/clientauth", "node/mail", "store/textfile"}},
+	{pkg: "node/border/signin", imports: []string{"internal/clientauth", "node/mail", "node/mail/codes", "store/textfile"}},
 
 	// cluster knows the other nodes. mailsim is only a test: it puts the real map and the real
 	// routing on top of linkstate/sim, which must not know routing.
@@ -145,6 +144,7 @@ var rules = []rule{
 	{pkg: "node/mail"},
 	{pkg: "node/mail/access", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/codec", imports: []string{"node/mail", "proto/"}},
+	{pkg: "node/mail/codes", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/dialog"},
 	{pkg: "node/mail/draft", imports: []string{"node/mail/header"}},
 	{pkg: "node/mail/header", imports: []string{"filter", "node/mail"}, not: impure},

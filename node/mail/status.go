@@ -14,7 +14,7 @@ type Status struct {
 	Detail  uint16 `json:"Detail"`
 }
 
-// These are the statuses that Postroad itself decides on. The package dsn/codes explains each one.
+// These are the statuses that Postroad itself decides on. The package mail/codes explains each one.
 var (
 	StatusOK             = Status{2, 0, 0}
 	StatusDelivered      = Status{2, 1, 5}

@@ -193,6 +193,7 @@ func expired(c schedule.RetryPolicy, last mail.Outcome) mail.Outcome {
 		o.Text += "; last: " + last.Text
 	}
 	o.Reply, o.Remote, o.Connector, o.Exit, o.At = last.Reply, last.Remote, last.Connector, last.Exit, last.At
+	o.Command = last.Command
 	return o
 }
 

@@ -2,9 +2,9 @@ package queue
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 	"github.com/postroad/postroad/node/queue/schedule"
 )
 
@@ -62,33 +62,15 @@ func mayBeTheHost(o *mail.Outcome) bool {
 	case o.Reply == nil || o.Remote == "":
 		return o.Status == mail.StatusNetwork
 	}
-	return !tooLarge(o) && !badRecipient(o)
+	return !blamesTheMessage(o)
 }
 
-// tooLarge recognises the codes of RFC 1870, RFC 3463 and Microsoft 365 for an oversized message.
-func tooLarge(o *mail.Outcome) bool {
-	return slices.Contains([]string{"5.2.3", "5.3.4", "5.2.270"}, o.Status.String()) || o.Reply.Code == 552 && o.Reply.Status.IsZero()
-}
-
-// badRecipient reports whether a reply blames a recipient's address or mailbox. The reply's text counts only at RCPT. If a
-// reply is missed here, the message bounces later, once the host has accepted other mail.
-func badRecipient(o *mail.Outcome) bool {
-	status, text := o.Status.String(), strings.ToLower(o.Reply.Text())
-	says := func(words ...string) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(text, w) })
-	}
-	switch {
-	case o.Command == mail.CommandMail:
-		return false
-	case slices.Contains([]string{"5.1.1", "5.1.2", "5.1.3", "5.1.4", "5.1.6", "5.1.10"}, status):
-		return true
-	case o.Command != mail.CommandRcpt:
-		return false
-	case status == "5.2.1", status == "5.2.2", status == "5.4.1" && says("recipient address rejected"): // the last is Microsoft's
-		return true
-	}
-	return !says("sender") && says("user unknown", "unknown user", "no such user", "recipient unknown", "unknown recipient", "no such recipient",
-		"invalid recipient", "no such mailbox", "no mailbox", "unrouteable address")
+// blamesTheMessage reports whether a reply is about the size of the message or about its recipient. A mailbox counts
+// only at RCPT, because after the content it may be the one that sends. If a reply is missed here, the message bounces
+// later, once the host has accepted other mail.
+func blamesTheMessage(o *mail.Outcome) bool {
+	r := codes.Read(*o.Reply, o.Command)
+	return r.Is(codes.TooLarge, codes.NoRecipient) || o.Command == mail.CommandRcpt && r.Is(codes.MailboxFull, codes.MailboxClosed)
 }
 
 // statusCredentials is the status of a failed login (RFC 4954 section 6).

@@ -35,6 +35,8 @@ func TestWhatASmartHostsReplyDoesToTheMail(t *testing.T) {
 		{atMail, "552 5.2.3 Your message exceeded Google's message size limits. - gsmtp", bounce},
 		{atData, "554 5.2.270 Message size exceeds maximum size limit.", bounce},
 		{atData, "552 Message too big", bounce},
+		{atData, "554 5.2.0 STOREDRV.Submission.Exception:MapiExceptionMaxSubmissionExceeded", bounce},
+		{atRcpt, "550 <sender@example.com>: User unknown", bounce},
 
 		{atRcpt, "554 5.7.1 <a@example.com>: Relay access denied", streak},
 		{atRcpt, "550 5.4.1 Relay Access Denied", streak},

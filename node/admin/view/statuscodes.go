@@ -25,7 +25,9 @@ func StatusCode(s mail.Status, k codes.Code, advice string) string {
 	if advice != "" {
 		fmt.Fprint(&w, Wrap("", advice+"."))
 	}
-	if s.Subject != k.Status.Subject || s.Detail != k.Status.Detail {
+	if s.Subject != k.Status.Subject {
+		fmt.Fprintf(&w, "The reply means the same as %s:\n", k.Status)
+	} else if s.Detail != k.Status.Detail {
 		lead := "This detail has no words here; its subject"
 		if advice != "" {
 			lead = "The subject of the code"

@@ -15,6 +15,7 @@ import (
 
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // Problem says why there is no token. Both texts are clauses that begin in lower case.
@@ -131,17 +132,16 @@ func (g *grant) googleCure(code, description string) string {
 
 // LoginCure says what to do when a smart host refuses AUTH with a reply. o is nil for a password.
 // It returns "" if the reply says no more than that the login has failed.
-func LoginCure(o *mail.OAuth, user, reply string) string {
-	says := func(s string) bool { return strings.Contains(reply, s) }
-	switch {
-	case says("SmtpClientAuthentication is disabled"), o != nil && says("5.7.139"):
+func LoginCure(o *mail.OAuth, user string, reply mail.Reply) string {
+	switch r := codes.Read(reply, 0); {
+	case r.Is(codes.SMTPAuthOff), o != nil && r.Is(codes.SignInForbidden):
 		return "switch SMTP AUTH on for the mailbox with `Set-CASMailbox " + user +
 			" -SmtpClientAuthenticationDisabled $false`, and check that no sign-in policy of the tenant blocks it"
-	case o == nil && (says("5.7.30 ") || says("5.7.139")):
+	case o == nil && r.Is(codes.PasswordsOff, codes.SignInForbidden):
 		return "if the tenant has switched passwords for SMTP off, sign in with credentials.oauth"
-	case o == nil && says("Application-specific password"):
+	case o == nil && r.Is(codes.AppPasswordNeeded):
 		return "write an app password into the password file, or sign in with credentials.oauth"
-	case o == nil || strings.HasPrefix(reply, "4"):
+	case o == nil || reply.Code/100 == 4:
 		return ""
 	case o.Tenant != "":
 		return "Microsoft has issued the token, so a permission is probably missing: grant admin consent for SMTP.SendAsApp, " +

@@ -1,6 +1,9 @@
 // Package codes says what the status codes of reports mean: to who sent the
 // message, and to who runs the servers. Reports, `postroadctl ndr explain` and
 // docs/reference/status-codes.md all have their words from here.
+//
+// The package also has the one table of what other hosts mean by their replies. The queue, the
+// scheduler, webhooks and doctor ask it through [Read].
 package codes
 
 import "github.com/postroad/postroad/node/mail"

@@ -107,8 +107,12 @@ func OfProvider(text string) string {
 // FindFor is [Find] for a status that came with a reply. Where the reply is that of a provider
 // who means something else by the code, only the words of its subject are true.
 func FindFor(s mail.Status, reply string) (Code, bool) {
-	if AboutSize(s, reply) && s.Detail != 3 { // 5.2.3 has words of its own
+	// The command is not known here, so only a row that also asks for a status may overrule that status.
+	switch r := Read(mail.Reply{Code: 100 * int(s.Class), Status: s, Lines: []string{reply}}, mail.CommandRcpt); {
+	case r.Is(TooLarge) && s.Detail != 3: // 5.2.3 has words of its own
 		return Find(mail.StatusTooBigForHost)
+	case r.Is(NoRecipient) && r.hasStatus("5.4.1"):
+		return Find(mail.StatusUnknownUser)
 	}
 	for _, p := range providersOf(reply) {
 		if slices.Contains(p.redefined, mail.Status{Subject: s.Subject, Detail: s.Detail}) {

@@ -36,6 +36,7 @@ func TestCodesThatProvidersRedefine(t *testing.T) {
 	for text, want := range map[string]string{
 		"microsoft 5.7.30": "5.7.0", "550 5.7.30 DKIM - gsmtp": "5.7.0", "gmail 5.7.27": "5.7.0",
 		"550 5.7.30 REQUIRETLS needed": "5.7.30", "gmail 5.7.26": "5.7.26",
+		"550 5.4.1 Recipient address rejected: Access denied. AS(201806281)": "5.1.1",
 	} {
 		s, _ := StatusIn(text)
 		if c, ok := FindFor(s, text); !ok || c.Status.String() != want {

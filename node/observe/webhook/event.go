@@ -62,28 +62,6 @@ func bodyOf(e mail.DeliveryEvent, server string) []byte {
 	return encode("message."+string(e.Type), o.At, d)
 }
 
-// causeOf sorts a failure by its status code (RFC 3463).
-func causeOf(o mail.Outcome) string {
-	if o.Deleted {
-		return "deleted"
-	}
-	switch [2]uint16{o.Status.Subject, o.Status.Detail} {
-	case [2]uint16{1, 7}, [2]uint16{1, 8}:
-		return "sender"
-	case [2]uint16{2, 2}:
-		return "mailbox-full"
-	case [2]uint16{2, 3}, [2]uint16{3, 4}:
-		return "too-large"
-	case [2]uint16{4, 7}:
-		return "expired"
-	}
-	subjects := [...]string{"other", "address", "mailbox", "system", "network", "protocol", "content", "policy"}
-	if int(o.Status.Subject) < len(subjects) {
-		return subjects[o.Status.Subject]
-	}
-	return "other"
-}
-
 // eventKey is the end of a note's key: the time of the event (Unix ms), so that keys are written in order, and its ID.
 type eventKey [8 + 16]byte
 

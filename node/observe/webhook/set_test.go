@@ -406,3 +406,53 @@ func TestCauses(t *testing.T) {
 		}
 	}
 }
+
+// An application removes an address from its list for the causes address and mailbox, so neither may be a guess.
+func TestCausesOfReplies(t *testing.T) {
+	const atMail, atRcpt, atData = mail.CommandMail, mail.CommandRcpt, mail.Command(0)
+	for _, c := range []struct {
+		command     mail.Command
+		reply, want string
+	}{
+		{atRcpt, "550 5.4.1 Recipient address rejected: Access denied. AS(201806281)", "address"},
+		{atRcpt, "550 5.1.1 The email account that you tried to reach does not exist. - gsmtp", "address"},
+		{atRcpt, "550 5.1.0 Address rejected", "address"},
+		{atRcpt, "450 4.1.1 Recipient address rejected: unverified address", "address"},
+		{atRcpt, "550 Unrouteable address", "address"},
+		{atRcpt, "553 5.3.0 <sender@example.com>... No such user here", "address"},
+		{atRcpt, "550 5.2.1 No such user, the account is disabled", "mailbox"},
+		{atRcpt, "550 5.2.121 Recipient's per hour message receive limit from specific sender exceeded", "mailbox"},
+		{atData, "552 5.2.2 Mailbox full", "mailbox-full"},
+		{atRcpt, "452 4.2.2 Out of storage space", "mailbox-full"},
+		{atMail, "550 5.1.1 <me@example.org> is unknown", "sender"},
+		{atRcpt, "550 5.1.0 <me@example.org>: Sender address rejected: User unknown in virtual mailbox table", "sender"},
+		{atRcpt, "553 5.1.8 Domain not found", "sender"},
+		{atData, "554 5.2.252 SendAsDenied", "sender"},
+		{atData, "554 5.2.270 Message size exceeds maximum size limit.", "too-large"},
+		{atData, "552 Message too big", "too-large"},
+		{atRcpt, "550 5.1.90 You've reached your daily limit for message recipients", "policy"},
+		{atData, "550 5.4.5 Daily user sending limit exceeded. - gsmtp", "policy"},
+		{atData, "554 5.2.2 mailbox full; STOREDRV.Submission.Exception:QuotaExceededException", "policy"},
+		{atRcpt, "450 4.2.0 <a@example.com>: Recipient address rejected: Greylisted", "policy"},
+		{atMail, "421 4.4.2 Message submission rate for this client has exceeded the configured limit", "policy"},
+		{atData, "550 5.7.999 A new rule", "policy"},
+		{atMail, "421 4.4.2 Error: timeout exceeded", "network"},
+		{atMail, "421 4.3.2 Shutting down", "system"},
+		{atRcpt, "550 5.4.1 Relay Access Denied", "other"},
+		{atRcpt, "550 5.1.351 Something new", "other"},
+		{atData, "554 5.2.999 Something new", "other"},
+		{atRcpt, "550 Der Empfänger ist unbekannt", "other"},
+		{atRcpt, `550 <"user unknown"@example.com> is not welcome`, "other"},
+	} {
+		reply, _ := mail.ParseReply(c.reply)
+		o := mail.FromReply(reply, "mx.example.com [192.0.2.1]:25")
+		o.Command = c.command
+		if got := causeOf(o); got != c.want {
+			t.Errorf("%s: %s, want %s", c.reply, got, c.want)
+		}
+		o.Status = mail.StatusExpired
+		if got := causeOf(o); got != "expired" {
+			t.Errorf("%s: %s after the node's own verdict, want expired", c.reply, got)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/postroad/postroad/node/border/signin"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 // present makes a handshake use the connector's client certificate. Without the certificate the mail
@@ -43,7 +44,7 @@ func (p *peer) explainCertificate(c *ConnectError) {
 	}
 	if alert, ok := errors.AsType[*net.OpError](c.Err); ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate") {
 		c.Outcome.Status, c.Outcome.Text, p.phase = statusSecurity, text+alert.Err.Error(), PhaseTLS
-	} else if r := c.Outcome.Reply; r == nil || p.phase != PhaseTLS || !strings.Contains(strings.ToLower(r.Text()), "client certificate") {
+	} else if r := c.Outcome.Reply; r == nil || p.phase != PhaseTLS || !codes.Read(*r, 0).Is(codes.ClientCertificate) {
 		return
 	}
 	_ = c.withCure(cure)

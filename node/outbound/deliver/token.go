@@ -59,7 +59,7 @@ func (a *Agent) token(ctx context.Context, o *mail.HopOptions) (signin.Token, *s
 // withLoginCure adds to a host's refusal of AUTH what an administrator can do about it.
 func (p *peer) withLoginCure(err error) error {
 	if e, ok := err.(*ConnectError); ok && e.Outcome.Reply != nil {
-		return e.withCure(signin.LoginCure(p.hop.Options.OAuth, p.hop.Options.Account, e.Outcome.Reply.String()))
+		return e.withCure(signin.LoginCure(p.hop.Options.OAuth, p.hop.Options.Account, *e.Outcome.Reply))
 	}
 	return err
 }

@@ -122,7 +122,7 @@ func (s *Limits) NoteRefusal(h *mail.Hop, t *mail.Transaction, outcomes []mail.O
 		if o.Result != mail.Failed || o.Reply == nil || h.Kind != mail.HopSmartHost {
 			continue
 		}
-		if bare := o.Reply.Code == 552 && o.Reply.Status.IsZero(); !bare && !codes.AboutSize(o.Status, o.Text) {
+		if !codes.Read(*o.Reply, o.Command).Is(codes.TooLarge) {
 			continue
 		}
 		s.mu.Lock()

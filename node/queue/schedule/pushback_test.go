@@ -28,6 +28,7 @@ func TestWhichRepliesSlowASiteDown(t *testing.T) {
 		"421 4.4.2 mx.example.com Error: timeout exceeded":                                    noPushback,
 		"450 4.2.1 The user you are trying to contact is receiving mail too quickly. - gsmtp": noPushback,
 		"450 4.2.1 Rate limit of this mailbox":                                                noPushback,
+		"451 4.3.0 <throttle@example.com>: Temporary lookup failure":                          noPushback,
 		"452 4.5.3 Too many recipients":                                                       noPushback,
 		"451 4.3.0 Temporary lookup failure":                                                  noPushback,
 		"550 5.7.28 Rate limit exceeded":                                                      noPushback,

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/codes"
 )
 
 const (
@@ -39,26 +40,19 @@ func pushbackOf(r *mail.Reply) pushback {
 	if r == nil || r.Code/100 != 4 {
 		return noPushback
 	}
-	text := strings.ToLower(r.Text())
-	says := func(words ...string) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(text, w) })
-	}
-	switch {
-	case says("greylist", "graylist", "grey-list", "gray-list"):
+	switch reading := codes.Read(*r, 0); {
+	case reading.Is(codes.Greylisted):
 		return noPushback
-	case says("peak smtp relay limit"): // Google's relay says it with 4.2.1
+	case reading.Is(codes.Throttled):
 		return complaint
-	// These phrases count under any status but a mailbox's (4.2.x), because Exchange throttles with 4.3.2 and 4.4.2, and
-	// Amazon SES with a bare 454.
-	case r.Status.Subject != 2 && says("rate limit", "ratelimit", "throttl", "slow down", "submission rate", "concurrent connection", "sender thread limit"):
-		return complaint
-	case r.Code != 421 && r.Status.Subject != 7, r.Status == mail.StatusDropped: // 4.4.2 is a timeout
+	case r.Status == mail.StatusDropped: // 4.4.2 is a timeout
 		return noPushback
-	// 4.7.28 is a mail flood; Microsoft throttles with 4.7.500 and above.
-	case r.Code == 421, r.Status.Detail == 28, r.Status.Detail >= 500, says("too many"):
+	case r.Code == 421:
 		return complaint
+	case r.Status.Subject == mail.StatusNoPermission.Subject:
+		return hint
 	}
-	return hint
+	return noPushback
 }
 
 // slowdown halves the rate and the connections of a site with each step. It starts from the site's real traffic, because
