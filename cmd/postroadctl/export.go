@@ -92,7 +92,7 @@ func (c *connection) compare(ctx context.Context, files []*directoryv1.Object, l
 	for _, ch := range changes {
 		resp.Changes = append(resp.Changes, &directoryv1.Change{Action: ch.Action, Before: ch.Before, After: ch.After})
 	}
-	for _, w := range takeaway.Warnings(takeaway.InMemory(stored), changes) {
+	for _, w := range append(takeaway.Warnings(takeaway.InMemory(stored), changes), directory.NewWarnings(stored, changes)...) {
 		resp.Warnings = append(resp.Warnings, w.Error())
 	}
 	if slices.ContainsFunc(files, func(o *directoryv1.Object) bool { return directory.HasPassword(o) || directory.HasSecrets(o) }) {

@@ -227,7 +227,8 @@ type Stored struct {
 
 // Validate checks the organisation as it would be after the changes. The stored
 // configuration is not judged again when only recipients change, so that a rule of
-// a newer version does not stop daily work.
+// a newer version does not stop daily work. It leaves out the warnings that the
+// stored configuration has too.
 func (s Stored) Validate(changes []Change) (warnings []Problem, err error) {
 	config := maps.Clone(s.Config)
 	after := maps.Clone(s.Recipients)
@@ -279,7 +280,10 @@ func (s Stored) Validate(changes []Change) (warnings []Problem, err error) {
 			return HasAddress(o.GetRecipient(), a) || HasAddress(o.GetRecipient(), catchAllOf(a))
 		}))
 	}
-	return sortProblems(c.warnings), Invalid(c.sorted())
+	if !configChanges {
+		return sortProblems(c.warnings), Invalid(c.sorted())
+	}
+	return c.newWarnings(s.Config), Invalid(c.sorted())
 }
 
 func concernsPostmaster(ch Change) bool {

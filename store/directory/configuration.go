@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/rewrite"
@@ -87,6 +88,8 @@ type Configuration struct {
 	signing map[string]func() []SigningKey // by DomainKey
 
 	rewrites func() rewrite.Set // nil: there is no rewrite rule
+
+	findings func() []Finding // nil in the zero value
 }
 
 // NewConfiguration builds the snapshot of objs at an etcd revision; recipients
@@ -117,6 +120,7 @@ func NewConfiguration(revision int64, objs []*Object) (*Configuration, error) {
 	c.deriveSenderLists()
 	c.deriveSigning()
 	c.deriveRewrites()
+	c.findings = sync.OnceValue(c.judge)
 	return c, nil
 }
 

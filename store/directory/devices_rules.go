@@ -19,9 +19,6 @@ const (
 	MaxDeviceNote      = 200
 )
 
-// NoEntrance is the cure for a device that no virtual server lets relay.
-const NoEntrance = "name a virtual server in virtualServers, and check that neither its connectionControl nor the clients of another one keep the device out"
-
 // indexDevices must come before the checks of virtual servers, which ask for their devices.
 func (c *checker) indexDevices() {
 	var devices []Device
@@ -44,13 +41,7 @@ func (c *checker) devicesOf(virtualServer string) *DeviceSet {
 }
 
 func (c *checker) devices() {
-	entrances := NewEntrances(c.withDevices.list)
-	each(c, KindDevice, (*Object).GetDevice, func(d *directoryv1.Device) {
-		before := len(c.problems)
-		if c.device(d); len(c.problems) == before && !c.partial() && len(entrances.Serving(d)) == 0 {
-			c.warnf("", "can relay at no virtual server; "+NoEntrance)
-		}
-	})
+	each(c, KindDevice, (*Object).GetDevice, c.device)
 	var widest *deviceRange // of the ranges so far, this one ends last
 	for i := range c.deviceIndex {
 		r := &c.deviceIndex[i]

@@ -1,8 +1,6 @@
 package directory
 
 import (
-	"slices"
-
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -39,12 +37,6 @@ func (c *checker) ldapAuthentication(v *directoryv1.VirtualServer) {
 func (c *checker) ldapUsers(at string, l *directoryv1.LDAPAuthentication) {
 	name := l.GetSource()
 	c.references(at+".source", KindDirectorySource, name, c.exists(KindDirectorySource, name))
-	if slices.ContainsFunc(c.byKind[KindDirectorySource], func(o *Object) bool {
-		return o.GetMetadata().GetName() == name && o.GetDirectorySource().GetPlaintext()
-	}) {
-		c.warnf(at+".source",
-			"DirectorySource/%s has plaintext, so the passwords of users reach it unencrypted; remove plaintext if the LDAP server has a certificate", name)
-	}
 	if f := UserFilter(l); f != "" {
 		c.ldapFilter(at+".filter", l.GetFilter(), "(memberOf=CN=Senders,OU=Groups,DC=corp,DC=example)")
 	}

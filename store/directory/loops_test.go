@@ -2,6 +2,7 @@ package directory_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -80,6 +81,7 @@ func TestLoopsAreToldBriefly(t *testing.T) {
 func TestDeepNestingIsWarnedOf(t *testing.T) {
 	for depth, want := range map[int]int{255: 0, 256: 1, manyGroups: 1} {
 		problems, warnings := directory.Check(chain(t, depth, false))
+		warnings = slices.DeleteFunc(warnings, func(p directory.Problem) bool { return p.Kind != directory.KindRecipient })
 		if got := strings.Count(fmt.Sprint(warnings), "Recipient/g0: group.members: groups are nested"); len(problems) > 0 || got != want || len(warnings) > 2 {
 			t.Errorf("depth %d: %.300s", depth, fmt.Sprint(problems, warnings))
 		}

@@ -30,7 +30,8 @@ func CheckOffline(objs []*Object) (problems, warnings []Problem) {
 			}
 		}
 	}
-	return c.sorted(), Summarize(sortProblems(slices.Concat(c.warnings, Strays(objs), WeakPasswords(objs))))
+	warnings = Summarize(sortProblems(slices.Concat(c.warnings, Strays(objs), WeakPasswords(objs))))
+	return c.sorted(), sortProblems(append(warnings, c.findings()...))
 }
 
 // partial reports whether the checked files are only a part of a configuration.

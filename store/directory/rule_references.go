@@ -21,50 +21,32 @@ func NoRedirectOver(name string) error {
 		"change a cost, drain a connector, or redirect to an SMTPConnector, a ForeignConnector or a host", name)
 }
 
-// redirectFault says why a redirect to a connector or a host can never apply, or returns nil. find returns the
-// object of a kind and name, or nil.
-func redirectFault(to string, find func(kind, name string) *Object) error {
+// redirectFault says why a redirect to a connector or a host can never apply, or returns nil.
+func (c *Configuration) redirectFault(to string) error {
 	name, prefixed := strings.CutPrefix(to, ConnectorPrefix)
-	var o *Object
-	for _, kind := range connectorKinds {
-		if o == nil {
-			o = find(kind, name)
+	smtp, isSMTP := c.SMTPConnector(name)
+	foreign, isForeign := c.ForeignConnector(name)
+	if !isSMTP && !isForeign {
+		if _, joinsGroups := c.RoutingGroupConnector(name); joinsGroups {
+			return NoRedirectOver(name)
 		}
-	}
-	switch smtp := o.GetSmtpConnector(); {
-	case o == nil:
 		return nil
-	case o.GetRoutingGroupConnector() != nil:
-		return NoRedirectOver(name)
+	}
+	const disabled = "%s is disabled; enable it, or name another connector"
+	switch {
 	case !prefixed:
 		return fmt.Errorf("%s is the name of a connector; write connector:%[1]s, or the host with its port", name)
-	case smtp != nil && len(smtp.GetAddressSpaces()) == 0:
-		return fmt.Errorf("%s has no address space, and a redirect works only within one; add it, or name another connector", KeyOf(o))
-	case smtp.GetDisabled() || o.GetForeignConnector().GetDisabled():
-		return fmt.Errorf("%s is disabled; enable it, or name another connector", KeyOf(o))
-	}
-	return nil
-}
-
-// RedirectFault says why a rule that redirects to a connector or a host can never apply. It returns nil for other rules.
-func RedirectFault(rule MailRule, configured []*Object) error {
-	if !redirectsRoute(rule.Spec) {
-		return nil
-	}
-	return redirectFault(rule.Spec.GetTo(), func(kind, name string) *Object { return objectNamed(configured, kind, name) })
-}
-
-func objectNamed(list []*Object, kind, name string) *Object {
-	if i := slices.IndexFunc(list, func(o *Object) bool { return KeyOf(o) == Key{kind, name} }); i >= 0 {
-		return list[i]
+	case isSMTP && len(smtp.Spec.GetAddressSpaces()) == 0:
+		return fmt.Errorf("%s has no address space, and a redirect works only within one; add it, or name another connector", Key{KindSMTPConnector, name})
+	case smtp.Spec.GetDisabled():
+		return fmt.Errorf(disabled, Key{KindSMTPConnector, name})
+	case !isSMTP && foreign.Spec.GetDisabled():
+		return fmt.Errorf(disabled, Key{KindForeignConnector, name})
 	}
 	return nil
 }
 
 func (c *checker) ruleWay(to string) {
-	if err := redirectFault(to, func(kind, name string) *Object { return objectNamed(c.byKind[kind], kind, name) }); err != nil {
-		c.warnf("to", "the rule has no effect: %v", err)
-	}
 	name, connector := strings.CutPrefix(to, ConnectorPrefix)
 	if !connector {
 		if _, err := HostPort(to); err != nil {

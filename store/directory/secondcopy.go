@@ -90,9 +90,9 @@ func (c *Configuration) Keepers(server GUID) []Server {
 		return nil
 	}
 	setting := c.SecondCopy(server, GUID{})
-	perimeterToo := self.Spec.GetPerimeter() || setting.placed && !setting.InsideOnly
+	perimeterToo := self.Spec.GetPerimeter() || setting.placed
 	keepers := c.bestKeepers(self, perimeterToo)
-	if len(keepers) == 0 && !setting.InsideOnly {
+	if len(keepers) == 0 {
 		return c.bestKeepers(self, true)
 	}
 	return keepers
@@ -107,9 +107,10 @@ func (c *Configuration) bestKeepers(self Server, perimeterToo bool) []Server {
 
 func (c *Configuration) keepers(self Server, perimeterToo, drainedToo bool) []Server {
 	var keepers []Server
-	for place, group := range c.SecondCopy(self.GUID, GUID{}).KeptIn {
+	setting := c.SecondCopy(self.GUID, GUID{})
+	for place, group := range setting.KeptIn {
 		ring := slices.DeleteFunc(slices.Clone(c.Servers()), func(s Server) bool {
-			return s.Spec.GetRoutingGroup() != group || !sameSide(s.Spec, self.Spec) || s.Spec.GetPerimeter() && !perimeterToo
+			return s.Spec.GetRoutingGroup() != group || setting.wrongSide(s.Spec, self.Spec) != "" || s.Spec.GetPerimeter() && !perimeterToo
 		})
 		var first int
 		if group == self.Spec.GetRoutingGroup() {
@@ -164,6 +165,18 @@ func failureDomain(s *directoryv1.Server) string {
 
 func lostTogether(a, b *directoryv1.Server) bool {
 	return failureDomain(a) != "" && failureDomain(a) == failureDomain(b)
+}
+
+// wrongSide returns "" if a keeper is on a side of the perimeter on which it may have an owner's mail.
+// Otherwise it describes the server that is needed.
+func (s SecondCopy) wrongSide(keeper, owner *directoryv1.Server) string {
+	switch {
+	case !sameSide(keeper, owner):
+		return " with the same hashedRecipients"
+	case s.InsideOnly && keeper.GetPerimeter() && !owner.GetPerimeter():
+		return " that is not in the perimeter, as secondCopy.insideOnly demands"
+	}
+	return ""
 }
 
 // sameSide keeps the mail of the inside from the perimeter.

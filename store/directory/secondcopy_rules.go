@@ -91,10 +91,8 @@ func noKeeper(name string, servers map[string]*directoryv1.Server, setting Secon
 	for other, s := range servers {
 		switch {
 		case other == name || !slices.Contains(setting.KeptIn, s.GetRoutingGroup()):
-		case !sameSide(s, self):
-			side = " with the same hashedRecipients"
-		case setting.InsideOnly && s.GetPerimeter() && !self.GetPerimeter():
-			side = " that is not in the perimeter, as secondCopy.insideOnly demands"
+		case setting.wrongSide(s, self) != "":
+			side = setting.wrongSide(s, self)
 		case lostTogether(s, self):
 			domain = " outside the failureDomain " + self.GetFailureDomain()
 		default:

@@ -101,6 +101,12 @@ func (c *checker) nodesDeliver(server string, list []VirtualServer) {
 	}
 }
 
+// WeakensForOldDevices reports whether a virtual server has an allowance that only known devices should get.
+func WeakensForOldDevices(v *directoryv1.VirtualServer) bool {
+	old := v.GetOldDevices()
+	return old.GetTls() || old.GetSenderDomain() != "" || old.GetBareLineFeeds()
+}
+
 func (c *checker) oldDevices(v *directoryv1.VirtualServer) {
 	old := v.GetOldDevices()
 	if d := old.GetSenderDomain(); d != "" {
@@ -116,7 +122,7 @@ func (c *checker) oldDevices(v *directoryv1.VirtualServer) {
 		c.failf("oldDevices.bareLineFeeds", smuggling)
 	case allowsSmuggling(v):
 		c.warnf("oldDevices.bareLineFeeds", smuggling) // see [checker.exposure]
-	case open && (old.GetTls() || old.GetSenderDomain() != "" || old.GetBareLineFeeds()):
+	case open && WeakensForOldDevices(v):
 		c.warnf("oldDevices", "applies to every client; once `postroadctl top devices` shows which devices need it, "+
 			"list them in clients of a virtual server of their own, or remove it if none does")
 	}

@@ -124,10 +124,8 @@ func (c *checker) sourceConnection(s *directoryv1.DirectorySource) {
 		c.failf("urls", "is missing; name a server, like ldaps://dc1.corp.example")
 	}
 	for i, u := range s.GetUrls() {
-		if _, ldaps, err := SourceAddress(u); err != nil {
+		if _, _, err := SourceAddress(u); err != nil {
 			c.failf(item("urls", i), "%v", err) // not the URL, which may have a password
-		} else if !ldaps && s.GetPlaintext() && s.GetCredentials() != nil {
-			c.warnf("plaintext", "sends the password in the clear; leave it out if the server has a certificate")
 		}
 	}
 	if f := s.GetCaFile(); f != "" && !path.IsAbs(f) {

@@ -14,7 +14,7 @@ func withSource(t *testing.T, spec string) []*directory.Object {
 	t.Helper()
 	objs, _, err := document.DecodeBackup(strings.NewReader(`{kind: DirectorySource, name: corp, spec: {`+spec+`}}
 ---
-{kind: Organization, name: example, spec: {}}
+{kind: Organization, name: example, spec: {failedMail: {keep: false}, secondCopy: {mode: off}}}
 ---
 {kind: RoutingGroup, name: g, spec: {}}
 ---
@@ -52,7 +52,7 @@ func TestSourceRules(t *testing.T) {
 		both + pinned + `, caFile: /ca.pem`:      "remove one",
 		both + `caFile: ca.pem`:                  "absolute path",
 		both + `credentials: {user: me}`:         "passwordFile",
-		both + `plaintext: true, credentials: {user: me, passwordFile: /p}`: "in the clear",
+		both + `plaintext: true, credentials: {user: me, passwordFile: /p}`: "crosses the network unencrypted",
 		both + `servers: [a]`:                                   "hashedRecipients",
 		both + `homeServers: [{server: a}]`:                     "have mailboxes",
 		both + `servers: [x]`:                                   "Server/x does not exist",

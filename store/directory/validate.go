@@ -26,7 +26,8 @@ func Validate(all []*Object) []Problem {
 
 // Warnings are what the rules allow and an administrator should still look at.
 func Warnings(all []*Object) []Problem {
-	return sortProblems(check(all, false).warnings)
+	c := check(all, false)
+	return sortProblems(append(c.findings(), c.warnings...))
 }
 
 func check(all []*Object, offline bool) *checker {

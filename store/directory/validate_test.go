@@ -328,7 +328,7 @@ func TestWarnings(t *testing.T) {
 		"foreign domain": {"kind: Recipient\nname: x\nspec: {addresses: [x@elsewhere.example], mailbox: {homeServer: oslo-1}}", "the domain elsewhere.example is in no RecipientPolicy"},
 		"names of the host": {"kind: Recipient\nname: x\nspec: {addresses: [x@localhost, x@localhost.example.test, x@a.example, y@a.example], " +
 			"mailbox: {homeServer: oslo-1}}", "addresses[2]: the domain a.example is in no RecipientPolicy"},
-		"clear password":  {"kind: VirtualServer\nname: x\nspec: {server: oslo-1, authentication: {basicInClear: true}}", "lets passwords cross the network unencrypted"},
+		"clear password":  {"kind: VirtualServer\nname: x\nspec: {server: oslo-1, authentication: {basicInClear: true}}", "may sign in without TLS"},
 		"no SCRAM":        {"kind: VirtualServer\nname: x\nspec: {server: oslo-1, authentication: {channelBinding: true, dovecotSocket: /a}}", "channelBinding: is not used"},
 		"no reports":      {"kind: MessageFilter\nname: x\nspec: {blankSenders: true}", "keeps reports from own users too"},
 		"relative path":   {"kind: VirtualServer\nname: x\nspec: {server: oslo-1, tls: {certificateFile: mx.crt, keyFile: /mx.key}}", `tls.certificateFile: is "mx.crt", which is looked for where the node was started`},

@@ -118,11 +118,8 @@ func (c *checker) authentication(a *directoryv1.ServerAuthentication) {
 	if a.GetChannelBinding() && (a.GetNoBasic() || a.GetDovecotSocket() != "") {
 		c.warnf("authentication.channelBinding", "is not used: SCRAM is not offered with noBasic or dovecotSocket; remove it")
 	}
-	switch {
-	case a.GetNoBasic() && a.GetBasicInClear():
+	if a.GetNoBasic() && a.GetBasicInClear() {
 		c.failf("authentication.basicInClear", "contradicts noBasic; remove one of the two")
-	case a.GetBasicInClear():
-		c.warnf("authentication.basicInClear", "lets passwords cross the network unencrypted (RFC 4954 section 4)")
 	}
 	if a.GetRequired() && a.GetNoBasic() && a.GetNoIntegrated() && a.GetWindows() == nil {
 		c.failf("authentication", "is required and nothing is offered: nobody could send; remove required, noBasic or noIntegrated")

@@ -22,17 +22,18 @@ var backupChecks = []Check{
 		Impact: Advice, Title: "the recovery key is still on the host",
 		Explanation: "Without a terminal, `postroad init` writes the [recovery key](../backup.md#the-recovery-key) to a file. " +
 			"A key that stays there is lost together with the host, and opens all backups for an intruder."},
-	{Code: NoRecoveryKey, Area: Cluster, Limit: LongestLimit, Passed: "The organisation has a recovery key.",
+	{Code: NoRecoveryKey, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The organisation has a recovery key.",
 		Impact: Advice, Title: "no backups are made, because there is no recovery key",
 		Explanation: "The members of etcd make no backups until the organisation has a [recovery key](../backup.md#the-recovery-key). " +
 			"The check is skipped in a demo."},
-	{Code: BackupOverdue, Area: Cluster, Limit: LongestLimit, Causes: []string{EtcdDown, EtcdMemberDown}, Passed: "The backups are up to date.",
+	{Code: BackupOverdue, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{EtcdDown, EtcdMemberDown},
+		Passed: "The backups are up to date.",
 		Impact: Endangers, Title: "a backup is overdue",
 		Explanation: "A member of etcd has failed to make its last backup, has made none for 26 hours, or backs up the key of a replaced root."},
-	{Code: BackupsOnOneDisk, Area: Cluster, Limit: LongestLimit, Passed: "The backups are in more than one place.",
+	{Code: BackupsOnOneDisk, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The backups are in more than one place.",
 		Impact: Advice, Title: "all backups are on one disk",
 		Explanation: "Only one member of etcd makes backups, and nothing [takes them off its host](../backup.md#how-do-i-take-the-backups-off-the-hosts)."},
-	{Code: BackupCopyFails, Area: Cluster, Limit: LongestLimit, Passed: "No copy of a backup has failed.",
+	{Code: BackupCopyFails, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No copy of a backup has failed.",
 		Impact: Endangers, Title: "a backup cannot be copied off its host",
 		Explanation: "The folder or the command that takes a member's backups off its host has failed. The member tries again every minute."},
 }

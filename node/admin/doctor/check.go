@@ -28,6 +28,9 @@ type Check struct {
 	Limit time.Duration
 	// Cheap marks a check that opens no connection, and that each node therefore runs by itself.
 	Cheap bool
+	// OfCluster marks a check that the asked node judges for all, from [ClusterFacts]. The checks that
+	// come from `linkstate validate` or from a node's status need no mark.
+	OfCluster bool
 	// Causes are the codes of the checks whose findings can explain a finding of this one. [Fold]
 	// says when they do.
 	Causes []string

@@ -44,31 +44,32 @@ const (
 
 // clusterChecks are the rows of the area Cluster.
 var clusterChecks = []Check{
-	{Code: NetworkPartition, Area: Cluster, Limit: LongestLimit, NodeWide: true, Passed: "No host is cut off.",
+	{Code: NetworkPartition, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true, Passed: "No host is cut off.",
 		Impact: Hurts, Title: "the host does not answer",
 		Explanation: "Neither the admin port nor the SMTP port of some hosts answers the node that you are connected to, not even with a refusal. " +
 			"The finding lists the two sides of the [partition](../troubleshooting.md#the-network-is-split). The nodes on the other side may " +
 			"well be running. A host that is switched off looks the same."},
-	{Code: PathMTU, Area: Cluster, Limit: LongestLimit, NodeWide: true, Passed: "Large packets reach every node.",
+	{Code: PathMTU, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true, Passed: "Large packets reach every node.",
 		Impact: Hurts, Title: "large packets do not reach the host",
 		Explanation: "A node reacts to small packets, but a TLS handshake with it stalls. The path from the node that you are connected to " +
 			"[drops large packets](../troubleshooting.md#data-stalls-on-the-way-to-a-host), as a VPN does if a firewall blocks ICMP."},
-	{Code: EtcdForeignMember, Area: Cluster, Limit: LongestLimit, Passed: "All members belong to the same etcd.",
+	{Code: EtcdForeignMember, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "All members belong to the same etcd.",
 		Impact: Endangers, Title: "a member of etcd has lost its data",
 		Explanation: "A member of another etcd answers at the address of a member, as after a start with an empty disk. " +
 			"Nodes do not use it while one of their own members answers."},
-	{Code: EtcdDown, Area: Cluster, Limit: LongestLimit, Causes: []string{CertExpired, CertWithdrawn, EtcdForeignMember, NetworkPartition, PathMTU},
+	{Code: EtcdDown, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{CertExpired, CertWithdrawn, EtcdForeignMember, NetworkPartition, PathMTU},
 		Passed: "etcd accepts changes.",
 		Impact: Endangers, Title: "etcd has lost its majority",
 		Consequence: "As seen from this side, etcd has lost its majority. The nodes that run still accept and deliver mail, " +
 			"but the configuration cannot be changed.",
 		Explanation: "The node that you are connected to does not reach a majority of etcd's members. Mail still flows, because each " +
 			"node has its own copy of the configuration, but the configuration cannot be changed."},
-	{Code: EtcdMemberDown, Area: Cluster, Limit: LongestLimit, Causes: []string{CertExpired, NetworkPartition, PathMTU, NodeSilent},
+	{Code: EtcdMemberDown, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{CertExpired, NetworkPartition, PathMTU, NodeSilent},
 		Passed: "Every member of etcd answers.",
 		Impact: Endangers, Title: "a member of etcd does not work",
 		Explanation: "A member of etcd does not answer, or cannot take changes. The other members still have a majority."},
-	{Code: EtcdNoSpareVote, Area: Cluster, Limit: LongestLimit, Causes: []string{EtcdMemberDown, EtcdForeignMember}, Passed: "etcd can lose a member.",
+	{Code: EtcdNoSpareVote, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{EtcdMemberDown, EtcdForeignMember},
+		Passed: "etcd can lose a member.",
 		Impact: Endangers, OfWarning: Advice, Title: "etcd cannot afford to lose a member",
 		Explanation: "If one more member of etcd stops, the configuration cannot be changed. Three members can lose one, and five can " +
 			"lose two. The check is skipped if the whole installation is on one host."},
@@ -78,15 +79,15 @@ var clusterChecks = []Check{
 	{Code: EtcdSettings, Area: Cluster, Limit: LongestLimit, Passed: "The flags and files of etcd are in force.",
 		Impact: Advice, Title: "a member of etcd cannot use a setting",
 		Explanation: "A member that runs as `postroad etcd` reports a flag or a file that it cannot use."},
-	{Code: NotStrict, Area: Cluster, Limit: LongestLimit, Passed: "The organisation is strict.",
+	{Code: NotStrict, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The organisation is strict.",
 		Impact: Advice, Title: "the organisation is not strict",
 		Explanation: "The Organization lacks `security: strict`, which protects it against a compromised node or account. " +
 			"[One step](../security.md#how-do-i-make-an-organisation-strict) sets it while mail flows. The check is skipped in a demo."},
-	{Code: StrictIgnored, Area: Cluster, Limit: LongestLimit, Passed: "All nodes and members of etcd enforce `security: strict`.",
+	{Code: StrictIgnored, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "All nodes and members of etcd enforce `security: strict`.",
 		Impact: Endangers, Title: "strict security is not enforced",
 		Explanation: "The organisation is strict, but a node or a member of etcd runs a version that ignores the setting. " +
 			"An etcd that is not `postroad etcd` always ignores it."},
-	{Code: FilterIgnored, Area: Cluster, Limit: LongestLimit, Passed: "No node is too old for its mail filters.",
+	{Code: FilterIgnored, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No node is too old for its mail filters.",
 		Impact: Endangers, Title: "the node ignores some settings",
 		Explanation: "A node of 0.4.0 or older ignores `checks` of a virtual server, a redirect rule that names a socket, and `scanner` in " +
 			"`localSenders`. Its mail passes without these filters. It also ignores `tls.onlyTls13`, `ndrCopyHeadersOnly`, and " +
@@ -117,7 +118,8 @@ var clusterChecks = []Check{
 		Impact: Endangers, Title: "the name of a server does not resolve",
 		Explanation: "A node cannot look up the name of a server. Nodes remember addresses, so mail flows, but a host that joins later " +
 			"cannot reach that server. The usual cause is a host that was [renamed](../install.md#how-do-i-rename-a-host) only in DNS."},
-	{Code: RenameLeft, Area: Cluster, Limit: localLimit, Causes: []string{RenameLeft}, Passed: "No certificate or member of etcd has an old name of its host.",
+	{Code: RenameLeft, Area: Cluster, OfCluster: true, Limit: localLimit, Causes: []string{RenameLeft},
+		Passed: "No certificate or member of etcd has an old name of its host.",
 		Impact: Advice, Title: "an old name of the host is still in use",
 		Explanation: "The `fqdn` of a Server has changed, but the node's certificate or the host's member of etcd still has the old name. " +
 			"[One join](../install.md#how-do-i-rename-a-host) changes both."},
@@ -125,16 +127,16 @@ var clusterChecks = []Check{
 		Impact: Hurts, Title: "two hosts run as the same server",
 		Explanation: "Two hosts run as the same server, usually because a virtual machine was [cloned](../troubleshooting.md#two-hosts-run-as-one-node). " +
 			"The neighbours of the server notice it within a minute. A restart or a new address does not cause this finding."},
-	{Code: NodeSilent, Area: Cluster, Limit: LongestLimit, NodeWide: true, Causes: []string{CertExpired, ClockWrong, NetworkPartition, PathMTU},
+	{Code: NodeSilent, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true, Causes: []string{CertExpired, ClockWrong, NetworkPartition, PathMTU},
 		Passed: "Every node answers.",
 		Impact: Hurts, Title: "the node does not answer",
 		Explanation: "A node does not answer on its admin port, so its own checks did not run. The cure is to start the node only if its host " +
 			"refuses the connection. If the node does not start, run `postroad doctor` on its host."},
-	{Code: NodeUnchecked, Area: Cluster, Limit: LongestLimit, Passed: "Every node that answers has run its checks.",
+	{Code: NodeUnchecked, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "Every node that answers has run its checks.",
 		Impact: Endangers, Title: "the node did not run its checks",
 		Explanation: "A node answers, but did not run its checks. Its version is too old, it took too long, or you are connected to a " +
 			"server with `hashedRecipients`, which may not ask other nodes for details."},
-	{Code: NoIssuer, Area: Cluster, Limit: LongestLimit, Passed: "The organisation has an issuer.",
+	{Code: NoIssuer, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The organisation has an issuer.",
 		Impact: Advice, Title: "no node renews the certificates",
 		Explanation: "No node is the issuer, so the certificates of nodes and etcd members do not renew themselves, and no host can join " +
 			"with a token. If you renew them with a certificate authority of your own, you can ignore the warning. The check is skipped in a demo."},
@@ -215,7 +217,7 @@ var clusterChecks = []Check{
 	{Code: LoadUneven, Area: Cluster, Limit: LongestLimit, Passed: "Connectors of equal cost share the load.",
 		Impact: Advice, Title: "connectors do not share the load",
 		Explanation: "One of several connectors of equal cost has carried less than a quarter of its share in the last day."},
-	{Code: ValidateOther, Area: Cluster, Limit: LongestLimit, Passed: "The other checks of `linkstate validate` pass.",
+	{Code: ValidateOther, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "The other checks of `linkstate validate` pass.",
 		Impact: Endangers, Title: "a check of link state fails",
 		Explanation: "A check of `postroadctl linkstate validate` fails that has no code of its own."},
 	{Code: MailQuarantined, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No mail is in quarantine.",

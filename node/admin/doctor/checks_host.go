@@ -33,7 +33,7 @@ var hostChecks = []Check{
 		Impact: Hurts, Title: "node.yaml is not valid",
 		Explanation: "The file `node.yaml` is missing, cannot be read or has a wrong setting, so the node does not start. " +
 			"Only `postroad doctor` makes this check."},
-	{Code: ClockWrong, Area: Host, Limit: LongestLimit, NodeWide: true, Passed: "The clocks of the nodes agree.",
+	{Code: ClockWrong, Area: Host, OfCluster: true, Limit: LongestLimit, NodeWide: true, Passed: "The clocks of the nodes agree.",
 		Impact: Hurts, OfWarning: Endangers, Title: "the clock is wrong",
 		Explanation: "The clock of a node differs from the clocks of most other nodes. Certificates, schedules, DKIM signatures and " +
 			"the expiry of mail all depend on the clock. A difference of 5 seconds is a warning, and one of 5 minutes is a failure. " +
@@ -54,7 +54,8 @@ var hostChecks = []Check{
 		Impact: Endangers, Title: "a certificate or key cannot be read",
 		Explanation: "A certificate, its key or a CA file is missing, cannot be read by the node's user, or does not match the other " +
 			"files. A running node keeps the certificate that it read earlier, but cannot use the files after a restart."},
-	{Code: CertExpired, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, CertExpired}, Passed: "No certificate has expired.",
+	{Code: CertExpired, Area: Host, OfCluster: true, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, CertExpired},
+		Passed: "No certificate has expired.",
 		Impact: Hurts, Title: "a certificate has expired or is not valid yet",
 		Explanation: "A certificate of a node, of the cluster's CA, of etcd, of a virtual server, of a connector or of the console has expired " +
 			"or is not valid yet. New connections that verify it fail. A renewed certificate takes effect without a restart."},
@@ -67,7 +68,8 @@ var hostChecks = []Check{
 		Explanation: "The check fails if the node's certificate was issued for another server or organisation. It warns if a virtual " +
 			"server has certificates of its own and none of them covers its host name, because mail programs and senders that use " +
 			"MTA-STS refuse such a certificate."},
-	{Code: CertExpiring, Area: Host, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, CertExpiring}, Passed: "No certificate expires soon.",
+	{Code: CertExpiring, Area: Host, OfCluster: true, Limit: localLimit, Cheap: true, Causes: []string{ClockWrong, CertExpiring},
+		Passed: "No certificate expires soon.",
 		Impact: Endangers, Title: "a certificate expires soon",
 		Explanation: "A certificate expires soon. The warning comes [weeks ahead](../certificates.md#when-does-doctor-warn), but not while a " +
 			"certificate can still be expected to renew itself. The check also warns of an authority in a certificate's chain or in the " +

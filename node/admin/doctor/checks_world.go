@@ -1,6 +1,10 @@
 package doctor
 
-import "time"
+import (
+	"time"
+
+	"github.com/postroad/postroad/store/directory"
+)
 
 // Codes of the area World.
 const (
@@ -22,15 +26,15 @@ const (
 	SmartHostTLS       = "smart-host-tls"
 	SmartHostLogin     = "smart-host-login"
 	OpenRelay          = "open-relay"
-	WideNetworks       = "wide-networks"
+	WideNetworks       = directory.CodeWideNetworks
 	SharedPort         = "shared-port"
-	OldDevices         = "old-devices"
-	CleartextPasswords = "cleartext-passwords"
-	InternalCert       = "internal-certificate"
+	OldDevices         = directory.CodeOldDevices
+	CleartextPasswords = directory.CodeCleartextPasswords
+	InternalCert       = directory.CodeInternalCert
 	Backscatter        = "backscatter"
-	UnsignedOrders     = "unsigned-orders"
-	RuleAddress        = "rule-address"
-	NoSecondCopy       = "no-second-copy"
+	UnsignedOrders     = directory.CodeUnsignedOrders
+	RuleAddress        = directory.CodeRuleAddress
+	NoSecondCopy       = directory.CodeNoSecondCopy
 )
 
 // Codes of the area FiltersAndStores.

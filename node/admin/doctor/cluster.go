@@ -51,19 +51,28 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	for _, s := range c.Nodes {
 		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
-	codes := []string{ClockWrong, CertExpired, CertExpiring, EtcdDown, EtcdForeignMember, EtcdMemberDown, EtcdNoSpareVote,
-		NetworkPartition, PathMTU, NodeSilent, NodeUnchecked, NoIssuer, NotStrict, StrictIgnored, ValidateOther, SingleExit, SingleHub}
-	codes = append(codes, NoRecoveryKey, BackupOverdue, BackupsOnOneDisk, BackupCopyFails, RenameLeft, FilterIgnored)
-	for _, v := range validations {
-		codes = append(codes, v.code)
-	}
-	all := Complete(slices.DeleteFunc(union(codes, StatusCodes()), func(code string) bool { return code == "" }), found)
+	all := Complete(clusterCodes(), found)
 	for _, f := range all {
 		if f.GetResult() == Pass {
 			f.Nodes = names
 		}
 	}
 	return all
+}
+
+// clusterCodes returns the codes of the checks that [ClusterFacts.Judge] decides.
+func clusterCodes() (codes []string) {
+	for _, c := range Checks() {
+		if c.OfCluster {
+			codes = append(codes, c.Code)
+		}
+	}
+	for _, v := range validations {
+		if v.code != "" {
+			codes = append(codes, v.code)
+		}
+	}
+	return union(codes, StatusCodes())
 }
 
 // validation says what becomes of a failed check of `linkstate validate`.

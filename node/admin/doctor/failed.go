@@ -11,7 +11,7 @@ import (
 // Codes of the checks about mail that has failed.
 const (
 	MailFailed        = "mail-failed"
-	FailedMailNotKept = "failed-mail-not-kept"
+	FailedMailNotKept = directory.CodeFailedMailNotKept
 	Badmail           = "badmail"
 )
 
@@ -36,8 +36,8 @@ var failedChecks = []Check{
 
 // FailedMail is what a node knows of the mail that has failed on it.
 type FailedMail struct {
-	Node, Organization string
-	Settings           directory.FailedMail
+	Node     string
+	Settings directory.FailedMail
 	// Demo says that the node listens on a loopback address.
 	Demo     bool
 	Messages int
@@ -50,19 +50,14 @@ type FailedMail struct {
 	Unreadable string
 }
 
-// Judge names the mail that is kept, and offers to keep it to an organisation that has not decided.
+// Judge names the mail that is kept. [Configured] warns an organisation that has not decided whether to keep it.
 func (f FailedMail) Judge() (found []Finding) {
-	switch org := "Organization/" + f.Organization; {
+	switch {
 	case f.Settings.Keep:
 	case f.Settings.Decided:
 		found = append(found, Skipped(FailedMailNotKept, "The organisation has chosen not to keep failed mail."))
 	case f.Demo:
 		found = append(found, Skipped(FailedMailNotKept, "The node listens on a loopback address, as in a demo."))
-	default:
-		found = append(found, Finding{Code: FailedMailNotKept, Result: Warn, Object: org,
-			Text:  "Mail that fails or expires is not kept, so it cannot be sent again. A printer or a program does not read the bounce.",
-			Cure:  "Servers can keep it for seven days, in at most a tenth of their disk. Upgrade all nodes first. " + addToSpec(org),
-			Paste: "failedMail: {keep: true}"})
 	}
 	if f.Unreadable != "" {
 		return append(found,

@@ -6,14 +6,13 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-func TestFailedMailIsOfferedAndNamed(t *testing.T) {
+func TestFailedMailIsNamed(t *testing.T) {
 	keeps := directory.FailedMail{Keep: true, Decided: true}
 	for name, c := range map[string]struct {
 		facts  FailedMail
 		result Result
 		paste  string
 	}{
-		"undecided":  {FailedMail{}, Warn, "failedMail: {keep: true}"},
 		"declined":   {FailedMail{Settings: directory.FailedMail{Decided: true}}, Skip, ""},
 		"demo":       {FailedMail{Demo: true}, Skip, ""},
 		"kept mail":  {FailedMail{Node: "paris-1", Settings: keeps, Messages: 2, LastError: "550 no"}, Warn, "postroadctl message resend --all --node paris-1"},

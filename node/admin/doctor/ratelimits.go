@@ -2,16 +2,14 @@ package doctor
 
 import (
 	"fmt"
-	"slices"
 
-	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
 // Codes of the checks of rate limits.
 const (
 	RateLimit    = "rate-limit"
-	RateLimitGap = "rate-limit-gap"
+	RateLimitGap = directory.CodeRateLimitGap
 )
 
 // Offender is a client or an account that has exceeded a rate limit.
@@ -44,27 +42,4 @@ func JudgeOffenders(all []Offender) (found []Finding) {
 		found = append(found, f)
 	}
 	return Shortened(found)
-}
-
-// JudgeRateLimitGaps finds the virtual servers at which an account can avoid the rate limit that
-// another one of the same server has.
-func JudgeRateLimitGaps(running []directory.VirtualServer) (found []Finding) {
-	limitsAccounts := func(v directory.VirtualServer) bool {
-		return slices.ContainsFunc(v.Spec.GetRateLimits(), func(l *directoryv1.RateLimit) bool {
-			return l.GetPer() == directoryv1.RateLimitKey_RATE_LIMIT_KEY_ACCOUNT && !l.GetDryRun()
-		})
-	}
-	limited := slices.IndexFunc(running, limitsAccounts)
-	if limited < 0 {
-		return []Finding{Skipped(RateLimitGap, "No virtual server of the node has a rate limit for accounts.")}
-	}
-	for _, v := range running {
-		if !limitsAccounts(v) && directory.OffersSignIn(v.Spec) {
-			object := directory.KindVirtualServer + "/" + v.Name
-			found = append(found, Finding{Code: RateLimitGap, Result: Warn, Object: object,
-				Text: fmt.Sprintf("Users can sign in here and send without the rate limit that VirtualServer/%s has for accounts.", running[limited].Name),
-				Cure: "Give " + object + " the same rateLimits, or set authentication.noBasic if nobody needs to sign in there."})
-		}
-	}
-	return found
 }

@@ -17,14 +17,3 @@ func JudgeRuleAddress(rule string, to mail.Address, why *mail.Outcome) []Finding
 		Cure:  "Correct the field to of the rule, or create the recipient or its route. This command shows the route:",
 		Paste: "postroadctl route explain " + shellWord(to.String())}}
 }
-
-// JudgeRedirect reports a rule that redirects to a connector and never applies. fault says why, or is nil.
-func JudgeRedirect(rule string, fault error) []Finding {
-	if fault == nil {
-		return nil
-	}
-	return []Finding{{Code: RuleAddress, Result: Warn, Object: directory.KindMailRule + "/" + rule,
-		Text:  fmt.Sprintf("The rule has no effect, so its mail takes the usual route: %v.", fault),
-		Cure:  "Correct the field to of the rule, or delete the rule. This command opens it:",
-		Paste: "postroadctl edit MailRule " + shellWord(rule)}}
-}

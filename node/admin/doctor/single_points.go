@@ -23,12 +23,12 @@ var singlePointChecks = []Check{
 		Explanation: "The CA's key, `ca.key`, is on a mail host of an organisation with several hosts. An intruder on that host could make " +
 			"administrators, and a fire would take the key with the host. The node looks beside its CA file, and in the folder `ca` there. " +
 			"It may not read the folder that `postroad init` makes, so it warns as long as that folder exists. The check is skipped in a demo."},
-	{Code: SingleExit, Area: Cluster, Limit: LongestLimit, Passed: "No server depends on one other host for its Internet mail.",
+	{Code: SingleExit, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No server depends on one other host for its Internet mail.",
 		Impact: Advice, Title: "all Internet mail depends on one host",
 		Explanation: "One host is the only bridgehead of all connectors for the address space `*` that other servers can use. While it is down, their " +
 			"mail to the Internet waits. The check reads the configuration, whatever is up or drained now. It does not count your MX records, " +
 			"and is skipped for a single host and in a demo."},
-	{Code: SingleHub, Area: Cluster, Limit: LongestLimit, Passed: "No single host joins the routing groups.",
+	{Code: SingleHub, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No single host joins the routing groups.",
 		Impact: Advice, Title: "one host joins the routing groups",
 		Explanation: "Every route between two routing groups leads through one host, so other servers cannot exchange mail while it is down. " +
 			"The check reads the configuration, whatever is up or drained now. It counts every connector that is not disabled, whatever its " +

@@ -56,7 +56,7 @@ func (c ClusterFacts) strict() (found []Finding) {
 func (c ClusterFacts) demo() bool {
 	for _, g := range c.Map.GetGroups() {
 		for _, s := range g.GetServers() {
-			if !Loopback(s.GetSmtpAddress()) {
+			if !directory.IsLoopback(s.GetSmtpAddress()) {
 				return false
 			}
 		}

@@ -32,13 +32,6 @@ func under(name string, domains ...string) bool {
 	return slices.ContainsFunc(domains, func(d string) bool { return name == d || strings.HasSuffix(name, "."+d) })
 }
 
-// Loopback says whether "host:port" or a socket's path can only be on this host.
-func Loopback(address string) bool {
-	at, err := netip.ParseAddrPort(address)
-	return err == nil && at.Addr().IsLoopback() || strings.HasPrefix(address, "localhost:") ||
-		strings.HasPrefix(address, "/") || strings.HasPrefix(address, "unix:")
-}
-
 func addressesWhere(list []netip.Addr, keep func(netip.Addr) bool) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(list), func(ip netip.Addr) bool { return !keep(ip) })
 }

@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/postroad/postroad/store/directory"
 )
@@ -43,33 +42,4 @@ func JudgeSharedPort(conf *directory.Configuration, self directory.Server, nodes
 		found = append(found, f)
 	}
 	return found
-}
-
-// judgeOldDevices finds allowances that reach further than to the devices.
-func (l Listener) judgeOldDevices(all []Listener) (found []Finding) {
-	old := l.Spec.GetOldDevices()
-	if l.Strangers && l.exposed() && (old.GetTls() || old.GetBareLineFeeds() || old.GetSenderDomain() != "") {
-		found = append(found, Finding{Code: OldDevices, Result: Warn, Object: l.Object(),
-			Text: "The allowances of oldDevices apply to every client on the Internet.",
-			Cure: "Move oldDevices to a virtual server that lists the devices in clients. `postroadctl top devices` shows their addresses."})
-	}
-	for _, other := range all {
-		shared := slices.IndexFunc(l.keyFiles(), func(f string) bool { return slices.Contains(other.keyFiles(), f) })
-		if shared >= 0 && old.GetTls() && !other.Spec.GetOldDevices().GetTls() {
-			found = append(found, Finding{Code: OldDevices, Result: Warn, Object: l.Object(),
-				Text: fmt.Sprintf("%s also uses the key %s. A weakness of old TLS could therefore harm its clients too.", other.Object(), l.keyFiles()[shared]),
-				Cure: "Give this virtual server a certificate with another key, or none: the node then makes one."})
-		}
-	}
-	return found
-}
-
-func (l Listener) keyFiles() (files []string) {
-	if f := l.Spec.GetTls().GetKeyFile(); f != "" {
-		files = append(files, f)
-	}
-	for _, c := range l.Spec.GetTls().GetCertificates() {
-		files = append(files, c.GetKeyFile())
-	}
-	return files
 }

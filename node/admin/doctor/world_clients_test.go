@@ -50,22 +50,3 @@ func TestJudgeSharedPort(t *testing.T) {
 		expectFinding(t, JudgeSharedPort(conf, self, []NodeAddress{{"other", netip.MustParseAddr("10.0.0.2")}}), c.want)
 	}
 }
-
-func TestJudgeOldDevices(t *testing.T) {
-	const key = "tls: {certificateFile: /mx.crt, keyFile: /mx.key}"
-	for _, c := range []struct {
-		spec      string
-		strangers bool
-		want      string
-	}{
-		{"oldDevices: {tls: true}", false, ""},
-		{"oldDevices: {tls: true}", true, "every client on the Internet"},
-		{"oldDevices: {tls: true}, " + key, false, "VirtualServer/vs0 also uses the key /mx.key"},
-		{"oldDevices: {bareLineFeeds: true}, " + key, false, ""},
-	} {
-		conf, _ := serverWith(t, key, c.spec)
-		all := conf.VirtualServersOf("mail")
-		l := Listener{VirtualServer: all[1], Strangers: c.strangers, Addresses: []netip.Addr{netip.MustParseAddr("5.6.7.8")}}
-		expectFinding(t, l.judgeOldDevices([]Listener{{VirtualServer: all[0]}, l}), c.want)
-	}
-}

@@ -8,5 +8,5 @@ import (
 func (n *Node) channels() []doctor.Finding {
 	conf := n.Stages.Catalog.Config()
 	self, _ := conf.Server(n.Host.Name)
-	return append(doctor.HasChannel(conf, doctor.Loopback(directory.SMTPAddress(self.Spec))), doctor.Channels(n.Stages.Channels.Results())...)
+	return append(doctor.HasChannel(conf, directory.IsLoopback(directory.SMTPAddress(self.Spec))), doctor.Channels(n.Stages.Channels.Results())...)
 }

@@ -13,7 +13,7 @@ func (n *Node) failedMail() []doctor.Finding {
 	conf := n.Stages.Catalog.Config()
 	self, _ := conf.Server(n.Host.Name)
 	f := doctor.FailedMail{
-		Node: n.Host.Name, Organization: conf.Organization().Name, Settings: conf.FailedMail(), Demo: doctor.Loopback(directory.SMTPAddress(self.Spec)),
+		Node: n.Host.Name, Settings: conf.FailedMail(), Demo: directory.IsLoopback(directory.SMTPAddress(self.Spec)),
 	}
 	kept, err := n.Stages.Failed.Summary()
 	if time.Since(kept.Lost.Last) < f.Settings.MaxAge {
@@ -26,7 +26,7 @@ func (n *Node) failedMail() []doctor.Finding {
 	} else {
 		f.LastError = err.Error()
 	}
-	return f.Judge()
+	return append(f.Judge(), doctor.Configured(conf, n.Host.Name)...)
 }
 
 func (n *Node) badmail(ctx context.Context) (found []doctor.Finding) {

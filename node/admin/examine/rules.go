@@ -5,15 +5,13 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
-	"github.com/postroad/postroad/store/directory"
 )
 
 // ruleAddresses asks of each address and connector to which a rule redirects whether mail can reach it.
 func (w *world) ruleAddresses(ctx context.Context) (found []doctor.Finding) {
-	found = w.idleRedirects()
+	found = w.configured()
 	failures := map[mail.Address]*mail.Outcome{}
 	for _, rule := range w.Stages.Queues.Rules() {
 		to := rule.Action.Address
@@ -24,18 +22,6 @@ func (w *world) ruleAddresses(ctx context.Context) (found []doctor.Finding) {
 			failures[to] = w.unreachable(to)
 		}
 		found = append(found, doctor.JudgeRuleAddress(rule.Name, to, failures[to])...)
-	}
-	return found
-}
-
-// idleRedirects finds the rules of this server whose connector can take no mail.
-func (w *world) idleRedirects() (found []doctor.Finding) {
-	configured := w.Stages.Catalog.Configured()
-	for _, r := range w.conf.MailRules() {
-		rule, _ := mailrule.Read(w.conf, r, nil) // a route that cannot be read is among the faults
-		if rule.On(w.Stages.Self.Name) && !rule.Over(time.Now()) {
-			found = append(found, doctor.JudgeRedirect(r.Name, directory.RedirectFault(r, configured))...)
-		}
 	}
 	return found
 }

@@ -73,7 +73,11 @@ func (w *world) rateLimits(context.Context) []doctor.Finding {
 		all = append(all, doctor.Offender{VirtualServer: o.VirtualServer, Per: o.Per, Name: o.Name, Limit: o.Limit,
 			Held: o.Action == vserver.RateHold, DryRun: o.Action == vserver.RateDryRun})
 	}
-	return append(doctor.JudgeOffenders(all), doctor.JudgeRateLimitGaps(w.running())...)
+	found := doctor.JudgeOffenders(all)
+	if !slices.ContainsFunc(w.running(), directory.LimitsAccounts) {
+		return append(found, doctor.Skipped(doctor.RateLimitGap, "No virtual server of the node has a rate limit for accounts."))
+	}
+	return append(found, w.configured()...)
 }
 
 func (w *world) passwords(ctx context.Context) []doctor.Finding {

@@ -64,7 +64,7 @@ func (w *world) exams() []Exam {
 		{[]string{doctor.RuleAddress}, w.ruleAddresses},
 		{[]string{doctor.LocalSender}, w.localSender},
 		{[]string{doctor.Rewriting}, w.rewriting},
-		{[]string{doctor.Devices}, func(context.Context) []doctor.Finding { return doctor.JudgeDevices(w.conf) }},
+		{[]string{doctor.Devices}, w.devices},
 		{[]string{doctor.ClientLimit}, w.clientLimits},
 		{[]string{doctor.RateLimit, doctor.RateLimitGap}, w.rateLimits},
 		{[]string{doctor.WeakPassword}, w.passwords},
@@ -141,8 +141,6 @@ func (w *world) findListeners() (all []doctor.Listener) {
 				l.Port25 = append(l.Port25, list...)
 			}
 		}
-		auth := v.Spec.GetAuthentication()
-		l.Users = len(w.conf.Accounts()) > 0 || auth.GetDovecotSocket() != "" || auth.GetLdap() != nil
 		l.Strangers = mostOfTheInternet(rules.MaySend)
 		relays := func(ip netip.Addr) bool { return rules.MayRelay(ip, "no-domain-of-ours.com") || rules.MayRoute(ip) }
 		l.OpenRelay = mostOfTheInternet(relays)
@@ -171,7 +169,17 @@ func mostOfTheInternet(holds func(netip.Addr) bool) bool {
 }
 
 func (w *world) settings(context.Context) []doctor.Finding {
-	return append(doctor.JudgeSettings(w.conf, w.self, w.listeners()), doctor.JudgeSourcePasswords(w.sourcesWithPasswords())...)
+	return append(doctor.JudgeSettings(w.conf, w.self, w.listeners()), w.configured()...)
+}
+
+// configured returns the findings that need only the configuration. Each exam keeps those with its own codes.
+func (w *world) configured() []doctor.Finding { return doctor.Configured(w.conf, w.self.Name) }
+
+func (w *world) devices(context.Context) []doctor.Finding {
+	if len(w.conf.Devices()) == 0 {
+		return []doctor.Finding{doctor.Skipped(doctor.Devices, "The configuration has no Device.")}
+	}
+	return w.configured()
 }
 
 // byMX lists the exits that deliver to the MX hosts of outside domains.

@@ -105,7 +105,7 @@ func (w *world) dnsUses() (uses []dnsUse) {
 // hostName returns the name in "host", "host:port" or "[host]:port", or "" if DNS is not asked for it.
 func hostName(host string) string {
 	name, _, _ := strings.Cut(strings.NewReplacer("[", "", "]", "").Replace(host), ":")
-	if _, err := netip.ParseAddr(name); err == nil || strings.Count(host, ":") > 1 || name == "localhost" || doctor.Loopback(host) {
+	if _, err := netip.ParseAddr(name); err == nil || strings.Count(host, ":") > 1 || name == "localhost" || directory.IsLoopback(host) {
 		return ""
 	}
 	return name

@@ -36,15 +36,6 @@ func checksPasswordsAt(servers []directory.VirtualServer, s source) bool {
 	})
 }
 
-// sourcesWithPasswords lists the LDAP sources to which this node sends a password, its own or a user's.
-func (w *world) sourcesWithPasswords() []source {
-	own := w.ownSources()
-	return slices.DeleteFunc(slices.Clone(w.conf.DirectorySources()), func(s source) bool {
-		reads := slices.ContainsFunc(own, func(o source) bool { return o.Name == s.Name })
-		return !(reads && s.Spec.GetCredentials() != nil || checksPasswordsAt(w.running(), s))
-	})
-}
-
 func (w *world) sources(ctx context.Context) []doctor.Finding {
 	sources := w.ownSources()
 	all := make([]doctor.SourceAnswer, len(sources))

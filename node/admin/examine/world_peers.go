@@ -69,7 +69,7 @@ func (w *world) nextHops(ctx context.Context, kind mail.HopKind) (all []doctor.N
 		i, seen := index[h.Key()]
 		if !seen {
 			demo := kind == mail.HopSmartHost && w.trial() && !slices.ContainsFunc(h.Hosts, func(host string) bool {
-				return !doctor.Loopback(strings.NewReplacer("[127.", "127.", "]:", ":").Replace(host))
+				return !directory.IsLoopback(strings.NewReplacer("[127.", "127.", "]:", ":").Replace(host))
 			})
 			i, index[h.Key()], hops = len(all), len(all), append(hops, h)
 			all = append(all, doctor.NextHop{Spare: true, Demo: demo, Account: h.Options.Account, PasswordFile: h.Options.PasswordFile})

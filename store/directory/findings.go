@@ -1,0 +1,147 @@
+package directory
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+// Codes of the checks of doctor that the configuration alone can fail. A released code never changes.
+const (
+	CodeCleartextPasswords = "cleartext-passwords"
+	CodeDevices            = "devices"
+	CodeFailedMailNotKept  = "failed-mail-not-kept"
+	CodeInternalCert       = "internal-certificate"
+	CodeNoSecondCopy       = "no-second-copy"
+	CodeOldDevices         = "old-devices"
+	CodeRateLimitGap       = "rate-limit-gap"
+	CodeRuleAddress        = "rule-address"
+	CodeUnsignedOrders     = "unsigned-orders"
+	CodeWideNetworks       = "wide-networks"
+)
+
+// Finding is a warning that needs only the configuration, and that lasts as long as its setting. Validation
+// gives it before the setting is applied, and doctor afterwards.
+type Finding struct {
+	Code   string
+	Object Key
+	Field  string
+	// Servers are the servers that the finding applies to. An empty list means all.
+	Servers []string
+	// Text and Cure are full sentences.
+	Text, Cure string
+	// Add has the fields, in YAML, that complete the cure when they are added to the object's spec. It may be empty.
+	Add string
+}
+
+// AppliesTo reports whether a server has the fault.
+func (f Finding) AppliesTo(server string) bool {
+	return len(f.Servers) == 0 || slices.Contains(f.Servers, server)
+}
+
+// Problem returns the finding as a warning of validation, which ends with the code.
+func (f Finding) Problem() Problem {
+	rule := f.Text + " " + f.Cure
+	if f.Add != "" {
+		rule += " Add `" + f.Add + "` to the spec."
+	}
+	return Problem{f.Object.Kind, f.Object.Name, f.Field, rule + " [" + f.Code + "]"}
+}
+
+// Findings returns all findings of the configuration. The list is shared and must not be changed.
+func (c *Configuration) Findings() []Finding {
+	if c.findings == nil {
+		return nil
+	}
+	return c.findings()
+}
+
+func (c *Configuration) judge() (found []Finding) {
+	for _, v := range c.VirtualServers() {
+		if runs(v) {
+			found = append(found, c.judgeVirtualServer(v)...)
+		}
+	}
+	found = slices.Concat(found, c.cleartextSources(), c.wideDevices(), c.idleRedirects())
+	if !c.HasOrganization() { // a part of a configuration cannot show that something is missing
+		return found
+	}
+	return slices.Concat(found, c.devicesWithoutEntrance(), c.unsignedPerimeter(), c.undecidedCopies(), c.undecidedFailedMail())
+}
+
+func runs(v VirtualServer) bool { return v.Spec.GetState() != directoryv1.RunState_RUN_STATE_STOPPED }
+
+// findings returns the findings of the checked objects as warnings. An object that breaks a rule
+// gets none, because they could be mere effects of that mistake.
+func (c *checker) findings() (warnings []Problem) {
+	var objs []*Object
+	for _, kind := range Kinds() {
+		for _, o := range c.byKind[kind] {
+			// A configuration needs GUIDs, which files lack.
+			meta := &directoryv1.Metadata{Name: o.GetMetadata().GetName(), Guid: uuid.NewString(), Added: o.GetMetadata().GetAdded()}
+			objs = append(objs, &Object{Metadata: meta, Spec: o.GetSpec()})
+		}
+	}
+	conf, err := NewConfiguration(0, objs)
+	if err != nil { // the checker reports the same mistake
+		return nil
+	}
+	broken := map[Key]bool{}
+	for _, p := range c.problems {
+		broken[Key{p.Kind, p.Name}] = true
+	}
+	for _, f := range conf.Findings() {
+		if !broken[f.Object] {
+			warnings = append(warnings, f.Problem())
+		}
+	}
+	return warnings
+}
+
+// newWarnings returns the checker's warnings and findings, without those that the configuration had before
+// a change. People learn to ignore a warning that comes with every change.
+func (c *checker) newWarnings(before map[Key]*Object) []Problem {
+	warnings := sortProblems(append(c.findings(), c.warnings...))
+	if len(warnings) == 0 {
+		return nil
+	}
+	earlier := newChecker(afterChanges(before, nil))
+	earlier.configuration()
+	standing := map[Problem]bool{}
+	for _, w := range append(earlier.findings(), earlier.warnings...) {
+		standing[w] = true
+	}
+	return slices.DeleteFunc(warnings, func(w Problem) bool { return standing[w] })
+}
+
+// NewWarnings returns the warnings about the configuration that changes bring about. It leaves out recipients.
+func NewWarnings(stored []*Object, changes []Change) []Problem {
+	config := map[Key]*Object{}
+	for _, o := range stored {
+		if o.GetRecipient() == nil {
+			config[KeyOf(o)] = o
+		}
+	}
+	changes = slices.DeleteFunc(slices.Clone(changes), func(ch Change) bool { return ch.Key().Kind == KindRecipient })
+	c := newChecker(afterChanges(config, changes))
+	c.configuration()
+	return c.newWarnings(config)
+}
+
+// idleRedirects finds the rules that redirect to a connector which can take no mail.
+func (c *Configuration) idleRedirects() (found []Finding) {
+	for _, r := range c.MailRules() {
+		if !redirectsRoute(r.Spec) {
+			continue
+		}
+		if err := c.redirectFault(r.Spec.GetTo()); err != nil {
+			found = append(found, Finding{Code: CodeRuleAddress, Object: Key{KindMailRule, r.Name}, Field: "to", Servers: r.Spec.GetServers(),
+				Text: fmt.Sprintf("The rule has no effect, so its mail takes the usual route: %v.", err),
+				Cure: "Correct the field to of the rule, or delete the rule."})
+		}
+	}
+	return found
+}
