@@ -288,7 +288,7 @@ func (f fakeTracking) Search(_ context.Context, r *trackingv1.SearchRequest) (*t
 	all := events()
 	refused := &trackingv1.Event{
 		TimeUnixUs: all[0].GetTimeUnixUs(), Node: "paris-1", Kind: trackingv1.EventKind_EVENT_KIND_REFUSE, Peer: "[192.0.2.7]",
-		Command: "CONNECT", VirtualServer: "mx", Status: "5.7.1", Detail: "554 5.7.1 Access denied",
+		Command: "CONNECT", VirtualServer: "mx", Status: "5.7.1", Detail: "554 5.7.1 Access denied", Setting: "connectionControl",
 	}
 	switch {
 	case r.GetRefused():

@@ -79,6 +79,8 @@ type Event struct {
 	// Command ("CONNECT" or an SMTP verb) and VirtualServer say where a client was refused.
 	Command       string
 	VirtualServer string
+	// Setting names the setting that has refused the client, as users write it. It is empty if none has.
+	Setting string
 	// Sent is set on one event of each message that left this server over a
 	// connector, or outside without one; it is counted, not recorded.
 	Sent *Sent

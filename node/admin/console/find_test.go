@@ -78,6 +78,21 @@ func TestFindExplainsTheRefusalOfACheck(t *testing.T) {
 		has("Refused", "virtual server mx has refused it by its setting checks[1]", "tries again by itself", "Greylisted")
 }
 
+func TestFindNamesTheSettingOfARefusal(t *testing.T) {
+	for _, c := range []struct{ setting, status, reply, want string }{
+		{"MailRule no-ads", "5.7.1", "550 5.7.1 Refused by rule no-ads", "The setting MailRule no-ads has decided this at our virtual server mx."},
+		{"relay.only", "5.7.1", "550 5.7.1 Unable to relay for ada@example.com", "The setting relay.only has decided this"},
+		{"limits.maxMessageSize", "5.3.4", "552 5.3.4 Too large", "The setting limits.maxMessageSize has decided this"},
+		{"precheck", "5.2.2", "552 5.2.2 Mailbox full", "could only have bounced"},
+		{"", "5.7.1", "550 5.7.1 Refused by rule no-ads", "A setting of our virtual server mx or a mail rule has caused this."}, // an old record
+	} {
+		events := []*trackingv1.Event{{TimeUnixUs: time.Now().UnixMicro(), Node: "paris-1", Kind: trackingv1.EventKind_EVENT_KIND_REFUSE, Command: "RCPT",
+			VirtualServer: "mx", Peer: hostile, Sender: "joe@example.net", Recipients: []string{"ada@example.com"}, Status: c.status, Detail: c.reply, Setting: c.setting}}
+		f := newFake().set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: verify.Summaries(events, nil), Filtered: true})
+		newRig(t, f).get(trust.RoleViewer, "/find?q=joe@example.net").is(http.StatusOK).isInert().has(c.want)
+	}
+}
+
 func TestPagesSayWhyTheyShowNoSubjects(t *testing.T) {
 	f, organization := newFake(), &directoryv1.Organization{}
 	answer := func() {

@@ -81,6 +81,7 @@ func (op *Operator) trackingEvent(e mail.Event) *trackingv1.Event {
 		QueueId: idText(e.ID), OriginId: idText(e.Origin), MessageId: e.MessageID, Sender: e.Sender, Recipients: e.Recipients,
 		Peer: e.Peer, Connector: e.Connector, Status: e.Status, Detail: e.Detail, Size: e.Size, TableVersion: e.Table, LinkedId: idText(e.Linked),
 		Account: e.Account, Subject: e.Subject, Command: e.Command, VirtualServer: e.VirtualServer, Device: op.deviceOf(&e),
+		Setting: e.Setting,
 	}
 }
 

@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/phrase"
@@ -58,12 +59,29 @@ func refusal(e *trackingv1.Event, at string) Whereabouts {
 			w.Meaning += " The refusal was temporary, so a mail server tries again by itself."
 		}
 		w.Meaning += " If the mail is wanted and does not arrive, give the reply to your own administrator."
+	case e.GetStatus() == "5.7.1" && e.GetSetting() != "":
+		w.Meaning = "If the mail is wanted, give the reply to your own administrator."
 	case e.GetStatus() == "5.7.1":
 		w.Meaning = fmt.Sprintf("A setting of our %s or a mail rule has caused this. Give the reply to your own administrator.", server)
 	case known:
 		code, _ := codes.FindFor(status, e.GetDetail())
 		w.Meaning = code.Cause
 	}
+	if check == "" {
+		w.Meaning = strings.TrimSpace(w.Meaning + " " + decidingSetting(e))
+	}
 	w.Meaning = cmp.Or(w.Meaning, "The reply has the reason.")
 	return w
+}
+
+// decidingSetting is the sentence that names the setting of a refusal. It is empty if the record has none.
+func decidingSetting(e *trackingv1.Event) string {
+	switch setting := e.GetSetting(); setting {
+	case "":
+		return ""
+	case "precheck":
+		return "The mail could only have bounced, so it was refused at once."
+	default:
+		return fmt.Sprintf("The setting %s has decided this at our virtual server %s.", setting, e.GetVirtualServer())
+	}
 }

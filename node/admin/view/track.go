@@ -56,12 +56,12 @@ func anySubject[T interface{ GetSubject() string }](all []T) bool {
 	return slices.ContainsFunc(all, func(x T) bool { return x.GetSubject() != "" })
 }
 
-// Refusals lists the clients that were refused, each with the reply that it got.
+// Refusals lists the clients that were refused, each with the setting that refused it and the reply that it got.
 func Refusals(events []*trackingv1.Event) Table {
-	t := NewTable("TIME", "NODE", "CLIENT", "AT", "SENDER", "RECIPIENTS", "REPLY").Wide("VIRTUAL SERVER", "ACCOUNT")
+	t := NewTable("TIME", "NODE", "CLIENT", "AT", "SENDER", "RECIPIENTS", "SETTING", "REPLY").Wide("VIRTUAL SERVER", "ACCOUNT")
 	for _, e := range events {
 		t.Add(time.UnixMicro(e.GetTimeUnixUs()).Format(time.DateTime), e.GetNode(), Dash(eventPeer(e)), e.GetCommand(), refusedSender(e),
-			Dash(Some(e.GetRecipients(), ", ")), eventDetail(e), e.GetVirtualServer(), Dash(e.GetAccount()))
+			Dash(Some(e.GetRecipients(), ", ")), Dash(e.GetSetting()), eventDetail(e), e.GetVirtualServer(), Dash(e.GetAccount()))
 	}
 	return t
 }

@@ -30,6 +30,7 @@ type Conn struct {
 	client     netip.Addr
 	counted    netip.Prefix // among Server.clients
 	refused    string       // by a limit: what the 421 says
+	crowdedBy  Limit        // that limit
 	forward    Forwarded    // what PROXY and XCLIENT said
 	began      beginning
 	mayXClient bool

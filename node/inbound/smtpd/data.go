@@ -99,7 +99,7 @@ func (c *Conn) verdict(b *body, err error) reply {
 		if b.fault == errBareLF {
 			c.watch.lacks = BareLineFeeds
 		}
-		return c.sessionReply("DATA", b.fault, localError())
+		return c.sessionReply("DATA", b.fault, localError()).by(b.exceeded())
 	case err != nil:
 		return c.sessionReply("DATA", err, localError())
 	}

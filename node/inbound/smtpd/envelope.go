@@ -47,7 +47,7 @@ func (c *Conn) hides(p path) bool {
 }
 
 func tooBig() reply {
-	return reply{code: 552, enh: smtp.EnhancedCode{5, 3, 4}, text: errTooBig.Message}
+	return reply{code: 552, enh: smtp.EnhancedCode{5, 3, 4}, text: errTooBig.Message}.by(LimitMessageSize)
 }
 
 // maxRecipients is the limit of recipients of a message, 0 for none.
@@ -123,7 +123,7 @@ func (c *Conn) mail(arg string) reply {
 		return refuse(501, enhParam, "Parameter BY gives a time before the release of the message")
 	}
 	if max := c.cfg.MaxMessages; max > 0 && c.messages >= max {
-		return hangup(421, smtp.EnhancedCode{4, 7, 0}, "Too many messages in this connection, open another")
+		return hangup(421, smtp.EnhancedCode{4, 7, 0}, "Too many messages in this connection, open another").by(LimitMessages)
 	}
 	return c.openTransaction(p, req)
 }
@@ -197,14 +197,14 @@ func (c *Conn) rcpt(arg string) reply {
 		return refuse(501, enhRecipient, "The address has a control or format character, remove it: "+p.mailbox)
 	}
 	if max := c.maxRecipients(); max > 0 && c.tx.rcpts >= max {
-		return reply{code: 452, enh: smtp.EnhancedCode{4, 5, 3}, text: "Too many recipients"}
+		return reply{code: 452, enh: smtp.EnhancedCode{4, 5, 3}, text: "Too many recipients"}.by(LimitRecipients)
 	}
 	var domain string
 	if max := c.cfg.MaxRecipientDomains; max > 0 {
 		domain = recipientDomain(p.mailbox)
 		if len(c.tx.domains) >= max && !c.tx.domains[domain] {
 			// RFC 9422 section 4.3.
-			return reply{code: 452, enh: smtp.EnhancedCode{4, 5, 3}, text: "Too many domains among the recipients"}
+			return reply{code: 452, enh: smtp.EnhancedCode{4, 5, 3}, text: "Too many domains among the recipients"}.by(LimitRecipientDomains)
 		}
 	}
 	if err := c.session.Rcpt(p.mailbox, opts); err != nil {

@@ -13,7 +13,7 @@ import (
 // greeting is the 220, or the refusal of the connection.
 func (c *Conn) greeting() reply {
 	if c.refused != "" {
-		return hangup(421, smtp.EnhancedCode{4, 7, 0}, c.cfg.Hostname+" "+c.refused)
+		return hangup(421, smtp.EnhancedCode{4, 7, 0}, c.cfg.Hostname+" "+c.refused).by(c.crowdedBy)
 	}
 	err := c.terms.Refusal
 	if g, able := c.server.backend.(Greeter); able && err == nil {

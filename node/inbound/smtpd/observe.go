@@ -25,6 +25,9 @@ type Exchange struct {
 	Took           time.Duration
 	// Lacks is the allowance for want of which the client was turned away.
 	Lacks Allowances
+	// Err is the session's error behind a refusal. Limit is set instead if a limit of the engine has refused.
+	Err   error
+	Limit Limit
 	// AfterRefusal says that the exchange before was a refusal, or that the greeting was.
 	AfterRefusal bool
 }
@@ -49,6 +52,8 @@ type observed struct {
 	received int64 // input.taken at its begin
 	sent     int64
 	lacks    Allowances
+	limit    Limit
+	err      error
 }
 
 // observe begins an exchange.
@@ -78,7 +83,7 @@ func (c *Conn) tell(code int, sent []byte) {
 	}
 	w.by.Observe(c, Exchange{
 		Verb: w.verb, Argument: w.argument, Code: code, Reply: refusal, Lacks: w.lacks, AfterRefusal: c.lastRefused || c.unwelcome,
-		Received: c.in.taken - w.received, Sent: w.sent, Took: time.Since(w.begun),
+		Received: c.in.taken - w.received, Sent: w.sent, Took: time.Since(w.begun), Err: w.err, Limit: w.limit,
 	})
 	*w, c.lastRefused = observed{}, code >= 400
 }

@@ -20,6 +20,7 @@ func (c *Conn) softened(r reply) reply {
 	soft := reply{code: 451, enh: smtp.EnhancedCode{4, 4, 3}, text: "Server is starting and its configuration may be out of date, try again later"}
 	soft.text += " (" + r.text + ")"
 	soft.fault = r.fault
+	soft.limit = r.limit
 	switch {
 	case r.close || c.unwelcome:
 		soft.code = 421

@@ -19,6 +19,8 @@ type Refusal struct {
 	Reply mail.Reply
 	// Err is the session's error, or nil if the engine itself has refused.
 	Err error
+	// Limit is the limit of the engine that has refused, if one has.
+	Limit Limit
 }
 
 // Rehearse connects a client in h, and forgets h's earlier client. Of f, only the name and the login count.
@@ -55,7 +57,7 @@ func (h *Rehearsal) refusalOf(r reply) *Refusal {
 	err := h.c.refusedBy
 	h.c.refusedBy = nil
 	if out := r.refusal(); out != nil {
-		return &Refusal{*out, err}
+		return &Refusal{*out, err, r.limit}
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ type reply struct {
 	close bool // the connection ends after it
 	fault bool // counts as a protocol error of the client
 	held  bool // acknowledges a message that a [BatchSession] has yet to store
+	limit Limit
 }
 
 var (
@@ -64,6 +65,7 @@ func (c *Conn) sessionReply(verb string, err error, otherwise reply) reply {
 		return otherwise
 	}
 	c.refusedBy = err
+	c.watch.err = err
 	return reply{
 		code:  se.Code,
 		enh:   se.EnhancedCode,
@@ -168,6 +170,7 @@ func (c *Conn) send(r reply) {
 		return
 	}
 	r = c.softened(r)
+	c.watch.limit = r.limit
 	before := len(c.out)
 	c.out = appendReply(c.out, r)
 	if r.held {

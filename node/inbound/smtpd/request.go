@@ -45,6 +45,7 @@ func (s *Server) Admit(nc net.Conn) net.Conn {
 	defer release()
 	c.request = &Request{Protocol: "HTTP"}
 	c.observe("", "", 0)
+	c.watch.limit = c.crowdedBy
 	c.tell(421, appendReply(nil, c.greeting()))
 	return nil
 }

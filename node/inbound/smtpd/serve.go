@@ -89,6 +89,7 @@ func (c *Conn) begin() bool {
 	if c.cfg.ImplicitTLS && c.refused != "" {
 		// A handshake is what costs; one that nobody finishes would hold its place for a minute.
 		c.observe("", "", 0)
+		c.watch.limit = c.crowdedBy
 		c.tell(421, nil)
 		c.broken, c.closed = true, true
 		return false

@@ -180,7 +180,7 @@ func (s *Server) admit(nc net.Conn, turned context.Context) *Conn {
 		return c // this side wanted it
 	}
 	if cfg.MaxConnections > 0 && len(s.conns)-s.refused > cfg.MaxConnections {
-		s.refuse(c, "Too many connections, try again later")
+		s.refuse(c, LimitConnections, "Too many connections, try again later")
 	} else if !lists(cfg.Proxies, c.client) { // whose clients are counted one by one
 		s.crowded(c)
 	}
@@ -194,13 +194,14 @@ func (s *Server) crowded(c *Conn) {
 		max = c.cfg.ConnectionsOf(c.client)
 	}
 	if max > 0 && s.clients[c.counted] > max {
-		s.refuse(c, "Too many connections from your address, try again later")
+		s.refuse(c, LimitConnectionsPerClient, "Too many connections from your address, try again later")
 	}
 }
 
 // refuse takes a connection out of all counts: who is refused must not keep others
 // out while the refusal is being said.
-func (s *Server) refuse(c *Conn, why string) {
+func (s *Server) refuse(c *Conn, limit Limit, why string) {
+	c.crowdedBy = limit
 	c.refused = why
 	s.refused++
 	s.uncount(c)

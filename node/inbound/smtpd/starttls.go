@@ -41,7 +41,7 @@ func (c *Conn) startTLS(arg string) reply {
 		return hangup(501, enhOrder, "STARTTLS must be the last command sent")
 	}
 	if c.server.handshakes.Load() >= int64(c.cfg.MaxHandshakes) {
-		return reply{code: 454, enh: smtp.EnhancedCode{4, 7, 0}, text: "TLS not available due to temporary reason"}
+		return reply{code: 454, enh: smtp.EnhancedCode{4, 7, 0}, text: "TLS not available due to temporary reason"}.by(LimitHandshakes)
 	}
 	c.send(ok(220, smtp.EnhancedCode{2, 0, 0}, "Ready to start TLS"))
 	c.flush()

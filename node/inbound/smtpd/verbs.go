@@ -66,12 +66,12 @@ func (c *Conn) barred(verb string) reply {
 				return reply{}
 			}
 		}
-		return refuse(530, smtp.EnhancedCode{5, 7, 0}, "Must issue a STARTTLS command first")
+		return refuse(530, smtp.EnhancedCode{5, 7, 0}, "Must issue a STARTTLS command first").by(LimitTLSRequired)
 	}
 	if c.cfg.AuthRequired && !c.Authenticated() && c.forward.Login == "" {
 		switch verb {
 		case "VRFY", "EXPN", "ETRN":
-			return refuse(530, smtp.EnhancedCode{5, 7, 0}, "Authentication required")
+			return refuse(530, smtp.EnhancedCode{5, 7, 0}, "Authentication required").by(LimitAuthRequired)
 		}
 	}
 	return reply{}
@@ -104,7 +104,7 @@ func (c *Conn) handleIdle(cmd command) reply {
 func (c *Conn) wasted() (end reply) {
 	c.idle++
 	if c.idle > c.cfg.MaxIdleCommands && !c.Authenticated() {
-		return hangup(421, smtp.EnhancedCode{4, 7, 0}, "Too many commands without mail")
+		return hangup(421, smtp.EnhancedCode{4, 7, 0}, "Too many commands without mail").by(LimitIdleCommands)
 	}
 	return reply{}
 }

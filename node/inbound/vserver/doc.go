@@ -11,6 +11,12 @@
 // with a certificate of the cluster). Only a node's word is taken for
 // what a message carries through the organisation: the passport in XPOSTROAD.
 //
+// # Which setting decides
+//
+// order.go has an ordered list of settings for each command. The first entry that refuses gives
+// the reply and names its setting. The functions of the entries are in at_connect.go, at_mail.go
+// and at_rcpt.go, or in the file of their subject.
+//
 // # Which recipients are accepted
 //
 //   - In a domain that is ours alone: those the directory knows, and postmaster

@@ -40,11 +40,12 @@ type inspection struct {
 	dryParts partSearch // for dry runs, which must not use up the time of the others
 
 	// The actions for the whole message wait for its content.
-	fields   []header.RawField
-	hold     string
-	discard  string
-	redirect mail.Address
-	copies   []mail.Address
+	fields      []header.RawField
+	hold        string
+	discard     string
+	discardedBy string // the name of the check
+	redirect    mail.Address
+	copies      []mail.Address
 }
 
 // beginInspection leaves out the clients that pass on mail which was checked before, or whose
@@ -98,7 +99,6 @@ func (in *inspection) run(stage directoryv1.CheckStage, to mail.Address) error {
 	if d == nil {
 		return nil
 	}
-	in.s.refusedBy = d.check
 	return d
 }
 
@@ -255,6 +255,7 @@ func (in *inspection) note(r *restriction, a access.Action) {
 		in.hold = why()
 	case access.Discard:
 		in.discard = "dropped by " + why()
+		in.discardedBy = r.name
 	case access.Redirect:
 		in.redirect = a.To
 	case access.BCC:
@@ -303,7 +304,7 @@ func (in *inspection) content(sub *mail.Submission, d *draft.Draft) error {
 		if err := s.v.deps.NoteDiscarded(e, e.Recipients, in.discard, nil); err != nil {
 			return notNoted(err)
 		}
-		s.trackDropped(in.discard + "; the client was told 250")
+		s.trackDropped(in.discardedBy, in.discard+"; the client was told 250")
 		return errDiscarded
 	}
 	d.Header = slices.Insert(d.Header, sub.Above, in.fields...)

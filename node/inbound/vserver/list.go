@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// These names of settings are needed outside their entries too.
+// These names of settings are needed in several places.
 const (
 	settingRelay             = "relay"
 	settingRefusedRecipients = "recipientFilter.refused"
+	settingOldDevices        = "oldDevices"
 	// settingPrecheck stands for all that the pipeline knows in advance: restrictions, quotas, sizes and routes.
 	settingPrecheck = "precheck"
 )

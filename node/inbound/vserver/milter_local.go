@@ -40,6 +40,9 @@ func (s *Set) SubmitLocal(ctx context.Context, sub *mail.Submission, d *draft.Dr
 			Kind: mail.EventRefuse, Source: "MILTER", Command: "DATA", Peer: string(phrase.LocalUser) + sub.Envelope.UserID,
 			Detail: clipped(text) + "; the message is kept in the folder pickup/bad",
 		}
+		if refused.milter != "" {
+			e.Setting = "localMilters[" + refused.milter + "]"
+		}
 		describeRefused(&e, sub.Envelope)
 		s.deps.Refused(e)
 	}

@@ -168,7 +168,7 @@ func (v *virtual) cureFor(lacks smtpd.Allowances) string {
 func (v *virtual) refusedOldDevice(c *smtpd.Conn, x smtpd.Exchange) {
 	v.metrics.refused.WithLabelValues(v.name, reasonOldDevice).Inc()
 	v.log.Info("smtp_old_device_refused", zap.Stringer("client", c.RemoteAddr()), zap.String("reason", reasonOldDevice),
-		zap.String("error", strings.TrimSpace(x.Reply)), zap.String("cure", v.cureFor(x.Lacks)))
+		zap.String("setting", settingOldDevices), zap.String("error", strings.TrimSpace(x.Reply)), zap.String("cure", v.cureFor(x.Lacks)))
 }
 
 // countRefusedDevice adds a refusal to `top devices`: under the allowance that the client lacked, or

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,30 +77,89 @@ func TestRandomDialogues(t *testing.T) {
 	wantEveryRefusal(t, all)
 }
 
-// wantEveryRefusal keeps the dialogues from passing because a setting never has its turn.
+// wantEveryRefusal keeps the dialogues from passing because a setting never has its turn. It also
+// checks the name that the log and message tracking give to the setting of each refusal.
 func wantEveryRefusal(t *testing.T, all []dialogue) {
 	seen := map[string]int{}
-	for _, d := range all {
+	number := regexp.MustCompile(`\d+`)
+	for i, d := range all {
 		for _, x := range d.exchanges {
-			seen[x.command+" "+x.reason]++
-		}
-	}
-	for command, reasons := range map[string][]string{
-		"CONNECT": {reasonPaused, reasonDrained, reasonClients, reasonConnection, reasonDNS, reasonRate},
-		"MAIL": {reasonRoom, reasonSecondCopy, reasonPaused, reasonDrained, reasonTLS, reasonAuth, reasonSession, reasonFilter, reasonDirectory,
-			reasonOwnDomain, reasonNullMX, reasonSendAs, reasonRule, reasonRate, reasonMilter},
-		"RCPT": {reasonRelay, reasonRecipient, reasonUnknown, reasonRouting, reasonDirectory, reasonDNS, reasonBlockList, reasonRule,
-			reasonPermanentFailure, reasonCheck, reasonRate, reasonMilter},
-		"DATA": {reasonCheck},
-		"END":  {reasonFilter, reasonSendAs, reasonPermanentFailure, reasonDMARC, reasonRule, reasonCheck, reasonMilter},
-	} {
-		for _, reason := range reasons {
-			if n := seen[command+" "+reason]; n < 3 {
-				t.Errorf("%s is refused only %d times for the reason %s", command, n, reason)
+			if x.reason == "" {
+				continue
+			}
+			seen[strings.TrimSpace(x.command+" "+x.reason+" "+number.ReplaceAllString(x.logged, "N"))]++
+			if x.tracked != x.logged {
+				t.Fatalf("dialogue %d: %s: tracking names the setting %q, and the log %q", i+1, x.facts[0], x.tracked, x.logged)
 			}
 		}
 	}
+	want := strings.Split(everyRefusal, "\n")
+	for _, refusal := range want {
+		if seen[refusal] == 0 {
+			t.Errorf("no dialogue has the refusal %q", refusal)
+		}
+	}
+	for _, refusal := range slices.Sorted(maps.Keys(seen)) {
+		if !slices.Contains(want, refusal) {
+			t.Errorf("unexpected refusal: %s", refusal)
+		}
+	}
 }
+
+// everyRefusal has a line with the command, the reason and the setting for each kind of refusal.
+const everyRefusal = `CONNECT connection_control connectionControl
+CONNECT connection_control preset
+CONNECT dns connectionControl
+CONNECT dns preset
+CONNECT drained drain
+CONNECT not_in_clients clients
+CONNECT paused state
+CONNECT rate_limit rateLimits
+MAIL auth_required authentication.required
+MAIL back_pressure
+MAIL directory
+MAIL drained drain
+MAIL mail_rule MailRule by-client
+MAIL mail_rule MailRule by-sender
+MAIL message_filter MessageFilter blank
+MAIL message_filter MessageFilter spam
+MAIL milter milters[scan]
+MAIL null_mx senderPolicy.refuseNullMx
+MAIL own_domain senderPolicy.refuseOwnDomains
+MAIL paused state
+MAIL rate_limit rateLimits
+MAIL second_copy secondCopy
+MAIL send_as security
+MAIL send_as sendAs
+MAIL send_as senderPolicy.ownAddressesOnly
+MAIL session_size limits.maxSessionSize
+MAIL tls_required tls.required
+RCPT block_list blockLists
+RCPT check checks[N]
+RCPT directory
+RCPT dns relay
+RCPT dns relay.only
+RCPT hopeless_recipient precheck
+RCPT mail_rule MailRule by-recipient
+RCPT milter milters[scan]
+RCPT rate_limit rateLimits
+RCPT recipient_filter recipientFilter.refused
+RCPT relay relay
+RCPT relay relay.only
+RCPT sender_routing relay
+RCPT unknown_recipient SRS
+RCPT unknown_recipient recipientFilter.acceptUnknown
+DATA check checks[N]
+END check checks[N]
+END directory
+END dmarc senderAuthentication
+END hopeless_recipient precheck
+END mail_rule MailRule by-subject
+END message_filter MessageFilter spam
+END milter milters[scan]
+END send_as security
+END send_as sendAs
+END send_as senderPolicy.ownAddressesOnly`
 
 func randomDialogues(t *testing.T) (all []dialogue) {
 	synctest.Test(t, func(t *testing.T) {
@@ -129,6 +189,8 @@ type exchange struct {
 	command string
 	reason  string // of the refusal, as the log has it
 	facts   []string
+	// The log and message tracking each name the setting that has refused.
+	logged, tracked string
 }
 
 // line is the dialogue as it is recorded. It adds its facts to the legend.
@@ -190,6 +252,7 @@ type stage struct {
 	milter          *mt.Filter
 	tray            *tray
 	log             *observer.ObservedLogs
+	refusal         mail.Event // the last one that message tracking was told of
 
 	visit     visit
 	troubles  []string
@@ -223,6 +286,7 @@ func newStage(t *testing.T, settings, other string) *stage {
 		Slow:      func() bool { return slices.Contains(s.troubles, "slow") },
 		Precheck:  func(*mail.Envelope, int64) Forecast { return fullMailbox{} },
 		Milters:   milter.NewSet(milter.Config{Directory: s.book.Config, Server: "paris-1", Dial: s.milter.Dial, Sender: ours, Recipient: ours}),
+		Refused:   func(e mail.Event) { s.refusal = e },
 		Discarded: func(*mail.Envelope, []mail.Recipient, string) {},
 	}
 	withPolicyDNS(&deps)
@@ -407,14 +471,16 @@ func (s *stage) do(command, address string, ask func() string) (accepted bool) {
 	} else if address != "" {
 		reply = strings.ReplaceAll(reply, address, "ADDRESS")
 	}
-	x := exchange{command: command}
 	effects := s.sideEffects()
+	x := exchange{command: command, tracked: s.refusal.Setting}
+	s.refusal = mail.Event{}
 	if waited := time.Since(begun); waited > 0 {
 		effects = append(effects, "takes "+waited.String())
 	}
 	for _, e := range s.log.TakeAll() {
 		if reason, ok := e.ContextMap()["reason"].(string); ok {
 			x.reason = reason
+			x.logged, _ = e.ContextMap()["setting"].(string)
 			reply += fmt.Sprintf(" (%s %s %s)", e.Level, e.Message, reason)
 		} else if strings.HasSuffix(e.Message, "_would_refuse") {
 			effects = append(effects, "logs "+e.Message)

@@ -2,6 +2,7 @@ package vserver
 
 import (
 	"cmp"
+	"errors"
 	"strconv"
 	"strings"
 
@@ -20,10 +21,8 @@ const (
 // It sits behind the replies, so it sees the refusals of the protocol engine too.
 func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 	var env *mail.Envelope
-	var check string
 	if s := sessionOf(c); s != nil {
 		env, s.ended = cmp.Or(s.env, s.ended), nil
-		check, s.refusedBy = s.refusedBy, ""
 	}
 	if x.Code < 400 && x.Code != 0 || isSequel(x, env) {
 		return
@@ -57,10 +56,12 @@ func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 	if x.Code == 0 {
 		e.Detail = clipped(x.Reply)
 	}
-	if check != "" {
-		e.Detail += string(phrase.RefusedByCheck) + check
+	e.Setting = v.settingOf(c, x.Err, x.Limit)
+	if d, ok := errors.AsType[*denial](x.Err); ok && d.check != "" { // a console of an older version looks for the check here
+		e.Detail += string(phrase.RefusedByCheck) + d.check
 	}
 	if x.Lacks != 0 {
+		e.Setting = settingOldDevices
 		e.Detail += "; " + v.cureFor(x.Lacks)
 		v.refusedOldDevice(c, x)
 	}
@@ -86,9 +87,10 @@ func oneLine(x smtpd.Exchange) string {
 }
 
 // trackDropped tells message tracking of a message that is thrown away without a refusal.
-func (s *session) trackDropped(why string) {
+func (s *session) trackDropped(setting, why string) {
 	e := s.v.refusal(s.conn, "DATA")
 	describeRefused(&e, s.env)
+	e.Setting = setting
 	e.Detail = why
 	s.v.deps.Refused(e)
 }

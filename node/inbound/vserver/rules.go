@@ -54,8 +54,9 @@ type rules struct {
 	// channelBinding offers SCRAM-SHA-256-PLUS.
 	channelBinding bool
 
-	maxMessageSize int64 // octets; 0: no limit
-	maxSessionSize int64
+	maxMessageSize   int64 // octets; 0: no limit
+	organizationSize int64 // is one of the limits of which maxMessageSize is the smaller
+	maxSessionSize   int64
 	// Recipients of one message, and of one message of a sender.
 	maxRecipients, senderRecipients int
 
@@ -109,6 +110,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		maxSessionSize: v.Spec.GetLimits().GetMaxSessionSize(),
 		maxRecipients:  cmp.Or(int(v.Spec.GetLimits().GetMaxRecipients()), defaultMaxRecipients),
 
+		organizationSize: conf.Organization().Spec.GetMaxMessageSize(),
 		senderRecipients: directory.MaxRecipients(conf.Organization().Spec),
 		relay:            newRelayRules(v, conf),
 		filters:          newFilters(v.Spec.GetFiltering(), conf),

@@ -30,7 +30,6 @@ type session struct {
 	user       user // of client.account
 	credential credential
 	tried      string    // the name in the last attempt to sign in, for the record of a refusal
-	refusedBy  string    // the check that has refused the last command, for the same record
 	node       mail.GUID // zero for who is no node
 	cipher     string    // of the TLS connection, for the trace header
 	// hostName is the verified name of the client's address, if it is to be told.
@@ -231,8 +230,8 @@ func (s *session) filtered(content io.Reader) error {
 		return s.refuseMessage(notNoted(err))
 	}
 	s.v.metrics.refused.WithLabelValues(s.v.name, reasonFilter).Inc()
-	s.log.Info("smtp_message_filtered", append(fields, zap.String("reason", reasonFilter), zap.Bool("silently", true))...)
-	s.trackDropped("dropped by message filter " + m.name + "; the client was told 250")
+	s.log.Info("smtp_message_filtered", append(fields, zap.String("reason", reasonFilter), zap.String("setting", m.setting()), zap.Bool("silently", true))...)
+	s.trackDropped(m.setting(), "dropped by message filter "+m.name+"; the client was told 250")
 	return nil
 }
 

@@ -206,6 +206,7 @@ func (s *Set) turnAway(sh *share, c net.Conn, client netip.AddrPort, err error) 
 	reply := fmt.Sprintf("%d %s %s", d.Code, status, d.Message)
 	s.refused(sh, client, err)
 	e := mail.Event{Kind: mail.EventRefuse, Source: "SMTP", Command: "CONNECT", VirtualServer: sh.Name, Status: status, Detail: reply}
+	e.Setting = d.setting
 	e.Tally.Client = client.Addr().Unmap().String()
 	e.Peer = "[" + e.Tally.Client + "]"
 	s.deps.Refused(e)

@@ -420,6 +420,17 @@ func TestFormatStays(t *testing.T) {
 	}
 }
 
+func TestRefusalKeepsItsSetting(t *testing.T) {
+	named := mail.Event{At: noon, Kind: mail.EventRefuse, Command: "RCPT", VirtualServer: "relay", Setting: "relay"}
+	unnamed := mail.Event{At: noon.Add(time.Second), Kind: mail.EventRefuse, Command: "AUTH", VirtualServer: "relay"}
+	lines := linesOf(named, unnamed)
+	for _, content := range [][]byte{lines, packed(t, lines)} {
+		if got := foundIn(t, Query{}, zap.NewNop(), content).Events; !reflect.DeepEqual(got, []mail.Event{named, unnamed}) {
+			t.Errorf("found %+v", got)
+		}
+	}
+}
+
 func fuzzedSearch(t *testing.T, q Query) *search {
 	s, err := newSearch(q, 1<<24)
 	if err != nil {

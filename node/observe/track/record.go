@@ -44,6 +44,7 @@ func appendRecord(b []byte, e *mail.Event) []byte {
 	b = appendField(b, "subject", e.Subject)
 	b = appendField(b, "command", e.Command)
 	b = appendField(b, "virtual_server", e.VirtualServer)
+	b = appendField(b, "setting", e.Setting)
 	return append(b, '}', '\n')
 }
 

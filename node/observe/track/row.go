@@ -41,6 +41,7 @@ var fields = [...]field{
 	{"subject", func(e *mail.Event) any { return &e.Subject }},
 	{"command", func(e *mail.Event) any { return &e.Command }},
 	{"virtual_server", func(e *mail.Event) any { return &e.VirtualServer }},
+	{"setting", func(e *mail.Event) any { return &e.Setting }},
 }
 
 const idField = 2

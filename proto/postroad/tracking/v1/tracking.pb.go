@@ -253,7 +253,11 @@ type Event struct {
 	// The virtual server that refused the client, or that accepted the message of a RECEIVE event.
 	VirtualServer string `protobuf:"bytes,20,opt,name=virtual_server,json=virtualServer,proto3" json:"virtual_server,omitempty"`
 	// The Device that has the client's address today. RECEIVE and REFUSE events have it.
-	Device        string `protobuf:"bytes,330,opt,name=device,proto3" json:"device,omitempty"`
+	Device string `protobuf:"bytes,330,opt,name=device,proto3" json:"device,omitempty"`
+	// The setting that refused the client, such as "relay", "checks[2]" or "MailRule no-ads". It is
+	// empty if no setting was the cause, as with a wrong password or a full disk, and in the records
+	// of older versions.
+	Setting       string `protobuf:"bytes,410,opt,name=setting,proto3" json:"setting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +435,13 @@ func (x *Event) GetVirtualServer() string {
 func (x *Event) GetDevice() string {
 	if x != nil {
 		return x.Device
+	}
+	return ""
+}
+
+func (x *Event) GetSetting() string {
+	if x != nil {
+		return x.Setting
 	}
 	return ""
 }
@@ -1221,7 +1232,7 @@ var File_postroad_tracking_v1_tracking_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\n" +
-	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\xdf\x04\n" +
+	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\xfa\x04\n" +
 	"\x05Event\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x12\n" +
@@ -1248,7 +1259,8 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\asubject\x18\x12 \x01(\tR\asubject\x12\x18\n" +
 	"\acommand\x18\x13 \x01(\tR\acommand\x12%\n" +
 	"\x0evirtual_server\x18\x14 \x01(\tR\rvirtualServer\x12\x17\n" +
-	"\x06device\x18\xca\x02 \x01(\tR\x06device\"\xc8\x01\n" +
+	"\x06device\x18\xca\x02 \x01(\tR\x06device\x12\x19\n" +
+	"\asetting\x18\x9a\x03 \x01(\tR\asetting\"\xc8\x01\n" +
 	"\vFindRequest\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x16\n" +
 	"\x06sender\x18\x02 \x01(\tR\x06sender\x12\x1c\n" +

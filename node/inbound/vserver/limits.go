@@ -1,0 +1,49 @@
+package vserver
+
+import (
+	"errors"
+
+	"github.com/postroad/postroad/node/inbound/smtpd"
+)
+
+// settingOf names the setting behind a refusal, which is either the session's error or a limit
+// that the protocol engine enforces before it asks the session.
+func (v *virtual) settingOf(c *smtpd.Conn, err error, limit smtpd.Limit) string {
+	if d, ok := errors.AsType[*denial](err); ok {
+		return d.setting
+	}
+	r := v.rules.Load()
+	switch limit {
+	case smtpd.LimitConnections:
+		return "limits.maxConnections"
+	case smtpd.LimitConnectionsPerClient:
+		return "limits.maxConnectionsPerAddress"
+	case smtpd.LimitHandshakes:
+		return "limits.maxHandshakes"
+	case smtpd.LimitIdleCommands:
+		return "limits.maxIdleCommands"
+	case smtpd.LimitMessages:
+		return "limits.maxMessagesPerConnection"
+	case smtpd.LimitMessageSize:
+		if r.maxMessageSize == r.organizationSize {
+			return "Organization maxMessageSize"
+		}
+		return "limits.maxMessageSize"
+	case smtpd.LimitHeaderSize:
+		return "limits.maxHeaderSize"
+	case smtpd.LimitHeaderLines:
+		return "limits.maxHeaderLines"
+	case smtpd.LimitRecipients:
+		if s := sessionOf(c); s != nil && s.MaxRecipients() < r.maxRecipients {
+			return "Organization maxRecipients"
+		}
+		return "limits.maxRecipients"
+	case smtpd.LimitRecipientDomains:
+		return "limits.maxRecipientDomains"
+	case smtpd.LimitTLSRequired:
+		return "tls.required"
+	case smtpd.LimitAuthRequired:
+		return "authentication.required"
+	}
+	return ""
+}
