@@ -1,7 +1,9 @@
 package vserver
 
 import (
+	"cmp"
 	"fmt"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -143,6 +145,24 @@ func TestRefusedConnectionNamesItsLimit(t *testing.T) {
 		s.open().expect("421")
 		if e := <-told; e.Setting != "limits."+limit {
 			t.Errorf("%q names the setting %q, want limits.%s", e.Detail, e.Setting, limit)
+		}
+	}
+}
+
+func TestRehearsalNamesTheSetting(t *testing.T) {
+	dir := &book{}
+	dir.set(t, base+fmt.Sprintf(anyVirtualServer, ", limits: {maxMessageSize: 100}, connectionControl: {networks: [192.0.2.66]}"))
+	h := Rehearse(dir.conf.VirtualServers()[0], Deps{Self: guid(2), Directory: dir})
+	client := netip.MustParseAddr("192.0.2.1")
+	for want, a := range map[string]Attempt{
+		"connectionControl":     {Client: netip.MustParseAddr("192.0.2.66")},
+		"limits.maxMessageSize": {Client: client, Size: 101},
+		"MessageFilter blocked": {Client: client, Sender: "spam@bad.test"},
+		"relay":                 {Client: client, Recipients: []string{"eve@outside.test"}},
+	} {
+		answer := h.Try(t.Context(), &a)
+		if got := cmp.Or(answer.Refused, cmp.Or(answer.Recipients...), &Refusal{}); got.Setting != want {
+			t.Errorf("%+v, want the setting %s", got, want)
 		}
 	}
 }

@@ -102,7 +102,7 @@ func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 	dialogue := &h.dialogue
 	refused := h.v.engine.Rehearse(ctx, dialogue, netip.AddrPortFrom(a.Client, 0), local, known, a.Hello)
 	if refused != nil {
-		return Answer{Refused: refusalOf(refused)}
+		return Answer{Refused: h.refusalOf(refused)}
 	}
 	s := sessionOf(dialogue.Conn())
 	if a.TLS || s.rules().implicitTLS {
@@ -118,11 +118,11 @@ func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 		utf8 = utf8 || !mail.IsASCII(to)
 	}
 	if refused = dialogue.Mail(a.Sender, a.Size, utf8); refused != nil {
-		return Answer{Refused: refusalOf(refused)}
+		return Answer{Refused: h.refusalOf(refused)}
 	}
 	answer := Answer{Envelope: s.env, Recipients: make([]*Refusal, len(a.Recipients))}
 	for i, to := range a.Recipients {
-		answer.Recipients[i] = refusalOf(dialogue.Rcpt(to))
+		answer.Recipients[i] = h.refusalOf(dialogue.Rcpt(to))
 	}
 	if s.filter != nil { // it would take the content first
 		dropped := Refusal{mail.Reply{Code: 250, Lines: []string{"dropped by message filter " + s.filter.name}}, reasonFilter, s.filter.setting()}
@@ -184,14 +184,13 @@ func failedSignIn(reason, text string) *Refusal {
 	return &Refusal{Reply: mail.Reply{Code: 535, Status: mail.Status{Class: 5, Subject: 7, Detail: 8}, Lines: []string{text}}, Reason: reason}
 }
 
-func refusalOf(r *smtpd.Refusal) *Refusal {
+func (h *Rehearsal) refusalOf(r *smtpd.Refusal) *Refusal {
 	if r == nil {
 		return nil
 	}
-	out := &Refusal{Reply: r.Reply}
+	out := &Refusal{Reply: r.Reply, Setting: h.v.settingOf(h.dialogue.Conn(), r.Err, r.Limit)}
 	if d, ok := errors.AsType[*denial](r.Err); ok {
 		out.Reason = d.reason
-		out.Setting = d.setting
 	}
 	return out
 }
