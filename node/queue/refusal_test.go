@@ -51,6 +51,18 @@ func (o *office) want(arrived, bounced int) {
 	}
 }
 
+// wantBouncedBefore checks the number of bounces that the only alarm gives.
+func (o *office) wantBouncedBefore(want int) {
+	o.t.Helper()
+	alarms := o.heads[0].Alarms()
+	if len(alarms) != 1 || alarms[0].Bounced == nil {
+		o.t.Fatalf("want one alarm that knows its bounces, got %+v", alarms)
+	}
+	if got := *alarms[0].Bounced; got != want {
+		o.t.Errorf("the alarm counts %d bounces before the hold, want %d", got, want)
+	}
+}
+
 func (o *office) restart() {
 	g := o.heads[0]
 	o.stop(0)
@@ -83,6 +95,7 @@ func TestAHostThatRefusesEverythingHasItsMailHeld(t *testing.T) {
 					[]string{"the smart host, if that refuses it like the last messages"})
 				pass(64*time.Hour + 30*time.Second)
 				o.want(0, 2)
+				o.wantBouncedBefore(2)
 				o.wantAlarms(schedule.CauseRefusesAll)
 				o.provider.Follow(nil)
 				pass(subsequent + 2*time.Minute) // no other mail comes
@@ -102,6 +115,7 @@ func TestARefusedConnectionHoldsMailFromTheFirstMessage(t *testing.T) {
 				o.sendEach("scan", 3)
 				pass(64*time.Hour + 30*time.Second)
 				o.wantAlarms(cause)
+				o.wantBouncedBefore(0)
 				o.provider.Follow(nil)
 				pass(subsequent + time.Minute)
 				o.wantEachOnce(3)
@@ -135,6 +149,7 @@ func TestAHoldSurvivesARestart(t *testing.T) {
 		o.sendEach("spam", 4)
 		o.restart()
 		o.wantAlarms(schedule.CauseRefusesAll)
+		o.wantBouncedBefore(2)
 		pass(72 * time.Hour)
 		o.want(0, 2)
 		o.refuse(standin.AtData, "554 5.7.1", "spam")
@@ -174,6 +189,7 @@ func TestOnlyAnAcceptedMessageBreaksAStreak(t *testing.T) {
 			o.sendEach("scan", 1)
 		}
 		o.want(3, 6+4)
+		o.wantBouncedBefore(4)
 	})
 }
 

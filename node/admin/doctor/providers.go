@@ -21,6 +21,20 @@ type Hold struct {
 	HandedTo string
 	// Sender is set if a rewrite rule already exists for the refused mail.
 	Sender *RefusedSender
+	// Bounced counts the messages that the smart host's refusals had bounced before the hold. It is nil if that is not known.
+	Bounced *int
+}
+
+// bounces says how much mail the hold came too late for, and how to get it back.
+func (h Hold) bounces(node string) string {
+	const advice = "`postroadctl track find --state failed --since 7d` lists bounced mail, and `postroadctl message resend` sends it again if failed mail is kept."
+	switch {
+	case h.Bounced == nil:
+		return "It is unknown how many messages bounced before the hold began. " + advice
+	case *h.Bounced == 0:
+		return "No message bounced before the hold began."
+	}
+	return fmt.Sprintf("%s bounced on %s before the hold began. %s", syntax.Count(*h.Bounced, "message"), node, advice)
 }
 
 // Holds judges the alarms of a node.
@@ -36,15 +50,15 @@ func Holds(node string, holds []Hold) (found []Finding) {
 		case h.Reply == "":
 			f.Paste = "postroadctl queue list"
 		case h.HandedTo != "" && h.Messages == 0:
-			f.Text = fmt.Sprintf("The smart host refuses mail from %s, because %s. The mail was handed to %s. The last error was: %s",
-				node, h.Text, h.HandedTo, sentence(h.Reply))
+			f.Text = fmt.Sprintf("The smart host refuses mail from %s, because %s. The mail was handed to %s. %s The last error was: %s",
+				node, h.Text, h.HandedTo, h.bounces(node), sentence(h.Reply))
 			f.Cure, f.Paste = instruction(h.Cure), "postroadctl queue list"
 		case h.All:
-			f.Result, f.Text = Fail, fmt.Sprintf("All mail is held, because %s. The last error was: %s", h.Text, sentence(h.Reply))
+			f.Result, f.Text = Fail, fmt.Sprintf("All mail is held, because %s. %s The last error was: %s", h.Text, h.bounces(node), sentence(h.Reply))
 		default:
 			f.Result = Fail
-			f.Text = fmt.Sprintf("%s held, because %s. The last error was: %s",
-				syntax.CountOf(int64(h.Messages), "message is", "messages are"), h.Text, sentence(h.Reply))
+			f.Text = fmt.Sprintf("%s held, because %s. %s The last error was: %s",
+				syntax.CountOf(int64(h.Messages), "message is", "messages are"), h.Text, h.bounces(node), sentence(h.Reply))
 		}
 		if h.Sender != nil {
 			h.Sender.explain(&f, h.Connector)

@@ -38,6 +38,9 @@ type Alarm struct {
 	Reply     string // the latest refusal, with the host's name
 	Messages  int    // refused messages that are still queued
 	HandedTo  string // the bridgehead that last took over held mail, if any
+	// Bounced counts the messages that the smart host's refusals have bounced between its last accepted message and the hold.
+	// It is nil if that is not known, as for a hold that an older version or another bridgehead has begun.
+	Bounced *int
 }
 
 type alarm struct {
@@ -89,9 +92,12 @@ func (s *Scheduler) Refused(id ConnID, queue string, message mail.ID, r Refusal,
 	raised := a == nil
 	if raised {
 		a = &alarm{held: map[heldEntry]struct{}{}}
+		if !s.heldBefore(queue) { // Otherwise the hold began on another bridgehead, which alone knows the number.
+			a.Bounced = s.streaks[streakKey(l.hop)].bouncedBeforeHold()
+		}
 		s.alarms = append(s.alarms, a)
 	}
-	a.Alarm = Alarm{Refusal: r, Connector: connector, Reply: replyText(o), HandedTo: a.HandedTo}
+	a.Alarm = Alarm{Refusal: r, Connector: connector, Reply: replyText(o), HandedTo: a.HandedTo, Bounced: a.Bounced}
 	if queue != "" {
 		a.held[heldEntry{queue, message}] = struct{}{}
 		a.lapses = l.by.Retry.quietAt(now)

@@ -39,6 +39,8 @@ type Streak struct {
 	HeldFrom, Last int64
 	// Ended is the previous hold, whose mail is getting its last attempt.
 	Ended EndedHold
+	// Bounced is the number of messages that had bounced when the hold began. Older versions have not saved it.
+	Bounced *int
 }
 
 // Rejection is one permanent refusal in a streak.
@@ -54,6 +56,9 @@ type EndedHold struct {
 	From, Until int64
 	Codes       []string
 	serial      uint64 // of the last transaction that began during the hold
+	// Bounces counts the held messages whose last attempt has failed since the smart host last accepted a message.
+	Bounces     int
+	lastBounced mail.ID
 }
 
 // Serial returns the serial number for a new transaction.
@@ -100,7 +105,13 @@ func (s *Scheduler) Rejected(id ConnID, serial uint64, queue string, ref Ref, o 
 			q.retriedAt = max(q.retriedAt, ended.Until)
 		}
 		return Held{Failed: ended.Until - 1, Due: now, Why: refusesAll().Text}, true
-	case ended.From <= ref.Failed && ref.Failed < ended.Until && slices.Contains(ended.Codes, r.Codes), !k.add(r, s.heldBefore(queue), now):
+	case ended.From <= ref.Failed && ref.Failed < ended.Until && slices.Contains(ended.Codes, r.Codes):
+		if ended.lastBounced != ref.ID { // The recipients of a message are refused one after another.
+			ended.lastBounced = ref.ID
+			ended.Bounces++
+		}
+		return Held{}, false
+	case !k.add(r, s.heldBefore(queue), now):
 		return Held{}, false
 	}
 	held := s.Refused(id, queue, ref.ID, refusesAll(), o, now)
@@ -116,7 +127,7 @@ func (m *entries) heldBefore(queue string) bool {
 // at once, or each bridgehead that takes over would bounce two more.
 func (k *Streak) add(r Rejection, heldBefore bool, now int64) bool {
 	if heldBefore && k.HeldFrom == 0 {
-		k.HeldFrom = max(now, k.Ended.Until)
+		k.hold(r.Message, now)
 	}
 	same, known := 1, false
 	for _, old := range k.Refused {
@@ -131,16 +142,47 @@ func (k *Streak) add(r Rejection, heldBefore bool, now int64) bool {
 	}
 	k.Refused = append(k.Refused, r)
 	if k.HeldFrom == 0 && (same >= sameInARow || len(k.Refused) == anyInARow) {
-		k.HeldFrom = max(now, k.Ended.Until)
+		k.hold(r.Message, now)
 	}
 	return k.HeldFrom != 0
+}
+
+// hold begins the hold with a message that is refused now.
+func (k *Streak) hold(first mail.ID, now int64) {
+	k.Bounced = new(k.bouncedBesides(first))
+	k.HeldFrom = max(now, k.Ended.Until)
+}
+
+// bouncedBesides counts the bounced messages of a streak that holds no mail yet, without one of them.
+func (k *Streak) bouncedBesides(held mail.ID) int {
+	messages := map[mail.ID]bool{}
+	for _, r := range k.Refused {
+		messages[r.Message] = true
+	}
+	delete(messages, held)
+	return len(messages) + k.Ended.Bounces
+}
+
+// bouncedBeforeHold returns [Alarm.Bounced] for an alarm that begins now. A smart host without refusals has a nil streak.
+func (k *Streak) bouncedBeforeHold() *int {
+	switch {
+	case k == nil:
+		return new(0)
+	case k.HeldFrom != 0:
+		return k.Bounced
+	}
+	return new(k.bouncedBesides(mail.ID{}))
 }
 
 // endStreak records that a smart host accepted a transaction. That does not clear the refusals of later transactions, nor a
 // streak of the connector's other hosts.
 func (s *Scheduler) endStreak(h mail.Hop, serial uint64, host string, now int64) {
 	k := s.streaks[streakKey(h)]
-	if k == nil || !slices.ContainsFunc(k.Refused, func(r Rejection) bool { return r.Host == host || r.Host == "" }) {
+	if k == nil {
+		return
+	}
+	k.Ended.Bounces = 0
+	if !slices.ContainsFunc(k.Refused, func(r Rejection) bool { return r.Host == host || r.Host == "" }) {
 		return
 	}
 	earlier := func(r Rejection) bool { return r.serial < serial }
