@@ -19,6 +19,7 @@ import (
 	"github.com/postroad/postroad/node/admin/examine"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/observe/pressure"
+	"github.com/postroad/postroad/node/observe/runs"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
@@ -51,8 +52,8 @@ func (c Config) host() examine.Host {
 
 // Diagnose runs the checks of the host for a node that need not be running, as the user of this
 // process. It reads the configuration from etcd, because opening the catalog would lock and change
-// it. runs says that the node is running after all.
-func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse, runs bool) {
+// it. running says that the node is running after all.
+func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse, running bool) {
 	resp = &doctorv1.ExamineResponse{BeganUnixMs: time.Now().UnixMilli()}
 	c, err := LoadConfig(path)
 	if err == nil && len(c.Etcd.Endpoints) == 0 {
@@ -64,12 +65,15 @@ func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse,
 		h := c.host()
 		conf, ofEtcd := c.readDirectory(ctx)
 		exams := append(h.Exams(conf), h.SocketFolder(c.AdminSocket), h.FreePorts(c.ports(conf)), h.Disk(c.judgeDisk(conf)))
+		exams = append(exams, examine.Exam{Codes: []string{doctor.NodeKilled}, Run: func(context.Context) []doctor.Finding {
+			return doctor.Killed(c.Name, runs.Read(c.Data).Recent(time.Now(), noticeSpeed()))
+		}})
 		resp.Findings = doctor.Fold(slices.Concat(examine.Run(ctx, c.Name, exams, examine.Only(nil)),
 			doctor.Complete([]string{doctor.ConfigInvalid, doctor.EtcdUnreachable, doctor.ServerUnknown}, ofEtcd, c.Name)))
-		resp.Node, resp.Examined, runs = c.Name, []string{c.Name}, h.Runs()
+		resp.Node, resp.Examined, running = c.Name, []string{c.Name}, h.Runs()
 	}
 	resp.EndedUnixMs = time.Now().UnixMilli()
-	return resp, runs
+	return resp, running
 }
 
 // readDirectory returns the configuration if etcd answers and knows this server. Otherwise the

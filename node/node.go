@@ -26,6 +26,7 @@ import (
 	"github.com/postroad/postroad/node/observe/devices"
 	"github.com/postroad/postroad/node/observe/livelog"
 	"github.com/postroad/postroad/node/observe/pressure"
+	"github.com/postroad/postroad/node/observe/runs"
 	"github.com/postroad/postroad/node/observe/top"
 	"github.com/postroad/postroad/node/observe/track"
 	"github.com/postroad/postroad/node/outbound/local"
@@ -110,6 +111,8 @@ type Node struct {
 	// top has the counts of `postroadctl top`; the boot starts it.
 	top     *top.Counter
 	devices *devices.Recorder
+	// runs has the earlier runs that did not stop cleanly; the boot reads it.
+	runs runs.History
 	// copies count for back pressure, which is measured before they are there.
 	copies atomic.Pointer[secondcopy.Runner]
 	// spool is nil until the boot has opened it.
@@ -266,6 +269,7 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 	if err := os.MkdirAll(n.cfg.Data, 0o700); err != nil {
 		return fmt.Errorf("data folder: %w", err)
 	}
+	n.beginRun(p)
 	c, err := n.openCatalog(p)
 	if err != nil {
 		return err

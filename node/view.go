@@ -51,6 +51,7 @@ func (v view) Status() *nodev1.StatusResponse {
 		BackPressure: level.String(), Pressure: v.pressures(), Queued: v.spool.Stats().Messages, Pid: int32(os.Getpid()),
 	}
 	v.losses(s)
+	s.UncleanEndsUnixMs = v.node.uncleanEnds()
 	s.PublicCertificates = v.publicCertificates()
 	s.Webhooks = v.stages.Webhooks.Status()
 	s.SmtpAddress = nodeListener(v.stages.Servers.Addresses(), v.self.Spec)

@@ -29,8 +29,9 @@ func doctorCommand(c *cli) *cobra.Command {
 		Long: `Check the hosts, the cluster, the outside world, and the filters and mailbox stores, on all
 nodes. The command changes nothing and sends no mail.
 
-Each finding has a code, which the manual explains, and a cure. Failures come before warnings, and
-a finding that another one explains is listed below that cause as its effect.
+Each finding has a code, which the manual explains, and a cure. What hurts mail now comes first,
+then what endangers it, and standing advice is listed apart at the end. A finding that another one
+explains is listed below that cause as its effect.
 
 With --may-stop, the command only says whether a node can be stopped now: whether etcd keeps its
 majority, all mail keeps a route, and mail or second copies would be stuck on the node.

@@ -89,6 +89,7 @@ var rules = []rule{
 	{pkg: "node/observe/livelog"},
 	{pkg: "node/observe/pressure"},
 	{pkg: "node/observe/probe", imports: []string{"node/mail", "proto/", "store/directory"}},
+	{pkg: "node/observe/runs", imports: []string{"store/safefile"}},
 	{pkg: "node/observe/top", imports: []string{"node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/observe/webhook", imports: []string{"filter", "node/border/post", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},

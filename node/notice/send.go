@@ -99,6 +99,13 @@ func noticesOf(items []troubles.Item, waiting func(*doctorv1.Finding, []string) 
 		if f.GetResult() == doctor.Fail {
 			n.Result = channel.Fail
 		}
+		g := it.Group()
+		n.Impact = g.Impact().String()
+		if it.Ended {
+			g.Effects = nil // An effect may outlast this cause, so the end claims nothing about it.
+		}
+		n.Title = g.Title()
+		n.Text = strings.TrimSpace(n.Text + " " + g.Consequences())
 		if !it.Ended {
 			n.Affected, n.Cure, n.Paste = waiting(f, it.Affects), f.GetCure(), f.GetPaste()
 		}

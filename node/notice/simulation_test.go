@@ -47,6 +47,7 @@ type world struct {
 	refusal     error
 	slow        time.Duration // of a survey
 	messages    []string
+	notices     []channel.Notice
 	attempts    int
 	runs, beats map[string]int
 }
@@ -235,6 +236,7 @@ func (h *host) Send(_ context.Context, _ directory.Channel, notices []channel.No
 		return errors.New("no answer")
 	}
 	notices = notices[:min(len(notices), 20)]
+	h.notices = append(h.notices, notices...)
 	var lines []string
 	for _, n := range notices {
 		word := string(n.Result)

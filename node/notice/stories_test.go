@@ -3,6 +3,7 @@ package notice
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -91,5 +92,100 @@ func TestNoticesThatDidNotFitFollow(t *testing.T) {
 		if began, ended := strings.Count(got, "fail"), strings.Count(got, "over"); began != 45 || ended != 45 {
 			t.Errorf("%d beginnings and %d ends of 45 failures", began, ended)
 		}
+	})
+}
+
+func TestStandingAdviceIsToldByItself(t *testing.T) {
+	simulate(t, "a", channels, func(w *world) {
+		advice := []doctor.Finding{fault(doctor.Warn, doctor.NotStrict, "")}
+		outage := fault(doctor.Fail, doctor.SmartHost, "SMTPConnector/out", "a")
+		w.fail(fault(doctor.Warn, doctor.NoIssuer, ""))
+		w.expect(7*time.Minute, "warn no-issuer")
+
+		// The channel refuses for a while, so that all of this is owed at once.
+		owedTogether := func(away time.Duration, faults ...doctor.Finding) {
+			w.set(func() { w.refusal = errors.New("503") })
+			w.fail(faults...)
+			w.expect(away)
+			w.set(func() { w.refusal = nil })
+		}
+		owedTogether(time.Hour, append(advice, outage)...)
+		w.expect(6*time.Minute, "fail smart-host a")
+		w.expect(time.Hour, "over no-issuer; warn not-strict")
+
+		advice = append(advice, fault(doctor.Warn, doctor.BackupsOnOneDisk, ""))
+		owedTogether(25*time.Hour, append(advice, outage)...)
+		w.expect(6*time.Minute, "fail smart-host a") // the reminder
+		w.expect(time.Hour, "warn backups-on-one-disk")
+
+		owedTogether(2 * time.Hour)
+		w.expect(6*time.Minute, "over smart-host a")
+		w.expect(time.Hour, "over backups-on-one-disk; over not-strict")
+	})
+}
+
+func TestNoticeOfDeadHostsTellsOfTheLostMajority(t *testing.T) {
+	simulate(t, "a b c", channels, func(w *world) {
+		lastTitle := func(want string) (text string) {
+			t.Helper()
+			w.set(func() {
+				n := w.notices[len(w.notices)-1]
+				if n.Title != want {
+					t.Errorf("the title is %q, want %q", n.Title, want)
+				}
+				text = n.Text
+			})
+			return text
+		}
+		switchOff := func(name string) {
+			w.kill(name)
+			w.set(func() { w.side[name] = 1 })
+		}
+		switchOff("a")
+		w.expect(promised, "fail network-partition a")
+		lastTitle("a: the host does not answer")
+
+		switchOff("b")
+		w.fail(doctor.Finding{Code: doctor.EtcdDown, Result: doctor.Fail, Object: doctor.Etcd, DependsOn: []string{"Server/a", "Server/b"}})
+		w.expect(promised, "fail network-partition b")
+		if text := lastTitle("b: the host does not answer, and etcd has lost its majority"); !strings.Contains(text, "still accept and deliver mail") {
+			t.Errorf("the text says nothing about mail: %s", text)
+		}
+	})
+}
+
+// Whatever the rhythm of the kills is, and whichever node is the sender, the channel hears of the node in time.
+func TestANodeThatIsKilledAgainAndAgainIsTold(t *testing.T) {
+	for _, victim := range []string{"a", "c"} {
+		for _, life := range []struct{ up, down time.Duration }{{42, 3}, {20, 10}, {12, 18}, {5, 3}, {1, 29}} {
+			simulate(t, "a b c", channels, func(w *world) {
+				var kills []int64
+				for began := time.Now(); time.Since(began) < 3*(life.up+life.down)*time.Second+promised; {
+					w.restart(victim, life.down*time.Second)
+					kills = append(kills, time.Now().UnixMilli())
+					w.fail(doctor.Killed(victim, kills)...)
+					time.Sleep(life.up * time.Second)
+				}
+				got := w.during(0)
+				namesVictim := func(message string) bool {
+					return strings.Contains(message, "fail node-killed "+victim) || strings.Contains(message, "fail node-silent "+victim)
+				}
+				if !slices.ContainsFunc(got, namesVictim) {
+					t.Errorf("%s is up for %d s and down for %d s: got %q", victim, life.up, life.down, got)
+				}
+				w.fail()
+				if end := strings.Join(w.during(time.Hour), "; "); !strings.Contains(end, "over node-") {
+					t.Errorf("the end is not told: %q", end)
+				}
+			})
+		}
+	}
+}
+
+// One sighting must do, because the node may be down at the next survey.
+func TestKillsAreToldAfterOneSighting(t *testing.T) {
+	simulate(t, "a b", channels, func(w *world) {
+		w.fail(doctor.Killed("b", []int64{1, 2, 3})...)
+		w.expect(31*time.Second, "fail node-killed b")
 	})
 }

@@ -136,5 +136,5 @@ func (d withProvider) numbersAgree(t *testing.T) {
 	tab.Open("/")
 	d.Signal(d.Endpoints().Etcd.PID, syscall.SIGKILL)
 	tab.Press("Check again")
-	tab.See("The configuration cannot be changed because etcd is down")
+	tab.See("etcd has lost its majority")
 }

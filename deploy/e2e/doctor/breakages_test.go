@@ -153,7 +153,7 @@ var clusterBreakages = []breakage{
 		harm: func(s *site) {
 			s.order("mail", "node outbound disable --yes --reason spam", "node outbound enable --yes")
 		}, cure: pasteCommands},
-	{name: "a host is cut off without a word", result: fail, code: "network-partition", about: "Other side: oslo (oslo-1)",
+	{name: "a host is cut off without a word", result: fail, code: "network-partition", about: "The host oslo-1 does not answer",
 		harm: func(s *site) {
 			s.firewall("oslo-1", "paris-1", wan.Path{Cut: true})
 			s.firewall("oslo-1", "mail", wan.Path{Cut: true})

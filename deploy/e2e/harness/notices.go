@@ -11,6 +11,7 @@ import (
 // Notice is one entry of a message to a Channel of the type webhook.
 type Notice struct {
 	Code, Object, Result, Text, Cure string
+	Title                            string
 	Ended                            bool
 	Since                            time.Time
 	AffectedMessages                 int

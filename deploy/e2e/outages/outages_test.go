@@ -108,6 +108,10 @@ func TestSenderDiesTogetherWithEtcd(t *testing.T) {
 		t.Errorf("want the dead node, two messages, a time and a cure: %+v", n)
 	}
 
+	if want := s.sender + ": the node does not answer"; n.Title != want {
+		t.Errorf("the title is %q, want %q", n.Title, want)
+	}
+
 	s.AtNode(other, "", "notify", "silence", "node-silent", s.sender, "--for", "2h", "--reason", "new disk").OK(t)
 	harness.Start(t, exec.Command(command[0], command[1:]...))
 	harness.Has(t, harness.OneLine(s.AtNode(other, "", "doctor", "--check", "node-silent").Stdout), "Silenced by ", " UTC: new disk")
@@ -118,6 +122,26 @@ func TestSenderDiesTogetherWithEtcd(t *testing.T) {
 	if list := s.AtNode(other, "", "notify", "silences").OK(t).Stdout; strings.Contains(list, "new disk") {
 		t.Errorf("the silence has not ended:\n%s", list)
 	}
+}
+
+func TestANodeThatIsKilledAgainAndAgainIsTold(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	victim, other := s.sender, nodes[(slices.Index(nodes, s.sender)+1)%len(nodes)]
+	for kills := range 3 {
+		s.AtNode(victim, "", "doctor", "--check", "node-killed").OK(t)
+		s.Kill(victim) // `postroad up` starts it again
+		harness.Eventually(t, patience, func() error {
+			if noticed := strings.Count(harness.ReadFile(t, s.Node(victim).Log), "last_run_unclean"); noticed != kills+1 {
+				return fmt.Errorf("the node has noticed %d of %d kills", noticed, kills+1)
+			}
+			return s.AtNode(victim, "", "node", "list").Err()
+		})
+	}
+	harness.Has(t, s.AtNode(other, "", "status").Stdout, "FAIL  node-killed  Server/"+victim, "has crashed 3 times")
+	harness.Eventually(t, patience, func() error {
+		return harness.Contains(fmt.Sprint(s.channel.All()), victim+": the node is killed again and again")
+	})
 }
 
 // A real failure follows the restarts, so the test need not wait for nothing to happen.

@@ -64,12 +64,13 @@ func TestNodesShowTheCertificateOfAListener(t *testing.T) {
 }
 
 func TestTheHeadlineSaysWhatHasFailed(t *testing.T) {
+	const lost = "etcd has lost its majority, which stops changes of the configuration but not mail."
 	etcd := &doctorv1.Finding{Code: doctor.EtcdDown, Result: doctor.Fail, Text: "The node reaches no majority of etcd."}
 	disk := &doctorv1.Finding{Code: doctor.DiskFull, Result: doctor.Fail, Text: "The disk of /var/lib/postroad is full. The node refuses mail."}
 	for want, found := range map[string][]*doctorv1.Finding{
-		"The configuration cannot be changed because etcd is down.":                               {etcd},
-		"The configuration cannot be changed because etcd is down, and 1 other check has failed.": {disk, etcd},
-		"The disk of /var/lib/postroad is full.":                                                  {disk},
+		lost: {etcd},
+		"The disk of /var/lib/postroad is full, and " + lost: {disk, etcd},
+		"The disk of /var/lib/postroad is full.":             {disk},
 	} {
 		f := healthyFake(3).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: found})
 		newRig(t, f).await(trust.RoleViewer, "/", "<h1>"+want+"</h1>")

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,6 +43,8 @@ type doctorFinding struct {
 	Silenced     string
 	Frozen       bool // the finding is about the frozen mail of one queue
 	Effects      []doctorFinding
+	Consequences string
+	BeginsAdvice bool // the finding is the first that is standing advice
 }
 
 // examination is an answer of doctor, with the situation in which it was asked.
@@ -91,33 +92,37 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 	}
 	ofLinks := []string{doctor.NetworkPartition, doctor.NodeSilent,
 		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
-	listed := false // whether the last cause is on the page
-	for _, f := range m.GetFindings() {
-		d.NoChannel = d.NoChannel || f.GetCode() == doctor.NoChannel && f.GetText() == doctor.NoChannelInDemo
-		if (f.GetResult() == doctor.Fail || f.GetResult() == doctor.Warn) && !(moved && slices.Contains(ofLinks, cmp.Or(f.GetCausedBy(), f.GetCode()))) {
-			d.faults = append(d.faults, f)
-		}
-		if f.GetCausedBy() != "" {
-			if n := len(d.Findings) - 1; listed && len(d.Findings[n].Effects) < findingsShown {
-				d.Findings[n].Effects = append(d.Findings[n].Effects, newDoctorFinding(f))
-			}
-			continue
-		}
-		if listed = false; f.GetResult() < doctor.Warn || moved && slices.Contains(ofLinks, f.GetCode()) {
-			continue
-		}
-		if f.GetResult() == doctor.Fail {
-			d.failures++
-		} else {
-			d.warnings++
-		}
-		if listed = len(d.Findings) < findingsShown; listed {
-			d.Findings = append(d.Findings, newDoctorFinding(f))
-		} else {
-			d.More++
+	d.NoChannel = slices.ContainsFunc(m.GetFindings(), func(f *doctorv1.Finding) bool {
+		return f.GetCode() == doctor.NoChannel && f.GetText() == doctor.NoChannelInDemo
+	})
+	for _, g := range doctor.Groups(m.GetFindings()) {
+		outdated := moved && slices.Contains(ofLinks, g.Cause.GetCode())
+		if g.Cause.GetResult() >= doctor.Warn && !outdated {
+			d.add(g)
 		}
 	}
 	return d
+}
+
+// add counts a cause, and lists it if the page has room.
+func (d *diagnosis) add(g doctor.Group) {
+	d.faults = append(d.faults, g.Findings()...)
+	if g.Cause.GetResult() == doctor.Fail {
+		d.failures++
+	} else {
+		d.warnings++
+	}
+	if len(d.Findings) == findingsShown {
+		d.More++
+		return
+	}
+	f := newDoctorFinding(g.Cause)
+	f.Consequences = g.Consequences()
+	for _, effect := range g.Effects[:min(len(g.Effects), findingsShown)] {
+		f.Effects = append(f.Effects, newDoctorFinding(effect))
+	}
+	f.BeginsAdvice = g.Impact() == doctor.Advice && !slices.ContainsFunc(d.Findings, func(f doctorFinding) bool { return f.BeginsAdvice })
+	d.Findings = append(d.Findings, f)
 }
 
 func newDoctorFinding(f *doctorv1.Finding) doctorFinding {

@@ -136,12 +136,12 @@ func TestOverviewDropsFindingsThatLinkStateHasOvertaken(t *testing.T) {
 	f, m := healthyFake(3), ringOfSites(3)
 	m.Groups[1].Servers[0].State = "down"
 	f.set(topologyv1.TopologyService_Show_FullMethodName, m).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
-		{Code: doctor.ServerDown, Result: doctor.Fail}, {Code: "mail-stalled", Result: doctor.Warn, CausedBy: doctor.ServerDown}, {Code: "dmarc", Result: doctor.Warn}}})
+		{Code: doctor.ServerDown, Result: doctor.Fail}, {Code: "mail-stalled", Result: doctor.Warn, CausedBy: doctor.ServerDown}, {Code: doctor.CertExpiring, Result: doctor.Warn}}})
 	r := newRig(t, f)
 	r.await(trust.RoleViewer, "/", "Node site-01-1 is down, and 1 check has failed.", "mail-stalled")
 	f.hang(t, doctorv1.DoctorService_Examine_FullMethodName)
 	f.set(topologyv1.TopologyService_Show_FullMethodName, ringOfSites(3))
-	r.await(trust.RoleViewer, "/", "The check dmarc needs attention.", "checking now").lacks(doctor.ServerDown, "mail-stalled")
+	r.await(trust.RoleViewer, "/", "The check cert-expiring needs attention.", "checking now").lacks(doctor.ServerDown, "mail-stalled")
 }
 
 func TestOverviewSentenceFollowsTheQueues(t *testing.T) {
@@ -185,6 +185,14 @@ func TestAWarningLeadsTheOverview(t *testing.T) {
 	f := healthyFake(3).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
 		{Code: doctor.SmartHost, Result: doctor.Warn, Text: "The smart host does not answer (connection refused). Mail waits."}}})
 	newRig(t, f).await(trust.RoleViewer, "/", "<h1>Warning: The smart host does not answer.</h1>", `class="verdict warning"`).lacks("All is well")
+}
+
+func TestStandingAdviceIsListedApart(t *testing.T) {
+	f := healthyFake(3).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
+		{Code: doctor.BackupsOnOneDisk, Result: doctor.Warn, Text: "All backups are on one disk."},
+		{Code: doctor.MailStalled, Result: doctor.Warn, Text: "3 messages wait."}}})
+	newRig(t, f).await(trust.RoleViewer, "/", "<h1>Warning: 3 messages wait.</h1>",
+		"<p>3 messages wait.</p>\n    </article>\n    <header id=\"advice\"><h2>Standing advice</h2>")
 }
 
 func TestAConnectorWhoseSmartHostFailsIsNotCalledUp(t *testing.T) {

@@ -47,8 +47,8 @@ var clusterChecks = []Check{
 	{Code: NetworkPartition, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true, Passed: "No host is cut off.",
 		Impact: Hurts, Title: "the host does not answer",
 		Explanation: "Neither the admin port nor the SMTP port of some hosts answers the node that you are connected to, not even with a refusal. " +
-			"The finding lists the two sides of the [partition](../troubleshooting.md#the-network-is-split). The nodes on the other side may " +
-			"well be running. A host that is switched off looks the same."},
+			"A host that is down looks the same as one that is [cut off](../troubleshooting.md#the-network-is-split), so the finding has this " +
+			"code in both cases. If several hosts are silent, it lists the two sides."},
 	{Code: PathMTU, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true, Passed: "Large packets reach every node.",
 		Impact: Hurts, Title: "large packets do not reach the host",
 		Explanation: "A node reacts to small packets, but a TLS handshake with it stalls. The path from the node that you are connected to " +
@@ -127,6 +127,7 @@ var clusterChecks = []Check{
 		Impact: Hurts, Title: "two hosts run as the same server",
 		Explanation: "Two hosts run as the same server, usually because a virtual machine was [cloned](../troubleshooting.md#two-hosts-run-as-one-node). " +
 			"The neighbours of the server notice it within a minute. A restart or a new address does not cause this finding."},
+	nodeKilledCheck,
 	{Code: NodeSilent, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true, Causes: []string{CertExpired, ClockWrong, NetworkPartition, PathMTU},
 		Passed: "Every node answers.",
 		Impact: Hurts, Title: "the node does not answer",

@@ -69,7 +69,8 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			hosts = nil
 		}
 		f := Finding{Code: EtcdDown, Result: Fail, Object: Etcd, DependsOn: union(causes, hosts),
-			Text: sentence(fmt.Sprintf("The node %s reaches no majority of etcd, so mail flows but nothing can be changed. %s",
+			Text: sentence(fmt.Sprintf("As seen from %s, etcd has lost its majority. The nodes that run still accept and deliver mail, "+
+				"but the configuration cannot be changed. %s",
 				c.Asked, strings.Join(reasons, "; "))),
 			Cure: "Start the members on their hosts, or open their ports. Do not move a member's data away while etcd has no majority. " +
 				"If most members are lost for good, run `postroad recover` on the host with the newest data.", Paste: startMember}

@@ -22,11 +22,7 @@ func (c ClusterFacts) network() (found []Finding) {
 		}
 	}
 	if len(lost) > 0 {
-		found = append(found, Finding{Code: NetworkPartition, Result: Fail, Nodes: lost,
-			Text: fmt.Sprintf("The network is split, or hosts are switched off: %s gets no packet back from the other side. %s "+
-				"The nodes there may be running and accepting mail.", c.Asked, c.sides(lost)),
-			Cure: "Check the line, the VPN, the routes and the firewalls between the two sides, and that those hosts have power and have joined. " +
-				"Mail waits or takes another route meanwhile. To see the other side, run `postroadctl doctor` on a host there."})
+		found = append(found, c.lostHosts(lost))
 	}
 	if len(stalled) > 0 {
 		s, _ := serverOf(c.Map, stalled[0])
@@ -40,6 +36,23 @@ func (c ClusterFacts) network() (found []Finding) {
 			Paste: "ping -c 3 -M do -s 1472 " + shellWord(host)})
 	}
 	return found
+}
+
+// lostHosts is the finding about hosts that send no packet back. Nothing here tells a dead host from a cut line.
+func (c ClusterFacts) lostHosts(lost []string) Finding {
+	f := Finding{Code: NetworkPartition, Result: Fail, Nodes: lost}
+	if len(lost) == 1 {
+		f.Text = fmt.Sprintf("The host %s does not answer. It is unknown whether it is down or only cut off: %s gets no packet back from it. "+
+			"If it is cut off, its node may still be accepting mail.", lost[0], c.Asked)
+		f.Cure = "Check that the host has power and has joined. If it runs, check the line, the VPN, the routes and the firewalls on the way to it, " +
+			"and run `postroadctl doctor` there. Mail waits or takes another route meanwhile."
+		return f
+	}
+	f.Text = fmt.Sprintf("%d hosts do not answer. It is unknown whether they are down or the network is split: %s gets no packet back from them. %s "+
+		"The nodes there may be running and accepting mail.", len(lost), c.Asked, c.sides(lost))
+	f.Cure = "Check the line, the VPN, the routes and the firewalls between the two sides, and that those hosts have power and have joined. " +
+		"Mail waits or takes another route meanwhile. To see the other side, run `postroadctl doctor` on a host there."
+	return f
 }
 
 // sides lists, by routing group, the nodes that the asked one reaches and those that are far.

@@ -55,3 +55,11 @@ func TestALostMajorityIsACauseIfAMemberHasAFaultOfItsOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestOneSilentHostIsNotCalledASplit(t *testing.T) {
+	facts := ClusterFacts{Asked: "a", Silent: map[string]string{"c": "no answer"}, Paths: map[string]phrase.Fault{"c": phrase.FaultSilent}}
+	text := facts.network()[0].Text
+	if !strings.HasPrefix(text, "The host c does not answer. It is unknown whether") || strings.Contains(text, "split") || strings.Contains(text, "side") {
+		t.Errorf("got %q", text)
+	}
+}

@@ -12,7 +12,7 @@ import (
 
 // StatusCodes are the checks that [Status] decides. Nodes of every version give their status.
 func StatusCodes() []string {
-	return []string{DirectoryRefused, MailLost, LedgerUnbalanced, SecondCopy, NodeRefusesMail, IssuerBroken, RenewalOverdue}
+	return []string{DirectoryRefused, MailLost, LedgerUnbalanced, SecondCopy, NodeRefusesMail, IssuerBroken, RenewalOverdue, NodeKilled}
 }
 
 // Status judges what a node says about itself. virtualServers are the objects of that node.
@@ -47,6 +47,7 @@ func Status(s *nodev1.StatusResponse, virtualServers []string) (found []Finding)
 	}
 	fail(s.GetRefusal(), refusal)
 	found = append(found, renewal(server(name), s.GetRenewal(), name)...)
+	found = append(found, Killed(name, s.GetUncleanEndsUnixMs())...)
 	return append(found, copies(s)...)
 }
 

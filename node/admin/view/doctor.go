@@ -27,28 +27,42 @@ const (
 	mostEffects = 5
 )
 
-// Findings writes a paragraph for each cause, with its effects below it.
+// adviceHeading stands above the warnings that are standing advice.
+const adviceHeading = "Standing advice"
+
+// Findings writes a paragraph for each cause, with its effects below it. Standing advice follows under a heading of its own.
 func Findings(findings []*doctorv1.Finding, all bool) string {
-	var b strings.Builder
+	troubles, advice := doctor.Faults(findings)
+	text := paragraphs(troubles, all)
+	if len(advice) > 0 {
+		text += adviceHeading + ":\n\n" + paragraphs(advice, all)
+	}
 	var quiet string
-	for len(findings) > 0 {
-		f, n := findings[0], 1
-		for n < len(findings) && findings[n].GetCausedBy() != "" {
-			n++
+	for _, f := range findings {
+		if all && f.GetResult() < doctor.Warn {
+			quiet += resultWord(f) + OneLine(f.GetCode()+clause("  ", f.GetObject())+"  "+f.GetText()) + "\n"
 		}
-		head := strings.TrimPrefix(f.GetResult().String(), "RESULT_") + "  "
-		switch {
-		case f.GetResult() >= doctor.Warn:
-			b.WriteString(head + findingTitle(f) + "\n" + findingBody(f, findingIndent) + effects(findings[1:n], all) + "\n")
-		case all:
-			quiet += head + OneLine(f.GetCode()+clause("  ", f.GetObject())+"  "+f.GetText()) + "\n"
-		}
-		findings = findings[n:]
 	}
 	if quiet != "" {
 		quiet += "\n"
 	}
-	return b.String() + quiet
+	return text + quiet
+}
+
+func paragraphs(groups []doctor.Group, all bool) string {
+	var b strings.Builder
+	for _, g := range groups {
+		b.WriteString(resultWord(g.Cause) + findingTitle(g.Cause) + "\n" + findingBody(g.Cause, findingIndent))
+		if grave := g.Consequences(); grave != "" {
+			b.WriteString(Wrap(findingIndent, grave))
+		}
+		b.WriteString(effects(g.Effects, all) + "\n")
+	}
+	return b.String()
+}
+
+func resultWord(f *doctorv1.Finding) string {
+	return strings.TrimPrefix(f.GetResult().String(), "RESULT_") + "  "
 }
 
 func findingTitle(f *doctorv1.Finding) string {

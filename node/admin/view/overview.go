@@ -139,26 +139,32 @@ func Status(o Overview, findings []*doctorv1.Finding) string {
 		text += fmt.Sprintf("%-15s %10s  %s\n", f.Name, f.Value, f.Detail)
 	}
 	text += "\n"
-	causes := 0
-	for _, f := range findings {
-		if f.GetResult() < doctor.Warn || f.GetCausedBy() != "" {
-			continue
-		}
-		if causes++; causes <= mostFindings {
-			head := strings.TrimPrefix(f.GetResult().String(), "RESULT_") + "  "
-			if f.GetSilence() != nil {
-				head += "(silenced)  "
-			}
-			text += shortened(head+findingTitle(f)) + firstLines(2, findingIndent, f.GetText())
-		}
+	troubles, advice := doctor.Faults(findings)
+	text += briefs(troubles[:min(len(troubles), mostFindings)])
+	switch room := mostFindings - len(troubles); {
+	case room > 0 && len(advice) > room:
+		text += fmt.Sprintf("%s (%d of %d):\n", adviceHeading, room, len(advice)) + briefs(advice[:room])
+	case room > 0 && len(advice) > 0:
+		text += adviceHeading + ":\n" + briefs(advice)
+	case len(advice) > room:
+		text += fmt.Sprintf("… and %d more.\n", len(advice)-room)
 	}
-	if causes > mostFindings {
-		text += fmt.Sprintf("… and %d more.\n", causes-mostFindings)
-	}
-	if causes > 0 {
+	if len(troubles)+len(advice) > 0 {
 		return text + "\n'postroadctl doctor' shows the cures, and also checks DNS and other hosts.\n"
 	}
 	return text + "'postroadctl doctor' also checks DNS and other hosts.\n"
+}
+
+// briefs writes at most three lines for each cause.
+func briefs(groups []doctor.Group) (text string) {
+	for _, g := range groups {
+		head := resultWord(g.Cause)
+		if g.Cause.GetSilence() != nil {
+			head += "(silenced)  "
+		}
+		text += shortened(head+findingTitle(g.Cause)) + firstLines(2, findingIndent, g.Cause.GetText())
+	}
+	return text
 }
 
 // firstLines is [Wrap] for at most n lines.

@@ -23,7 +23,8 @@ func TestStatusFitsOneScreen(t *testing.T) {
 	}
 	findings[0].Nodes = names
 	text := Status(Overview{Links: LinkHealthOf(&topologyv1.ShowResponse{Groups: []*topologyv1.Group{group}}), Failures: 200, Warnings: 12,
-		Waiting: Waiting{Known: true, Messages: 1e7, Unreachable: 1e6, Frozen: 1e6, Retrying: 1e6, Late: 1e4}}, findings)
+		Findings: findings,
+		Waiting:  Waiting{Known: true, Messages: 1e7, Unreachable: 1e6, Frozen: 1e6, Retrying: 1e6, Late: 1e4}}, findings)
 	if !strings.HasPrefix(text, "67 nodes are down, and 200 checks have failed.\n") || !strings.Contains(text, "… and 197 more.") {
 		t.Errorf("the verdict or the count is missing:\n%s", text)
 	}

@@ -159,8 +159,8 @@ func (h LinkHealth) connectorFigure(w Waiting) Figure {
 	return f
 }
 
-// Verdict words the state of the organisation. Link state and queues come first, because doctor may
-// not have seen their last change.
+// Verdict words the state of the organisation, and begins with what hurts mail now. Of that, link state
+// comes first, because doctor may not have seen its last change. Standing advice is never quoted.
 func (o Overview) Verdict() Verdict {
 	h, w := o.Links, o.Waiting
 	var all []Remark
@@ -181,7 +181,12 @@ func (o Overview) Verdict() Verdict {
 	name(Bad, "/nodes", h.down, "node", "is down", "are down")
 	name(Bad, "/nodes", h.refusing, "node", "refuses mail", "refuse mail")
 	name(Bad, "/map", h.broken, "connector", "is down", "are down")
-	all = append(all, o.failedChecks(len(all) == 0)...)
+	faults, advice := doctor.Faults(o.Findings)
+	hurts := len(faults) > 0 && faults[0].Impact() == doctor.Hurts
+	failureHurts := hurts && faults[0].Cause.GetResult() == doctor.Fail
+	if failureHurts {
+		all = append(all, o.failedChecks(faults, len(all) == 0)...)
+	}
 	messages := func(level string, n int64, one, many string) {
 		if count(level, "/queues", n, "message "+one, "messages "+many); n > 1 && w.AtMost {
 			all[len(all)-1].Text = "up to " + all[len(all)-1].Text
@@ -193,8 +198,19 @@ func (o Overview) Verdict() Verdict {
 	if o.QueuesFailed {
 		all = append(all, Remark{Warning, "the queues cannot be read", "/queues"})
 	}
-	troubles, failing := len(all), h.failing(w)
-	name(Warning, "/map", failing, "connector", "cannot hand over its mail", "cannot hand over their mail")
+	level := Good
+	if len(all) > 0 {
+		level = all[0].Level
+	}
+	name(Warning, "/map", h.failing(w), "connector", "cannot hand over its mail", "cannot hand over their mail")
+	if o.Failures > 0 && !failureHurts {
+		level = Bad
+		if hurts && len(all) == 0 {
+			all = append(all, Remark{Warning, warningHeadline(faults[0].Cause), "#doctor"})
+		}
+		all = append(all, o.failedChecks(faults, len(all) == 0)...)
+	}
+	troubles := len(all)
 	name(Idle, "/nodes", h.drained, "node", "is drained", "are drained")
 	name(Idle, "/map", h.resting, "connector", "is drained", "are drained")
 	messages(Idle, w.Frozen, "is frozen", "are frozen")
@@ -206,13 +222,15 @@ func (o Overview) Verdict() Verdict {
 
 	switch said := min(troubles, 2); {
 	case said > 0:
-		return Verdict{all[0].Level, sentence(all[:said]), all[said:]}
-	case o.Warnings > 0:
-		return Verdict{Good, o.firstWarning(), all}
-	case notes > 0 && o.Complete && len(failing) == 0:
+		return Verdict{level, sentence(all[:said]), all[said:]}
+	case len(faults) > 0:
+		return Verdict{Good, "Warning: " + warningHeadline(faults[0].Cause) + ".", all}
+	case notes > 0 && o.Complete:
 		return Verdict{Good, "Nothing is broken, and " + all[0].Text + ".", all[1:]}
 	case notes > 0:
 		return Verdict{Good, sentence(all[:1]), all[1:]}
+	case len(advice) > 0 && o.Complete:
+		return Verdict{Good, "Nothing is broken, but there is standing advice.", all}
 	case o.Complete:
 		return Verdict{Good, "All is well.", all}
 	}
@@ -231,37 +249,31 @@ func headline(text string) string {
 	return text
 }
 
-// firstWarning quotes a warning without its details, because a verdict must not call all well above one.
-func (o Overview) firstWarning() string {
-	for _, f := range o.Findings {
-		if f.GetResult() == doctor.Warn && f.GetCausedBy() == "" {
-			text, _, _ := strings.Cut(f.GetText(), " (")
-			return "Warning: " + cmp.Or(headline(text), "The check "+f.GetCode()+" needs attention") + "."
-		}
-	}
-	return "A check needs attention."
+// warningHeadline quotes a warning without its details, because a verdict must not call all well above one.
+func warningHeadline(f *doctorv1.Finding) string {
+	text, _, _ := strings.Cut(f.GetText(), " (")
+	return cmp.Or(headline(text), "The check "+f.GetCode()+" needs attention")
 }
 
-// failedChecks says what has failed, because a bare number tells nobody how bad it is. It names a failure of etcd,
-// and otherwise quotes the first failure if no other trouble leads the verdict.
-func (o Overview) failedChecks(leads bool) (all []Remark) {
-	failed := func(wanted func(*doctorv1.Finding) bool) *doctorv1.Finding {
-		if i := slices.IndexFunc(o.Findings, func(f *doctorv1.Finding) bool { return f.GetResult() == doctor.Fail && wanted(f) }); i >= 0 {
-			return o.Findings[i]
-		}
-		return nil
-	}
-	text, f := "", failed(func(f *doctorv1.Finding) bool { return f.GetCode() == doctor.EtcdDown })
-	if f != nil {
-		text = "the configuration cannot be changed because etcd is down"
-	} else if f = failed(func(f *doctorv1.Finding) bool { return f.GetCausedBy() == "" }); f != nil && leads {
-		text = cmp.Or(headline(f.GetText()), "the check "+f.GetCode()+" has failed")
-	}
+// failedChecks says what has failed, because a bare number tells nobody how bad it is. It quotes the first
+// failure if no other trouble leads the verdict, and it always names a lost majority of etcd.
+func (o Overview) failedChecks(faults []doctor.Group, leads bool) (all []Remark) {
 	rest, check := o.Failures, "check"
-	if text != "" {
-		if all = append(all, Remark{Bad, text, "#doctor"}); f.GetCausedBy() == "" {
-			rest, check = rest-1, "other check"
+	say := func(f *doctorv1.Finding, text string) {
+		all = append(all, Remark{Bad, text, "#doctor"})
+		if f.GetCausedBy() == "" {
+			rest--
+			check = "other check"
 		}
+	}
+	first := slices.IndexFunc(faults, func(g doctor.Group) bool { return g.Cause.GetResult() == doctor.Fail })
+	if leads && first >= 0 && faults[first].Cause.GetCode() != doctor.EtcdDown {
+		f := faults[first].Cause
+		say(f, cmp.Or(headline(f.GetText()), "the check "+f.GetCode()+" has failed"))
+	}
+	lostMajority := func(f *doctorv1.Finding) bool { return f.GetCode() == doctor.EtcdDown && f.GetResult() == doctor.Fail }
+	if i := slices.IndexFunc(o.Findings, lostMajority); i >= 0 {
+		say(o.Findings[i], "etcd has lost its majority, which stops changes of the configuration but not mail")
 	}
 	if rest == 1 {
 		return append(all, Remark{Bad, "1 " + check + " has failed", "#doctor"})
@@ -277,5 +289,8 @@ func sentence(clauses []Remark) string {
 		texts = append(texts, c.Text)
 	}
 	s := strings.Join(texts, ", and ")
+	if strings.HasPrefix(s, doctor.Etcd) { // This name has no capital.
+		return s + "."
+	}
 	return strings.ToUpper(s[:1]) + s[1:] + "."
 }

@@ -177,3 +177,21 @@ func TestFittingNamesTheNoticesOfTheMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestTheTitleBeginsWithWhatHurtsMail(t *testing.T) {
+	etcd := Notice{Code: "etcd-down", Title: "etcd has lost its majority", Impact: "endangers", Result: Fail}
+	silent := func(node string) Notice {
+		return Notice{Code: "node-silent", Title: node + ": the node does not answer", Impact: "hurts", Result: Fail}
+	}
+	stalled := Notice{Code: "mail-stalled", Title: "a: mail has stalled", Impact: "hurts", Result: Warn}
+	for want, notices := range map[string][]Notice{
+		"FAIL b: the node does not answer; c: the node does not answer; etcd has lost its majority": {etcd, silent("b"), silent("c")},
+		"WARN a: mail has stalled, and 1 more":                                                      {etcd, stalled},
+		"FAIL disk-full /var":                                                                       {{Code: "disk-full", Object: "/var", Result: Fail}}, // from an older node
+	} {
+		m := newMessage("example", "a", time.Now(), notices)
+		if m.Title != "Postroad example: "+want || ntfyHeader(m).Get("X-Priority") != "high" {
+			t.Errorf("got %q with the header %v, want %q", m.Title, ntfyHeader(m), want)
+		}
+	}
+}

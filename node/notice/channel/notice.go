@@ -27,6 +27,10 @@ type Notice struct {
 	// Code names the check of doctor, such as "cert-expiring".
 	Code   string `json:"code"`
 	Object string `json:"object,omitempty"`
+	// Title says in plain words which host has which fault. It and Impact are empty in the notices of an older node.
+	Title string `json:"title,omitempty"`
+	// Impact is "hurts", "endangers" or "advice".
+	Impact string `json:"impact,omitempty"`
 	// Result stays what it was when the trouble has ended.
 	Result Result    `json:"result"`
 	Ended  bool      `json:"ended"`
@@ -59,11 +63,24 @@ func newMessage(organization, server string, now time.Time, notices []Notice) me
 	for _, i := range ranked(notices) {
 		m.Notices = append(m.Notices, notices[i].bounded())
 	}
-	m.Title = "Postroad " + line(organization, 60) + ": " + m.Notices[0].heading()
-	if len(notices) > 1 {
-		m.Title += fmt.Sprintf(", and %d more", len(notices)-1)
-	}
+	m.Title = "Postroad " + line(organization, 60) + ": " + summary(m.Notices)
 	return m.first(maxNotices)
+}
+
+// longestSummary is the number of bytes up to which a title names further notices.
+const longestSummary = 130
+
+// summary names the first notice, and those after it that have the same result and fit. It counts the others.
+func summary(notices []Notice) string {
+	first := notices[0]
+	text := first.heading()
+	for i, n := range notices[1:] {
+		if n.Title == "" || n.word() != first.word() || len(text)+len(n.Title) > longestSummary {
+			return fmt.Sprintf("%s, and %d more", text, len(notices)-1-i)
+		}
+		text += "; " + n.Title
+	}
+	return text
 }
 
 // ranked returns the indexes of the notices, the most serious first.
@@ -71,7 +88,9 @@ func ranked(notices []Notice) (order []int) {
 	for i := range notices {
 		order = append(order, i)
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(notices[a].rank(), notices[b].rank()) })
+	slices.SortStableFunc(order, func(a, b int) int {
+		return cmp.Or(cmp.Compare(notices[a].urgency(), notices[b].urgency()), cmp.Compare(notices[a].rank(), notices[b].rank()))
+	})
 	return order
 }
 
@@ -103,6 +122,7 @@ func (m message) plain() string {
 // characters. Only Paste keeps its line ends, so a stranger's reply cannot pose as a line of the notice.
 func (n Notice) bounded() Notice {
 	n.Code, n.Object, n.Text, n.Cure = line(n.Code, 40), line(n.Object, 100), line(n.Text, 900), line(n.Cure, 600)
+	n.Title = line(n.Title, 200)
 	if n.Paste = string(mail.Visible([]byte(strings.TrimRight(n.Paste, "\n")))); len(n.Paste) > 900 {
 		n.Paste = "" // half a command or DNS record would do harm
 	}
@@ -120,12 +140,26 @@ func (n Notice) rank() int {
 	return 1
 }
 
-func (n Notice) heading() string {
-	word := strings.ToUpper(string(n.Result))
+// urgency is lowest for what hurts mail now, and highest for the end of a trouble that did not hurt it.
+func (n Notice) urgency() (place int) {
 	if n.Ended {
-		word = "RESOLVED"
+		place += 2
 	}
-	return strings.TrimSpace(word + " " + n.Code + " " + n.Object)
+	if n.Impact != "hurts" {
+		place++
+	}
+	return place
+}
+
+func (n Notice) word() string {
+	if n.Ended {
+		return "RESOLVED"
+	}
+	return strings.ToUpper(string(n.Result))
+}
+
+func (n Notice) heading() string {
+	return strings.TrimSpace(n.word() + " " + cmp.Or(n.Title, n.Code+" "+n.Object))
 }
 
 // details returns the lines below the heading.
@@ -144,6 +178,7 @@ func (n Notice) details() []string {
 		lines[0], since = "This is over: "+n.Text, "It began: "
 	}
 	add(len(n.Nodes) > 0, "Nodes: "+line(strings.Join(n.Nodes, ", "), 200))
+	add(n.Title != "", "Check: "+n.Code)
 	add(!n.Since.IsZero(), since+n.Since.Format("2006-01-02 15:04 UTC"))
 	add(!n.Ended && n.Affected > 0, fmt.Sprintf("Messages affected: %d", n.Affected))
 	add(!n.Ended && n.Cure != "", "Cure: "+n.Cure)

@@ -130,6 +130,9 @@ func (s *Sender) send(ctx context.Context, ch directory.Channel, m message) erro
 // ntfyHeader lets only a failure ring through. ntfy decodes a title as RFC 2047 says.
 func ntfyHeader(m message) http.Header {
 	rank := m.Notices[0].rank()
+	for _, n := range m.Notices { // A warning that mail waits can stand before a failure.
+		rank = min(rank, n.rank())
+	}
 	return http.Header{
 		"Content-Type": {"text/plain; charset=utf-8"},
 		"X-Title":      {mime.BEncoding.Encode("utf-8", subject(m))},

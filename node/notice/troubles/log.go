@@ -112,11 +112,26 @@ type Item struct {
 	Affects []string
 	Since   time.Time
 	Ended   bool
+	effects []*doctorv1.Finding
 	keys    []string
 }
 
-// Owed returns what a channel has yet to hear, as one message.
-func (w *Watch) Owed(channel string, now time.Time) (items []Item) {
+// Group returns the cause with its effects, of which only the codes and results are known.
+func (it Item) Group() doctor.Group { return doctor.Group{Cause: it.Finding, Effects: it.effects} }
+
+// Owed returns the next message for a channel. Standing advice waits until nothing else is owed, so that it is
+// no part of the notice of an outage, of its reminder or of its end.
+func (w *Watch) Owed(channel string, now time.Time) []Item {
+	all := w.untold(channel, now)
+	urgent := slices.DeleteFunc(slices.Clone(all), func(it Item) bool { return it.Group().Impact() == doctor.Advice })
+	if len(urgent) > 0 {
+		return urgent
+	}
+	return all
+}
+
+// untold returns all that a channel has yet to hear.
+func (w *Watch) untold(channel string, now time.Time) (items []Item) {
 	l := w.log
 	for _, key := range slices.Sorted(maps.Keys(l.troubles)) {
 		t := l.troubles[key]
@@ -138,6 +153,7 @@ func (w *Watch) Owed(channel string, now time.Time) (items []Item) {
 		}
 		it := &items[i]
 		it.Finding.Nodes, it.Affects, it.keys = union(it.Finding.Nodes, f.GetNodes()), union(it.Affects, t.GetAffects()), append(it.keys, key)
+		it.effects = kindsOf(slices.Concat(it.effects, t.GetEffects()))
 		if since.Before(it.Since) {
 			it.Since = since
 		}

@@ -64,6 +64,7 @@ type sighting struct {
 	// causeSince is zero while another finding explains this one.
 	causeSince time.Time
 	affects    []string
+	effects    []*doctorv1.Finding
 	// formerCauses are the told or silenced troubles that explained this fault until explained.
 	formerCauses []string
 	explained    time.Time
@@ -123,7 +124,9 @@ func (w *Watch) follow(cause *doctorv1.Finding, effects []*doctorv1.Finding, bef
 		}
 	}
 	for key, s := range causes {
-		if s.affects = union(affects, nil); s.causeSince.IsZero() {
+		s.affects = union(affects, nil)
+		s.effects = kindsOf(effects)
+		if s.causeSince.IsZero() {
 			s.causeSince = began
 			w.appeared[key] = append(w.appeared[key][max(len(w.appeared[key])-flaps+1, 0):], now)
 		}
@@ -131,6 +134,17 @@ func (w *Watch) follow(cause *doctorv1.Finding, effects []*doctorv1.Finding, bef
 			s.since = s.causeSince
 		}
 	}
+}
+
+// kindsOf keeps only the codes and results of findings, and each pair once, so that the log stays small.
+func kindsOf(findings []*doctorv1.Finding) (kinds []*doctorv1.Finding) {
+	for _, f := range findings {
+		same := func(k *doctorv1.Finding) bool { return k.GetCode() == f.GetCode() && k.GetResult() == f.GetResult() }
+		if !slices.ContainsFunc(kinds, same) {
+			kinds = append(kinds, &doctorv1.Finding{Code: f.GetCode(), Result: f.GetResult()})
+		}
+	}
+	return kinds
 }
 
 // sight returns the sightings of a finding, one for each of its nodes.
@@ -179,6 +193,10 @@ func (w *Watch) ripe(s *sighting, now time.Time) bool {
 	if f.GetResult() == doctor.Warn {
 		return now.Sub(s.causeSince) >= w.speed.Of(holdWarning)
 	}
+	// A node that is killed again and again may never answer twice in a row, and its own record shows that the fault has lasted.
+	if f.GetCode() == doctor.NodeKilled {
+		return true
+	}
 	// Nodes disagree for a moment at each restart, so a rolling restart would look like flapping.
 	at := w.appeared[keyOf(f, f.GetResult())]
 	flapping := len(at) == flaps && now.Sub(at[0]) < w.speed.Of(flapsWithin) && f.GetCode() != doctor.NodesDisagree
@@ -195,6 +213,7 @@ func (w *Watch) open(channels []string, now time.Time) {
 		failure := s.finding.GetResult() == doctor.Fail
 		if isOpen(t) {
 			t.Finding, t.Affects = s.finding, s.affects // for the next reminder; other nodes need not hear of each new number
+			t.Effects = s.effects
 			continue
 		}
 		full := func(n, most int) bool { return t == nil && (n >= most || !failure && n >= most/2) }
@@ -206,6 +225,7 @@ func (w *Watch) open(channels []string, now time.Time) {
 			ofNode[node]++
 		}
 		next := &noticev1.Trouble{Version: t.GetVersion(), Finding: s.finding, Affects: s.affects, SinceUnixMs: s.since.UnixMilli(), Told: t.GetTold()}
+		next.Effects = s.effects
 		if t != nil && age(t.GetOverUnixMs(), now) < w.speed.Of(relapseWithin) {
 			next.Relapses = t.GetRelapses() + 1
 		}

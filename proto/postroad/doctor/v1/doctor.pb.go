@@ -206,8 +206,9 @@ type ExamineResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// This node gathered the findings.
 	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Failures come first, then warnings, skipped checks and passed checks, each in the order of
-	// their areas. A finding that has a cause follows that cause.
+	// Faults that hurt mail now come first, then those that endanger it, then standing advice. Within
+	// each, failures come before warnings. Skipped and passed checks are last. A finding that has a
+	// cause follows that cause.
 	Findings []*Finding `protobuf:"bytes,2,rep,name=findings,proto3" json:"findings,omitempty"`
 	// These nodes ran their checks.
 	Examined []string `protobuf:"bytes,3,rep,name=examined,proto3" json:"examined,omitempty"`

@@ -1477,8 +1477,12 @@ type StatusResponse struct {
 	// The certificates that the node shows to mail clients and browsers, other than its own. The use
 	// of each is "VirtualServer/NAME" or "console". Older nodes leave them out.
 	PublicCertificates []*CertificateInUse `protobuf:"bytes,310,rep,name=public_certificates,json=publicCertificates,proto3" json:"public_certificates,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The times at which the node has started after a run that had not stopped cleanly, in
+	// milliseconds since 1970. The list covers one hour, and is empty ten minutes after the last such
+	// start. Older nodes leave it out.
+	UncleanEndsUnixMs []int64 `protobuf:"varint,470,rep,packed,name=unclean_ends_unix_ms,json=uncleanEndsUnixMs,proto3" json:"unclean_ends_unix_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1710,6 +1714,13 @@ func (x *StatusResponse) GetWebhooks() []*WebhookStatus {
 func (x *StatusResponse) GetPublicCertificates() []*CertificateInUse {
 	if x != nil {
 		return x.PublicCertificates
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetUncleanEndsUnixMs() []int64 {
+	if x != nil {
+		return x.UncleanEndsUnixMs
 	}
 	return nil
 }
@@ -2860,7 +2871,7 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x12\n" +
 	"\x04tlsa\x18\x03 \x01(\tR\x04tlsa\x12\x12\n" +
 	"\x04acme\x18\x04 \x01(\bR\x04acme\"\x0f\n" +
-	"\rStatusRequest\"\x8c\n" +
+	"\rStatusRequest\"\xbe\n" +
 	"\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -2894,7 +2905,8 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\fcertificates\x18\x96\x01 \x03(\v2\".postroad.node.v1.CertificateInUseR\fcertificates\x129\n" +
 	"\arenewal\x18\xa0\x01 \x01(\v2\x1e.postroad.directory.v1.RenewalR\arenewal\x12<\n" +
 	"\bwebhooks\x18\xbe\x01 \x03(\v2\x1f.postroad.node.v1.WebhookStatusR\bwebhooks\x12T\n" +
-	"\x13public_certificates\x18\xb6\x02 \x03(\v2\".postroad.node.v1.CertificateInUseR\x12publicCertificates\"\xcb\x02\n" +
+	"\x13public_certificates\x18\xb6\x02 \x03(\v2\".postroad.node.v1.CertificateInUseR\x12publicCertificates\x120\n" +
+	"\x14unclean_ends_unix_ms\x18\xd6\x03 \x03(\x03R\x11uncleanEndsUnixMs\"\xcb\x02\n" +
 	"\rWebhookStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\abacklog\x18\x02 \x01(\x03R\abacklog\x12$\n" +

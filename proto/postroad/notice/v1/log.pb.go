@@ -545,7 +545,9 @@ type Trouble struct {
 	Relapses int32 `protobuf:"varint,6,opt,name=relapses,proto3" json:"relapses,omitempty"`
 	// Each of these channels is owed the end of the trouble. The value is the Unix time of its last
 	// notice in milliseconds, or zero if none has reached it.
-	Told          map[string]int64 `protobuf:"bytes,7,rep,name=told,proto3" json:"told,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Told map[string]int64 `protobuf:"bytes,7,rep,name=told,proto3" json:"told,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// These are the effects of the finding, with only their codes and results. Older nodes leave them out.
+	Effects       []*v1.Finding `protobuf:"bytes,8,rep,name=effects,proto3" json:"effects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -629,6 +631,13 @@ func (x *Trouble) GetTold() map[string]int64 {
 	return nil
 }
 
+func (x *Trouble) GetEffects() []*v1.Finding {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
 var File_postroad_notice_v1_log_proto protoreflect.FileDescriptor
 
 const file_postroad_notice_v1_log_proto_rawDesc = "" +
@@ -670,7 +679,7 @@ const file_postroad_notice_v1_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.postroad.notice.v1.TroubleR\x05value:\x028\x01\x1aX\n" +
 	"\rSilencesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
-	"\x05value\x18\x02 \x01(\v2\x1b.postroad.doctor.v1.SilenceR\x05value:\x028\x01\"\xca\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.postroad.doctor.v1.SilenceR\x05value:\x028\x01\"\x81\x03\n" +
 	"\aTrouble\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x125\n" +
 	"\afinding\x18\x02 \x01(\v2\x1b.postroad.doctor.v1.FindingR\afinding\x12\x18\n" +
@@ -679,7 +688,8 @@ const file_postroad_notice_v1_log_proto_rawDesc = "" +
 	"\fover_unix_ms\x18\x05 \x01(\x03R\n" +
 	"overUnixMs\x12\x1a\n" +
 	"\brelapses\x18\x06 \x01(\x05R\brelapses\x129\n" +
-	"\x04told\x18\a \x03(\v2%.postroad.notice.v1.Trouble.ToldEntryR\x04told\x1a7\n" +
+	"\x04told\x18\a \x03(\v2%.postroad.notice.v1.Trouble.ToldEntryR\x04told\x125\n" +
+	"\aeffects\x18\b \x03(\v2\x1b.postroad.doctor.v1.FindingR\aeffects\x1a7\n" +
 	"\tToldEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x012\xe2\x02\n" +
@@ -730,21 +740,22 @@ var file_postroad_notice_v1_log_proto_depIdxs = []int32{
 	12, // 6: postroad.notice.v1.Log.silences:type_name -> postroad.notice.v1.Log.SilencesEntry
 	15, // 7: postroad.notice.v1.Trouble.finding:type_name -> postroad.doctor.v1.Finding
 	13, // 8: postroad.notice.v1.Trouble.told:type_name -> postroad.notice.v1.Trouble.ToldEntry
-	9,  // 9: postroad.notice.v1.Log.TroublesEntry.value:type_name -> postroad.notice.v1.Trouble
-	14, // 10: postroad.notice.v1.Log.SilencesEntry.value:type_name -> postroad.doctor.v1.Silence
-	0,  // 11: postroad.notice.v1.NoticeService.Silence:input_type -> postroad.notice.v1.SilenceRequest
-	2,  // 12: postroad.notice.v1.NoticeService.ListSilences:input_type -> postroad.notice.v1.ListSilencesRequest
-	4,  // 13: postroad.notice.v1.NoticeService.Share:input_type -> postroad.notice.v1.ShareRequest
-	6,  // 14: postroad.notice.v1.NoticeService.Relay:input_type -> postroad.notice.v1.RelayRequest
-	1,  // 15: postroad.notice.v1.NoticeService.Silence:output_type -> postroad.notice.v1.SilenceResponse
-	3,  // 16: postroad.notice.v1.NoticeService.ListSilences:output_type -> postroad.notice.v1.ListSilencesResponse
-	5,  // 17: postroad.notice.v1.NoticeService.Share:output_type -> postroad.notice.v1.ShareResponse
-	7,  // 18: postroad.notice.v1.NoticeService.Relay:output_type -> postroad.notice.v1.RelayResponse
-	15, // [15:19] is the sub-list for method output_type
-	11, // [11:15] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	15, // 9: postroad.notice.v1.Trouble.effects:type_name -> postroad.doctor.v1.Finding
+	9,  // 10: postroad.notice.v1.Log.TroublesEntry.value:type_name -> postroad.notice.v1.Trouble
+	14, // 11: postroad.notice.v1.Log.SilencesEntry.value:type_name -> postroad.doctor.v1.Silence
+	0,  // 12: postroad.notice.v1.NoticeService.Silence:input_type -> postroad.notice.v1.SilenceRequest
+	2,  // 13: postroad.notice.v1.NoticeService.ListSilences:input_type -> postroad.notice.v1.ListSilencesRequest
+	4,  // 14: postroad.notice.v1.NoticeService.Share:input_type -> postroad.notice.v1.ShareRequest
+	6,  // 15: postroad.notice.v1.NoticeService.Relay:input_type -> postroad.notice.v1.RelayRequest
+	1,  // 16: postroad.notice.v1.NoticeService.Silence:output_type -> postroad.notice.v1.SilenceResponse
+	3,  // 17: postroad.notice.v1.NoticeService.ListSilences:output_type -> postroad.notice.v1.ListSilencesResponse
+	5,  // 18: postroad.notice.v1.NoticeService.Share:output_type -> postroad.notice.v1.ShareResponse
+	7,  // 19: postroad.notice.v1.NoticeService.Relay:output_type -> postroad.notice.v1.RelayResponse
+	16, // [16:20] is the sub-list for method output_type
+	12, // [12:16] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_postroad_notice_v1_log_proto_init() }

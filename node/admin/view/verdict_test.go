@@ -1,0 +1,62 @@
+package view
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/postroad/postroad/node/admin/doctor"
+	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+)
+
+// The findings stand in the order in which an older node gives them.
+func TestStatusBeginsWithWhatHurtsMail(t *testing.T) {
+	advice := &doctorv1.Finding{Code: doctor.BackupsOnOneDisk, Result: doctor.Warn, Text: "All backups are on the disk of a."}
+	expiry := &doctorv1.Finding{Code: doctor.CertExpiring, Result: doctor.Warn, Text: "The certificate expires soon."}
+	stalled := &doctorv1.Finding{Code: doctor.MailStalled, Result: doctor.Warn, Text: "3 messages wait."}
+	issuer := &doctorv1.Finding{Code: doctor.IssuerBroken, Result: doctor.Fail, Text: "The issuer lacks its key."}
+	dead := &doctorv1.Finding{Code: doctor.NetworkPartition, Result: doctor.Fail, Text: "2 hosts do not answer."}
+	etcd := &doctorv1.Finding{Code: doctor.EtcdDown, Result: doctor.Fail, CausedBy: doctor.NetworkPartition}
+	type list = []*doctorv1.Finding
+	for _, c := range []struct {
+		findings        list
+		smartHostFails  bool
+		level, sentence string
+		inOrder         []string
+	}{
+		{list{advice}, true, Good, "Connector out cannot hand over its mail.", []string{"Standing advice:", advice.Text}},
+		{list{advice}, false, Good, "Nothing is broken, but there is standing advice.", []string{"Standing advice:", advice.Text}},
+		{list{advice, expiry}, false, Good, "Warning: The certificate expires soon.", []string{expiry.Code, "Standing advice:", advice.Code}},
+		{list{expiry, advice, stalled}, false, Good, "Warning: 3 messages wait.", []string{stalled.Code, expiry.Code, "Standing advice:", advice.Code}},
+		{list{issuer}, true, Bad, "Connector out cannot hand over its mail, and 1 check has failed.", nil},
+		{list{issuer, stalled}, false, Bad, "3 messages wait, and 1 check has failed.", []string{stalled.Code, issuer.Code}},
+		{list{dead, etcd}, false, Bad,
+			"2 hosts do not answer, and etcd has lost its majority, which stops changes of the configuration but not mail.", nil},
+	} {
+		o := Overview{Links: LinkHealthOf(&topologyv1.ShowResponse{Connectors: []*topologyv1.Connector{{Name: "out", Up: true}}}), Complete: true,
+			Findings: c.findings, Failures: int64(doctor.Count(c.findings, doctor.Fail)), Warnings: int64(doctor.Count(c.findings, doctor.Warn))}
+		if c.smartHostFails {
+			o.Waiting = Waiting{Known: true, Retrying: 3, Failing: map[string]string{"out": "connection refused"}}
+		}
+		if v := o.Verdict(); v.Level != c.level || v.Sentence != c.sentence {
+			t.Errorf("got %s %q, want %s %q", v.Level, v.Sentence, c.level, c.sentence)
+		}
+		for _, text := range []string{Status(o, c.findings), Findings(c.findings, false)} {
+			rest := text
+			for _, part := range c.inOrder {
+				var found bool
+				if _, rest, found = strings.Cut(rest, part); !found {
+					t.Errorf("want %q in this order:\n%s", c.inOrder, text)
+				}
+			}
+		}
+	}
+}
+
+func TestDoctorSpellsOutALostMajorityBehindItsCause(t *testing.T) {
+	text := Findings([]*doctorv1.Finding{{Code: doctor.NetworkPartition, Result: doctor.Fail},
+		{Code: doctor.EtcdDown, Result: doctor.Fail, CausedBy: doctor.NetworkPartition}}, false)
+	if !strings.Contains(text, "etcd has lost its majority") {
+		t.Errorf("got:\n%s", text)
+	}
+}
