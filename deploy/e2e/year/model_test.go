@@ -112,7 +112,9 @@ func (m *model) choices(a action, double bool) []string {
 	return a.choices(m)
 }
 
-func actions() []action { return slices.Concat(changes, mailActions, hostActions, accidents) }
+func actions() []action {
+	return slices.Concat(changes, mailActions, hostActions, accidents, repeatedKills)
+}
 
 // take applies a line such as "kill oslo-1 postroad & cost berlin oslo 5" to the model.
 func (m *model) take(line string) (all []work, err error) {
