@@ -67,7 +67,7 @@ func TestWhereDidItGo(t *testing.T) {
 	shows("--code 5.2.3 --recipient @example.com", 0, `paris-2 +FAIL`)
 	shows("--summary --sender @partner.example", 0, `olaf@example.com +refused .* 550 5\.1\.1 User unknown`,
 		`ada@example.com +refused .* dropped by message filter pests`)
-	shows("--refused --host 127.0.0.1 --code 5xx", 0, `RCPT +<pat@partner.example> +olaf@example.com +550`)
+	shows("--refused --host 127.0.0.1 --code 5xx", 0, `RCPT +<pat@partner.example> +olaf@example.com +recipientFilter.acceptUnknown +550`)
 
 	// The node finds a file of the day before, closes it, and still has its events.
 	c.Kill("paris-2")
