@@ -36,6 +36,7 @@ type Machine struct {
 
 	refusal refusal
 	holds   []GUID // see Record.Holds
+	slow    bool   // see Record.SlowDisk
 	// waiting is the last argument of SetWaiting. It may name connectors that Configure brings later.
 	waiting []GUID
 	// sequence is that of this server's last record. It keeps counting when the incarnation rises, and
@@ -122,6 +123,16 @@ func (m *Machine) SetDrain(d Drain, now time.Time) []Effect {
 	return m.flush()
 }
 
+// SetSlowDisk publishes whether this server's disk is slow. The caller must not change that often,
+// because each change is flooded.
+func (m *Machine) SetSlowDisk(slow bool, now time.Time) []Effect {
+	if m.slow != slow {
+		m.slow = slow
+		m.publish(now)
+	}
+	return m.flush()
+}
+
 // Tick runs the timers: keep-alives, accusations, probes and anti-entropy.
 func (m *Machine) Tick(now time.Time) []Effect {
 	m.wake(now)
@@ -157,6 +168,10 @@ func (m *Machine) publish(now time.Time) {
 	next := &Record{
 		Server: m.conf.Self, Incarnation: m.conf.Incarnation, Sequence: m.sequence + 1, Status: Alive,
 		Drain: m.drain, Version: m.conf.Version, Since: now.UnixMilli(), Refusal: m.refusal.published, Holds: m.holds,
+		SlowDisk: m.slow,
+	}
+	if next.SlowDisk {
+		next.Drain = max(next.Drain, DrainSoft)
 	}
 	if next.Refusal != "" {
 		next.Drain = DrainHard
@@ -175,9 +190,9 @@ func (m *Machine) publish(now time.Time) {
 // sameContent compares two records of this server, apart from their counters and times.
 func sameContent(a, b *Record) bool {
 	return a.Status == b.Status && a.Drain == b.Drain && a.Version == b.Version && a.Refusal == b.Refusal && slices.Equal(a.Holds, b.Holds) &&
-		slices.EqualFunc(a.Connectors, b.Connectors, func(x, y ConnectorState) bool {
-			return x.equal(&y)
-		})
+		a.SlowDisk == b.SlowDisk && slices.EqualFunc(a.Connectors, b.Connectors, func(x, y ConnectorState) bool {
+		return x.equal(&y)
+	})
 }
 
 func (m *Machine) put(r *Record, now time.Time) {

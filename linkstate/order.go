@@ -109,16 +109,20 @@ func (c *ConnectorState) addedFields() []byte {
 
 // addedFields is [ConnectorState.addedFields] for the record's own fields.
 func (r *Record) addedFields() []byte {
-	if r.Refusal == "" && len(r.Holds) == 0 {
+	if r.Refusal == "" && len(r.Holds) == 0 && !r.SlowDisk {
 		return r.Unknown
 	}
 	const refusal, holds = 10<<3 | 2, 11<<3 | 2 // fields of linkstate.v1.Record, with a length (type 2)
+	const slowDisk = 12 << 3                    // a varint (type 0)
 	var b []byte
 	if r.Refusal != "" {
 		b = append(binary.AppendUvarint(append(b, refusal), uint64(len(r.Refusal))), r.Refusal...)
 	}
 	for _, g := range r.Holds {
 		b = append(append(b, holds, byte(len(g))), g[:]...)
+	}
+	if r.SlowDisk {
+		b = append(b, slowDisk, 1)
 	}
 	return append(b, r.Unknown...)
 }

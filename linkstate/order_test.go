@@ -96,6 +96,7 @@ func TestHashCoversEveryField(t *testing.T) {
 		"version":           func(r *Record) { r.Version = "x" },
 		"since":             func(r *Record) { r.Since++ },
 		"holds":             func(r *Record) { r.Holds = []GUID{{1}} },
+		"slow disk":         func(r *Record) { r.SlowDisk = true },
 		"refusal":           func(r *Record) { r.Refusal = "x" },
 		"unknown":           func(r *Record) { r.Unknown = []byte("x") },
 		"connectors":        func(r *Record) { r.Connectors = nil },

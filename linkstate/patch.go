@@ -36,7 +36,7 @@ func Diff(base, record *Record) (*Patch, bool) {
 func diff(from, to *row) (*Patch, bool) {
 	base, record := from.record, to.record
 	if base.Server != record.Server || base.Version != record.Version || base.Refusal != record.Refusal || !slices.Equal(base.Holds, record.Holds) ||
-		string(base.Unknown) != string(record.Unknown) || len(base.Connectors) != len(record.Connectors) {
+		base.SlowDisk != record.SlowDisk || string(base.Unknown) != string(record.Unknown) || len(base.Connectors) != len(record.Connectors) {
 		return nil, false
 	}
 	p := &Patch{

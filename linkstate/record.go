@@ -89,6 +89,9 @@ type Record struct {
 	// Holds are the connectors whose mail the server keeps for longer than usual, because their
 	// smart hosts refuse it.
 	Holds []GUID
+	// SlowDisk says that the server stores mail slowly, so that other servers should be preferred.
+	// Drain is at least DrainSoft meanwhile, for versions that lack this field.
+	SlowDisk bool
 }
 
 // Bounds of what a record may hold.

@@ -99,3 +99,23 @@ func TestHoldsArePublishedOnceInWholeRecords(t *testing.T) {
 		t.Error("the holds have not ended")
 	}
 }
+
+// Older versions know only the drain, so a slow disk comes with a soft one, and never softens a hard one.
+func TestSlowDiskIsPublishedWithADrain(t *testing.T) {
+	b := newBench(t)
+	before := b.refuses("", 0)
+	b.do(b.m.SetSlowDisk(true, b.now))
+	slow := b.refuses("", 0)
+	if _, patched := Diff(before, slow); patched || !slow.SlowDisk || slow.Drain != DrainSoft {
+		t.Errorf("the record is %+v, patched %v", slow, patched)
+	}
+	b.do(b.m.SetDrain(DrainHard, b.now))
+	if r := b.refuses("", 0); r.Drain != DrainHard {
+		t.Errorf("drained hard, the record is %+v", r)
+	}
+	b.do(b.m.SetDrain(DrainNone, b.now))
+	b.do(b.m.SetSlowDisk(false, b.now))
+	if r := b.refuses("", 0); r.SlowDisk || r.Drain != DrainNone {
+		t.Errorf("after the recovery, the record is %+v", r)
+	}
+}

@@ -38,7 +38,7 @@ type Ranked struct {
 	Chosen  bool
 	Reason  string
 
-	damped, unheard bool
+	damped, unheard, slowDisk bool
 }
 
 // rank orders bridgeheads: live before dead, not drained before drained, heard of
@@ -121,7 +121,7 @@ func (t *Table) fit(server GUID) (up, drained bool) {
 		return false, false
 	}
 	s := &t.top.Servers[i]
-	return server == t.top.Self || s.Up && s.Refusal == "" && s.Drain != DrainHard, s.Drain != DrainNone
+	return server == t.top.Self || s.Up && s.Refusal == "" && s.Drain != DrainHard, s.spared()
 }
 
 // judge is fit with the reason.
@@ -130,6 +130,7 @@ func (t *Table) judge(server GUID) Ranked {
 	r.Up, r.Drained = t.fit(server)
 	i, ok := t.serverAt.get(server)
 	r.unheard = ok && t.top.Servers[i].Unheard && server != t.top.Self
+	r.slowDisk = ok && t.top.Servers[i].SlowDisk
 	switch {
 	case r.Up:
 	case !ok:

@@ -21,9 +21,10 @@ func drawTopology(t *rapid.T) Topology {
 			name := fmt.Sprintf("g%d-%d", g, s)
 			top.Servers = append(top.Servers, Server{
 				GUID: guid(name), Name: name, Group: top.Groups[g].GUID,
-				Up:      rapid.IntRange(0, 9).Draw(t, "up") > 0,
-				Drain:   rapid.SampledFrom([]Drain{0, 0, 0, 0, 0, DrainSoft, DrainHard}).Draw(t, "drain"),
-				Refusal: rapid.SampledFrom([]string{"", "", "", "", "", "", "", "full"}).Draw(t, "refusal"),
+				Up:       rapid.IntRange(0, 9).Draw(t, "up") > 0,
+				Drain:    rapid.SampledFrom([]Drain{0, 0, 0, 0, 0, DrainSoft, DrainHard}).Draw(t, "drain"),
+				Refusal:  rapid.SampledFrom([]string{"", "", "", "", "", "", "", "full"}).Draw(t, "refusal"),
+				SlowDisk: rapid.IntRange(0, 9).Draw(t, "slow disk") == 9,
 			})
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Explanation is a decision with what it was chosen from.
@@ -171,7 +172,7 @@ func (r *recorder) compare() {
 		case s.price&turnsBack > w.price&turnsBack:
 			c.Reason = "leads back through a group that the message has visited"
 		case (s.price << hopBits).drains() > (w.price << hopBits).drains():
-			c.Reason = "leads over drained servers or connectors"
+			c.Reason = "leads over " + r.t.sparedText()
 			if r.t.top.Connectors[s.conn].Drain != DrainNone {
 				c.Reason = "drained: only if nothing else is left"
 			}
@@ -251,6 +252,8 @@ func (r *recorder) rank(list []Ranked, chosen GUID, self bool, of [][]GUID) {
 		switch b.Chosen = b.Up && b.Server == chosen; {
 		case b.Chosen && b.damped:
 			b.Reason = "its link flaps, but nothing else is left"
+		case b.Chosen && b.slowDisk && !self:
+			b.Reason = "its disk is slow, but nothing better is left"
 		case b.Chosen && self:
 			b.Reason = "this server"
 		case of != nil && !self && live > 1 && b.Up && !b.Drained:
@@ -259,6 +262,8 @@ func (r *recorder) rank(list []Ranked, chosen GUID, self bool, of [][]GUID) {
 			b.Reason = "highest weight for this server"
 		case b.damped:
 			b.Reason = "its link flaps: only if nothing else is left"
+		case b.Up && b.slowDisk:
+			b.Reason = "its disk is slow: only if nothing else is left"
 		case b.Up && b.Drained:
 			b.Reason = "drained: only if nothing else is left"
 		case b.Up && b.unheard:
@@ -270,6 +275,28 @@ func (r *recorder) rank(list []Ranked, chosen GUID, self bool, of [][]GUID) {
 		}
 		r.ranked = append(r.ranked, b)
 	}
+}
+
+// sparedText names what a path that counts as drained may lead over. The metric does not keep the cause.
+func (t *Table) sparedText() string {
+	const drained = "drained servers or connectors"
+	var slow []string
+	anyDrained := slices.ContainsFunc(t.top.Connectors, func(c Connector) bool { return c.Drain != DrainNone })
+	for i := range t.top.Servers {
+		s := &t.top.Servers[i]
+		anyDrained = anyDrained || s.Drain != DrainNone
+		if s.SlowDisk {
+			slow = append(slow, s.Name)
+		}
+	}
+	if len(slow) == 0 {
+		return drained
+	}
+	text := "a server with a slow disk (" + strings.Join(slow, " or ") + ")"
+	if anyDrained {
+		text += ", or over " + drained
+	}
+	return text
 }
 
 // shareText says which part of the messages a bridgehead gets, when each message

@@ -42,9 +42,9 @@ func (o *oracle) alive(g GUID) (up, drained bool) {
 		return false, false
 	}
 	if g == o.top.Self {
-		return true, s.Drain != DrainNone
+		return true, s.Drain != DrainNone || s.SlowDisk
 	}
-	return s.Up && s.Refusal == "" && s.Drain != DrainHard, s.Drain != DrainNone
+	return s.Up && s.Refusal == "" && s.Drain != DrainHard, s.Drain != DrainNone || s.SlowDisk
 }
 
 // senders are the live local bridgeheads.

@@ -237,7 +237,7 @@ func restrict(c *Connector, o options) {
 	}
 }
 
-// set changes a server ("set paris-1 down", "up", "drain=soft", "refuses=full") or a connector
+// set changes a server ("set paris-1 down", "up", "drain=soft", "refuses=full", "slow") or a connector
 // ("set c disabled", "set c down=paris-1" for what one bridgehead says).
 func (s *story) set(name string, o options) error {
 	s.top.Servers = append([]Server(nil), s.top.Servers...)
@@ -245,6 +245,7 @@ func (s *story) set(name string, o options) error {
 	for i := range s.top.Servers {
 		if v := &s.top.Servers[i]; v.Name == name {
 			v.Up, v.Refusal = !o.has("down"), o["refuses"]
+			v.SlowDisk = o.has("slow")
 			v.Drain = map[string]Drain{"soft": DrainSoft, "hard": DrainHard}[o["drain"]]
 			return nil
 		}

@@ -45,7 +45,12 @@ type Server struct {
 	// Refusal is why the server, though it is up, takes no mail for now; empty: it takes mail.
 	// Other servers route as if it were down. Its own mail leaves as usual.
 	Refusal string
+	// SlowDisk says that the server stores mail slowly. Servers route as if it were drained soft.
+	SlowDisk bool
 }
+
+// spared reports whether the server carries the mail of others only if nothing else is left, if at all.
+func (s *Server) spared() bool { return s.Drain != DrainNone || s.SlowDisk }
 
 // closed says why other servers cannot hand mail to the server; empty: they can.
 func (s *Server) closed() string {

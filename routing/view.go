@@ -12,7 +12,7 @@ func (t *Table) seenBy(server GUID) *Table {
 	}
 	top := t.top
 	top.Self = server
-	if s := &t.top.Servers[home]; !s.Up || s.Unheard || s.Refusal != "" || s.Drain != DrainNone {
+	if s := &t.top.Servers[home]; !s.Up || s.Unheard || s.Refusal != "" || s.spared() {
 		// Only to itself such a server is up, and so may be what it carries.
 		return Build(top)
 	}

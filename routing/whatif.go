@@ -117,7 +117,7 @@ func fitness(top *Topology) map[GUID]fits {
 		switch {
 		case !s.Up:
 			out[s.Group][s.GUID] = 1
-		case s.Drain != DrainNone || s.Refusal != "":
+		case s.spared() || s.Refusal != "":
 			out[s.Group][s.GUID] = 2
 		default:
 			out[s.Group][s.GUID] = 3

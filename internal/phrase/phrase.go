@@ -26,6 +26,7 @@ const (
 	VirtualServerPaused  = "the virtual server is paused"
 	VirtualServerFailed  = "the virtual server cannot start"
 	NoSecondCopy         = "no second copy can be stored"
+	DiskHangs            = "the disk does not answer"
 )
 
 // Phrases in the answers of nodes, in tracking events and in messages.
@@ -43,6 +44,8 @@ const (
 	RefusedByRule   Phrase = "Refused by rule "             // precedes the rule's name in the SMTP reply
 	RefusedByCheck  Phrase = "; refused by "                // precedes a check's name at the end of a refusal in message tracking
 	UnableToRelay   Phrase = "Unable to relay for "         // precedes the recipient in the SMTP reply to a client that may not relay
+	// NoAnswerWithin begins the error of a member of etcd that neither answered nor refused in time.
+	NoAnswerWithin Phrase = "no answer within "
 	// RetryOfMessages begins what a queue waits for if its next hop works, but has deferred single messages.
 	RetryOfMessages Phrase = "retry of deferred messages"
 	// WayForOthers and RelaysOnlyIf are in the lines of a route's explanation that limit it to some clients or virtual servers.

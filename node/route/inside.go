@@ -9,8 +9,8 @@ import (
 )
 
 // serverFor is the server of a destination. For [mail.Destination.Inside] it is the nearest that
-// has the details of recipients; a drained or dead one, or one that has yet to join, only if there is
-// no other.
+// has the details of recipients; a drained, slow or dead one, or one that has yet to join, only if there
+// is no other.
 func (v *view) serverFor(dest mail.Destination, m *routing.Message) routing.GUID {
 	if !dest.Inside() {
 		return routing.GUID(dest.Server)
@@ -32,7 +32,7 @@ func (v *view) serverFor(dest mail.Destination, m *routing.Message) routing.GUID
 			trouble = 3
 		case down || v.barred[guid] != "":
 			trouble = 2
-		case s.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED || v.unheard[guid]:
+		case s.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED || v.unheard[guid] || v.slowDisk(guid):
 			trouble = 1
 		}
 		if rank := []int{trouble, d.Cost}; least == nil || slices.Compare(rank, least) < 0 {
@@ -40,4 +40,8 @@ func (v *view) serverFor(dest mail.Destination, m *routing.Message) routing.GUID
 		}
 	}
 	return best
+}
+
+func (v *view) slowDisk(server routing.GUID) bool {
+	return slices.ContainsFunc(v.top.Servers, func(s routing.Server) bool { return s.GUID == server && s.SlowDisk })
 }

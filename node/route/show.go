@@ -25,6 +25,7 @@ func (r *Route) Map(state func(server mail.GUID) string) *topologyv1.ShowRespons
 		d, _ := v.conf.ServerByGUID(directory.GUID(s.GUID))
 		in[s.Group] = append(in[s.Group], &topologyv1.Server{
 			Name: s.Name, State: state(mail.GUID(s.GUID)), Drain: drainWord(s.Drain), Refusal: s.Refusal, SmtpAddress: directory.SMTPAddress(d.Spec),
+			SlowDisk: s.SlowDisk,
 		})
 	}
 	for _, g := range v.top.Groups {

@@ -70,6 +70,10 @@ func serverChange(a, b *routing.Server) string {
 		return "no longer drained"
 	case a.Drain != b.Drain:
 		return "drained (" + drainWord(b.Drain) + ")"
+	case !a.SlowDisk && b.SlowDisk:
+		return "its disk is slow"
+	case a.SlowDisk && !b.SlowDisk:
+		return "its disk is no longer slow"
 	case a.Group != b.Group:
 		return "in another group"
 	case a.Unheard && !b.Unheard && a.Reason != "":

@@ -90,8 +90,12 @@ func newSpool(dir string, o Options) *Spool {
 	}
 	store := &store{health: health{log: o.Logger, failed: make(chan struct{})}, faults: o.Faults, readOnly: o.ReadOnly}
 	compactor := newCompactor(store, &suspects{store: store, dir: dir})
+	probeFile := o.FS.PathJoin(dir, "probe")
+	if o.ReadOnly {
+		probeFile = ""
+	}
 	store.disk = disk.New(o.FS, disk.Options{
-		Log: o.Logger, Folder: storeName, Retry: o.retry, Timeout: o.DiskTimeout, Ticks: o.ticks,
+		Log: o.Logger, Folder: storeName, Retry: o.retry, Timeout: o.DiskTimeout, Ticks: o.ticks, ProbeFile: probeFile,
 		Failed: func(err error) { _ = store.fail(err) }, Unreadable: compactor.unreadable,
 	})
 	s := &Spool{
@@ -336,3 +340,9 @@ func (s *Spool) Stats() Stats {
 		DiskWait: s.disk.Waited(),
 	}
 }
+
+// DiskWait is [Stats.DiskWait]. Unlike Stats, it never waits for the disk.
+func (s *Spool) DiskWait() time.Duration { return s.disk.Waited() }
+
+// DiskSlow reports whether the disk keeps being slow. A single stall does not count.
+func (s *Spool) DiskSlow() bool { return s.disk.Slow() }

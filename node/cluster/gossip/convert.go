@@ -125,7 +125,7 @@ func EncodeRecord(r *linkstate.Record) *linkstatev1.Record {
 	out := &linkstatev1.Record{
 		Server: r.Server[:], Incarnation: r.Incarnation, Sequence: r.Sequence,
 		Status: linkstatev1.Status(r.Status), Drain: linkstatev1.Drain(r.Drain),
-		Version: r.Version, SinceUnixMs: r.Since, Refusal: r.Refusal,
+		Version: r.Version, SinceUnixMs: r.Since, Refusal: r.Refusal, SlowDisk: r.SlowDisk,
 		Connectors: make([]*linkstatev1.ConnectorState, len(r.Connectors)),
 	}
 	if !r.Accuser.IsZero() {
@@ -152,6 +152,7 @@ func DecodeRecord(p *linkstatev1.Record) (*linkstate.Record, error) {
 	r := &linkstate.Record{
 		Incarnation: p.GetIncarnation(), Sequence: p.GetSequence(),
 		Version: p.GetVersion(), Since: p.GetSinceUnixMs(), Refusal: p.GetRefusal(), Unknown: p.ProtoReflect().GetUnknown(),
+		SlowDisk: p.GetSlowDisk(),
 	}
 	var err error
 	if r.Server, err = decodeGUID("server", p.GetServer()); err != nil {

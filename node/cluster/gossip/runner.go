@@ -271,6 +271,11 @@ func (r *Runner) SetDrain(d linkstate.Drain) {
 	r.step(func(m *linkstate.Machine, now time.Time) []linkstate.Effect { return m.SetDrain(d, now) })
 }
 
+// SetSlowDisk publishes whether this server's disk is slow.
+func (r *Runner) SetSlowDisk(slow bool) {
+	r.step(func(m *linkstate.Machine, now time.Time) []linkstate.Effect { return m.SetSlowDisk(slow, now) })
+}
+
 // SetRefusal publishes why this server takes no mail for now; an empty reason says that it does.
 func (r *Runner) SetRefusal(reason string) {
 	r.step(func(m *linkstate.Machine, now time.Time) []linkstate.Effect { return m.SetRefusal(reason, now) })

@@ -230,3 +230,18 @@ func TestOlderNodesHashHoldsAlike(t *testing.T) {
 		t.Errorf("an older node has the hash %s, this one %s", older.Hash(), known.Hash())
 	}
 }
+
+func TestOlderNodesHashASlowDiskAlike(t *testing.T) {
+	known, err := DecodeRecord(EncodeRecord(&linkstate.Record{Server: linkstate.GUID(serverB), Status: linkstate.Alive, SlowDisk: true, Unknown: newField}))
+	if err != nil || !known.SlowDisk {
+		t.Fatalf("decoded as %+v, %v", known, err)
+	}
+	field, err := proto.Marshal(&linkstatev1.Record{SlowDisk: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	older := &linkstate.Record{Server: known.Server, Status: known.Status, Unknown: append(field, newField...)}
+	if older.Hash() != known.Hash() {
+		t.Errorf("an older node has the hash %s, this one %s", older.Hash(), known.Hash())
+	}
+}

@@ -85,14 +85,16 @@ func (b *builder) server(s directory.Server) routing.Server {
 		return out
 	}
 	// Both the administrator and the server itself may ask for less mail. The drain that comes
-	// with a refusal is only meant for older versions.
-	if r.Refusal == "" {
+	// with a refusal or a slow disk is only meant for older versions.
+	forOlderVersions := r.Refusal != "" || r.SlowDisk && r.Drain == linkstate.DrainSoft
+	if !forOlderVersions {
 		out.Drain = max(out.Drain, drain(r.Drain))
 	}
 	if r.Status >= linkstate.Down {
 		out.Up, out.Reason = false, b.downReason(r)
 	} else {
 		out.Refusal = r.Refusal
+		out.SlowDisk = r.SlowDisk
 	}
 	return out
 }

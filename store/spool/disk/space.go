@@ -56,6 +56,8 @@ type Options struct {
 	Retry time.Duration
 	// Timeout is how long one operation may take before the disk is declared dead, rounded up to seconds. Default 5 minutes.
 	Timeout time.Duration
+	// ProbeFile is written and removed again to measure a disk that seems slow. If it is empty, the disk is never [Disk.Slow].
+	ProbeFile string
 	// Ticks is the watchdog's clock; nil means the system clock.
 	Ticks <-chan time.Time
 	// Failed is called with the cause when the disk becomes unusable.
@@ -75,6 +77,7 @@ func New(fs vfs.FS, o Options) *Disk {
 		o.Failed(cause)
 	}, o.Log)
 	d.FS = &timed{fs, d.dog}
+	d.dog.slowness.probe = d.probe
 	if o.Ticks == nil {
 		d.dog.start()
 	} else {

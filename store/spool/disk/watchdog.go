@@ -91,7 +91,8 @@ type watchdog struct {
 	slots [watchSlots]slot
 	spill slot // shared by operations that find no free slot; never read
 	// longest is how many ticks the oldest operation under way has lasted.
-	longest atomic.Int64
+	longest  atomic.Int64
+	slowness slowness
 
 	telling atomic.Bool // a goroutine is writing to the log
 	late    atomic.Bool // slow operations were logged, and the recovery not yet
@@ -108,6 +109,8 @@ func newWatchdog(limit time.Duration, giveUp func(error), log *zap.Logger) *watc
 	limit = cmp.Or(limit, defaultDiskTimeout)
 	w := &watchdog{limit: max(1, int64((limit+tick-1)/tick)), giveUp: giveUp, log: log, given: make(chan struct{}), stopped: make(chan struct{})}
 	w.now.Store(1)
+	w.slowness.log = log
+	w.slowness.probe = func() {}
 	return w
 }
 
@@ -126,6 +129,7 @@ func (w *watchdog) run(ticks <-chan time.Time) {
 			w.giveUp(fmt.Errorf("the disk does not answer: %s of %s has lasted %v, and nobody can tell what became of it", dead.kind, dead.file, dead.took))
 			return
 		}
+		w.slowness.step(w.longest.Load())
 	}
 }
 

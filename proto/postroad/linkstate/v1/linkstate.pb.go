@@ -213,7 +213,10 @@ type Record struct {
 	Refusal string `protobuf:"bytes,10,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The GUIDs of the connectors whose mail the server holds for longer than usual, because their
 	// smart hosts refuse it. Other nodes keep their mail for these connectors just as long.
-	Holds         [][]byte `protobuf:"bytes,11,rep,name=holds,proto3" json:"holds,omitempty"`
+	Holds [][]byte `protobuf:"bytes,11,rep,name=holds,proto3" json:"holds,omitempty"`
+	// True while the disk of the server's spool is slow, so that mail prefers other servers. Such a
+	// server also sends at least DRAIN_SOFT, for nodes that lack this field.
+	SlowDisk      bool `protobuf:"varint,12,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,6 +326,13 @@ func (x *Record) GetHolds() [][]byte {
 		return x.Holds
 	}
 	return nil
+}
+
+func (x *Record) GetSlowDisk() bool {
+	if x != nil {
+		return x.SlowDisk
+	}
+	return false
 }
 
 // ConnectorState is a bridgehead's report on one of its connectors.
@@ -3107,7 +3117,7 @@ var File_postroad_linkstate_v1_linkstate_proto protoreflect.FileDescriptor
 
 const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\n" +
-	"%postroad/linkstate/v1/linkstate.proto\x12\x15postroad.linkstate.v1\"\x98\x03\n" +
+	"%postroad/linkstate/v1/linkstate.proto\x12\x15postroad.linkstate.v1\"\xb5\x03\n" +
 	"\x06Record\x12\x16\n" +
 	"\x06server\x18\x01 \x01(\fR\x06server\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1a\n" +
@@ -3122,7 +3132,8 @@ const file_postroad_linkstate_v1_linkstate_proto_rawDesc = "" +
 	"\rsince_unix_ms\x18\t \x01(\x03R\vsinceUnixMs\x12\x18\n" +
 	"\arefusal\x18\n" +
 	" \x01(\tR\arefusal\x12\x14\n" +
-	"\x05holds\x18\v \x03(\fR\x05holds\"\xe1\x01\n" +
+	"\x05holds\x18\v \x03(\fR\x05holds\x12\x1b\n" +
+	"\tslow_disk\x18\f \x01(\bR\bslowDisk\"\xe1\x01\n" +
 	"\x0eConnectorState\x12\x1c\n" +
 	"\tconnector\x18\x01 \x01(\fR\tconnector\x12\x12\n" +
 	"\x04down\x18\x02 \x01(\bR\x04down\x12\"\n" +

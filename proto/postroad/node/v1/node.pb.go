@@ -1481,8 +1481,10 @@ type StatusResponse struct {
 	// milliseconds since 1970. The list covers one hour, and is empty ten minutes after the last such
 	// start. Older nodes leave it out.
 	UncleanEndsUnixMs []int64 `protobuf:"varint,470,rep,packed,name=unclean_ends_unix_ms,json=uncleanEndsUnixMs,proto3" json:"unclean_ends_unix_ms,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Whether the node takes mail from clients, as /readyz says it. Older nodes leave it out.
+	Readiness     *Readiness `protobuf:"bytes,480,opt,name=readiness,proto3" json:"readiness,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1725,6 +1727,68 @@ func (x *StatusResponse) GetUncleanEndsUnixMs() []int64 {
 	return nil
 }
 
+func (x *StatusResponse) GetReadiness() *Readiness {
+	if x != nil {
+		return x.Readiness
+	}
+	return nil
+}
+
+// Whether a node takes new mail from clients.
+type Readiness struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True if at least one virtual server of the node takes mail.
+	Ready bool `protobuf:"varint,1,opt,name=ready,proto3" json:"ready,omitempty"`
+	// Why the node takes no mail. It is empty if the node is ready.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Readiness) Reset() {
+	*x = Readiness{}
+	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Readiness) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Readiness) ProtoMessage() {}
+
+func (x *Readiness) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Readiness.ProtoReflect.Descriptor instead.
+func (*Readiness) Descriptor() ([]byte, []int) {
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Readiness) GetReady() bool {
+	if x != nil {
+		return x.Ready
+	}
+	return false
+}
+
+func (x *Readiness) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // WebhookStatus describes the events that one node has for a Webhook.
 type WebhookStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1754,7 +1818,7 @@ type WebhookStatus struct {
 
 func (x *WebhookStatus) Reset() {
 	*x = WebhookStatus{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1830,7 @@ func (x *WebhookStatus) String() string {
 func (*WebhookStatus) ProtoMessage() {}
 
 func (x *WebhookStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[17]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1843,7 @@ func (x *WebhookStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookStatus.ProtoReflect.Descriptor instead.
 func (*WebhookStatus) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{17}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WebhookStatus) GetName() string {
@@ -1873,7 +1937,7 @@ type CertificateInUse struct {
 
 func (x *CertificateInUse) Reset() {
 	*x = CertificateInUse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +1949,7 @@ func (x *CertificateInUse) String() string {
 func (*CertificateInUse) ProtoMessage() {}
 
 func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[18]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,7 +1962,7 @@ func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateInUse.ProtoReflect.Descriptor instead.
 func (*CertificateInUse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{18}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CertificateInUse) GetUse() string {
@@ -1959,7 +2023,7 @@ type LostSpool struct {
 
 func (x *LostSpool) Reset() {
 	*x = LostSpool{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2035,7 @@ func (x *LostSpool) String() string {
 func (*LostSpool) ProtoMessage() {}
 
 func (x *LostSpool) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2048,7 @@ func (x *LostSpool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostSpool.ProtoReflect.Descriptor instead.
 func (*LostSpool) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LostSpool) GetSpool() []byte {
@@ -2067,7 +2131,7 @@ type SecondCopyStatus struct {
 
 func (x *SecondCopyStatus) Reset() {
 	*x = SecondCopyStatus{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2143,7 @@ func (x *SecondCopyStatus) String() string {
 func (*SecondCopyStatus) ProtoMessage() {}
 
 func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2156,7 @@ func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondCopyStatus.ProtoReflect.Descriptor instead.
 func (*SecondCopyStatus) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SecondCopyStatus) GetMode() string {
@@ -2203,7 +2267,7 @@ type Keeper struct {
 
 func (x *Keeper) Reset() {
 	*x = Keeper{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2279,7 @@ func (x *Keeper) String() string {
 func (*Keeper) ProtoMessage() {}
 
 func (x *Keeper) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2292,7 @@ func (x *Keeper) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keeper.ProtoReflect.Descriptor instead.
 func (*Keeper) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Keeper) GetNode() string {
@@ -2282,7 +2346,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2294,7 +2358,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2307,7 +2371,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Owner) GetNode() string {
@@ -2376,7 +2440,7 @@ type Taken struct {
 
 func (x *Taken) Reset() {
 	*x = Taken{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2452,7 @@ func (x *Taken) String() string {
 func (*Taken) ProtoMessage() {}
 
 func (x *Taken) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2465,7 @@ func (x *Taken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Taken.ProtoReflect.Descriptor instead.
 func (*Taken) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Taken) GetSpool() []byte {
@@ -2447,7 +2511,7 @@ type ClosedMailPort struct {
 
 func (x *ClosedMailPort) Reset() {
 	*x = ClosedMailPort{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2459,7 +2523,7 @@ func (x *ClosedMailPort) String() string {
 func (*ClosedMailPort) ProtoMessage() {}
 
 func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2472,7 +2536,7 @@ func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedMailPort.ProtoReflect.Descriptor instead.
 func (*ClosedMailPort) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ClosedMailPort) GetNode() string {
@@ -2516,7 +2580,7 @@ type Pressure struct {
 
 func (x *Pressure) Reset() {
 	*x = Pressure{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2528,7 +2592,7 @@ func (x *Pressure) String() string {
 func (*Pressure) ProtoMessage() {}
 
 func (x *Pressure) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2541,7 +2605,7 @@ func (x *Pressure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pressure.ProtoReflect.Descriptor instead.
 func (*Pressure) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Pressure) GetResource() string {
@@ -2592,7 +2656,7 @@ type BootEvent struct {
 
 func (x *BootEvent) Reset() {
 	*x = BootEvent{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2604,7 +2668,7 @@ func (x *BootEvent) String() string {
 func (*BootEvent) ProtoMessage() {}
 
 func (x *BootEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2617,7 +2681,7 @@ func (x *BootEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootEvent.ProtoReflect.Descriptor instead.
 func (*BootEvent) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *BootEvent) GetName() string {
@@ -2643,7 +2707,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2655,7 +2719,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2668,7 +2732,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 // NodesResponse is the answer of the call Nodes.
@@ -2686,7 +2750,7 @@ type NodesResponse struct {
 
 func (x *NodesResponse) Reset() {
 	*x = NodesResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2698,7 +2762,7 @@ func (x *NodesResponse) String() string {
 func (*NodesResponse) ProtoMessage() {}
 
 func (x *NodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2711,7 +2775,7 @@ func (x *NodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesResponse.ProtoReflect.Descriptor instead.
 func (*NodesResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NodesResponse) GetNodes() []*StatusResponse {
@@ -2871,7 +2935,7 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x12\n" +
 	"\x04tlsa\x18\x03 \x01(\tR\x04tlsa\x12\x12\n" +
 	"\x04acme\x18\x04 \x01(\bR\x04acme\"\x0f\n" +
-	"\rStatusRequest\"\xbe\n" +
+	"\rStatusRequest\"\xfa\n" +
 	"\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -2906,7 +2970,11 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\arenewal\x18\xa0\x01 \x01(\v2\x1e.postroad.directory.v1.RenewalR\arenewal\x12<\n" +
 	"\bwebhooks\x18\xbe\x01 \x03(\v2\x1f.postroad.node.v1.WebhookStatusR\bwebhooks\x12T\n" +
 	"\x13public_certificates\x18\xb6\x02 \x03(\v2\".postroad.node.v1.CertificateInUseR\x12publicCertificates\x120\n" +
-	"\x14unclean_ends_unix_ms\x18\xd6\x03 \x03(\x03R\x11uncleanEndsUnixMs\"\xcb\x02\n" +
+	"\x14unclean_ends_unix_ms\x18\xd6\x03 \x03(\x03R\x11uncleanEndsUnixMs\x12:\n" +
+	"\treadiness\x18\xe0\x03 \x01(\v2\x1b.postroad.node.v1.ReadinessR\treadiness\"9\n" +
+	"\tReadiness\x12\x14\n" +
+	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xcb\x02\n" +
 	"\rWebhookStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\abacklog\x18\x02 \x01(\x03R\abacklog\x12$\n" +
@@ -3017,7 +3085,7 @@ func file_postroad_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_postroad_node_v1_node_proto_rawDescData
 }
 
-var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_postroad_node_v1_node_proto_goTypes = []any{
 	(*Passport)(nil),           // 0: postroad.node.v1.Passport
 	(*RestartRequest)(nil),     // 1: postroad.node.v1.RestartRequest
@@ -3036,76 +3104,78 @@ var file_postroad_node_v1_node_proto_goTypes = []any{
 	(*Certificate)(nil),        // 14: postroad.node.v1.Certificate
 	(*StatusRequest)(nil),      // 15: postroad.node.v1.StatusRequest
 	(*StatusResponse)(nil),     // 16: postroad.node.v1.StatusResponse
-	(*WebhookStatus)(nil),      // 17: postroad.node.v1.WebhookStatus
-	(*CertificateInUse)(nil),   // 18: postroad.node.v1.CertificateInUse
-	(*LostSpool)(nil),          // 19: postroad.node.v1.LostSpool
-	(*SecondCopyStatus)(nil),   // 20: postroad.node.v1.SecondCopyStatus
-	(*Keeper)(nil),             // 21: postroad.node.v1.Keeper
-	(*Owner)(nil),              // 22: postroad.node.v1.Owner
-	(*Taken)(nil),              // 23: postroad.node.v1.Taken
-	(*ClosedMailPort)(nil),     // 24: postroad.node.v1.ClosedMailPort
-	(*Pressure)(nil),           // 25: postroad.node.v1.Pressure
-	(*BootEvent)(nil),          // 26: postroad.node.v1.BootEvent
-	(*NodesRequest)(nil),       // 27: postroad.node.v1.NodesRequest
-	(*NodesResponse)(nil),      // 28: postroad.node.v1.NodesResponse
-	nil,                        // 29: postroad.node.v1.TakeOverResponse.TakenOverEntry
-	nil,                        // 30: postroad.node.v1.TakeOverResponse.MissingEntry
-	nil,                        // 31: postroad.node.v1.TakeOverResponse.EarlierEntry
-	nil,                        // 32: postroad.node.v1.LedgerResponse.MissingEntry
-	nil,                        // 33: postroad.node.v1.ObjectsResponse.MissingEntry
-	nil,                        // 34: postroad.node.v1.LostSpool.TakenOverEntry
-	nil,                        // 35: postroad.node.v1.NodesResponse.MissingEntry
-	(*v1.Renewal)(nil),         // 36: postroad.directory.v1.Renewal
-	(*v1.Member)(nil),          // 37: postroad.directory.v1.Member
+	(*Readiness)(nil),          // 17: postroad.node.v1.Readiness
+	(*WebhookStatus)(nil),      // 18: postroad.node.v1.WebhookStatus
+	(*CertificateInUse)(nil),   // 19: postroad.node.v1.CertificateInUse
+	(*LostSpool)(nil),          // 20: postroad.node.v1.LostSpool
+	(*SecondCopyStatus)(nil),   // 21: postroad.node.v1.SecondCopyStatus
+	(*Keeper)(nil),             // 22: postroad.node.v1.Keeper
+	(*Owner)(nil),              // 23: postroad.node.v1.Owner
+	(*Taken)(nil),              // 24: postroad.node.v1.Taken
+	(*ClosedMailPort)(nil),     // 25: postroad.node.v1.ClosedMailPort
+	(*Pressure)(nil),           // 26: postroad.node.v1.Pressure
+	(*BootEvent)(nil),          // 27: postroad.node.v1.BootEvent
+	(*NodesRequest)(nil),       // 28: postroad.node.v1.NodesRequest
+	(*NodesResponse)(nil),      // 29: postroad.node.v1.NodesResponse
+	nil,                        // 30: postroad.node.v1.TakeOverResponse.TakenOverEntry
+	nil,                        // 31: postroad.node.v1.TakeOverResponse.MissingEntry
+	nil,                        // 32: postroad.node.v1.TakeOverResponse.EarlierEntry
+	nil,                        // 33: postroad.node.v1.LedgerResponse.MissingEntry
+	nil,                        // 34: postroad.node.v1.ObjectsResponse.MissingEntry
+	nil,                        // 35: postroad.node.v1.LostSpool.TakenOverEntry
+	nil,                        // 36: postroad.node.v1.NodesResponse.MissingEntry
+	(*v1.Renewal)(nil),         // 37: postroad.directory.v1.Renewal
+	(*v1.Member)(nil),          // 38: postroad.directory.v1.Member
 }
 var file_postroad_node_v1_node_proto_depIdxs = []int32{
-	29, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
-	30, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
-	31, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
+	30, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
+	31, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
+	32, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
 	9,  // 3: postroad.node.v1.LedgerResponse.nodes:type_name -> postroad.node.v1.NodeLedger
-	32, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
+	33, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
 	10, // 5: postroad.node.v1.NodeLedger.lines:type_name -> postroad.node.v1.LedgerLine
 	10, // 6: postroad.node.v1.NodeLedger.queued:type_name -> postroad.node.v1.LedgerLine
 	10, // 7: postroad.node.v1.NodeLedger.held:type_name -> postroad.node.v1.LedgerLine
-	19, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
+	20, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
 	13, // 9: postroad.node.v1.ObjectsResponse.objects:type_name -> postroad.node.v1.ObjectStatus
-	33, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
+	34, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
 	14, // 11: postroad.node.v1.ObjectStatus.certificates:type_name -> postroad.node.v1.Certificate
-	26, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
-	25, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
-	24, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
-	20, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
-	19, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
-	18, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
-	36, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
-	17, // 19: postroad.node.v1.StatusResponse.webhooks:type_name -> postroad.node.v1.WebhookStatus
-	18, // 20: postroad.node.v1.StatusResponse.public_certificates:type_name -> postroad.node.v1.CertificateInUse
-	34, // 21: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
-	21, // 22: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
-	22, // 23: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
-	23, // 24: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
-	16, // 25: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
-	35, // 26: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
-	37, // 27: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
-	15, // 28: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
-	27, // 29: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
-	11, // 30: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
-	7,  // 31: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
-	5,  // 32: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
-	3,  // 33: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
-	1,  // 34: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
-	16, // 35: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
-	28, // 36: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
-	12, // 37: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
-	8,  // 38: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
-	6,  // 39: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
-	4,  // 40: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
-	2,  // 41: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
-	35, // [35:42] is the sub-list for method output_type
-	28, // [28:35] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	27, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
+	26, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
+	25, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
+	21, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
+	20, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
+	19, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
+	37, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
+	18, // 19: postroad.node.v1.StatusResponse.webhooks:type_name -> postroad.node.v1.WebhookStatus
+	19, // 20: postroad.node.v1.StatusResponse.public_certificates:type_name -> postroad.node.v1.CertificateInUse
+	17, // 21: postroad.node.v1.StatusResponse.readiness:type_name -> postroad.node.v1.Readiness
+	35, // 22: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
+	22, // 23: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
+	23, // 24: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
+	24, // 25: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
+	16, // 26: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
+	36, // 27: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
+	38, // 28: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
+	15, // 29: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
+	28, // 30: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
+	11, // 31: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
+	7,  // 32: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
+	5,  // 33: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
+	3,  // 34: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
+	1,  // 35: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
+	16, // 36: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
+	29, // 37: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
+	12, // 38: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
+	8,  // 39: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
+	6,  // 40: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
+	4,  // 41: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
+	2,  // 42: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
+	36, // [36:43] is the sub-list for method output_type
+	29, // [29:36] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_postroad_node_v1_node_proto_init() }
@@ -3119,7 +3189,7 @@ func file_postroad_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_node_v1_node_proto_rawDesc), len(file_postroad_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -253,8 +253,11 @@ type Server struct {
 	// True if the network keeps all news of the server from the node that answered. The other fields
 	// then say only what that node assumes for routing. It is set only if all_nodes was.
 	BeyondPartition bool `protobuf:"varint,6,opt,name=beyond_partition,json=beyondPartition,proto3" json:"beyond_partition,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// True while the disk of the server's spool is slow. Mail then passes through the server only if
+	// there is no other route. Older nodes leave it out.
+	SlowDisk      bool `protobuf:"varint,7,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Server) Reset() {
@@ -325,6 +328,13 @@ func (x *Server) GetRefusal() string {
 func (x *Server) GetBeyondPartition() bool {
 	if x != nil {
 		return x.BeyondPartition
+	}
+	return false
+}
+
+func (x *Server) GetSlowDisk() bool {
+	if x != nil {
+		return x.SlowDisk
 	}
 	return false
 }
@@ -4126,14 +4136,15 @@ const file_postroad_topology_v1_topology_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"S\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x126\n" +
-	"\aservers\x18\x02 \x03(\v2\x1c.postroad.topology.v1.ServerR\aservers\"\xb0\x01\n" +
+	"\aservers\x18\x02 \x03(\v2\x1c.postroad.topology.v1.ServerR\aservers\"\xcd\x01\n" +
 	"\x06Server\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12!\n" +
 	"\fsmtp_address\x18\x03 \x01(\tR\vsmtpAddress\x12\x14\n" +
 	"\x05drain\x18\x04 \x01(\tR\x05drain\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x12)\n" +
-	"\x10beyond_partition\x18\x06 \x01(\bR\x0fbeyondPartition\"\x82\x05\n" +
+	"\x10beyond_partition\x18\x06 \x01(\bR\x0fbeyondPartition\x12\x1b\n" +
+	"\tslow_disk\x18\a \x01(\bR\bslowDisk\"\x82\x05\n" +
 	"\tConnector\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12!\n" +
