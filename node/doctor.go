@@ -37,7 +37,7 @@ func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prom
 		e.ConsolePort, e.CheckSignIn = w.unbound, w.sessions.CheckMember
 	}
 	w := examine.NewWatcher(n.cfg.Name, e.Exams, metrics, n.log.Named("doctor"))
-	w.Found = func(found []*doctorv1.Finding) { n.deps.Manager.Failure(doctor.FirstFailure(found)) }
+	w.Found = func(found []*doctorv1.Finding) { n.herald.setFinding(doctor.FirstFailure(found)) }
 	p.run("doctor", w.Run)
 	return e
 }

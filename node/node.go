@@ -63,8 +63,8 @@ type Deps struct {
 type Manager interface {
 	// Status is one line for people.
 	Status(text string)
-	// Ready says that the node takes mail.
-	Ready()
+	// Ready says that the start is over. failure is as for Failure, because the node may take no mail.
+	Ready(failure string)
 	// Failure says what is wrong with the running node. An empty text says that nothing is.
 	Failure(text string)
 	// Stopping says that it takes no more.
@@ -75,7 +75,7 @@ type nobody struct{}
 
 func (nobody) Status(string)  {}
 func (nobody) Failure(string) {}
-func (nobody) Ready()         {}
+func (nobody) Ready(string)   {}
 func (nobody) Stopping()      {}
 
 // Node is one node.
@@ -119,6 +119,10 @@ type Node struct {
 	spool atomic.Pointer[spool.Spool]
 	// web is nil until the boot has opened the console, and if the console is off.
 	web atomic.Pointer[webConsole]
+	// stages may be read once ready is closed.
+	stages   *pipeline.Pipeline
+	stopping atomic.Bool
+	herald   herald
 
 	mu    sync.Mutex
 	boot  []BootEvent
@@ -171,7 +175,7 @@ func New(c Config, d Deps) (*Node, error) {
 	}, nil
 }
 
-// Ready is closed when the boot is complete.
+// Ready is closed when the boot is complete, even if the node then takes no mail.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Boot lists the steps reached so far.
@@ -220,7 +224,9 @@ func (n *Node) Run(ctx context.Context) error {
 // end stops what runs; err is why, nil: it was asked to. It returns even if the log hangs,
 // which may go to a file on the disk that failed.
 func (n *Node) end(p *parts, err error) error {
+	n.stopping.Store(true)
 	n.deps.Manager.Stopping()
+	n.herald.setReadiness(n.readiness())
 	limit := stopLimit
 	if errors.Is(err, spool.ErrFailed) {
 		limit = failedLimit
@@ -323,10 +329,10 @@ func (n *Node) start(ctx context.Context, p *parts) error {
 	p.run("pickup", pipe.RunPickup)
 	p.run("dequeue", pipe.RunDequeue)
 	n.reached("smtp")
-	a.SetReady(true)
 	n.reached("ready")
+	n.stages = pipe
 	close(n.ready)
-	n.deps.Manager.Ready()
+	n.herald.started(n.deps.Manager, a, n.readiness())
 	return nil
 }
 
@@ -358,6 +364,7 @@ func (n *Node) startPipeline(p *parts, with pipelineParts) (*pipeline.Pipeline, 
 		l.Close()
 		return nil, err
 	}
+	pipe.Announce = n.announce
 	n.copies.Store(pipe.Copies)
 	p.add("history", func() { n.closed("history", pipe.Close()) })
 	p.run("link state", pipe.Links.Run)

@@ -88,24 +88,25 @@ func (o *observatory) routes() *http.ServeMux {
 }
 
 func (o *observatory) readyz(w http.ResponseWriter, _ *http.Request) {
-	if notice := o.node.withdrawn.Load(); notice != nil {
-		http.Error(w, *notice, http.StatusServiceUnavailable)
+	// The phase is read first, so that an answer never pairs the phase Started with a reason of the boot.
+	phase := o.node.phase()
+	r := o.node.readiness()
+	if r.Clients == "" {
+		phase = Started
+	}
+	w.Header().Set(PhaseHeader, string(phase))
+	if r.Clients != "" {
+		http.Error(w, r.Clients, http.StatusServiceUnavailable)
 		return
 	}
-	select {
-	case <-o.node.Ready():
-		fmt.Fprintln(w, "ready")
-		// All nodes may refuse the same directory at once and take mail as before: a
-		// balancer that left them out would turn an accident of etcd into an outage.
-		if why := o.refused(); why != "" {
-			fmt.Fprintln(w, "with its last good configuration:", why)
-		}
-	default:
-		reached := "nothing"
-		if b := o.node.Boot(); len(b) > 0 {
-			reached = b[len(b)-1].Name
-		}
-		http.Error(w, "booting: reached "+reached, http.StatusServiceUnavailable)
+	fmt.Fprintln(w, "ready")
+	// All nodes may refuse the same directory at once and take mail as before: a
+	// balancer that left them out would turn an accident of etcd into an outage.
+	if why := o.refused(); why != "" {
+		fmt.Fprintln(w, "with its last good configuration:", why)
+	}
+	for _, v := range r.Closed {
+		fmt.Fprintf(w, "except at VirtualServer/%s: %s\n", v.VirtualServer, v.Clients)
 	}
 }
 

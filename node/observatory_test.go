@@ -52,13 +52,9 @@ func TestObservatoryWhileBooting(t *testing.T) {
 	}{
 		{"", http.StatusServiceUnavailable, "booting: reached nothing"},
 		{"spool", http.StatusServiceUnavailable, "booting: reached spool"},
-		{"ready", http.StatusOK, "ready"},
 	} {
 		if step.reach != "" {
 			n.reached(step.reach)
-		}
-		if step.reach == "ready" {
-			close(n.ready)
 		}
 		if code, body := fetch(t, address, "/readyz"); code != step.code || strings.TrimSpace(body) != step.body {
 			t.Errorf("/readyz: %d %q, want %d %q", code, body, step.code, step.body)

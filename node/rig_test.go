@@ -50,6 +50,8 @@ type cluster struct {
 	diskTimeout time.Duration
 	// etcdPatience is how long such nodes wait for etcd after their start, 0: the default.
 	etcdPatience time.Duration
+	// manager is the service manager of such nodes, nil: none.
+	manager Manager
 }
 
 // member is one node. Its folder and its addresses outlive a restart.
@@ -230,7 +232,7 @@ func (c *cluster) names() []string {
 func (c *cluster) launch(name string) {
 	c.t.Helper()
 	m := c.members[name]
-	n, err := New(m.cfg, Deps{Version: "test", Logger: c.logger(name), Disk: c.disk})
+	n, err := New(m.cfg, Deps{Version: "test", Logger: c.logger(name), Disk: c.disk, Manager: c.manager})
 	if err != nil {
 		c.t.Fatal(err)
 	}

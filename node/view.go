@@ -50,6 +50,8 @@ func (v view) Status() *nodev1.StatusResponse {
 		LedgerImbalance: v.imbalance(), Certificates: v.node.certificates(), Renewal: v.node.renewer.Status(),
 		BackPressure: level.String(), Pressure: v.pressures(), Queued: v.spool.Stats().Messages, Pid: int32(os.Getpid()),
 	}
+	why := v.node.readiness().Clients
+	s.Readiness = &nodev1.Readiness{Ready: why == "", Reason: why}
 	v.losses(s)
 	s.UncleanEndsUnixMs = v.node.uncleanEnds()
 	s.PublicCertificates = v.publicCertificates()

@@ -94,7 +94,6 @@ func (n *Node) noteWithdrawn(why error) (notice string) {
 func (n *Node) standBy(ctx context.Context, why error) error {
 	notice := n.noteWithdrawn(why)
 	n.log.Error("identity_withdrawn", zap.Error(why), zap.String("cure", trust.WithdrawnCure(n.cfg.Data)))
-	n.deps.Manager.Status("FAIL " + notice)
 	if n.deps.ReleasePorts != nil {
 		n.deps.ReleasePorts()
 	}
@@ -108,6 +107,7 @@ func (n *Node) standBy(ctx context.Context, why error) error {
 			return admin.ServeWithdrawn(ctx, n.cfg.AdminSocket, notice, n.examineWithdrawn)
 		})
 	}
+	n.deps.Manager.Ready("FAIL " + notice) // otherwise `systemctl start` would wait for a new certificate
 	select {
 	case <-ctx.Done():
 		return n.end(p, nil)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,44 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/postroad/postroad/cmd/postroad/setup"
-	"github.com/postroad/postroad/cmd/postroad/supervise"
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node"
 )
-
-func healthCommand() *cobra.Command {
-	var path string
-	cmd := &cobra.Command{
-		Use:   "health",
-		Short: "Say whether the node on this host accepts mail",
-		Long: `Say whether the node on this host has started and accepts mail. The exit code is 0 if it does, and 1
-if it does not. This is the health check of the container image.
-
-The findings of "postroadctl doctor" do not count, because a restart would not cure them.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !cmd.Flags().Changed("config") {
-				first, _ := os.ReadFile("/proc/1/cmdline") // without it, the usual file is checked
-				args := strings.Split(string(first), "\x00")
-				if !container.Inside() {
-					args = nil
-				}
-				if path = configOfCommand(args, setup.RunningNodeConfig(container.Current().Etc)); path == "" {
-					_, err := fmt.Fprintln(cmd.OutOrStdout(), "This container runs no node.")
-					return err
-				}
-			}
-			if err := checkHealth(cmd.Context(), path); err != nil {
-				return fmt.Errorf("the node does not accept mail: %w", err)
-			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), "The node accepts mail.")
-			return err
-		},
-	}
-	cmd.Flags().StringVar(&path, "config", packagedConfig, "the node's configuration file")
-	return cmd
-}
 
 // configOfCommand returns the node.yaml of a container's command, or "" if the command runs only etcd.
 func configOfCommand(args []string, usual string) string {
@@ -66,22 +30,6 @@ func configOfCommand(args []string, usual string) string {
 		_ = flags.Parse(args[i+2:]) // the node has accepted them
 	}
 	return usual
-}
-
-func checkHealth(ctx context.Context, path string) error {
-	c, err := node.LoadConfig(path)
-	if err != nil {
-		return err
-	}
-	if c.Metrics != "off" {
-		return supervise.Ready(ctx, c.Metrics)
-	}
-	// The node opens its socket just before its SMTP ports.
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", c.AdminSocket)
-	if err != nil {
-		return err
-	}
-	return conn.Close()
 }
 
 // flagsFromEnvironment gives each flag that the command line lacks the value of its variable, such as

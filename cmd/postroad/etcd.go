@@ -149,7 +149,7 @@ func runEtcd(ctx context.Context, c member.Config, id *trust.Identity, offsite r
 	ctx = onHangup(ctx, func() { log.Info("reload") })
 	c.Waiting = func() {
 		// It has started: whoever starts the members one by one is not kept waiting.
-		manager.Ready()
+		manager.Ready("")
 		manager.Status("waits until more than half of the members run")
 	}
 	if manager != nil {
@@ -164,7 +164,7 @@ func runEtcd(ctx context.Context, c member.Config, id *trust.Identity, offsite r
 	})()
 	err = member.Serve(serving, c, func(endpoints []string) {
 		log.Info("etcd_listening", zap.Strings("endpoints", endpoints))
-		manager.Ready()
+		manager.Ready("")
 	})
 	if err == nil {
 		log.Info("stopped")

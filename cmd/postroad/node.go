@@ -88,13 +88,13 @@ func runNode(ctx context.Context, c node.Config, path string, manager *systemd.M
 	return n.Run(onHangup(ctx, func() { n.Reload(node.LoadConfig(path)) }))
 }
 
-// releasing closes the inherited ports that the configuration no longer has, once the node is ready.
+// releasing closes the inherited ports that the configuration no longer has, once the node has started.
 type releasing struct {
 	*systemd.Manager
 	ports *systemd.Ports
 }
 
-func (r releasing) Ready() {
+func (r releasing) Ready(failure string) {
 	r.ports.Release()
-	r.Manager.Ready()
+	r.Manager.Ready(failure)
 }

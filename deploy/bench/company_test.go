@@ -165,7 +165,7 @@ func (c *company) powerCut() {
 		}
 	}
 	for _, n := range nodes {
-		harness.Eventually(c.b, time.Minute, func() error { return supervise.Ready(c.b.Context(), n.Metrics) })
+		harness.Eventually(c.b, time.Minute, func() error { return supervise.Started(c.b.Context(), n.Metrics) })
 	}
 	c.started("after a power cut", began)
 }

@@ -127,6 +127,7 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 			c.Beside[name] = membersBeside(lookups, name, c.Map, c.Members)
 		}
 	}
+	c.HostOf = hostsOfSilent(lookups, c.Map, c.Members)
 	for name, a := range answers {
 		c.Clocks[name] = a.clock
 	}
@@ -168,6 +169,23 @@ func (s *Server) hasMailboxes() error {
 		return status.Error(codes.FailedPrecondition, "this server has hashedRecipients, so it does not know the mailboxes of other nodes; ask a node inside")
 	}
 	return nil
+}
+
+// hostsOfSilent names, for each member of etcd that did not answer, the node on the same host.
+func hostsOfSilent(ctx context.Context, m *topologyv1.ShowResponse, members []*directoryv1.Member) map[*directoryv1.Member]string {
+	silent := slices.DeleteFunc(slices.Clone(members), func(member *directoryv1.Member) bool { return member.GetRole() != "" })
+	hosts := make(map[*directoryv1.Member]string)
+	for _, g := range m.GetGroups() {
+		for _, s := range g.GetServers() {
+			if len(hosts) == len(silent) {
+				return hosts
+			}
+			for _, member := range membersBeside(ctx, s.GetName(), m, silent) {
+				hosts[member] = s.GetName()
+			}
+		}
+	}
+	return hosts
 }
 
 // membersBeside returns the members of etcd that have the name or the address of a node. An

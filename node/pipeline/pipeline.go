@@ -141,6 +141,8 @@ type Pipeline struct {
 
 	// FollowOrigin tells applications of their mail. It must be set before the virtual servers start.
 	FollowOrigin httpd.Follow
+	// Announce gets the readiness of the node every second. It may be nil, and is set before RunMap.
+	Announce func(Readiness)
 
 	Prober    *probe.Prober
 	Channels  *channel.Sender
@@ -260,8 +262,9 @@ func (p *Pipeline) wireIn() (err error) {
 		Devices:       c.Devices,
 		Precheck:      func(e *mail.Envelope, size int64) vserver.Forecast { return p.precheck.Begin(e, size) },
 		Callout:       callout.New(p.callOut).Verify,
-		Full:          func() bool { return p.pressed() == pressure.High },
+		Full:          func() bool { return p.shortage() != "" },
 		Copies:        p.Copies.Admits,
+		HasKeeper:     p.Copies.WouldAdmit,
 		Provisional:   p.catchUp.lasts,
 		Slow:          func() bool { return p.pressed() == pressure.Medium },
 		Node:          p.member.nodeAt,
@@ -453,7 +456,7 @@ func (p *Pipeline) RunMap(ctx context.Context) error {
 	defer p.Catalog.Subscribe(p.configured)()
 	var announcing sync.WaitGroup
 	announcing.Go(func() { p.endCatchUp(ctx) })
-	announcing.Go(func() { p.announceRefusals(ctx) })
+	announcing.Go(func() { p.announceReadiness(ctx) })
 	announcing.Go(func() { p.exchangeHolds(ctx) })
 	p.Table.Run(ctx)
 	announcing.Wait()

@@ -20,13 +20,20 @@ func (o *owner) Store() Store { return Store{o.c.Spool, o} }
 
 // Admits reports whether a virtual server may start receiving a message. It may not if it requires a
 // copy and no keeper is available.
-func (o *owner) Admits(virtualServer mail.GUID) (yes bool) {
+func (o *owner) Admits(virtualServer mail.GUID) bool {
+	yes := o.WouldAdmit(virtualServer)
+	if !yes {
+		o.refused.Add(1)
+	}
+	return yes
+}
+
+// WouldAdmit is Admits for a caller that has no message, so no refusal is counted.
+func (o *owner) WouldAdmit(virtualServer mail.GUID) (yes bool) {
 	if !o.settings.Load().mode(virtualServer).required {
 		return true
 	}
-	if o.change(func() { yes = o.core.Available() }); !yes {
-		o.refused.Add(1)
-	}
+	o.change(func() { yes = o.core.Available() })
 	return yes
 }
 

@@ -25,6 +25,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/internal/phrase"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd/protocol"
@@ -101,8 +102,21 @@ func (d *Directory) LocalPosition(ctx context.Context) (at directory.Position, e
 func (d *Directory) HasMajority(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, membersWithin)
 	defer cancel()
-	_, err := d.client.Get(ctx, d.keys.Identity())
-	return err == nil
+	// The members take turns to answer. With one read for each, a member with a slow disk does not decide.
+	reads := max(1, len(d.client.Endpoints()))
+	results := make(chan error, reads)
+	for range reads {
+		go func() {
+			_, err := d.client.Get(ctx, d.keys.Identity())
+			results <- err
+		}()
+	}
+	for range reads {
+		if err := <-results; err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // member is what the list of members says of one.
@@ -118,7 +132,7 @@ func memberOf(m *pb.Member) *directoryv1.Member {
 func why(err error) string {
 	s := status.Convert(err)
 	if errors.Is(err, context.DeadlineExceeded) || s.Code() == codes.DeadlineExceeded {
-		return fmt.Sprintf("no answer within %v", membersWithin)
+		return string(phrase.NoAnswerWithin) + membersWithin.String()
 	}
 	return s.Message()
 }

@@ -80,13 +80,13 @@ func await(ctx context.Context, try func(context.Context) error) error {
 	return pace.Retry(ctx, 100*time.Millisecond, nil, try)
 }
 
-// awaitNode waits until the node accepts mail.
+// awaitNode waits until the node has started.
 func (h *Host) awaitNode(ctx context.Context, s services) error {
 	c, err := node.LoadConfig(RunningNodeConfig(h.etc()))
 	if err != nil || c.Metrics == "off" {
 		return err
 	}
-	if err := await(ctx, func(ctx context.Context) error { return supervise.Ready(ctx, c.Metrics) }); err != nil {
+	if err := await(ctx, func(ctx context.Context) error { return supervise.Started(ctx, c.Metrics) }); err != nil {
 		return fmt.Errorf("the node did not become ready: %w; 'postroad doctor' looks for the cause, and the log is %s", err, s.log(nodeService))
 	}
 	return nil

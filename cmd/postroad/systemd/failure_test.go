@@ -21,7 +21,7 @@ func TestFailureShowsOnlyWhileTheServiceRuns(t *testing.T) {
 	}
 	defer m.Close()
 	m.Failure("during the start")
-	m.Ready()
+	m.Ready("")
 	m.Failure("")
 	m.Failure("550 no\r\nMAINPID=1\x00\x1b\xff")
 	m.Failure("550 no\r\nMAINPID=1\x00\x1b\xff")

@@ -69,8 +69,11 @@ func watchdog(getenv func(string) string, pid int) (time.Duration, error) {
 	return time.Duration(µs) * time.Microsecond, nil
 }
 
-// Ready ends the start: `systemctl start` returns.
-func (m *Manager) Ready() { m.enter(ready, "READY=1", "STATUS="+ready) }
+// Ready ends the start: `systemctl start` returns. failure is as for [Manager.Failure].
+func (m *Manager) Ready(failure string) {
+	text := cmp.Or(failure, ready)
+	m.enter(text, "READY=1", statusLine(text))
+}
 
 // Stopping begins the stop.
 func (m *Manager) Stopping() {
@@ -101,9 +104,11 @@ func (m *Manager) Failure(text string) {
 	}
 }
 
-// Status is a line for `systemctl status`. The text may quote another host, and systemd drops a
-// status that is too long or not UTF-8.
-func (m *Manager) Status(text string) {
+// Status is a line for `systemctl status`.
+func (m *Manager) Status(text string) { m.tell(statusLine(text)) }
+
+// statusLine cleans a text that may quote another host. systemd drops a status that is too long or not UTF-8.
+func statusLine(text string) string {
 	line := []rune(strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
@@ -113,7 +118,7 @@ func (m *Manager) Status(text string) {
 	if len(line) > longestStatus {
 		line = append(line[:longestStatus], '…')
 	}
-	m.tell("STATUS=" + string(line))
+	return "STATUS=" + string(line)
 }
 
 // Live gives a sign of life twice in each time of the watchdog until ctx ends. It says

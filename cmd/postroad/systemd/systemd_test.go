@@ -56,7 +56,7 @@ func TestLife(t *testing.T) {
 			}
 			defer m.Close()
 			m.Status("booting:\nREADY=1")
-			m.Ready()
+			m.Ready("")
 			for _, want := range []string{"STATUS=booting: READY=1", "READY=1\nSTATUS=ready"} {
 				if got := heard(t, l); got != want {
 					t.Errorf("heard %q, want %q", got, want)
@@ -81,7 +81,7 @@ func TestNoManager(t *testing.T) {
 	if m != nil || err != nil {
 		t.Fatalf("%v, %v", m, err)
 	}
-	m.Ready()
+	m.Ready("")
 	m.Stopping()
 	m.Status("nobody hears this")
 	m.Live(t.Context())

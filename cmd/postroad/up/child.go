@@ -12,6 +12,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/postroad/supervise"
 	"github.com/postroad/postroad/internal/pace"
+	"github.com/postroad/postroad/node"
 )
 
 // spawn runs this program with args until stopping ends. started gets the ID of each new process.
@@ -69,17 +70,21 @@ func inTurns(n int, start, await func(i int) error) error {
 	return nil
 }
 
-// waitReady asks a node until it is ready, its process ends or ctx does. Each node gets readyWithin
+// waitReady asks a node until its start is over, its process ends or ctx does. Each node gets readyWithin
 // anew, because all nodes share the processors of this machine.
-func waitReady(ctx context.Context, node *supervise.Child, metrics string) error {
+func waitReady(ctx context.Context, child *supervise.Child, metrics string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
 	runs := func(err error) bool { return err != supervise.ErrNotRunning }
 	return pace.Retry(ctx, 50*time.Millisecond, runs, func(ctx context.Context) error {
-		if node.PID() == 0 {
+		if child.PID() == 0 {
 			return supervise.ErrNotRunning
 		}
-		return supervise.Ready(ctx, metrics)
+		h, err := supervise.Ask(ctx, metrics)
+		if err == nil && h.Phase == node.Starting {
+			return errors.New(h.Reason)
+		}
+		return err
 	})
 }
 

@@ -292,6 +292,8 @@ func mapServerState(s *topologyv1.Server) state {
 		return state{warning, "refusing"}
 	case s.GetDrain() != "":
 		return state{idle, "drained"}
+	case s.GetSlowDisk():
+		return state{warning, "slow disk"}
 	}
 	return state{good, "up"}
 }

@@ -54,6 +54,8 @@ func loadNode(r *request) (*content, error) {
 	p.Faults = verify.NodeFaults(&nodev1.NodesResponse{Nodes: []*nodev1.StatusResponse{n}}, r.now)
 	p.Facts = []nodeFact{{"Routing group", cell{Text: p.Group}}, {"SMTP address", cell{Text: n.GetSmtpAddress()}},
 		{"Process ID", cell{Text: fmt.Sprint(n.GetPid())}}}
+	level, takesMail := view.TakesMail(n)
+	p.Facts = append(p.Facts, nodeFact{"Takes mail", cell{Level: level, Text: takesMail}})
 	for _, f := range nodeColumns() {
 		p.Facts = append(p.Facts, nodeFact{heading(f.name), f.cell(n, r.now)})
 	}

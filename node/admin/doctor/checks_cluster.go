@@ -63,8 +63,10 @@ var clusterChecks = []Check{
 		Consequence: "As seen from this side, etcd has lost its majority. The nodes that run still accept and deliver mail, " +
 			"but the configuration cannot be changed.",
 		Explanation: "The node that you are connected to does not reach a majority of etcd's members. Mail still flows, because each " +
-			"node has its own copy of the configuration, but the configuration cannot be changed."},
-	{Code: EtcdMemberDown, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{CertExpired, NetworkPartition, PathMTU, NodeSilent},
+			"node has its own copy of the configuration, but the configuration cannot be changed. If the members that would make a " +
+			"majority are only late, for example because of a slow disk, the result is unknown and the check is skipped."},
+	{Code: EtcdMemberDown, Area: Cluster, OfCluster: true, Limit: LongestLimit,
+		Causes: []string{CertExpired, NetworkPartition, PathMTU, DiskSlow, NodeSilent},
 		Passed: "Every member of etcd answers.",
 		Impact: Endangers, Title: "a member of etcd does not work",
 		Explanation: "A member of etcd does not answer, or cannot take changes. The other members still have a majority."},
@@ -93,7 +95,7 @@ var clusterChecks = []Check{
 			"`localSenders`. Its mail passes without these filters. It also ignores `tls.onlyTls13`, `ndrCopyHeadersOnly`, and " +
 			"`allowRelay` of a ForeignConnector."},
 	{Code: EtcdUnreachable, Area: Cluster, Limit: localLimit, Cheap: true,
-		Causes: []string{EtcdDown, CertExpired, CertWithdrawn}, Passed: "The nodes are connected to etcd.",
+		Causes: []string{EtcdDown, CertExpired, CertWithdrawn, DiskSlow}, Passed: "The nodes are connected to etcd.",
 		Impact: Endangers, Title: "the node does not reach etcd",
 		Explanation: "A node has not heard from etcd for 15 seconds. It goes on with its own copy of the configuration and receives no " +
 			"changes. A node that has never reached etcd cannot finish its start."},
@@ -128,12 +130,14 @@ var clusterChecks = []Check{
 		Explanation: "Two hosts run as the same server, usually because a virtual machine was [cloned](../troubleshooting.md#two-hosts-run-as-one-node). " +
 			"The neighbours of the server notice it within a minute. A restart or a new address does not cause this finding."},
 	nodeKilledCheck,
-	{Code: NodeSilent, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true, Causes: []string{CertExpired, ClockWrong, NetworkPartition, PathMTU},
+	{Code: NodeSilent, Area: Cluster, OfCluster: true, Limit: LongestLimit, NodeWide: true,
+		Causes: []string{CertExpired, ClockWrong, NetworkPartition, PathMTU, DiskSlow},
 		Passed: "Every node answers.",
 		Impact: Hurts, Title: "the node does not answer",
 		Explanation: "A node does not answer on its admin port, so its own checks did not run. The cure is to start the node only if its host " +
 			"refuses the connection. If the node does not start, run `postroad doctor` on its host."},
-	{Code: NodeUnchecked, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "Every node that answers has run its checks.",
+	{Code: NodeUnchecked, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{DiskSlow},
+		Passed: "Every node that answers has run its checks.",
 		Impact: Endangers, Title: "the node did not run its checks",
 		Explanation: "A node answers, but did not run its checks. Its version is too old, it took too long, or you are connected to a " +
 			"server with `hashedRecipients`, which may not ask other nodes for details."},
@@ -157,7 +161,7 @@ var clusterChecks = []Check{
 	{Code: LedgerUnbalanced, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "Every ledger balances.",
 		Impact: Hurts, Title: "the spool does not match its ledger",
 		Explanation: "The spool of a node holds other mail than its ledger says, so mail was lost or the spool is damaged."},
-	{Code: SecondCopy, Area: Cluster, Limit: localLimit, Cheap: true, Causes: []string{NodeSilent, PortClosed, DiskFull},
+	{Code: SecondCopy, Area: Cluster, Limit: localLimit, Cheap: true, Causes: []string{NodeSilent, PortClosed, DiskFull, DiskSlow},
 		Passed: "No waiting mail lacks a second copy that it should have.",
 		Impact: Hurts, OfWarning: Endangers, Title: "mail lacks its second copy",
 		Explanation: "Mail that should have a [second copy](../second-copy.md) has none, or a node keeps copies for a node that is away. " +
@@ -167,7 +171,7 @@ var clusterChecks = []Check{
 		Impact: Hurts, OfWarning: Endangers, Title: "a virtual server does not run as configured",
 		Explanation: "A virtual server does not run as configured. The check warns if a part of it does not work, and fails if it does not listen at all."},
 	{Code: NodeRefusesMail, Area: Cluster, Limit: localLimit, Cheap: true,
-		Causes: []string{DiskFull, Overloaded, SecondCopy, ObjectDegraded}, Passed: "No node refuses mail.",
+		Causes: []string{DiskFull, DiskSlow, Overloaded, SecondCopy, ObjectDegraded}, Passed: "No node refuses mail.",
 		Impact: Hurts, Title: "the node refuses mail",
 		Explanation: "A node has told the others that it takes no mail, for example because its disk hangs or its virtual server is " +
 			"paused. Mail goes round the node where it can, and mail for its mailboxes waits."},
@@ -208,7 +212,7 @@ var clusterChecks = []Check{
 		Explanation: "A routing group reaches no working connector for the address space `*`. If the organisation has no such " +
 			"connector at all, as may be intended for an inside relay, this is only a warning."},
 	{Code: NodesDisagree, Area: Cluster, Limit: LongestLimit, Causes: []string{EtcdUnreachable, DirectoryRefused, NodeSilent, PortClosed,
-		PathMTU, LinkDown, ServerDown, GroupUnjoined}, Passed: "All nodes have the same link state and configuration.",
+		PathMTU, LinkDown, ServerDown, GroupUnjoined, DiskSlow}, Passed: "All nodes have the same link state and configuration.",
 		Impact: Endangers, Title: "the nodes disagree about routes or the configuration",
 		Explanation: "The nodes have had different link state or different revisions of the configuration for several seconds, " +
 			"so they may choose different routes."},
@@ -237,7 +241,8 @@ var clusterChecks = []Check{
 			"only warns if a daily limit in the connector's `limits` holds the mail back, or if another bridgehead has taken the mail over."},
 	{Code: MailStalled, Area: Cluster, Limit: localLimit, Cheap: true, Passed: "No mail has stalled.",
 		Causes: []string{SmartHostRecovered, DiskFull, PasswordFile, PortClosed, NodeSilent, NodeRefusesMail, NodeTakesNoMail, Drained, LinkDown, ServerDown,
-			GroupCutOff, NoWayOut, Resolver, OutboundPort, SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, Milter, LMTP, MailFolder, ProviderHold},
+			GroupCutOff, NoWayOut, Resolver, OutboundPort, SmartHostName, SmartHost, SmartHostTLS, SmartHostLogin, Milter, LMTP, MailFolder, ProviderHold,
+			DiskSlow},
 		Impact: Hurts, Title: "mail has stalled",
 		Explanation: "Mail waits, and the finding gives the reason of its queue. For your own nodes, mailbox stores and smart hosts, the " +
 			"check warns after a minute and fails after 15 minutes. For other people's mail hosts it warns after an hour and never fails, " +

@@ -8,6 +8,7 @@ const (
 	ClockWrong        = "clock-wrong"
 	DataFolder        = "data-folder"
 	DiskFull          = "disk-full"
+	DiskSlow          = "disk-slow"
 	Overloaded        = "overloaded"
 	CertUnreadable    = "cert-unreadable"
 	CertExpired       = "cert-expired"
@@ -46,6 +47,11 @@ var hostChecks = []Check{
 		Impact: Hurts, Title: "the disk is short of space",
 		Explanation: "The disk of the data folder is short of space or inodes. The check warns when the node slows mail down, and fails " +
 			"when the node refuses mail. The limits are `backPressure` of the Server and `minFree` in `node.yaml`."},
+	{Code: DiskSlow, Area: Host, OfCluster: true, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "No node reports a slow disk.",
+		Impact: Hurts, Title: "the disk is slow",
+		Explanation: "The disk of a node's spool has repeatedly needed two seconds or more for a sync. The node still takes mail, but other " +
+			"nodes route through it only if there is no other way. It recovers by itself when the disk has been quick for 30 seconds. A node " +
+			"notices a slow disk only when it uses the disk, and older nodes do not report one."},
 	{Code: Overloaded, Area: Host, Limit: localLimit, Cheap: true, NodeWide: true, Passed: "Memory and the number of queued messages are within their limits.",
 		Impact: Hurts, Title: "the node is overloaded",
 		Explanation: "The node uses more memory or holds more messages than `backPressure` of its Server allows. The check warns when " +

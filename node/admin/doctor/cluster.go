@@ -29,6 +29,8 @@ type ClusterFacts struct {
 	Members []*directoryv1.Member
 	// Beside has, for each node that is silent or cut off, the members that run on its host.
 	Beside map[string][]*directoryv1.Member
+	// HostOf names, for each member that did not answer, the node that runs on the same host, if one is known.
+	HostOf map[*directoryv1.Member]string
 	// Majority says that etcd has just confirmed a read with a majority of its members.
 	Majority bool
 	Map      *topologyv1.ShowResponse
@@ -47,7 +49,7 @@ type ClusterFacts struct {
 func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	var names []string
 	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.network(), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.backups(now), c.validated(),
-		c.singlePoints(), c.renamed(), c.ignoredFilters())
+		c.singlePoints(), c.renamed(), c.ignoredFilters(), c.slowDisks())
 	for _, s := range c.Nodes {
 		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}

@@ -45,7 +45,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		}
 		f := Finding{Code: EtcdMemberDown, Result: Fail, Object: object, DependsOn: causes[:2:2],
 			Text: fmt.Sprintf("The member at %s does not work: %s", m.GetAddress(), sentence(m.GetError())),
-			Cure: "The member may be running. Check its host, and the network and the firewalls on the way to it. " + ifGone}
+			Cure: "The cause is unknown, and the member may be running. Check its host, its disk and the way to it. " + ifGone}
 		// A host that is dead or cut off silences both. One that refuses the connection has a fault of etcd's own.
 		explained := m.GetRole() != ""
 		for node, members := range c.Beside {
@@ -56,12 +56,20 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		}
 		ownFault = ownFault || !explained
 		switch {
+		case c.isLate(m):
+			f.Text = fmt.Sprintf("The member at %s does not answer in time: %s", m.GetAddress(), sentence(m.GetError()))
+			f.Cure = c.lateCure(m)
+			f.DependsOn = append(f.DependsOn, server(c.HostOf[m]))
 		case fault.OfCertificate():
 			f.Cure, f.Paste = instruction(verify.CertificateAdvice(fault)), ""
 		case fault == phrase.FaultRefused || m.GetName() == "" && m.GetId() != "": // etcd has no name for a member that never ran
 			f.Cure, f.Paste, stopped = "Start it on its host, or open its ports. "+ifItStops+ifGone, startMember, true
 		}
 		down, reasons, causes = append(down, f), append(reasons, m.GetAddress()+": "+m.GetError()), append(causes, object)
+	}
+	if !c.Majority && c.mayHaveMajority() {
+		const why = "etcd did not confirm a read in time, although enough of its members may be running. Whether it takes changes is unknown."
+		return slices.Concat(found, down, []Finding{Undecided(EtcdDown, why), Undecided(EtcdNoSpareVote, why)})
 	}
 	if !c.Majority {
 		const why = "etcd has no majority."
@@ -75,7 +83,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			Cure: "Start the members on their hosts, or open their ports. Do not move a member's data away while etcd has no majority. " +
 				"If most members are lost for good, run `postroad recover` on the host with the newest data.", Paste: startMember}
 		if !stopped {
-			f.Cure, f.Paste = "The members may be running. Check their hosts, their certificates, and the network and the firewalls on the way to them.", ""
+			f.Cure, f.Paste = "The cause is unknown, and the members may be running. Check their hosts, their disks, their certificates and the way to them.", ""
 		}
 		return append(found, Undecided(EtcdMemberDown, why), Undecided(EtcdNoSpareVote, why), f)
 	}

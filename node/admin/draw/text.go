@@ -167,6 +167,9 @@ func box(g *topologyv1.Group) []string {
 		if s.GetRefusal() != "" {
 			l += ", refuses mail"
 		}
+		if s.GetSlowDisk() {
+			l += ", slow disk"
+		}
 		lines = append(lines, l)
 		inner = max(inner, utf8.RuneCountInString(l))
 	}

@@ -25,6 +25,7 @@ func (n *Node) ownExams() []Exam {
 		known(func() []doctor.Finding {
 			return doctor.Resources(n.Host.Data, n.Status().GetPressure(), n.Stages.Spool.Full())
 		}, doctor.DiskFull, doctor.Overloaded),
+		known(n.slowDisk, doctor.DiskSlow),
 		known(n.bindings, doctor.PortTaken),
 		known(n.acme, doctor.ACMEFailing),
 		known(n.clientUsage, doctor.CertNotForClients),
@@ -63,6 +64,13 @@ func (n *Node) bindings() (found []doctor.Finding) {
 		}
 	}
 	return append(found, n.ConsolePort...)
+}
+
+func (n *Node) slowDisk() []doctor.Finding {
+	if !n.Stages.Spool.DiskSlow() {
+		return nil
+	}
+	return []doctor.Finding{doctor.SlowDisk(n.Host.Name)}
 }
 
 func (n *Node) etcd() []doctor.Finding {

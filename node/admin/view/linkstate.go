@@ -127,9 +127,13 @@ func LinkChange(k *linkstatev1.LinkChange) string {
 	return text + clause(": ", strings.TrimSpace(k.GetReason())) + "\n"
 }
 
-// serverReason names the node that reported a server as down, or says why the server refuses mail.
+// serverReason names the node that reported a server as down, or says why mail avoids the server.
 func serverReason(r *linkstatev1.Record, accuser string) string {
-	return cmp.Or(clause("says ", accuser), clause("refuses mail: ", r.GetRefusal()))
+	slow := ""
+	if r.GetSlowDisk() {
+		slow = "its disk is slow"
+	}
+	return cmp.Or(clause("says ", accuser), clause("refuses mail: ", r.GetRefusal()), slow)
 }
 
 // serverDrain returns how a server is drained, or "".

@@ -22,6 +22,8 @@ func Nodes(m *nodev1.NodesResponse, now time.Time) Table {
 			smtp = "REFUSES"
 		} else if n.GetMailPortClosed() != "" {
 			smtp = "CLOSED"
+		} else if r := n.GetReadiness(); r != nil && !r.GetReady() {
+			smtp = "not ready"
 		}
 		queued := fmt.Sprint(n.GetQueued())
 		if loss := verify.LossOf(n.GetLostSpools()); n.GetMailLost() != "" && (loss.TakenOver == 0 || loss.Unaccounted > 0) {
@@ -39,6 +41,18 @@ func Nodes(m *nodev1.NodesResponse, now time.Time) Table {
 	}
 	AddCopyColumns(&t, m.GetNodes())
 	return t
+}
+
+// TakesMail says whether a node takes mail from clients, and why not.
+func TakesMail(n *nodev1.StatusResponse) (level, text string) {
+	switch r := n.GetReadiness(); {
+	case r == nil:
+		return Idle, "unknown"
+	case r.GetReady():
+		return Good, "yes"
+	default:
+		return Warning, "no: " + r.GetReason()
+	}
 }
 
 // Pressure returns the level of back pressure, and the resources that are short.

@@ -39,6 +39,7 @@ type Remark struct {
 type LinkHealth struct {
 	nodes, connectors                         int
 	down, suspect, unknown, refusing, drained []string
+	slow                                      []string // nodes whose disk is slow
 	broken, resting                           []string // connectors that are down, and those that are drained
 	beyond                                    []string // connectors whose state a partition hides
 	up                                        []string // the other connectors
@@ -50,7 +51,7 @@ func LinkHealthOf(m *topologyv1.ShowResponse) (h LinkHealth) {
 		for _, s := range g.GetServers() {
 			h.nodes++
 			lists := map[string]*[]string{"down": &h.down, "suspect": &h.suspect, "unknown": &h.unknown, "refuses mail": &h.refusing,
-				"drained hard": &h.drained, "drained soft": &h.drained}
+				"drained hard": &h.drained, "drained soft": &h.drained, "slow disk": &h.slow}
 			_, word := ServerState(s)
 			if list := lists[word]; list != nil {
 				*list = append(*list, s.GetName())
@@ -99,6 +100,8 @@ func ServerState(s *topologyv1.Server) (level, word string) {
 		return Warning, s.GetState()
 	case s.GetRefusal() != "":
 		return Bad, "refuses mail"
+	case s.GetSlowDisk():
+		return Bad, "slow disk"
 	case s.GetDrain() != "":
 		return Idle, "drained " + s.GetDrain()
 	}
@@ -125,6 +128,8 @@ func (h LinkHealth) NodeFigure(missing map[string]string) Figure {
 		f.Level, f.Detail = Bad, fmt.Sprint(len(h.down), " down")
 	case len(h.refusing) > 0:
 		f.Level, f.Detail = Bad, fmt.Sprint(len(h.refusing), " refusing mail")
+	case len(h.slow) > 0:
+		f.Level, f.Detail = Bad, fmt.Sprint(len(h.slow), " with a slow disk")
 	case away > 0:
 		f.Level, f.Detail = Warning, fmt.Sprint(away, " silent")
 	case len(h.drained) > 0:
@@ -180,6 +185,7 @@ func (o Overview) Verdict() Verdict {
 	}
 	name(Bad, "/nodes", h.down, "node", "is down", "are down")
 	name(Bad, "/nodes", h.refusing, "node", "refuses mail", "refuse mail")
+	name(Bad, "/nodes", h.slow, "node", "has a slow disk", "have slow disks")
 	name(Bad, "/map", h.broken, "connector", "is down", "are down")
 	faults, advice := doctor.Faults(o.Findings)
 	hurts := len(faults) > 0 && faults[0].Impact() == doctor.Hurts

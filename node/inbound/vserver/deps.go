@@ -70,6 +70,8 @@ type Deps struct {
 	Full func() bool
 	// Copies says whether a virtual server can have the second copies that it requires. nil: always.
 	Copies func(virtualServer mail.GUID) bool
+	// HasKeeper gives the answer of Copies without counting a refusal. nil: always.
+	HasKeeper func(virtualServer mail.GUID) bool
 	// Provisional says that the configuration may be out of date, so that no refusal may be permanent. nil: never.
 	Provisional func() bool
 	// Slow says whether mail from outside is to come more slowly. nil: never.

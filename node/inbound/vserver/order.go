@@ -1,7 +1,8 @@
 package vserver
 
 // This file has the order in which the settings of a virtual server decide. The first entry that
-// refuses a command gives the reply. An entry without a name belongs to no setting.
+// refuses a command gives the reply. An entry without a name belongs to no setting. An entry that
+// refuses all mail alike must be known to [Set.Readiness] too.
 
 // always marks an entry that is in its list whatever the virtual server's settings are. Such an
 // entry has a default that refuses, or it reads something that can change without new rules.

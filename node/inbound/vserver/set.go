@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -45,6 +46,8 @@ type Set struct {
 	sockets map[place]*socket
 	status  map[string]*Status // by name
 	closed  bool
+
+	gates atomic.Pointer[[]gate]
 }
 
 // Fault is what keeps a virtual server, or one of its bindings, from working.

@@ -80,6 +80,7 @@ func (s *Set) judge(all []directory.VirtualServer) {
 			*old = Status{Name: e.Name, State: state, Reason: reason, Since: time.Now()}
 		}
 	}
+	s.noteGates(all)
 }
 
 // judgeRunning is judge without a new configuration.

@@ -1,0 +1,72 @@
+package vserver
+
+import (
+	"github.com/postroad/postroad/internal/phrase"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// Readiness says whether a virtual server takes any mail at all, whatever the message is.
+type Readiness struct {
+	VirtualServer string
+	// Clients is why the virtual server refuses all clients, and Nodes why it refuses the other nodes.
+	// Each is empty if it takes their mail.
+	Clients, Nodes string
+}
+
+// gate is a virtual server as a new connection would find it.
+type gate struct {
+	name    string
+	stopped bool
+	open    *virtual // nil: nothing listens
+}
+
+// noteGates records what listens. Readiness reads that record without the Set's lock, which is held
+// while files are read from a disk that may hang.
+func (s *Set) noteGates(all []directory.VirtualServer) {
+	gates := make([]gate, len(all))
+	for i, e := range all {
+		gates[i] = gate{name: e.Name, stopped: s.status[e.Name].State == StateStopped}
+		if v := s.running[e.GUID]; v != nil && len(v.listeners) > 0 {
+			gates[i].open = v
+		}
+	}
+	s.gates.Store(&gates)
+}
+
+// Readiness has an entry for each virtual server of the node. It reads the rules and asks the
+// dependencies by which sessions refuse. The caller knows the spool and the back pressure itself.
+func (s *Set) Readiness() []Readiness {
+	gates := s.gates.Load()
+	if gates == nil {
+		return nil
+	}
+	all := make([]Readiness, len(*gates))
+	for i, g := range *gates {
+		why := s.refusesAll(g)
+		all[i] = Readiness{VirtualServer: g.name, Clients: why, Nodes: why}
+		if s.deps.drained() {
+			all[i].Clients = "the node is drained"
+		}
+	}
+	return all
+}
+
+// refusesAll says why a virtual server refuses both clients and nodes, or is empty.
+func (s *Set) refusesAll(g gate) string {
+	switch {
+	case g.open == nil && g.stopped:
+		return phrase.VirtualServerStopped
+	case g.open == nil:
+		return phrase.VirtualServerFailed
+	}
+	r := g.open.rules.Load()
+	switch {
+	case !s.deps.Directory.Config().HasOrganization():
+		return "the configuration is missing"
+	case r.paused:
+		return phrase.VirtualServerPaused
+	case s.deps.HasKeeper != nil && !s.deps.HasKeeper(r.guid):
+		return phrase.NoSecondCopy
+	}
+	return ""
+}
