@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -73,6 +74,20 @@ func (d *Disk) Sync() {
 	root := d.open()
 	defer root.Close()
 	Must(d.t, unix.Syncfs(int(root.Fd())))
+}
+
+// Stall keeps all writes to the disk waiting for a while, as a disk does whose sync takes that long.
+func (d *Disk) Stall(lasting time.Duration) {
+	d.t.Helper()
+	const (
+		freeze = 0xc0045877 // FIFREEZE
+		thaw   = 0xc0045878 // FITHAW
+	)
+	root := d.open()
+	defer root.Close()
+	Must(d.t, unix.IoctlSetInt(int(root.Fd()), freeze, 0))
+	time.Sleep(lasting)
+	Must(d.t, unix.IoctlSetInt(int(root.Fd()), thaw, 0))
 }
 
 // CutPower kills the processes as a power cut does, and mounts what the disk has kept. Any other process that

@@ -111,6 +111,7 @@ var accidents = []action{
 				w.hosts[args[0]].fill(free << 20)
 			}
 		}},
+	slowDisk,
 	{name: "empty", weight: 2,
 		choices: func(m *model) []string {
 			return where(m.services(), func(s string) bool { return m.calm() && !(m.rotated && strings.HasPrefix(s, m.issuer)) })

@@ -22,6 +22,8 @@ func (w *world) checkPromises() {
 	} else {
 		w.checkDiagnosis()
 	}
+	w.checkReadiness()
+	w.checkSlowDisks()
 	w.checkRoute()
 	harness.Must(w.t, w.record.mistakes())
 }
