@@ -22,15 +22,17 @@ func routeExplain(c *cli) *cobra.Command {
 		Short: "Show the route of mail to an address, and why it was chosen",
 		Long: `Show which route mail to an address takes, and why the other routes were not chosen.
 
-The answer assumes that a virtual server or the pickup folder has already accepted the message.
-It names the mail rules that would hold, return, redirect or journal the message. If a rule
-depends on something that the flags cannot give, such as a header field, the answer says so and
-assumes that the rule does not match.
+The answer says whether a virtual server refuses the message, with the setting and the reply.
+If that depends on a fact that you have not given, it names the fact. Nothing is sent, and
+neither DNS nor a milter is asked. With --client alone, the client has not signed in.
+
+The answer names the mail rules that would hold, return, redirect or journal the message. If a
+rule depends on something that the flags cannot give, such as a header field, the answer says so
+and assumes that the rule does not match.
 
 Each change that a rewrite rule makes is shown, at arrival and at departure. The header fields
 From and To are assumed to hold the sender and the recipient. Without --client or --account, the
-client is assumed to be one that may relay. With --client alone, the answer says if that client
-may not relay to the address.
+route is that of a client that may relay.
 
 With --at, the answer comes from an earlier routing table. Give the version of the table, which
 'route log' and tracking show, or a time. A time may be written as 2026-05-04T12:30:00Z, in
@@ -61,12 +63,12 @@ MiB. If you ask for an older table, the error names the oldest one available.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&req.From, "from", "", "show the route from this server (default: the node that you are connected to)")
-	f.StringVar(&req.Sender, "sender", "", "envelope sender, for mail rules and sender restrictions; \"<>\" for a bounce from another host")
+	f.StringVar(&req.Sender, "sender", "", "envelope sender; \"<>\" for a bounce from another host")
 	f.BoolVar(&req.Authenticated, "authenticated", false, "assume that the sender has signed in")
-	f.StringVar(&req.Client, "client", "", "IP address of the client that sends the message, for relay control and mail rules")
-	f.StringVar(&req.Helo, "helo", "", "name that the client gives in HELO or EHLO, for the checks of a virtual server")
-	f.StringVar(&req.Account, "account", "", "account with which the client has signed in, for mail rules")
-	f.StringVar(&req.VirtualServer, "virtual-server", "", "virtual server that accepts the message, for mail rules")
+	f.StringVar(&req.Client, "client", "", "IP address of the client that sends the message")
+	f.StringVar(&req.Helo, "helo", "", "name that the client gives in HELO or EHLO")
+	f.StringVar(&req.Account, "account", "", "account with which the client has signed in")
+	f.StringVar(&req.VirtualServer, "virtual-server", "", "virtual server to which the client connects (default: each of the node)")
 	f.StringVar(&size, "size", "0", "size of the message in bytes, or with a unit as in 500K, 5M or 1G")
 	f.StringVar(&at, "at", "", "use the routing table of this version or time (default: the current table)")
 	f.StringVar(&req.Priority, "priority", "", "priority of the message: low, normal or high")

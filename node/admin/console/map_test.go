@@ -238,6 +238,10 @@ func TestTheQuestionWhetherAClientMayRelayGetsAPlainAnswer(t *testing.T) {
 		"<b>No.</b> The client 10.0.0.7 is refused":                   {Refusal: "5.1.1"},
 		"<b>Yes.</b> The client 10.0.0.7 may send to pat@b.test":      {Category: []string{"10.0.0.7 is the device mfp"}},
 		"<b>Not in every case:</b> it needs a sign-in.":               {Category: []string{"it needs a sign-in; the way below is for other clients"}},
+
+		"<b>Not in every case:</b> virtual server mx may stop the mail by blockLists, which depends on DNS.": {
+			Refusals: []*topologyv1.Refusal{{VirtualServer: "mx", Setting: "blockLists", DependsOn: []string{"DNS"}}}},
+		"<b>Yes.</b> The client 10.0.0.7 may send": {Refusals: []*topologyv1.Refusal{{VirtualServer: "submission", Setting: "authentication.required"}}},
 	} {
 		m.Address = "pat@b.test"
 		r := newRig(t, mapFake(threeSiteMap()).set(topologyv1.TopologyService_Explain_FullMethodName, m))

@@ -34,14 +34,36 @@ func newRelayAnswer(client string, m *topologyv1.ExplainResponse) *relayAnswer {
 	case m.GetRefusal() != "":
 		return &relayAnswer{bad, "No.", fmt.Sprintf("%s is refused when it sends to %s (%s). The route below says why.", client, m.GetAddress(), m.GetRefusal())}
 	}
-	for _, line := range m.GetCategory() {
-		if phrase.WayForOthers.In(line) || phrase.RelaysOnlyIf.In(line) {
+	if doubts := doubtsOf(m.GetRefusals()); doubts != "" {
+		return &relayAnswer{warning, "Not in every case:", doubts + " The route below says more."}
+	}
+	for _, line := range m.GetCategory() { // a node of an older version has only these sentences
+		limits := phrase.WayForOthers.In(line) || phrase.RelaysOnlyIf.In(line)
+		if limits && len(m.GetRefusals()) == 0 {
 			limit, _, _ := strings.Cut(line, string(phrase.WayForOthers))
 			return &relayAnswer{warning, "Not in every case:", limit + "."}
 		}
 	}
 	return &relayAnswer{good, "Yes.",
 		fmt.Sprintf("%s may send to %s through %s. The route below shows what becomes of the mail.", client, m.GetAddress(), m.GetNode())}
+}
+
+// doubtsOf names the first setting that may stop the client's mail, or returns "". A virtual server
+// that demands a sign-in does not count, because such a client is not meant to use it.
+func doubtsOf(refusals []*topologyv1.Refusal) string {
+	for _, r := range refusals {
+		wantsSignIn := slices.ContainsFunc(refusals, func(other *topologyv1.Refusal) bool {
+			return other.GetVirtualServer() == r.GetVirtualServer() && other.GetSetting() == "authentication.required" && len(other.GetDependsOn()) == 0
+		})
+		switch cause := cmp.Or(r.GetSetting(), r.GetReply()); {
+		case wantsSignIn:
+		case len(r.GetDependsOn()) == 0:
+			return fmt.Sprintf("virtual server %s stops the mail by %s.", r.GetVirtualServer(), cause)
+		default:
+			return fmt.Sprintf("virtual server %s may stop the mail by %s, which depends on %s.", r.GetVirtualServer(), cause, strings.Join(r.GetDependsOn(), ", "))
+		}
+	}
+	return ""
 }
 
 type tracedRoute struct{ *topologyv1.Route }

@@ -19,8 +19,8 @@ import (
 	"github.com/postroad/postroad/routing"
 )
 
-// Explain says what this node would do with a message to one address. It runs the categorizer, the
-// planner of the queues and the routing table on a message that does not exist.
+// Explain says what this node would do with a message to one address. It runs the SMTP session, the
+// categorizer, the planner of the queues and the routing table on a message that does not exist.
 func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.ExplainResponse, error) {
 	then, err := tp.table.At(req)
 	if err != nil {
@@ -44,6 +44,9 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	}
 	if missing, ok := errors.AsType[*categorize.Incomplete](err); ok {
 		out.Routes = []*topologyv1.Route{unresolved(req.GetAddress(), missing)}
+		if then.From == 0 {
+			tp.explainDialogue(entrance, req, false, out)
+		}
 		return out, nil
 	} else if err != nil {
 		return nil, err
@@ -70,19 +73,16 @@ func (tp *topology) Explain(req *topologyv1.ExplainRequest) (*topologyv1.Explain
 	if err := x.redirections(q, out); err != nil {
 		return nil, err
 	}
-	x.refusal(category.Messages[0], out)
 	if !x.past {
-		entrance.relaying(tp.catalog, &q.Envelope, out)
-		out.Category = append(entrance.device(&q.Envelope), out.Category...)
+		tp.explainDialogue(entrance, req, tp.senderMatters(category), out)
 	}
-	if x.past || out.GetRelayDenied() || len(category.Messages[0].Targets) == 0 {
-		return out, nil
-	}
-	if err := entrance.senderRouting(tp.catalog, &q.Envelope, out); err != nil || out.GetRefusal() != "" {
-		return out, err
-	}
-	entrance.checks(&q.Envelope, req.GetHelo(), out)
 	return out, nil
+}
+
+// senderMatters reports whether restrictions of the recipient or of connectors can refuse some senders.
+func (tp *topology) senderMatters(category categorize.Explanation) bool {
+	leaves := slices.ContainsFunc(category.Messages[0].Targets, func(t mail.Target) bool { return t.Destination.Place != mail.PlaceLocal })
+	return category.Restricted || leaves && !tp.catalog.Config().SenderLists().Empty()
 }
 
 func question(req *topologyv1.ExplainRequest) (q categorize.Question, err error) {
@@ -146,22 +146,6 @@ func (x *explainer) message(m categorize.Message, out *topologyv1.ExplainRespons
 	}
 	for _, f := range m.Failed {
 		out.Routes = append(out.Routes, failed(f.Address.String(), f.Outcome))
-	}
-}
-
-// refusal adds what a virtual server answers at RCPT if it can see that the mail has no way.
-func (x *explainer) refusal(m categorize.Message, out *topologyv1.ExplainResponse) {
-	if x.past || m.Envelope.System || len(m.Targets) == 0 || x.refusedByRule(x.entrance.written(m.Envelope), out) {
-		return
-	}
-	o := x.stages.PermanentFailure(m.Result, m.Envelope.SentSize)
-	if o == nil {
-		return
-	}
-	out.Refusal = o.Status.String()
-	if r := out.Routes[0]; r.GetResult() != "failed" || r.GetStatus() != out.Refusal {
-		out.Category = append(out.Category, fmt.Sprintf(
-			"an SMTP client is refused at RCPT, before rules apply (%s %s); the way below is for sendmail, pickup and other nodes", o.Status, o.Text))
 	}
 }
 

@@ -15,10 +15,10 @@ func TestExplainChecks(t *testing.T) {
 		`{list: names, match: submitter = stranger, refuse: [unknown-sender-domain]}, {match: submitter = relay, action: OK}, `+
 		`{match: recipient = all@firm.test, action: REJECT staff only}]}}`)
 	for _, c := range []struct{ client, to, refusal, has, lacks string }{
-		{"192.0.2.1", "ada@firm.test", "", "checks[0] of virtual server gate will test for unknown-sender-domain", "checks[2]"},
+		{"192.0.2.1", "ada@firm.test", "", "may refuse it by checks[0] (depends on sender and DNS)", "checks[2]"},
 		{"192.0.2.1", "all@firm.test", "5.7.1", "staff only", "checks[1]"},
-		{"10.0.0.1", "all@firm.test", "", "checks[1] of virtual server gate has the action OK", "checks[2]"},
-		{"", "all@firm.test", "", "has the action OK, if submitter = relay", "failed"},
+		{"10.0.0.1", "all@firm.test", "", "checks[1] of virtual server gate takes the action OK", "checks[2]"},
+		{"", "all@firm.test", "", "checks[2] (depends on client", "failed"},
 	} {
 		m, err := op.Explain(&topologyv1.ExplainRequest{Address: c.to, Client: c.client, VirtualServer: "gate"})
 		if err != nil {
@@ -36,11 +36,11 @@ func TestExplainJudgesDefectsThatNeedNoDNS(t *testing.T) {
 {kind: VirtualServer, name: gate, spec: {server: paris-1, bindings: ["127.0.0.2:0"], checks: [`+
 		`{match: helo = printer, action: OK}, {refuse: [unknown-helo, non-fqdn-helo]}, {list: b, refuse: [non-fqdn-sender, non-fqdn-recipient], code: 450}]}}`)
 	for _, c := range []struct{ helo, sender, refusal, has string }{
-		{"", "", "", "finds no non-fqdn-recipient, and will test for non-fqdn-sender"},
-		{"mx.partner.test", "<>", "", "finds no non-fqdn-helo, and will test for unknown-helo"},
+		{"", "", "", "checks[1] (depends on helo and DNS) or checks[2] (depends on sender)"},
+		{"mx.partner.test", "<>", "", "by checks[1] (depends on DNS)"},
 		{"pc", "a@partner.test", "5.5.2", "<pc>: Helo command rejected: need fully-qualified hostname"},
-		{"printer", "a@partner.test", "", "finds no non-fqdn-sender or non-fqdn-recipient"},
-		{"", "root@pc", "4.5.2", "checks[2] of virtual server gate refuses the mail for non-fqdn-sender"},
+		{"printer", "a@partner.test", "", "checks[0] of virtual server gate takes the action OK"},
+		{"", "root@pc", "4.5.2", "refuses it by checks[2]: 450 4.5.2 <root@pc>"},
 	} {
 		m, err := op.Explain(&topologyv1.ExplainRequest{Address: "ada@firm.test", Helo: c.helo, Sender: c.sender, Client: "192.0.2.1", VirtualServer: "gate"})
 		if err != nil {
@@ -66,9 +66,9 @@ func TestExplainLeavesOpenWhatItCannotSee(t *testing.T) {
 		t.Fatalf("refusal %q, error %v", m.GetRefusal(), err)
 	}
 	text := strings.Join(strings.Fields(view.Route(m)), " ")
-	for _, want := range []string{"will test for pregreet, unlisted-sender", "will test for listed-client", "REJECT, if sender-mx",
-		"will test for unverified-recipient, unverified-sender", "REJECT, if body-line",
-		"OK for clients that allow.test lists", "REJECT, if mime-header", "rule scan redirects it to unix:/run/scan"} {
+	for _, want := range []string{"checks[0] (depends on timing)", "checks[1] (depends on DNS)", "checks[2] (depends on DNS)",
+		"checks[3] (depends on callout)", "checks[6] (depends on DNS)", "checks[4] (depends on content)", "checks[7] (depends on content)",
+		"checks[5] of virtual server gate takes the action OK", "rule scan redirects it to unix:/run/scan"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)
 		}

@@ -2,10 +2,8 @@ package operator
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
-	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/categorize"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/queue"
@@ -42,33 +40,4 @@ func (x *explainer) redirections(q categorize.Question, out *topologyv1.ExplainR
 		}
 	}
 	return nil
-}
-
-// refusedByRule adds the refusal of an SMTP client by a rule, and says whether there is one.
-func (x *explainer) refusedByRule(env *mail.Envelope, out *topologyv1.ExplainResponse) bool {
-	rule := x.rules.refusing(env)
-	if rule == nil {
-		return false
-	}
-	status := rule.Reply().Status
-	out.Refusal = status.String()
-	if !x.rules.entrance.bySMTP() {
-		out.Category = append(out.Category,
-			fmt.Sprintf("an SMTP client is refused by rule %s (%s); the way below is for sendmail and pickup", rule.Name, status))
-		return true
-	}
-	r := &topologyv1.Route{Recipient: out.GetAddress(), Result: "failed", Status: status.String()}
-	r.Rules, r.Reasons = x.rules.describe([]mailrule.Met{{Rule: &rule.Rule, State: mailrule.Applies}})
-	out.Category, out.Journals, out.Rewritings, out.Routes = nil, nil, nil, []*topologyv1.Route{r} // the message is never accepted
-	return true
-}
-
-// bySMTP says whether the question is about a client of a virtual server.
-func (e *entrance) bySMTP() bool { return len(e.given) > 0 }
-
-// asWritten is the message of the question with the addresses that its client names.
-func (e *entrance) asWritten(env *mail.Envelope) queue.Item {
-	written := *env
-	written.From = e.from
-	return queue.Item{Envelope: &written, Target: mail.Target{Address: e.to}, Recipients: []string{e.to.String()}}
 }

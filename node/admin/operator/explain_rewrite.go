@@ -13,6 +13,7 @@ import (
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/header"
 	"github.com/postroad/postroad/node/mail/rewrite"
+	"github.com/postroad/postroad/node/queue"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -25,7 +26,8 @@ type entrance struct {
 	rules  rewrite.Set
 
 	servers   []directory.VirtualServer // that the client may reach
-	given     []filter.Field            // of the client, account and virtual server
+	client    netip.Addr                // zero: the question leaves it open
+	given     []filter.Field            // of the client, its HELO, account and virtual server
 	submitter string                    // "": the question leaves it open
 	anybody   bool                      // the question gives no sender
 	// header has only From and To, which are taken to hold the addresses of the envelope.
@@ -51,7 +53,9 @@ func newEntrance(conf *directory.Configuration, server string, req *topologyv1.E
 		}
 		servers = []directory.VirtualServer{v}
 	} else if ip, err := netip.ParseAddr(strings.Trim(req.GetClient(), "[]")); err == nil {
-		servers = directory.ReachedBy(servers, ip)
+		if reached := directory.ReachedBy(servers, ip); len(reached) > 0 { // otherwise each says that it refuses the client
+			servers = reached
+		}
 	}
 	e.servers = servers
 	if req.GetVirtualServer() != "" || req.GetClient() != "" && len(servers) == 1 {
@@ -62,7 +66,8 @@ func newEntrance(conf *directory.Configuration, server string, req *topologyv1.E
 		if err != nil {
 			return nil, fmt.Errorf("client: is %q, must be one IP address, such as 10.20.4.11", text)
 		}
-		env.ClientHost, e.given = ip.Unmap().String(), append(e.given, filter.Client)
+		e.client = ip.Unmap()
+		env.ClientHost, e.given = e.client.String(), append(e.given, filter.Client)
 		if trusted, known := trusts(conf, servers, ip); known && !env.Local {
 			env.Trusted = trusted
 			e.submitter, e.given = env.Submitter(), append(e.given, filter.Account)
@@ -71,6 +76,9 @@ func newEntrance(conf *directory.Configuration, server string, req *topologyv1.E
 	if req.GetAccount() != "" {
 		env.Account, env.Local = req.GetAccount(), false
 		e.submitter, e.given = env.Submitter(), append(e.given, filter.Account)
+	}
+	if req.GetHelo() != "" {
+		e.given = append(e.given, filter.Helo)
 	}
 	q.Trusted = e.submitter == ""
 	return e, nil
@@ -144,13 +152,17 @@ func (e *entrance) arrive(env *mail.Envelope, address string) (string, []*topolo
 	return address, list, lines
 }
 
-// written is an envelope with the addresses that the client gave, which refuse rules judge.
-func (e *entrance) written(env *mail.Envelope) *mail.Envelope {
-	given := *env
-	if given.From = e.from; !e.to.IsZero() {
-		given.Recipients = []mail.Recipient{{Address: e.to}}
-	}
-	return &given
+// bySMTP says whether the question is about a client of a virtual server.
+func (e *entrance) bySMTP() bool { return len(e.given) > 0 }
+
+// asWritten gives a recipient's message the addresses that the client names, which refuse rules judge.
+func (e *entrance) asWritten(it queue.Item) queue.Item {
+	written := *it.Envelope
+	written.From = e.from
+	it.Envelope = &written
+	it.Target = mail.Target{Address: e.to}
+	it.Recipients = []string{e.to.String()}
+	return it
 }
 
 // depart adds to a route what the departure rules do, here or on the server that hands the mail over.

@@ -21,7 +21,12 @@ import (
 // state does not run, so the routing table stays as it is.
 func startNode(t *testing.T, organization []byte) *Operator {
 	t.Helper()
-	p, err := pipeline.New(pipeline.Config(testnode.Of(t, testnode.Objects(t, organization))))
+	return startParts(t, testnode.Of(t, testnode.Objects(t, organization)))
+}
+
+func startParts(t *testing.T, parts testnode.Parts) *Operator {
+	t.Helper()
+	p, err := pipeline.New(pipeline.Config(parts))
 	if err != nil {
 		t.Fatal(err)
 	}

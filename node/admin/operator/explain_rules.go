@@ -61,28 +61,13 @@ func newRuleWatch(stages *pipeline.Pipeline, q categorize.Question) *ruleWatch {
 // verdict evaluates a rule for the planner. A refuse rule sees the addresses that an SMTP client wrote.
 func (w *ruleWatch) verdict(rule *mailrule.Rule, it queue.Item) filter.Verdict {
 	if rule.Refuses && w.entrance.bySMTP() {
-		it = w.entrance.asWritten(it.Envelope)
+		it = w.entrance.asWritten(it)
 	}
 	verdict, missing := w.judge(rule.Filter, it, w.open)
 	if verdict == filter.Unknown {
 		w.missing[rule.Name] = missing
 	}
 	return verdict
-}
-
-// refusing returns the rule by which a virtual server is certain to refuse a message for its recipient, or nil.
-func (w *ruleWatch) refusing(env *mail.Envelope) *queue.Rule {
-	it := w.entrance.asWritten(env)
-	open := append([]filter.Field{filter.Queue, filter.Kind, filter.Destination, filter.NextHop, filter.Connector,
-		filter.State, filter.Error, filter.Age, filter.Attempts, filter.Hold, filter.Priority}, w.open...)
-	rule, _ := mailrule.Choose(w.stages.Queues.Rules(), mailrule.Question{Envelope: env, Now: time.Now()}, func(r *queue.Rule) filter.Verdict {
-		if !r.Refuses {
-			return filter.No
-		}
-		verdict, _ := w.judge(r.Filter, it, open)
-		return verdict
-	}, nil)
-	return rule
 }
 
 // judge is the verdict of a filter while some fields are open, and the open fields that it names.

@@ -16,8 +16,16 @@ import (
 // withObjects is newOperator with more objects, one in each line.
 func withObjects(t *testing.T, lines string) *Operator {
 	t.Helper()
-	yaml := string(scenarios.ThreeSites) + strings.ReplaceAll(lines, "\n", "\n---\n")
-	p, err := pipeline.New(pipeline.Config(testnode.Of(t, testnode.Objects(t, []byte(yaml)))))
+	return stoppedNode(t, testnode.Of(t, testnode.Objects(t, threeSitesWith(lines))))
+}
+
+func threeSitesWith(lines string) []byte {
+	return []byte(string(scenarios.ThreeSites) + strings.ReplaceAll(lines, "\n", "\n---\n"))
+}
+
+func stoppedNode(t *testing.T, parts testnode.Parts) *Operator {
+	t.Helper()
+	p, err := pipeline.New(pipeline.Config(parts))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,9 +21,14 @@ import (
 
 var organizations = flag.Int("organizations", 15, "how many random organisations TestExplainTellsWhatHappens draws")
 
-// What route explain says is what then happens to a real message, to the copies of its lists, and
-// to the reports about it. The number of a subtest is its seed.
+// What route explain says is what then happens. The number of a subtest is its seed.
 func TestExplainTellsWhatHappens(t *testing.T) {
+	t.Run("dialogues", explainTellsDialogues)
+	t.Run("ways", explainTellsWays)
+}
+
+// explainTellsWays follows real messages, the copies of their lists, and the reports about them.
+func explainTellsWays(t *testing.T) {
 	hosts, peer := []string{startSink(t, 2), startSink(t, 3), startSink(t, 4), startSink(t, 5)}, startSink(t, 6)
 	seen, ran := map[string]int{}, 0
 	for seed := range *organizations {
@@ -98,9 +103,8 @@ func (c comparison) explain(req *topologyv1.ExplainRequest) *topologyv1.ExplainR
 
 func (c comparison) refusal(l letter, said *topologyv1.ExplainResponse, refused string) {
 	c.seen["refused"]++
-	// If all recipients fail, the virtual server names the first fault that it meets.
-	hopeless := !slices.ContainsFunc(said.GetRoutes(), func(r *topologyv1.Route) bool { return r.GetResult() != "failed" })
-	if want := said.GetRefusal(); refused != want && !(want == "" && hopeless && refused[0] == '5') {
+	named := slices.ContainsFunc(said.GetRefusals(), func(r *topologyv1.Refusal) bool { return strings.Contains(r.GetReply(), " "+refused+" ") })
+	if !named {
 		c.t.Errorf("from <%s>: RCPT got %q, explained as %v", l.from, refused, said)
 	}
 }

@@ -81,7 +81,7 @@ func (tp *topology) sender(text string) (mail.Sender, string, error) {
 	case err != nil:
 		return "", "", err
 	case !restricted:
-		return s, "the sender " + text + " makes no difference: no connector restricts senders", nil
+		return s, "the sender " + text + " makes no difference to the route: no connector restricts senders", nil
 	case !slices.ContainsFunc(tp.catalog.Config().SenderLists().Lists, names):
 		return s, "no connector's list names the sender " + text, nil
 	default:

@@ -86,10 +86,10 @@ func TestExplainAClientThatMayNotRelay(t *testing.T) {
 		{"pat@partner.test", "192.0.2.1", "gate", true, "192.0.2.1 may not relay at virtual server gate"},
 		{"pat@partner.test", "192.0.2.1", "", true, "add a Device"},
 		{"olav@example.test", "192.0.2.1", "gate", false, "olav@example.test: to node"},
-		{"olav@example.test", "192.0.2.1", "inside", true, "has relay.only"},
+		{"olav@example.test", "192.0.2.1", "inside", true, "refuses it by relay.only"},
 		{"pat@partner.test", "10.20.4.11", "gate", false, "pat@partner.test:"},
 		{"pat@partner.test", "10.20.4.11", "", false, "the way below is for the other virtual servers"},
-		{"pat@partner.test", "192.0.2.1", "named", false, "only if its host name is in relay.domains"},
+		{"pat@partner.test", "192.0.2.1", "named", false, "by relay (depends on DNS)"},
 	} {
 		m, err := op.Explain(&topologyv1.ExplainRequest{Address: c.to, Client: c.client, VirtualServer: c.server})
 		if err != nil {

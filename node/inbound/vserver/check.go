@@ -61,7 +61,7 @@ func (s Strangers) MayRelay(ip netip.Addr, domain string) bool {
 }
 
 // MayRoute says whether the client at an address gets a recipient with sender-specified routing
-// accepted, which a host behind us would relay. See [SenderRouted].
+// accepted, which a host behind us would relay. See senderRouted.
 func (s Strangers) MayRoute(ip netip.Addr) bool {
 	dir, c := withoutRecipients{s.conf}, client{ip: ip}
 	return s.MaySend(ip) && slices.ContainsFunc(s.routed, func(a mail.Address) bool {
@@ -75,14 +75,6 @@ type withoutRecipients struct{ conf *directory.Configuration }
 func (d withoutRecipients) Config() *directory.Configuration { return d.conf }
 
 func (withoutRecipients) Lookup(string) (*directory.Object, bool, error) { return nil, false, nil }
-
-// RelayDenied says whether the client at an address gets "Unable to relay" for a recipient. With an
-// account, it answers for that client after a sign-in.
-func (s Strangers) RelayDenied(dir Directory, ip netip.Addr, account string, a mail.Address) bool {
-	c := client{ip: ip, account: account}
-	allowed, _ := s.rules.relay.allows(c, a.Domain)
-	return !allowed && (s.rules.relay.only && c.stranger() || deniedFor(s.rules.accept(dir, c, a), reasonRelay))
-}
 
 // RelaysForAnybody says whether a connector with allowRelay lets every client send to a domain.
 func RelaysForAnybody(conf *directory.Configuration, domain string) bool {

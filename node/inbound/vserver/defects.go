@@ -143,24 +143,6 @@ func (in *inspection) defect(r *restriction, d directoryv1.Defect) finding {
 	return finding{}
 }
 
-// Foresee tests for a defect without a client, for `route explain`. The HELO name is "" and the sender
-// is nil if they are not known. A refusal has a code, and certain is false if the facts do not decide.
-func Foresee(d directoryv1.Defect, helo string, from *mail.Address, to mail.Address) (refusal access.Action, certain bool) {
-	switch d {
-	case directoryv1.Defect_DEFECT_INVALID_HELO, directoryv1.Defect_DEFECT_NON_FQDN_HELO:
-		return part{classHelo, helo}.malformed(d).Action, helo != ""
-	case directoryv1.Defect_DEFECT_NON_FQDN_RECIPIENT:
-		return part{classRecipient, to.String()}.unqualified(to, false).Action, true
-	case directoryv1.Defect_DEFECT_NON_FQDN_SENDER:
-		if from != nil {
-			return part{classSender, from.String()}.unqualified(*from, false).Action, true
-		}
-	case directoryv1.Defect_DEFECT_MULTI_RECIPIENT_BOUNCE:
-		return refusal, from != nil && !from.IsZero()
-	}
-	return refusal, false
-}
-
 // malformed judges the form of a HELO name.
 func (p part) malformed(d directoryv1.Defect) finding {
 	name := strings.TrimSuffix(p.name, ".")

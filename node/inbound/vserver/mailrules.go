@@ -80,5 +80,8 @@ func ruleDenial(rule *mailrule.Rule) error {
 		return nil
 	}
 	r := rule.Reply()
-	return bySetting("MailRule "+rule.Name, deny(reasonRule, r.Code, r.Status, "%s", r.Lines[0]))
+	return bySetting(RuleSetting(rule.Name), deny(reasonRule, r.Code, r.Status, "%s", r.Lines[0]))
 }
+
+// RuleSetting is the setting that the refusal of a mail rule names.
+func RuleSetting(name string) string { return "MailRule " + name }

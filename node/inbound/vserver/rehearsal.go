@@ -14,8 +14,8 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Rehearsal is a virtual server for clients that do not exist, for `postroadctl replay`. The real
-// engine and the real session answer them. It listens nowhere, takes no content, and has one
+// Rehearsal is a virtual server for clients that do not exist, for `postroadctl replay` and [Inquire].
+// The real engine and the real session answer them. It listens nowhere, takes no content, and has one
 // client at a time.
 type Rehearsal struct {
 	v        *virtual
@@ -28,6 +28,11 @@ type Rehearsal struct {
 // clock. Without a resolver, so are block lists and the checks that need DNS. Policy services are never
 // asked, because they remember what they are asked.
 func Rehearse(e directory.VirtualServer, deps Deps) *Rehearsal {
+	return newRehearsal(e, deps, func(r *rules) { r.restrictions = rehearsable(r.restrictions, deps.Resolver != nil) })
+}
+
+// newRehearsal lets adapt change the rules before they hold.
+func newRehearsal(e directory.VirtualServer, deps Deps, adapt func(*rules)) *Rehearsal {
 	e.Spec = proto.CloneOf(e.Spec)
 	e.Spec.RateLimits = nil
 	if deps.Resolver == nil {
@@ -36,7 +41,7 @@ func Rehearse(e directory.VirtualServer, deps Deps) *Rehearsal {
 	v := newVirtual(deps.withDefaults(), newMetrics(nil, nil), nil, e.Name)
 	r := newRules(e, deps.Directory.Config())
 	r.recipient.tarpit, r.reverse = 0, false
-	r.restrictions = rehearsable(r.restrictions, deps.Resolver != nil)
+	adapt(r)
 	v.rules.Store(r)
 	engine := r.engine(e.Spec)
 	engine.Old = oldDialogue(r.old)

@@ -6,13 +6,13 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// SenderRouted says whether a recipient has sender-specified routing: a second address in its local
+// senderRouted says whether a recipient has sender-specified routing: a second address in its local
 // part, as in eve%other.test@firm.test, other.test!eve@firm.test and "eve@other.test"@firm.test.
 // A host behind us that trusts us would relay such mail to that address.
 //
 // An address that a recipient has exactly is the administrator's choice, not the sender's. A tag, a
 // catch-all and SRS pass the sender's text on, so they make no exception.
-func SenderRouted(dir Directory, a mail.Address) (bool, error) {
+func senderRouted(dir Directory, a mail.Address) (bool, error) {
 	if !strings.ContainsAny(a.Local, "%!@") {
 		return false, nil
 	}
@@ -23,7 +23,7 @@ func SenderRouted(dir Directory, a mail.Address) (bool, error) {
 // acceptRouting refuses sender-specified routing to a client that may not relay to every domain,
 // as Postfix does without allow_untrusted_routing.
 func (r *rules) acceptRouting(dir Directory, c client, a mail.Address) error {
-	if routed, err := SenderRouted(dir, a); err != nil {
+	if routed, err := senderRouted(dir, a); err != nil {
 		return directoryDown(err)
 	} else if !routed {
 		return nil

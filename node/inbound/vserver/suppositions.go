@@ -27,8 +27,9 @@ const (
 	FactDNS     = "DNS"
 	FactCallout = "callout"
 	FactRates   = "rates"
-	FactMilters = "milters"
+	FactMilters = "milter verdicts"
 	FactPolicy  = "policy service"
+	FactNode    = "the state of its node"
 )
 
 // supposedText is the text of a refusal whose real words only DNS or another program can tell.
@@ -48,7 +49,8 @@ type suppositions struct {
 	asked   []supposition
 	answers map[any]bool
 	// actions are the checks that have acted without refusing. The value is false if a check only may have.
-	actions map[string]bool
+	actions     map[string]bool
+	discardedBy string // the check that drops the message
 }
 
 type supposition struct {
@@ -165,8 +167,12 @@ func (s *suppositions) matches(r *restriction) bool {
 
 // met notes the finding of a check.
 func (s *suppositions) met(r *restriction, f finding) {
-	if s != nil && f.Verb != "" && f.Verb != access.Dunno {
-		s.actions[r.name] = true
+	if s == nil || f.Verb == "" || f.Verb == access.Dunno {
+		return
+	}
+	s.actions[r.name] = true
+	if f.Verb == access.Discard && !r.dry {
+		s.discardedBy = r.name
 	}
 }
 

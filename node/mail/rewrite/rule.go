@@ -163,6 +163,12 @@ func (r *Rule) replaces(field string) bool {
 // ChangesSender says whether the rule can change the envelope sender.
 func (r *Rule) ChangesSender() bool { return r.sender }
 
+// ChangesRecipient says whether the rule, if it matches, replaces a recipient of the envelope.
+func (r *Rule) ChangesRecipient(a mail.Address) bool {
+	e, _ := r.table.find(a)
+	return r.recipient && e != nil
+}
+
 // OnlySender is the envelope sender that the rule gives to all mail; zero: it has no such entry.
 func (r *Rule) OnlySender() mail.Address {
 	if !r.sender {

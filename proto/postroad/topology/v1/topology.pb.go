@@ -1004,7 +1004,7 @@ type Refusal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The virtual server that holds the dialogue.
 	VirtualServer string `protobuf:"bytes,1,opt,name=virtual_server,json=virtualServer,proto3" json:"virtual_server,omitempty"`
-	// The setting, such as "relay", "checks[2]" or "MailRule/no-ads".
+	// The setting, such as "relay", "checks[2]" or "MailRule no-ads".
 	Setting string `protobuf:"bytes,2,opt,name=setting,proto3" json:"setting,omitempty"`
 	// The reply to the client. It is empty if only DNS or another program can tell it. Its code is
 	// 250 if the message is dropped in silence.

@@ -1,0 +1,166 @@
+package vserver
+
+import (
+	"context"
+	"slices"
+
+	"github.com/postroad/postroad/filter"
+	"github.com/postroad/postroad/store/directory"
+)
+
+// maxDialogues bounds the work for one question at one virtual server.
+const maxDialogues = 400
+
+// OtherSettings stands for the settings that an inquiry has not reached within its bound.
+const OtherSettings = "other settings"
+
+// Prospect is what may become of a message in the dialogue with one virtual server.
+type Prospect struct {
+	// Accepts is false if the message is refused or dropped, whatever the open facts are.
+	Accepts bool
+	// Obstacles has each refusal once. If there is none, the message is accepted in every case.
+	Obstacles []Obstacle
+	// Actions names the checks that act on an accepted message. The value is true if a check always does.
+	Actions map[string]bool
+}
+
+// Obstacle is a refusal that a message meets, or may meet.
+type Obstacle struct {
+	// Refusal has no reply if only DNS or another program can tell it. Its code is 250 if the message is dropped in silence.
+	Refusal
+	// DependsOn are the open facts that could let the message pass.
+	DependsOn []string
+	// Step tells how far the dialogue has come.
+	Step Step
+}
+
+// Step is a part of the SMTP dialogue.
+type Step uint8
+
+// The steps are in the order of the dialogue.
+const (
+	AtConnect Step = iota
+	AtMail
+	AtRcpt
+	AtContent
+)
+
+// Drops reports whether the client is told that the message was accepted.
+func (o Obstacle) Drops() bool { return o.Reply.Code == 250 }
+
+// DeniesRelaying reports whether the client may not relay to the recipient.
+func (o Obstacle) DeniesRelaying() bool { return o.Reason == reasonRelay }
+
+// IsOfRecipient reports whether the address is unknown, or its mail could only bounce.
+func (o Obstacle) IsOfRecipient() bool {
+	return o.Reason == reasonUnknown || o.Reason == reasonPermanentFailure
+}
+
+// Inquire is the function [Inquire] with what this node knows. It knows routes, mailboxes and free
+// space only for its own virtual servers.
+func (s *Set) Inquire(ctx context.Context, e directory.VirtualServer, q Question) Prospect {
+	server, _ := s.deps.Directory.Config().Server(e.Spec.GetServer())
+	deps := Deps{Self: server.GUID, Directory: s.deps.Directory}
+	if server.GUID == s.deps.Self {
+		deps.Precheck = s.deps.Precheck
+		deps.Full = s.deps.Full
+	}
+	return Inquire(ctx, e, deps, q)
+}
+
+// Inquire tells what a virtual server answers to a question that may leave facts open. The real session
+// holds the dialogue, once for each way in which the open facts can decide. Nothing is sent, stored or
+// counted, and neither DNS nor another program is asked. Without deps.Precheck, its answer is an open fact.
+func Inquire(ctx context.Context, e directory.VirtualServer, deps Deps, q Question) Prospect {
+	in := inquiry{mock: newMockClient(e, deps, q), left: maxDialogues}
+	return in.explore(ctx, nil)
+}
+
+// inquiry walks the tree of a dialogue's suppositions.
+type inquiry struct {
+	mock *mockClient
+	left int // dialogues
+}
+
+// explore sums up all dialogues whose first suppositions have the answers of the script.
+func (in *inquiry) explore(ctx context.Context, script []bool) Prospect {
+	in.left--
+	p, asked := in.mock.talk(ctx, script)
+	for i := len(asked) - 1; i >= len(script); i-- {
+		if in.left <= 0 {
+			p.add(Prospect{Accepts: true, Obstacles: []Obstacle{{Refusal: Refusal{Setting: OtherSettings}, DependsOn: asked[i].facts}}})
+			continue
+		}
+		flipped := make([]bool, i+1)
+		copy(flipped, script)
+		flipped[i] = true
+		other := in.explore(ctx, flipped)
+		p.blame(other, asked[i].facts)
+		other.blame(p, asked[i].facts)
+		p.add(other)
+	}
+	return p
+}
+
+// blame makes obstacles depend on the facts of a supposition whose other answer can let the message pass.
+// It spares the obstacles that both answers have, unless one of them is all that this answer leads to.
+func (p *Prospect) blame(other Prospect, facts []string) {
+	if !other.Accepts {
+		return
+	}
+	isInevitable := !p.Accepts && len(p.Obstacles) == 1
+	for i, o := range p.Obstacles {
+		if isInevitable || other.indexOf(o) < 0 {
+			p.Obstacles[i].DependsOn = union(o.DependsOn, facts...)
+		}
+	}
+}
+
+func (p *Prospect) indexOf(o Obstacle) int {
+	return slices.IndexFunc(p.Obstacles, func(k Obstacle) bool { return k.Setting == o.Setting && k.Reason == o.Reason })
+}
+
+// add joins the prospects of two sets of dialogues.
+func (p *Prospect) add(other Prospect) {
+	for _, o := range other.Obstacles {
+		if i := p.indexOf(o); i >= 0 {
+			p.Obstacles[i].DependsOn = union(p.Obstacles[i].DependsOn, o.DependsOn...)
+		} else {
+			p.Obstacles = append(p.Obstacles, o)
+		}
+	}
+	switch {
+	case !other.Accepts:
+	case !p.Accepts:
+		p.Accepts, p.Actions = true, other.Actions
+	default:
+		both := map[string]bool{}
+		for _, actions := range []map[string]bool{p.Actions, other.Actions} {
+			for name := range actions {
+				both[name] = p.Actions[name] && other.Actions[name]
+			}
+		}
+		p.Actions = both
+	}
+}
+
+// untold lists the fields of conditions that a question leaves open.
+func (q Question) untold() []filter.Field {
+	fields := []filter.Field{
+		filter.ClientName, filter.ReverseName, filter.SenderMX, filter.Authentication,
+		filter.Header, filter.MessageID, filter.MIMEHeader, filter.BodyLine,
+	}
+	if !q.Client.IsValid() {
+		fields = append(fields, filter.Client, filter.ClientIP)
+	}
+	if q.Hello == "" {
+		fields = append(fields, filter.Helo)
+	}
+	if q.Sender == nil {
+		fields = append(fields, filter.Sender)
+	}
+	if q.Size == 0 {
+		fields = append(fields, filter.Size)
+	}
+	return fields
+}
