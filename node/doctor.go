@@ -33,6 +33,7 @@ import (
 func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prometheus.Registerer) *examine.Node {
 	e := &examine.Node{Host: n.cfg.host(), Stages: v.stages, Operator: v.Operator, Status: v.Status, Imports: sources.Status}
 	e.Host.Record = n.record
+	e.Started = time.Now()
 	if w := n.web.Load(); w != nil {
 		e.ConsolePort, e.CheckSignIn = w.unbound, w.sessions.CheckMember
 	}
@@ -64,7 +65,8 @@ func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse,
 	} else {
 		h := c.host()
 		conf, ofEtcd := c.readDirectory(ctx)
-		exams := append(h.Exams(conf), h.SocketFolder(c.AdminSocket), h.FreePorts(c.ports(conf)), h.Disk(c.judgeDisk(conf)))
+		exams := append(h.Exams(conf), h.SocketFolder(c.AdminSocket), h.Disk(c.judgeDisk(conf)))
+		exams = append(exams, examine.With(conf, h.FreePorts(c.ports(conf)))...)
 		exams = append(exams, examine.Exam{Codes: []string{doctor.NodeKilled}, Run: func(context.Context) []doctor.Finding {
 			return doctor.Killed(c.Name, runs.Read(c.Data).Recent(time.Now(), noticeSpeed()))
 		}})
@@ -79,10 +81,10 @@ func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse,
 // readDirectory returns the configuration if etcd answers and knows this server. Otherwise the
 // findings say why not.
 func (c Config) readDirectory(ctx context.Context) (*directory.Configuration, []doctor.Finding) {
-	unknown := doctor.Skipped(doctor.ServerUnknown, "The configuration in etcd is not known.")
+	unknown := doctor.Undecided(doctor.ServerUnknown, "The configuration in etcd is not known.")
 	n, err := New(c, Deps{Logger: zap.NewNop()})
 	if err != nil { // the exam of the certificates says why
-		return nil, []doctor.Finding{doctor.Skipped(doctor.EtcdUnreachable, "The node has no usable certificate to show to etcd."), unknown}
+		return nil, []doctor.Finding{doctor.Undecided(doctor.EtcdUnreachable, "The node has no usable certificate to show to etcd."), unknown}
 	}
 	// A node with a catalog starts without etcd, and keeps its configuration if etcd has lost it.
 	result := doctor.Fail

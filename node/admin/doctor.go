@@ -65,18 +65,22 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 		mine, judged := <-own, facts.Judge(time.Now())
 		resp.Findings = slices.Clone(mine)
 		for name, a := range answers {
+			resp.Findings = append(resp.Findings, doctor.NotRun(name, mine, a.GetFindings())...)
 			resp.Examined, resp.Findings = append(resp.Examined, name), append(resp.Findings, facts.Confine(name, a.GetFindings(), mine, judged)...)
 		}
 		slices.Sort(resp.Examined)
+		resp.Missing = maps.Clone(facts.Silent)
+		maps.Copy(resp.Missing, facts.Unchecked)
+		doctor.NotEverywhere(resp.Findings, resp.Missing)
 		// The statuses of all nodes together say more than each node knows alone.
-		resp.Findings = slices.DeleteFunc(resp.Findings, func(f *doctorv1.Finding) bool { return slices.Contains(doctor.StatusCodes(), f.GetCode()) })
+		resp.Findings = slices.DeleteFunc(resp.Findings, func(f *doctorv1.Finding) bool {
+			return slices.Contains(doctor.StatusCodes(), f.GetCode()) && !doctor.Unknown(f)
+		})
 		for _, f := range judged {
 			if len(req.GetChecks()) == 0 || slices.Contains(req.GetChecks(), f.GetCode()) {
 				resp.Findings = append(resp.Findings, f)
 			}
 		}
-		resp.Missing = maps.Clone(facts.Silent)
-		maps.Copy(resp.Missing, facts.Unchecked)
 	} else {
 		resp.Findings = <-own
 	}

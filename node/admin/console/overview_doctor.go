@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/view"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -85,7 +84,7 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 	}
 	m := last.Value
 	if !moved {
-		d.Summary = fmt.Sprintf("Checked %s: %s.", syntax.Count(len(m.GetExamined()), "node"), view.Results(m.GetFindings()))
+		d.Summary = view.Checked(m.ExamineResponse)
 	}
 	if d.Age = "just now"; now.Sub(last.At) >= 2*time.Minute {
 		d.Age = view.RoughSpan(now.Sub(last.At)) + " ago"

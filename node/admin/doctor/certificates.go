@@ -101,14 +101,30 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 		if f.Text != "" {
 			found = append(found, f)
 		}
+		if c.Err != "" {
+			found = append(found, c.unread(f.Code)...)
+		}
 		if c.WrongName != "" {
 			found = append(found, c.wrongName())
 		}
 	}
 	// Virtual servers often share a certificate, whose fault is then one cause.
 	for i, f := range found {
-		if first := slices.IndexFunc(found[:i], func(o Finding) bool { return o.Text == f.Text }); first >= 0 {
+		if first := slices.IndexFunc(found[:i], func(o Finding) bool { return o.Text == f.Text }); first >= 0 && f.Result >= Warn {
 			found[i].DependsOn = append(f.DependsOn, found[first].Object)
+		}
+	}
+	return found
+}
+
+// unread marks the checks that have learnt nothing from files that cannot be used. reported is the one that says so.
+func (c Certificate) unread(reported string) (found []Finding) {
+	if !c.Ends.IsZero() { // The files were read, and the certificate is withdrawn.
+		return nil
+	}
+	for _, code := range []string{CertExpired, CertWrongName, CertExpiring} {
+		if code != reported {
+			found = append(found, Finding{Code: code, Result: Skip, Undecided: true, Object: c.Object, Text: "The certificate cannot be loaded."})
 		}
 	}
 	return found

@@ -45,6 +45,10 @@ func HasChannel(conf *directory.Configuration, demo bool) []Finding {
 // Channels only warns, because mail does not depend on a channel and another node may reach it.
 func Channels(results []*channelv1.ChannelResult) (found []Finding) {
 	for _, r := range results {
+		if r.GetOutcome() == channelv1.Outcome_OUTCOME_UNSPECIFIED {
+			found = append(found, Finding{Code: ChannelFails, Result: Skip, Undecided: true, Object: directory.KindChannel + "/" + r.GetChannel(),
+				Text: "The node has sent nothing to the channel since the node started or the channel was changed. `postroadctl notify test` tries it."})
+		}
 		if r.GetOutcome() != channelv1.Outcome_OUTCOME_FAILED {
 			continue
 		}

@@ -53,7 +53,8 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	for _, s := range c.Nodes {
 		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
-	all := Complete(clusterCodes(), found)
+	codes := clusterCodes()
+	all := Complete(codes, WithGaps(codes, found, c.gaps()...))
 	for _, f := range all {
 		if f.GetResult() == Pass {
 			f.Nodes = names

@@ -144,6 +144,8 @@ func TestMayStop(t *testing.T) {
 		"a spare vote":       {func(*StopFacts) {}, ""},
 		"the deciding vote":  {func(s *StopFacts) { s.Members = etcdOf("uud") }, "FAIL stop-etcd etcd e0"},
 		"its member is down": {func(s *StopFacts) { s.Members, s.Beside = etcdOf("duu"), etcdOf("d") }, ""},
+		"etcd is unknown":    {func(s *StopFacts) { s.Members, s.Beside = []*directoryv1.Member{{Address: "10.0.0.1:2379"}}, nil }, "FAIL stop-etcd etcd"},
+		"a silent owner":     {func(s *StopFacts) { keeps(s, "require", true); s.Nodes[1].Name = "c" }, "WARN stop-copies Server/b"},
 		"the last node":      {func(s *StopFacts) { s.Nodes = s.Nodes[:1] }, "FAIL stop-routes Server/a"},
 		"mail":               {func(s *StopFacts) { s.Nodes[0].Queued = 1 }, "FAIL stop-mail Server/a"},
 		"mail with a copy":   {func(s *StopFacts) { s.Nodes[0].Queued, s.Nodes[0].SecondCopy = 1, &nodev1.SecondCopyStatus{Copied: 1} }, ""},

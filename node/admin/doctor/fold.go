@@ -51,20 +51,22 @@ func Fold(findings []*doctorv1.Finding) []*doctorv1.Finding {
 }
 
 // merge returns copies of the findings, with those joined that differ only in their nodes. A
-// check is not listed as passed if it found a fault elsewhere, nor as skipped if it ran elsewhere.
+// check is not listed as passed if it found a fault or is unknown elsewhere, nor as one that does not
+// apply if it ran elsewhere.
 func merge(findings []*doctorv1.Finding) (all []*doctorv1.Finding) {
 	type key struct {
 		result                          doctorv1.Result
 		code, object, text, cure, paste string
 	}
-	faulty, ran := make(map[string]bool), make(map[string]bool)
+	doubted, ran := make(map[string]bool), make(map[string]bool)
 	for _, f := range findings {
-		faulty[f.GetCode()] = faulty[f.GetCode()] || f.GetResult() >= Warn
+		doubted[f.GetCode()] = doubted[f.GetCode()] || f.GetResult() >= Warn || Unknown(f)
 		ran[f.GetCode()] = ran[f.GetCode()] || f.GetResult() != Skip
 	}
 	same := make(map[key]*doctorv1.Finding)
 	for _, f := range findings {
-		if f.GetResult() == Pass && faulty[f.GetCode()] || f.GetResult() == Skip && f.GetObject() == "" && ran[f.GetCode()] {
+		idle := f.GetResult() == Skip && f.GetObject() == "" && !Unknown(f)
+		if f.GetResult() == Pass && doubted[f.GetCode()] || idle && ran[f.GetCode()] {
 			continue
 		}
 		k := key{f.GetResult(), f.GetCode(), f.GetObject(), f.GetText(), f.GetCure(), f.GetPaste()}

@@ -116,6 +116,13 @@ func MissingFolder(folder, user string) Finding {
 		Cure: "Mount its disk, or make the folder.", Paste: fmt.Sprintf("install -d -o %s -m 711 %s", shellWord(user), shellWord(folder))}
 }
 
+// NoGreeting is the finding for an SMTP port that accepts a connection and stays silent. That is no fault yet,
+// because a virtual server may delay its greeting or wait for a proxy's header.
+func NoGreeting(node, address string) Finding {
+	return Finding{Code: PortClosed, Result: Skip, Undecided: true, Object: server(node),
+		Text: fmt.Sprintf("The SMTP port of %s, %s, accepts a connection, but has not greeted in time.", node, address)}
+}
+
 // Resources judges back pressure. full says that the free space of the data folder is below minFree.
 func Resources(data string, pressures []*nodev1.Pressure, full bool) (found []Finding) {
 	for _, p := range pressures {
@@ -191,6 +198,10 @@ func Clocks(asked string, offsets map[string]Offset) (found []Finding) {
 	for _, name := range nodes {
 		off := offsets[name].beyond(offsets[right])
 		if off.Abs() < warnOfClock {
+			if offsets[name].Most-offsets[name].Least > 2*warnOfClock {
+				found = append(found, Finding{Code: ClockWrong, Result: Skip, Undecided: true, Nodes: []string{name}, Object: server(name),
+					Text: "The node has answered too slowly for its clock to be compared."})
+			}
 			continue
 		}
 		result, way := Warn, "ahead of"

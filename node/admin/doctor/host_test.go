@@ -60,7 +60,7 @@ func TestCertificateDates(t *testing.T) {
 func TestKeyInDebiansClosedFolder(t *testing.T) {
 	found := Certificates([]Certificate{{Err: "certificate /a.pem with key /etc/ssl/private/a.key: open /etc/ssl/private/a.key: permission denied"}},
 		"postroad", time.Time{})
-	if len(found) != 1 || !strings.HasSuffix(found[0].Paste, "usermod -aG ssl-cert postroad && systemctl restart postroad") {
+	if len(found) == 0 || !strings.HasSuffix(found[0].Paste, "usermod -aG ssl-cert postroad && systemctl restart postroad") {
 		t.Errorf("the cure does not let the node enter the folder: %+v", found)
 	}
 }

@@ -26,7 +26,7 @@ var senderChecks = []Check{
 		Explanation: "In a strict organisation, an account may send only from the addresses of its Recipient or from those in `sendAs`. " +
 			"The check warns of an account that has neither. Where the organisation is not strict yet, the check is " +
 			"skipped, and its text names the accounts that would be refused."},
-	{Code: LocalSender, Area: World, Limit: localLimit, Cheap: true, Passed: "No local program has used a sender address that it may not use.",
+	{Code: LocalSender, Area: World, Limit: localLimit, Cheap: true, Passed: "No local program has used a forbidden sender address since the node started.",
 		Impact: Advice, Title: "a local program has used a forbidden sender address",
 		Explanation: "In a strict organisation, a node replaces a sender address that a user of the host may not use. The check shows the " +
 			"last such address for a day, or until `localSenders` of the Server allows it."},

@@ -10,11 +10,11 @@ import (
 // SmartHostSize is the code of the check of the smart hosts' size limits.
 const SmartHostSize = "smart-host-size"
 
-var smartHostSizeCheck = Check{Code: SmartHostSize, Area: World, Limit: localLimit, Cheap: true, Passed: "No smart host has refused a message for its size.",
+var smartHostSizeCheck = Check{Code: SmartHostSize, Area: World, Limit: localLimit, Cheap: true, Passed: "No smart host has lately refused a message for its size.",
 	Impact: Endangers, Title: "a smart host has refused a message for its size",
 	Explanation: "The check shows the [size limit](../providers.md#what-if-a-scan-is-too-large) that each smart host announces. It warns if a smart " +
 		"host has refused a smaller message for its size, because such mail is accepted and then bounces. The warning ends when the connector has a " +
-		"lower limit, after seven days, or with a restart."}
+		"lower limit, or after seven days. A node that restarts forgets the refusal, and skips the check until seven days have passed."}
 
 // SizeLimit is what a node knows about the largest message that a smart host takes. Zero means unknown.
 type SizeLimit struct {

@@ -49,6 +49,12 @@ func (s StopFacts) Judge() []*doctorv1.Finding {
 }
 
 func (s StopFacts) etcd() []Finding {
+	// Without the list of members, their addresses stand in for them, and nothing says which of them work.
+	if !slices.ContainsFunc(s.Members, func(m *directoryv1.Member) bool { return m.GetName() != "" || m.GetId() != "" }) {
+		return []Finding{{Code: StopEtcd, Result: Fail, Object: Etcd, Undecided: true,
+			Text: "The asked node reaches no member of etcd, so it is not known whether etcd needs this host for its majority.",
+			Cure: "Ask another node, or repair etcd first. Stopping only the service postroad does not affect etcd."}}
+	}
 	voters, working := votes(s.Members)
 	_, lost := votes(s.Beside)
 	if lost == 0 || working-lost > voters/2 {
@@ -125,6 +131,9 @@ func leaves(e *topologyv1.Exit) bool {
 }
 
 func (s StopFacts) copies() (found []Finding) {
+	if verify.Named(s.Nodes, s.Node) == nil {
+		return []Finding{Undecided(StopCopies, "The node does not answer, so the copies that it keeps are not known.")}
+	}
 	for _, o := range verify.Named(s.Nodes, s.Node).GetSecondCopy().GetOwners() {
 		owner := verify.Named(s.Nodes, o.GetNode()).GetSecondCopy()
 		other := slices.ContainsFunc(owner.GetKeepers(), func(k *nodev1.Keeper) bool { return k.GetNode() != s.Node && k.GetProblem() == "" })
@@ -133,6 +142,10 @@ func (s StopFacts) copies() (found []Finding) {
 		case !o.GetConnected() && o.GetCopies() > 0:
 			f.Text = fmt.Sprintf("%s is away, and %s keeps %s of its mail.", o.GetNode(), s.Node, syntax.CountOf(o.GetCopies(), "second copy", "second copies"))
 			f.Cure, f.Paste = "Start that node, or have its mail sent from the copies.", "postroadctl node takeover "+shellWord(o.GetNode())
+		case o.GetConnected() && verify.Named(s.Nodes, o.GetNode()) == nil:
+			f.Result, f.Undecided = Warn, true
+			f.Text = o.GetNode() + " does not answer, so it is not known whether it has another keeper."
+			f.Cure = "Ask again on that node's host."
 		case !o.GetConnected() || other || !verify.WantsCopies(owner):
 			continue
 		case owner.GetMode() == "require":

@@ -160,6 +160,8 @@ type SourceAnswer struct {
 	URL string
 	// Import is the state of the source's last import, or nil if that is not known.
 	Import *directoryv1.SourceStatus
+	// ImportUnknown says why Import could not be read.
+	ImportUnknown string
 }
 
 // JudgeSources judges the check LDAP.
@@ -186,6 +188,9 @@ func JudgeSources(all []SourceAnswer) (found []Finding) {
 func (s SourceAnswer) judgeImport() []Finding {
 	f := Finding{Code: LDAP, Result: Warn, Object: directory.KindDirectorySource + "/" + s.Name}
 	switch {
+	case s.ImportUnknown != "":
+		f.Result, f.Undecided = Skip, true
+		f.Text = "The LDAP directory answers, but the state of its import cannot be read: " + sentence(s.ImportUnknown)
 	case s.Import.GetHold() != nil:
 		f.Text = "The import is held, so new people get no mail: " + s.Import.GetHold().GetReason() + "."
 		f.Cure = "Repair the LDAP directory. If the removals are intended, run `postroadctl source confirm " + shellWord(s.Name) + "`."

@@ -28,6 +28,8 @@ type Domain struct {
 	Unknown string
 	Exists  bool
 	View    View
+	// ViewInDoubt says that a question about the zone got no answer.
+	ViewInDoubt bool
 
 	// Hosts are the MX hosts. NullMX and Implicit say that there is none because the domain declines
 	// mail, or because its own address leads to us.
@@ -72,6 +74,11 @@ type PublishedKey struct {
 	Broken           bool
 }
 
+// HostsInDoubt reports whether DNS has left open which of the domain's MX hosts lead to this node.
+func (d Domain) HostsInDoubt() bool {
+	return d.Unknown != "" || slices.ContainsFunc(d.Hosts, func(h MailHost) bool { return h.Unknown && !h.Here })
+}
+
 // DomainChecks are the checks that [JudgeDomains] judges.
 func DomainChecks() []string { return []string{MX, SPFRecord, SPFAddress, DKIM, DMARC, MTASTS} }
 
@@ -88,7 +95,8 @@ func JudgeDomains(faces Faces, domains []Domain, leftOut int) (found []Finding) 
 	if !faces.OnInternet() {
 		skipped[DMARC] = "The node is not known to be on the Internet."
 	}
-	if !slices.ContainsFunc(domains, func(d Domain) bool { return len(d.Keys) > 0 || d.Unsigned && d.Main && faces.sure() }) {
+	mayNeedKey := func(d Domain) bool { return len(d.Keys) > 0 || d.Unknown != "" || d.Unsigned && d.Main && faces.sure() }
+	if !slices.ContainsFunc(domains, mayNeedKey) {
 		skipped[DKIM] = "The node signs no mail with DKIM."
 	}
 	var codes []string
@@ -120,13 +128,10 @@ func (d Domain) judge(faces Faces, codes []string) (found []Finding) {
 	case len(codes) == 0:
 		return nil
 	case d.Unknown != "" && faces.sure() && d.Main:
-		return []Finding{{Code: codes[0], Result: Warn, Object: d.Name, Text: "DNS gives no answer about the domain: " + d.Unknown + ".",
-			Cure: "Check the domain's name servers and its DNSSEC signatures."}}
+		return append(d.unanswered(codes, d.Unknown), Finding{Code: codes[0], Result: Warn, Object: d.Name,
+			Text: "DNS gives no answer about the domain: " + d.Unknown + ".", Cure: "Check the domain's name servers and its DNSSEC signatures."})
 	case d.Unknown != "":
-		for _, code := range codes {
-			found = append(found, unanswered(code, d.Name, d.Unknown))
-		}
-		return found
+		return d.unanswered(codes, d.Unknown)
 	case !d.Exists && faces.OnInternet():
 		// Its missing records are one fault, not five.
 		f := Finding{Code: codes[0], Result: failIf(faces.sure() && d.Main), Object: d.Name, Text: "The domain does not exist in DNS.",
@@ -135,6 +140,9 @@ func (d Domain) judge(faces Faces, codes []string) (found []Finding) {
 			f.Paste = mxRecord(d.Name, faces)
 		}
 		found = []Finding{f}
+		for _, code := range codes[1:] {
+			found = append(found, Finding{Code: code, Result: Skip, Object: d.Name, Text: f.Text})
+		}
 	default:
 		mx, spf := d.judgeMX(faces), d.judgeSPF(faces)
 		if len(mx) > 0 && len(spf) > 0 && mx[0].Result >= Warn && spf[0].Code == SPFAddress && d.spfNeedsMX() {
@@ -144,9 +152,16 @@ func (d Domain) judge(faces Faces, codes []string) (found []Finding) {
 	}
 	for i, f := range found {
 		if f.Result >= Warn && (d.View == InsideView || d.View == UnknownView && !faces.OnInternet()) {
-			found[i] = Finding{Code: f.Code, Result: Skip, Object: f.Object,
+			found[i] = Finding{Code: f.Code, Result: Skip, Object: f.Object, Undecided: d.ViewInDoubt,
 				Text: "The name server does not show the public zone of " + d.Name + ", so the record cannot be checked from here."}
 		}
+	}
+	return found
+}
+
+func (d Domain) unanswered(codes []string, why string) (found []Finding) {
+	for _, code := range codes {
+		found = append(found, unanswered(code, d.Name, why))
 	}
 	return found
 }
@@ -204,9 +219,11 @@ func (d Domain) judgeMX(faces Faces) []Finding {
 			f.Cure, f.Paste = "Publish an address for that host, or remove its MX record.", ""
 		}
 		f.Result = failIf(f.Result == Fail && len(dead) == len(names))
+	case unknown:
+		return d.unanswered([]string{MX}, "the address of an MX host could not be looked up")
 	case ours:
 		return nil
-	case unknown || !faces.sure():
+	case !faces.sure():
 		f = Finding{Code: MX, Result: Skip, Object: d.Name,
 			Text: fmt.Sprintf("The MX records lead to %s. The node cannot tell whether that is a gateway in front of it.", firstFew(names))}
 	default:
@@ -238,7 +255,7 @@ func (d Domain) judgeSPF(faces Faces) []Finding {
 	f := Finding{Code: SPFRecord, Result: failIf(first.Face.sure() && d.Main), Object: d.Name, Paste: txtRecord(d.Name, spfWith(d.SPFRecords, refused))}
 	switch {
 	case first.Result == "temperror":
-		return []Finding{unanswered(SPFAddress, d.Name, "a name in the SPF record could not be looked up")}
+		return d.unanswered([]string{SPFRecord, SPFAddress}, "the SPF record, or a name in it, could not be looked up")
 	case first.Result == "none":
 		f.Text = "The domain has no SPF record. Large providers refuse its mail or treat it as spam."
 		f.Cure = "Publish this record, after adding any other hosts that send for the domain."
@@ -258,8 +275,9 @@ func (d Domain) judgeSPF(faces Faces) []Finding {
 		if !slices.Contains(first.Face.Local, first.Address) {
 			f.Text += presumed(first.Face.Name)
 		}
+		return []Finding{f}
 	}
-	return []Finding{f}
+	return []Finding{f, {Code: SPFAddress, Result: Skip, Object: d.Name, Text: "The domain has no SPF record that receivers can use."}}
 }
 
 // FirstSPF is the record for a domain whose MX hosts send its mail. `postroad init` prints it too. It ends

@@ -20,13 +20,15 @@ type FailedDial struct {
 const (
 	// dialsCount is how long a failed connection counts as evidence.
 	dialsCount = 2 * time.Hour
+	// successCounts is how long a connection that succeeded shows that the port is open.
+	successCounts = 24 * time.Hour
 	// deadHosts is how many unrelated hosts must fail before the fault is taken to be ours.
 	deadHosts = 3
 )
 
 // JudgeOutboundPort judges the connections to MX hosts that have failed since the last one
-// succeeded. connected says whether any has succeeded, and exits are the objects that send that way.
-func JudgeOutboundPort(node string, exits []string, connected bool, failed []FailedDial, now time.Time) []Finding {
+// succeeded. connected is the time of that success, or zero, and exits are the objects that send that way.
+func JudgeOutboundPort(node string, exits []string, connected time.Time, failed []FailedDial, now time.Time) []Finding {
 	if len(exits) == 0 {
 		return []Finding{Skipped(OutboundPort, "The node does not deliver to MX hosts itself.")}
 	}
@@ -39,8 +41,11 @@ func JudgeOutboundPort(node string, exits []string, connected bool, failed []Fai
 		}
 	}
 	switch {
-	case connected && len(hosts) < deadHosts:
+	case len(hosts) >= deadHosts:
+	case now.Sub(connected) < successCounts:
 		return nil
+	case !connected.IsZero():
+		return []Finding{Undecided(OutboundPort, "The node last reached an MX host on "+date(connected)+", and the check calls no stranger.")}
 	case len(hosts) == 0:
 		return []Finding{Undecided(OutboundPort, "The node has not tried to reach an MX host lately, and the check calls no stranger.")}
 	}

@@ -4,6 +4,8 @@ import "fmt"
 
 // STSPolicy is the MTA-STS policy that a domain announces.
 type STSPolicy struct {
+	// Unknown is why DNS did not tell whether the domain announces a policy.
+	Unknown string
 	// Unreadable is why senders find no policy.
 	Unreadable string
 	Enforced   bool
@@ -17,6 +19,9 @@ func (d Domain) judgePolicy() (found []Finding) {
 	p := d.Policy
 	if p == nil {
 		return nil
+	}
+	if p.Unknown != "" {
+		return d.unanswered([]string{MTASTS}, p.Unknown)
 	}
 	add := func(text, cure, paste string) {
 		if p.Enforced {

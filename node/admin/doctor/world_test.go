@@ -12,18 +12,19 @@ func TestOutboundPortNeedsEvidence(t *testing.T) {
 	now := time.Date(2026, 5, 4, 12, 0, 0, 0, time.UTC)
 	for _, c := range []struct {
 		name           string
-		connected      bool
+		connected      time.Time
 		domains, hosts int
 		age            time.Duration
 		want           string
 	}{
-		{"nothing sent", false, 0, 1, 0, "RESULT_SKIP"},
-		{"mail flows", true, 0, 1, 0, "RESULT_PASS"},
-		{"two dead domains", true, 2, 2, 0, "RESULT_PASS"},
-		{"one provider is down", true, 5, 1, 0, "RESULT_PASS"},
-		{"the first message", false, 1, 1, 0, "RESULT_WARN"},
-		{"closed since", true, 3, 3, time.Hour, "RESULT_FAIL"},
-		{"old failures", false, 3, 3, 3 * time.Hour, "RESULT_SKIP"},
+		{"nothing sent", time.Time{}, 0, 1, 0, "RESULT_SKIP"},
+		{"mail flows", now.Add(-2 * time.Hour), 0, 1, 0, "RESULT_PASS"},
+		{"two dead domains", now.Add(-2 * time.Hour), 2, 2, 0, "RESULT_PASS"},
+		{"one provider is down", now.Add(-2 * time.Hour), 5, 1, 0, "RESULT_PASS"},
+		{"the first message", time.Time{}, 1, 1, 0, "RESULT_WARN"},
+		{"closed since", now.Add(-2 * time.Hour), 3, 3, time.Hour, "RESULT_FAIL"},
+		{"a success of long ago", now.Add(-30 * day), 0, 1, 0, "RESULT_SKIP"},
+		{"old failures", time.Time{}, 3, 3, 3 * time.Hour, "RESULT_SKIP"},
 	} {
 		var failed []FailedDial
 		for i := range c.domains {

@@ -108,13 +108,21 @@ func (n *Node) ports(ctx context.Context, m *topologyv1.ShowResponse) (found []d
 	try := func(node, address string, smtp bool) {
 		dialling.Go(func() {
 			conn, err := n.Stages.Dial(ctx, address)
-			if err == nil {
-				hangUp(conn, smtp)
+			var f doctor.Finding
+			switch {
+			case err != nil:
+				f = doctor.CannotConnect(node, address, smtp, err.Error())
+			case !smtp:
+				conn.Close()
 				return
+			case greets(conn):
+				return
+			default:
+				f = doctor.NoGreeting(node, address)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			found = append(found, doctor.CannotConnect(node, address, smtp, err.Error()))
+			found = append(found, f)
 		})
 	}
 	conf := n.Stages.Catalog.Config()
@@ -145,15 +153,19 @@ func (n *Node) remoteBridgeheads(conf *directory.Configuration, m *topologyv1.Sh
 	return names
 }
 
-// hangUp ends an SMTP session properly, so that the other node logs no broken connection.
-func hangUp(conn net.Conn, smtp bool) {
+// greetWithin is how long another node may take to greet.
+const greetWithin = 2 * time.Second
+
+// greets waits for a greeting, because the kernel also accepts connections for a node that hangs. It ends the
+// session properly, so that the other node logs no broken connection.
+func greets(conn net.Conn) bool {
 	defer conn.Close()
-	if !smtp {
-		return
+	_ = conn.SetDeadline(time.Now().Add(greetWithin))
+	if _, err := conn.Read(make([]byte, 512)); err != nil {
+		return false
 	}
 	_ = conn.SetDeadline(time.Now().Add(grace / 2))
-	if _, err := conn.Read(make([]byte, 512)); err == nil {
-		_, _ = io.WriteString(conn, "QUIT\r\n")
-		_, _ = io.Copy(io.Discard, conn)
-	}
+	_, _ = io.WriteString(conn, "QUIT\r\n")
+	_, _ = io.Copy(io.Discard, conn)
+	return true
 }

@@ -58,7 +58,7 @@ func TestCheckAndDoctorNameTheSameObjects(t *testing.T) {
 	for name, yaml := range samples {
 		t.Run(name, func(t *testing.T) {
 			yaml = strings.ReplaceAll(yaml, "$DNS", "127.0.0.1:53") // none of these checks asks DNS
-			if !strings.Contains(yaml, "name: paris-1") { // the rig runs as that server
+			if !strings.Contains(yaml, "name: paris-1") {           // the rig runs as that server
 				yaml += "\n---\n{kind: RoutingGroup, name: rig}\n---\n{kind: Server, name: paris-1, spec: {routingGroup: rig, fqdn: rig.example.test}}"
 			}
 			checked := checkedFindings(t, yaml)

@@ -12,7 +12,7 @@ import (
 func (h Host) unapplied(context.Context) (found []doctor.Finding) {
 	all, err := container.ReadUnapplied(filepath.Dir(h.TLS.CA))
 	if err != nil {
-		return []doctor.Finding{doctor.Skipped(doctor.ConfigNotApplied, "The report of `postroad init` cannot be read: "+err.Error())}
+		return []doctor.Finding{doctor.Undecided(doctor.ConfigNotApplied, "The report of `postroad init` cannot be read: "+err.Error())}
 	}
 	for _, u := range all {
 		found = append(found, doctor.NotApplied(u.Source, u.Reason, u.Cure))

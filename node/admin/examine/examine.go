@@ -45,6 +45,19 @@ func Run(ctx context.Context, node string, exams []Exam, wanted func(doctor.Chec
 	return slices.Concat(results...)
 }
 
+// lacking returns the exams as they are to be run without a source.
+func lacking(gap doctor.Gap, exams ...Exam) (all []Exam) {
+	for _, e := range exams {
+		all = append(all, e.unless(func() []doctor.Gap { return []doctor.Gap{gap} }))
+	}
+	return all
+}
+
+// unless keeps the exam's checks from passing if one of their sources is missing. gaps may do I/O.
+func (e Exam) unless(gaps func() []doctor.Gap) Exam {
+	return Exam{e.Codes, func(ctx context.Context) []doctor.Finding { return doctor.WithGaps(e.Codes, e.Run(ctx), gaps()...) }}
+}
+
 // Only selects the checks with these codes, or all checks if there is no code.
 func Only(codes []string) func(doctor.Check) bool {
 	return func(c doctor.Check) bool { return len(codes) == 0 || slices.Contains(codes, c.Code) }
@@ -62,7 +75,12 @@ func (e Exam) within(ctx context.Context, codes []string, limit time.Duration) [
 				done <- unfinished(codes, fmt.Sprintf("The check crashed: %v.", p), "Please report this as a bug of Postroad.")
 			}
 		}()
-		done <- e.Run(ctx)
+		found := e.Run(ctx)
+		// An exam that names no fault after its time is up has given up on some of its facts.
+		if ctx.Err() != nil && !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Result >= doctor.Warn }) {
+			found = append(found, undecided(codes, fmt.Sprintf("The check did not get all its answers within %v.", limit))...)
+		}
+		done <- found
 	}()
 	select {
 	case found := <-done:

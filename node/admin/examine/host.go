@@ -45,7 +45,7 @@ type Host struct {
 
 // Exams returns the exams of the host's files. conf is nil if the configuration is not known.
 func (h Host) Exams(conf *directory.Configuration) []Exam {
-	return []Exam{
+	exams := []Exam{
 		{[]string{doctor.DataFolder}, h.folders},
 		{[]string{doctor.ConfigNotApplied}, h.unapplied},
 		{[]string{doctor.SpoolNotPersistent}, h.spoolVolume},
@@ -58,25 +58,31 @@ func (h Host) Exams(conf *directory.Configuration) []Exam {
 					h.consoleCertificates(), h.trustedAuthorities(conf)), UserName(), time.Now())
 			}},
 		{[]string{doctor.SecretExpired, doctor.SecretExpiring}, func(context.Context) []doctor.Finding {
-			if conf == nil {
-				return skipAll([]string{doctor.SecretExpired, doctor.SecretExpiring}, "The configuration in etcd is not known.")
-			}
 			return doctor.Secrets(h.secrets(conf), time.Now())
 		}},
 		{[]string{doctor.PasswordFile}, func(context.Context) []doctor.Finding {
-			if conf == nil {
-				return []doctor.Finding{doctor.Skipped(doctor.PasswordFile, "The configuration in etcd is not known.")}
-			}
 			return append(doctor.Passwords(h.passwords(conf), UserName()), h.oauthFiles(conf)...)
 		}},
 	}
+	return With(conf, exams...)
+}
+
+// With returns exams that read the configuration as they are to be run with this one, which is nil if it is not known.
+func With(conf *directory.Configuration, exams ...Exam) []Exam {
+	if conf != nil {
+		return exams
+	}
+	return lacking(doctor.Gap{Source: doctor.Configuration, Why: "The configuration in etcd is not known."}, exams...)
 }
 
 // recoveryKey looks where init leaves the key, which is beside the CA file.
 func (h Host) recoveryKey(context.Context) []doctor.Finding {
 	path := filepath.Join(filepath.Dir(h.TLS.CA), recovery.KeyFile)
-	if _, err := os.Lstat(path); err != nil {
+	switch _, err := os.Lstat(path); {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil
+	case err != nil:
+		return []doctor.Finding{doctor.Undecided(doctor.RecoveryKeyOnHost, "The node cannot look for the key: "+err.Error()+".")}
 	}
 	return []doctor.Finding{doctor.LeftRecoveryKey(path)}
 }

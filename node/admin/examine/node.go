@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/operator"
@@ -20,6 +21,8 @@ type Node struct {
 	Stages   *pipeline.Pipeline
 	Operator *operator.Operator
 	Status   func() *nodev1.StatusResponse
+	// Started is when the node started, and so how far its memory reaches.
+	Started time.Time
 	// Imports tells how the imports from an LDAP source fare. It may be nil.
 	Imports func(ctx context.Context, source string) ([]*directoryv1.SourceStatus, error)
 	// ConsolePort has a finding if the web console could not get its port.
@@ -31,6 +34,8 @@ type Node struct {
 	sourceLogins    logins[doctor.SourceAnswer]
 	// refusedUsers holds the set of addresses that the mailbox store has refused in the last run.
 	refusedUsers atomic.Value
+	// faultyDomains holds the set of objects for which the last check of the domains has found a fault.
+	faultyDomains atomic.Value
 	// hardPasswords has, by name, the keys of each account whose password has withstood the guesses.
 	hardPasswords sync.Map
 }
@@ -42,5 +47,18 @@ func (n *Node) Examine(ctx context.Context, codes []string) []*doctorv1.Finding 
 
 // Exams is called for each run. It must do no I/O, because only an exam has a time limit.
 func (n *Node) Exams() []Exam {
-	return slices.Concat(n.Host.Exams(n.Stages.Catalog.Config()), n.ownExams(), n.worldExams())
+	own := slices.Concat(n.Host.Exams(n.Stages.Catalog.Config()), n.ownExams())
+	if !n.Stages.HearsDirectory() {
+		own = lacking(doctor.OutdatedCopy(), own...)
+	}
+	return append(own, n.worldExams()...)
+}
+
+// forgotten returns the finding of a check that looks further back than the node has run, or nothing.
+func (n *Node) forgotten(code, object string, looksBack time.Duration) []doctor.Finding {
+	if time.Since(n.Started) >= looksBack {
+		return nil
+	}
+	return []doctor.Finding{{Code: code, Result: doctor.Skip, Undecided: true, Object: object,
+		Text: "The node has seen no such case since it started, but does not remember the time before."}}
 }

@@ -52,7 +52,7 @@ func otherMTAs(ctx context.Context) []doctor.Finding {
 	}
 	shown, err := exec.CommandContext(ctx, "systemctl", args...).Output()
 	if err != nil {
-		return []doctor.Finding{doctor.Skipped(doctor.OtherMTA, fmt.Sprintf("The node cannot ask systemd: %v.", err))}
+		return []doctor.Finding{doctor.Undecided(doctor.OtherMTA, fmt.Sprintf("The node cannot ask systemd: %v.", err))}
 	}
 	return judgeMTAs(installed, string(shown))
 }

@@ -37,6 +37,9 @@ func (n *Node) names(ctx context.Context) []doctor.Finding {
 			_, err := net.DefaultResolver.LookupHost(ctx, host)
 			if failure, ok := errors.AsType[*net.DNSError](err); ok && !failure.IsTimeout && ctx.Err() == nil {
 				found[i] = doctor.Unresolved(s.Name, host)
+			} else if err != nil {
+				found[i] = doctor.Finding{Code: doctor.NameUnresolved, Result: doctor.Skip, Undecided: true, Object: directory.KindServer + "/" + s.Name,
+					Text: "DNS gave no answer in time."}
 			}
 		})
 	}

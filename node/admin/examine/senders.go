@@ -74,6 +74,10 @@ func (w *world) rateLimits(context.Context) []doctor.Finding {
 			Held: o.Action == vserver.RateHold, DryRun: o.Action == vserver.RateDryRun})
 	}
 	found := doctor.JudgeOffenders(all)
+	limits := func(v directory.VirtualServer) bool { return len(v.Spec.GetRateLimits()) > 0 }
+	if len(all) == 0 && slices.ContainsFunc(w.running(), limits) {
+		found = w.forgotten(doctor.RateLimit, "", vserver.OffenderLasts)
+	}
 	if !slices.ContainsFunc(w.running(), directory.LimitsAccounts) {
 		return append(found, doctor.Skipped(doctor.RateLimitGap, "No virtual server of the node has a rate limit for accounts."))
 	}
@@ -88,12 +92,13 @@ func (w *world) passwords(ctx context.Context) []doctor.Finding {
 		if tried, _ := w.hardPasswords.Load(a.Name); tried == keys || a.Spec.GetDisabled() {
 			continue
 		}
-		if guessed = directory.HasGuessablePassword(a); !guessed {
-			w.hardPasswords.Store(a.Name, keys)
+		if ctx.Err() != nil || time.Now().After(until) {
+			return undecided([]string{doctor.WeakPassword}, "There was no time for all accounts. The next run goes on with the others.")
 		}
-		if guessed || ctx.Err() != nil || time.Now().After(until) {
+		if guessed = directory.HasGuessablePassword(a); guessed {
 			break
 		}
+		w.hardPasswords.Store(a.Name, keys)
 	}
 	return doctor.JudgePasswords(w.conf, guessed)
 }

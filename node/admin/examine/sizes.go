@@ -5,10 +5,12 @@ import (
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/outbound/sizes"
 )
 
 func (w *world) sizeLimits(context.Context) []doctor.Finding {
 	var all []doctor.SizeLimit
+	var forgotten []doctor.Finding
 	for _, e := range w.exits() {
 		if e.Hop.Kind != mail.HopSmartHost {
 			continue
@@ -18,9 +20,11 @@ func (w *world) sizeLimits(context.Context) []doctor.Finding {
 			l.Configured = c.Spec.GetRestrictions().GetMaxMessageSize()
 			if r, refused := w.Stages.Sizes.Refused(e.Hop.Connector); refused {
 				l.Refused, l.Reply, l.At = r.Size, r.Reply, r.At
+			} else if l.Configured == 0 {
+				forgotten = append(forgotten, w.forgotten(doctor.SmartHostSize, l.Object, sizes.RefusalLasts)...)
 			}
 		}
 		all = append(all, l)
 	}
-	return doctor.JudgeSizeLimits(all)
+	return append(doctor.JudgeSizeLimits(all), forgotten...)
 }

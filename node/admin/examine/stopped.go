@@ -97,7 +97,7 @@ func (h Host) Disk(judge func(free int64) []doctor.Finding) Exam {
 	return Exam{[]string{doctor.DiskFull}, func(context.Context) []doctor.Finding {
 		var st unix.Statfs_t
 		if err := unix.Statfs(h.Data, &st); err != nil {
-			return []doctor.Finding{doctor.Skipped(doctor.DiskFull, "The data folder cannot be measured: "+err.Error()+".")}
+			return []doctor.Finding{doctor.Undecided(doctor.DiskFull, "The data folder cannot be measured: "+err.Error()+".")}
 		}
 		return judge(int64(st.Bavail) * int64(st.Bsize))
 	}}

@@ -2,6 +2,7 @@ package examine
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -28,6 +29,8 @@ type Watcher struct {
 	log    *zap.Logger
 	gauge  *prometheus.GaugeVec
 	faults map[subject]doctor.Result
+	// found has the warnings and failures of the last run.
+	found []*doctorv1.Finding
 	// running has the first code of each exam that has not returned.
 	running sync.Map
 }
@@ -77,7 +80,8 @@ func (w *Watcher) report(findings []*doctorv1.Finding) {
 		result doctor.Result
 	}
 	counts, faults := make(map[series]int), make(map[subject]doctor.Result)
-	findings = doctor.Fold(findings)
+	findings = doctor.Fold(append(w.hidden(findings), findings...))
+	w.found = slices.DeleteFunc(slices.Clone(findings), func(f *doctorv1.Finding) bool { return f.GetResult() < doctor.Warn || f.GetUndecided() })
 	if w.Found != nil {
 		w.Found(findings)
 	}
@@ -104,6 +108,24 @@ func (w *Watcher) report(findings []*doctorv1.Finding) {
 			}
 		}
 	}
+}
+
+// hidden returns the faults of the last run whose checks could not be made now. They stand, or an alert
+// would end because its source is missing.
+func (w *Watcher) hidden(findings []*doctorv1.Finding) (faults []*doctorv1.Finding) {
+	for _, fault := range w.found {
+		again := slices.ContainsFunc(findings, func(f *doctorv1.Finding) bool {
+			return f.GetCode() == fault.GetCode() && f.GetObject() == fault.GetObject() && f.GetResult() >= doctor.Warn && !f.GetUndecided()
+		})
+		unchecked := func(f *doctorv1.Finding) bool {
+			unfinished := f.GetResult() == doctor.Warn && f.GetObject() == ""
+			return (unfinished || doctor.Unknown(f)) && doctor.Hides(f, fault)
+		}
+		if !again && slices.ContainsFunc(findings, unchecked) {
+			faults = append(faults, fault)
+		}
+	}
+	return faults
 }
 
 func (w *Watcher) logFinding(f *doctorv1.Finding) {

@@ -60,10 +60,10 @@ func (w *world) exams() []Exam {
 		{[]string{doctor.SmartHostSize}, w.sizeLimits},
 		{doctor.SettingChecks(), w.settings},
 		{[]string{doctor.SharedPort}, w.sharedPort},
-		{[]string{doctor.AccountSenders}, w.accountSenders},
-		{[]string{doctor.RuleAddress}, w.ruleAddresses},
+		Exam{[]string{doctor.AccountSenders}, w.accountSenders}.unless(w.catalogGaps),
+		Exam{[]string{doctor.RuleAddress}, w.ruleAddresses}.unless(w.catalogGaps),
 		{[]string{doctor.LocalSender}, w.localSender},
-		{[]string{doctor.Rewriting}, w.rewriting},
+		Exam{[]string{doctor.Rewriting}, w.rewriting}.unless(w.catalogGaps),
 		{[]string{doctor.Devices}, w.devices},
 		{[]string{doctor.ClientLimit}, w.clientLimits},
 		{[]string{doctor.RateLimit, doctor.RateLimitGap}, w.rateLimits},
@@ -87,14 +87,37 @@ func (w *world) withDNS(codes []string, run func(context.Context) []doctor.Findi
 	return Exam{codes, func(ctx context.Context) []doctor.Finding {
 		switch dns := w.dns(); {
 		case dns.fresh != nil:
-			return run(ctx)
-		case len(dns.servers) > 0:
+			return doctor.WithGaps(codes, run(ctx), w.addressGaps()...)
+		case len(dns.servers) > 0, dns.asked && w.hasRecords():
 			return undecided(codes, "No name server answers.")
 		case w.trial():
 			return skipAll(codes, "The node has a made-up name, and listens on loopback addresses only.")
 		}
 		return skipAll(codes, "The node needs no DNS for its mail, and has no name server to ask about the records.")
 	}}
+}
+
+// hasRecords says that the node's mail depends on records in DNS, even if the node asks for none.
+func (w *world) hasRecords() bool {
+	return w.conf.Signs() || doctor.Face{Local: w.addresses()}.Exposed()
+}
+
+// addressGaps has a gap if DNS has not told the addresses of one of the host's names.
+func (w *world) addressGaps() []doctor.Gap {
+	for _, f := range w.faces() {
+		if f.Unknown != "" {
+			return []doctor.Gap{{Source: doctor.OwnAddress, Why: "DNS gave no answer about " + f.Name + ": " + f.Unknown + "."}}
+		}
+	}
+	return nil
+}
+
+// catalogGaps has a gap if the catalog cannot be read.
+func (w *world) catalogGaps() []doctor.Gap {
+	if _, _, err := w.Stages.Catalog.RecipientByName("postmaster"); err != nil && !w.Stages.Catalog.Hashed() {
+		return []doctor.Gap{{Source: doctor.Recipients, Why: "The recipients cannot be read: " + err.Error() + "."}}
+	}
+	return nil
 }
 
 func skipAll(codes []string, why string) (found []doctor.Finding) {
@@ -197,7 +220,7 @@ func (w *world) outboundPort(context.Context) []doctor.Finding {
 	for _, d := range dials.Failed {
 		failed = append(failed, doctor.FailedDial(d))
 	}
-	return doctor.JudgeOutboundPort(w.Stages.Self.Name, exits, !dials.Connected.IsZero(), failed, time.Now())
+	return doctor.JudgeOutboundPort(w.Stages.Self.Name, exits, dials.Connected, failed, time.Now())
 }
 
 func trueFirst(a, b bool) int {

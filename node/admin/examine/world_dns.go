@@ -32,6 +32,8 @@ type nameService struct {
 	// fresh asks those that work and has an empty cache, so that a cure shows at once. It is nil if
 	// none works or none is needed.
 	fresh *resolve.Resolver
+	// asked says that name servers were tried, even if mail needs none.
+	asked bool
 }
 
 // systemServers is the file that names the name servers of the host.
@@ -165,6 +167,7 @@ func (w *world) serverSets() (sets []*serverSet) {
 
 func (w *world) askNameServers() (ns nameService) {
 	sets := w.serverSets()
+	ns.asked = len(sets) > 0
 	each(sets, func(_ int, s *serverSet) { s.ask() })
 	for _, s := range sets {
 		if s.needed {

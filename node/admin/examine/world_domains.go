@@ -63,7 +63,15 @@ func (w *world) domains(ctx context.Context) []doctor.Finding {
 	})
 	done := list[:min(len(list), int(next.Load()))]
 	slices.SortFunc(done, func(a, b doctor.Domain) int { return cmp.Or(trueFirst(a.Main, b.Main), cmp.Compare(a.Name, b.Name)) })
-	return append(doctor.JudgeDomains(s.faces, done, len(list)-len(done)), doctor.JudgeTLSA(s.tlsaHosts(ctx, done))...)
+	found := append(doctor.JudgeDomains(s.faces, done, len(list)-len(done)), doctor.Shortened(doctor.JudgeTLSA(s.tlsaHosts(ctx, done)))...)
+	faulty := map[string]bool{}
+	for _, f := range found {
+		if f.Result >= doctor.Warn || f.Undecided {
+			faulty[f.Object] = true
+		}
+	}
+	w.faultyDomains.Store(faulty)
+	return found
 }
 
 func (w *world) newSurvey(ctx context.Context) *survey {
@@ -116,8 +124,9 @@ func (s *survey) addressesOf(ctx context.Context, names []string) []netip.Addr {
 	return slices.Concat(lists...)
 }
 
-// ownDomains lists the public domains, the main ones first. The order is random otherwise, so that
-// repeated runs reach the domains for which one run has no time.
+// ownDomains lists the public domains, the main ones first. Those with a fault in the last run follow, or their
+// findings would come and go by chance. The order is random otherwise, so that repeated runs reach the domains
+// for which one run has no time.
 func (s *survey) ownDomains() (list []doctor.Domain) {
 	postmaster := directory.Postmaster(s.conf.Organization().Spec, s.conf.FirstDomain())
 	postmaster = directory.DomainKey(postmaster[strings.LastIndexByte(postmaster, '@')+1:])
@@ -130,7 +139,10 @@ func (s *survey) ownDomains() (list []doctor.Domain) {
 			list = append(list, doctor.Domain{Name: name, Shared: shared, Main: main})
 		}
 	}
-	slices.SortStableFunc(list, func(a, b doctor.Domain) int { return trueFirst(a.Main, b.Main) })
+	faulty, _ := s.faultyDomains.Load().(map[string]bool)
+	slices.SortStableFunc(list, func(a, b doctor.Domain) int {
+		return cmp.Or(trueFirst(a.Main, b.Main), trueFirst(faulty[a.Name], faulty[b.Name]))
+	})
 	return list
 }
 
@@ -188,9 +200,12 @@ func (s *survey) mailHost(ctx context.Context, name string) doctor.MailHost {
 func (s *survey) view(ctx context.Context, d *doctor.Domain) doctor.View {
 	var servers []string
 	for zone := d.Name; len(servers) == 0 && strings.Contains(zone, "."); _, zone, _ = strings.Cut(zone, ".") {
-		servers, _, _ = s.resolver.Records(ctx, zone, dns.TypeNS) // Without an answer the mail hosts decide.
+		var err error
+		servers, _, err = s.resolver.Records(ctx, zone, dns.TypeNS) // Without an answer the mail hosts decide.
+		d.ViewInDoubt = d.ViewInDoubt || err != nil
 	}
 	list := s.addressesOf(ctx, servers[:min(len(servers), 2)])
+	d.ViewInDoubt = d.ViewInDoubt || len(servers) > 0 && len(list) == 0
 	if !slices.ContainsFunc(list, netip.Addr.IsGlobalUnicast) {
 		for _, h := range d.Hosts {
 			list = append(list, h.Addresses...)

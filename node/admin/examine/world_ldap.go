@@ -41,7 +41,9 @@ func (w *world) sources(ctx context.Context) []doctor.Finding {
 	all := make([]doctor.SourceAnswer, len(sources))
 	each(sources, func(i int, s source) {
 		if all[i] = w.askSource(ctx, s.Name, s.Spec); all[i].Works && w.Imports != nil {
-			if list, _ := w.Imports(ctx, s.Name); len(list) == 1 { // other checks report an etcd that is away
+			list, err := w.Imports(ctx, s.Name)
+			all[i].ImportUnknown = errorText(err)
+			if len(list) == 1 {
 				all[i].Import = list[0]
 			}
 		}

@@ -33,10 +33,16 @@ func (s *survey) receiverOf(h doctor.MailHost) string {
 // policy fetches the domain's MTA-STS policy if it has one and its mail arrives at this node.
 func (s *survey) policy(ctx context.Context, d *doctor.Domain) *doctor.STSPolicy {
 	here := slices.DeleteFunc(slices.Clone(d.Hosts), func(h doctor.MailHost) bool { return !h.Here })
+	if len(here) == 0 && d.HostsInDoubt() {
+		return &doctor.STSPolicy{Unknown: "the MX hosts could not be looked up"}
+	}
 	if len(here) == 0 {
 		return nil
 	}
-	records, _, _ := s.resolver.TXT(ctx, "_mta-sts."+d.Name) // Without an answer, senders find no policy either.
+	records, _, err := s.resolver.TXT(ctx, "_mta-sts."+d.Name)
+	if err != nil {
+		return &doctor.STSPolicy{Unknown: plainDNS(err)}
+	}
 	if !mtasts.Announced(records) {
 		return nil
 	}
@@ -95,5 +101,10 @@ func (s *survey) tlsaHosts(ctx context.Context, domains []doctor.Domain) []docto
 		}
 		hosts[i] = h
 	})
+	for _, d := range domains {
+		if d.HostsInDoubt() && len(s.faces.Receivers()) > 0 {
+			hosts = append(hosts, doctor.TLSAHost{Name: d.Name, Unknown: "the MX hosts could not be looked up"})
+		}
+	}
 	return slices.DeleteFunc(hosts, func(h doctor.TLSAHost) bool { return h.Name == "" })
 }

@@ -61,11 +61,14 @@ type worldRig struct {
 	mu    sync.Mutex
 	zone  map[string][]dns.RR
 	rcode int
+	// asked has the questions so far, and failing is one that gets SERVFAIL.
+	asked   map[dns.Question]bool
+	failing dns.Question
 }
 
 func newWorldRig(t *testing.T, yaml, zone, addresses string) *worldRig {
 	t.Helper()
-	r := &worldRig{t: t, zone: map[string][]dns.RR{}}
+	r := &worldRig{t: t, zone: map[string][]dns.RR{}, asked: map[dns.Question]bool{}}
 	r.publish(zone)
 	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -113,6 +116,11 @@ func (r *worldRig) ServeDNS(w dns.ResponseWriter, ask *dns.Msg) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m, q := new(dns.Msg).SetRcode(ask, r.rcode), ask.Question[0]
+	r.asked[q] = true
+	if q == r.failing {
+		_ = w.WriteMsg(m.SetRcode(ask, dns.RcodeServerFailure))
+		return
+	}
 	if m.RecursionAvailable = true; r.rcode == 0 && len(r.zone[q.Name]) == 0 {
 		m.Rcode = dns.RcodeNameError
 	}

@@ -2,6 +2,8 @@ package view
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
@@ -12,13 +14,41 @@ import (
 // Diagnosis writes the faults that doctor found, and a line that counts all results. With all, it
 // also writes the checks that passed or were skipped, and every effect with its cure.
 func Diagnosis(m *doctorv1.ExamineResponse, all bool) string {
-	return Findings(m.GetFindings(), all) + fmt.Sprintf("Checked %s: %s.\n", syntax.Count(len(m.GetExamined()), "node"), Results(m.GetFindings()))
+	return Findings(m.GetFindings(), all) + Checked(m) + "\n" + unknownChecks(m.GetFindings(), all)
 }
 
-// Results counts the findings by their result.
-func Results(findings []*doctorv1.Finding) string {
-	return fmt.Sprintf("%d failed, %s, %d passed, %d skipped", doctor.Count(findings, doctor.Fail),
-		syntax.Count(doctor.Count(findings, doctor.Warn), "warning"), doctor.Count(findings, doctor.Pass), doctor.Count(findings, doctor.Skip))
+// Checked says which nodes doctor has examined, and counts the results.
+func Checked(m *doctorv1.ExamineResponse) string {
+	nodes := syntax.Count(len(m.GetExamined()), "node")
+	if missing := slices.Sorted(maps.Keys(m.GetMissing())); len(missing) > 0 {
+		nodes += ", but not " + Some(missing, ", ")
+	}
+	return fmt.Sprintf("Checked %s: %s.", nodes, results(m.GetFindings()))
+}
+
+// unknownChecks gives the reason for the first check whose result is unknown, unless all are listed anyway.
+// One missing source affects many checks, so they get no paragraphs of their own.
+func unknownChecks(findings []*doctorv1.Finding, all bool) string {
+	i := slices.IndexFunc(findings, doctor.Unknown)
+	if i < 0 || all {
+		return ""
+	}
+	text := "Unknown: " + findingTitle(findings[i]) + ". " + findings[i].GetText()
+	if doctor.CountUnknown(findings) > 1 {
+		text += " --all lists the others."
+	}
+	return Wrap("", text)
+}
+
+// results counts the findings by their result.
+func results(findings []*doctorv1.Finding) string {
+	skipped := doctor.Count(slices.DeleteFunc(slices.Clone(findings), doctor.Unknown), doctor.Skip)
+	text := fmt.Sprintf("%d failed, %s, %d passed, %d skipped", doctor.Count(findings, doctor.Fail),
+		syntax.Count(doctor.Count(findings, doctor.Warn), "warning"), doctor.Count(findings, doctor.Pass), skipped)
+	if n := doctor.CountUnknown(findings); n > 0 {
+		text += fmt.Sprintf(", %d unknown", n)
+	}
+	return text
 }
 
 const (
@@ -39,7 +69,10 @@ func Findings(findings []*doctorv1.Finding, all bool) string {
 	}
 	var quiet string
 	for _, f := range findings {
-		if all && f.GetResult() < doctor.Warn {
+		switch {
+		case all && doctor.Unknown(f):
+			quiet += "UNKNOWN  " + findingTitle(f) + "  " + OneLine(f.GetText()) + "\n"
+		case all && f.GetResult() < doctor.Warn:
 			quiet += resultWord(f) + OneLine(f.GetCode()+clause("  ", f.GetObject())+"  "+f.GetText()) + "\n"
 		}
 	}
@@ -103,7 +136,8 @@ func effects(findings []*doctorv1.Finding, all bool) (text string) {
 
 // HostDiagnosis is Diagnosis for `postroad doctor`, which has looked at one host as a user.
 func HostDiagnosis(m *doctorv1.ExamineResponse, user string, runs, all bool) string {
-	text := Findings(m.GetFindings(), all) + fmt.Sprintf("Checked this host as the user %s: %s.\n", user, Results(m.GetFindings()))
+	text := Findings(m.GetFindings(), all) + fmt.Sprintf("Checked this host as the user %s: %s.\n", user, results(m.GetFindings()))
+	text += unknownChecks(m.GetFindings(), all)
 	if runs {
 		text += "The node is running, so its ports were not tried. `postroadctl doctor` checks much more.\n"
 	} else {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -264,20 +263,6 @@ func (w *Watch) end(survey Survey, now time.Time) {
 
 // undecided says that the check behind a fault could not be made.
 func (s Survey) undecided(fault *doctorv1.Finding) bool {
-	node := nodeOf(fault)
-	_, missing := s.Missing[node]
-	return missing || slices.ContainsFunc(s.Findings, func(f *doctorv1.Finding) bool {
-		return f.GetUndecided() && f.GetCode() == fault.GetCode() && (node == "" || len(f.GetNodes()) == 0 || slices.Contains(f.GetNodes(), node)) && hides(f, fault)
-	})
-}
-
-// hides says whether a fault may be behind an undecided finding of its check.
-func hides(undecided, fault *doctorv1.Finding) bool {
-	object := undecided.GetObject()
-	if undecided.GetResult() == doctor.Skip {
-		// The smart host of one connector says nothing about that of another.
-		ofOneExit := strings.HasPrefix(fault.GetCode(), doctor.SmartHost) && strings.Contains(object, "/")
-		return !ofOneExit || object == fault.GetObject()
-	}
-	return object == "" || undecided.GetResult() >= fault.GetResult() // the rest of a list has nothing more serious than itself
+	_, missing := s.Missing[nodeOf(fault)]
+	return missing || slices.ContainsFunc(s.Findings, func(f *doctorv1.Finding) bool { return doctor.Hides(f, fault) })
 }

@@ -20,8 +20,8 @@ const (
 	// AskEvery is how often a silent smart host is asked for its size limit. Mail that is
 	// refused opens no connection, so a raised limit would otherwise go unnoticed.
 	AskEvery = time.Hour
-	// refusalLasts is how long doctor tells of a message that was refused for its size.
-	refusalLasts = 7 * 24 * time.Hour
+	// RefusalLasts is how long doctor tells of a message that was refused for its size.
+	RefusalLasts = 7 * 24 * time.Hour
 )
 
 // Refusal is a message that a smart host has refused for its size, although it announces more.
@@ -126,7 +126,7 @@ func (s *Limits) NoteRefusal(h *mail.Hop, t *mail.Transaction, outcomes []mail.O
 			continue
 		}
 		s.mu.Lock()
-		if old := s.refused[h.Connector]; t.Envelope.Size < old.Size || time.Since(old.At) >= refusalLasts {
+		if old := s.refused[h.Connector]; t.Envelope.Size < old.Size || time.Since(old.At) >= RefusalLasts {
 			s.refused[h.Connector] = Refusal{t.Envelope.Size, o.Text, time.Now()}
 		}
 		s.mu.Unlock()
@@ -161,5 +161,5 @@ func (s *Limits) Refused(connector mail.GUID) (Refusal, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.refused[connector]
-	return r, time.Since(r.At) < refusalLasts
+	return r, time.Since(r.At) < RefusalLasts
 }
