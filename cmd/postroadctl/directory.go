@@ -86,6 +86,7 @@ change has cut off your own access.`,
 			if !verify.AffectsMail(effects) {
 				return nil
 			}
+			_ = c.missing(effects.GetMissing()) // The dry run itself is complete, so its exit code stays.
 			fmt.Fprintln(c.out)
 			return c.printEffects(c.out, effects)
 		}),

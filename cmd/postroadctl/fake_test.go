@@ -390,7 +390,7 @@ func (f fakeNodes) Nodes(context.Context, *nodev1.NodesRequest) (*nodev1.NodesRe
 // Ledger balances on the asked node alone; with all nodes asked there is one that
 // lost a message.
 func (f fakeNodes) Status(context.Context, *nodev1.StatusRequest) (*nodev1.StatusResponse, error) {
-	return &nodev1.StatusResponse{Name: f.name}, nil
+	return &nodev1.StatusResponse{Name: f.name, DirectoryConnected: true, DirectoryRevision: 1 << 40}, nil
 }
 
 func (f fakeNodes) AcceptLoss(_ context.Context, r *nodev1.AcceptLossRequest) (*nodev1.AcceptLossResponse, error) {

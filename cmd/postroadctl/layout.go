@@ -14,7 +14,6 @@ import (
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
-	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/layout"
@@ -120,13 +119,7 @@ func (c *connection) effectsOn(ctx context.Context, l layout.Layout, changes []*
 	for _, o := range l {
 		newest = max(newest, o.GetMetadata().GetRevision())
 	}
-	err := retry(ctx, c.timeout, func(ctx context.Context) error {
-		s, err := nodev1.NewNodeServiceClient(c.conn).Status(ctx, &nodev1.StatusRequest{})
-		if err == nil && s.GetDirectoryRevision() < newest {
-			return fmt.Errorf("%s has revision %d of the configuration, and etcd has %d", s.GetName(), s.GetDirectoryRevision(), newest)
-		}
-		return err
-	})
+	err := retry(ctx, c.timeout, func(ctx context.Context) error { return client.HasRevision(ctx, c.conn, newest) })
 	if err != nil {
 		return nil, err
 	}

@@ -65,6 +65,7 @@ func (c *cli) showStatus(ctx context.Context, _ []string) error {
 	o.Links, o.Waiting, o.QueuesFailed, o.Complete = view.LinkHealthOf(links), view.WaitingOf(queues), uncounted != nil, uncounted == nil
 	o.Failures, o.Warnings = int64(doctor.Count(findings, doctor.Fail)), int64(doctor.Count(findings, doctor.Warn))
 	o.Findings = findings
+	o.Unknown = int64(doctor.CountUnknown(findings))
 	if err := c.printStatus(o, findings); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory/document"
 )
@@ -66,6 +67,7 @@ Use --size, --priority, --system and --sender to ask about other mail. The amoun
 			if err != nil {
 				return err
 			}
+			c.warnOfOutdatedCopy(ctx)
 			silent := c.missing(m.GetMissing())
 			if done, err := c.message(c.out, m); done {
 				return cmp.Or(err, silent)
@@ -106,6 +108,14 @@ func whatIfRequest(down, costs, drains []string) (*topologyv1.WhatIfRequest, err
 	return req, nil
 }
 
+// warnOfOutdatedCopy says so if the node has answered from a configuration that etcd may have replaced.
+func (c *cli) warnOfOutdatedCopy(ctx context.Context) {
+	s, err := nodev1.NewNodeServiceClient(c.conn).Status(ctx, &nodev1.StatusRequest{})
+	if err != nil || !s.GetDirectoryConnected() || s.GetDirectoryRefused() != "" {
+		c.warn([]string{"the node is not known to follow etcd, so the answer may rest on an outdated configuration"})
+	}
+}
+
 // effects asks what changes would do to mail. If the node cannot say, it warns and returns nil.
 func (c *cli) effects(changes []*directoryv1.Change) *topologyv1.WhatIfResponse {
 	ctx, cancel := context.WithTimeout(c.cmd.Context(), c.timeout)
@@ -113,6 +123,8 @@ func (c *cli) effects(changes []*directoryv1.Change) *topologyv1.WhatIfResponse 
 	effects, unknown := client.Effects(ctx, c.conn, changes)
 	if unknown != nil {
 		fmt.Fprintf(c.stderr, "what would become of the ways of mail is not known: %v\n", failed(unknown))
+	} else if ch := client.Unsimulated(changes); ch != nil {
+		c.warn([]string{"the effect on routes is not fully known, because the node cannot simulate the deletion of " + view.ChangedObject(ch)})
 	}
 	return effects
 }

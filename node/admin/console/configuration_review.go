@@ -83,12 +83,8 @@ func (v *review) findEffects(r *request, changes []*directoryv1.Change) {
 			v.Warnings = append(v.Warnings, "The amounts of mail are incomplete. "+strings.Join(lines, " "))
 		}
 	}
-	// A what-if can take a connector away, but no other object that routes depend on.
-	for _, ch := range changes {
-		o := ch.GetBefore()
-		if ch.GetAfter() == nil && (o.GetServer() != nil || o.GetVirtualServer() != nil || o.GetRoutingGroup() != nil || o.GetRecipientPolicy() != nil) {
-			v.EffectsUnknown = "the node cannot simulate the deletion of " + view.ChangedObject(ch) + "."
-		}
+	if ch := client.Unsimulated(changes); ch != nil {
+		v.EffectsUnknown = "the node cannot simulate the deletion of " + view.ChangedObject(ch) + "."
 	}
 }
 

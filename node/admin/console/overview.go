@@ -52,10 +52,11 @@ func loadOverview(r *request) (*content, error) {
 	p.Map.markFailing(queues.Value.Failing)
 	p.Doctor, p.Waiting, p.WaitingUnknown = readDoctor(), queues.Value, queues.absence()
 	all := view.Overview{Links: view.LinkHealthOf(links), Waiting: queues.Value.Waiting, QueuesFailed: queues.Err != nil, Hour: hour.Value,
-		Findings: p.Doctor.faults, Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Complete: p.Doctor.Absence == "" && !queues.At.IsZero(),
+		Findings: p.Doctor.faults, Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Unknown: p.Doctor.unknown, DoctorFailed: p.Doctor.failed,
 		DoctorName: "the health checks"}
+	all.Complete = p.Doctor.Absence == "" && !p.Doctor.outdated && !queues.At.IsZero()
 	p.Verdict, p.Figures = all.Verdict(), all.Figures()
-	if p.Verdict.Level == good && (all.Warnings > 0 || len(p.Map.failing) > 0) { // scripts read the level of `status`, so only the page changes it
+	if p.Verdict.Level == good && (all.Warnings+all.Unknown > 0 || len(p.Map.failing) > 0) { // scripts read the level of `status`, so only the page changes it
 		p.Verdict.Level = warning
 	}
 	p.Hour, p.Day = newFlowChart("Last hour", hour), newFlowChart("Last 24 hours", day)

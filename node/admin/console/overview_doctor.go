@@ -29,11 +29,16 @@ type diagnosis struct {
 	Age      string
 	Asking   bool
 	Absence  string
+	// Unknown gives the reason for the first check that could not be made.
+	Unknown string
 	// NoChannel says that doctor has left out its warning because the organisation looks like a demo.
 	NoChannel bool
 
 	failures, warnings int64 // count causes, not their effects
 	faults             []*doctorv1.Finding
+	unknown            int64
+	// failed says that the last question got an error, and outdated that link state or the configuration has changed since.
+	failed, outdated bool
 }
 
 type doctorFinding struct {
@@ -71,7 +76,11 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
 		} else if doctor.Failed(last.Value.GetFindings()) != nil {
 			latest(r, "doctor", doctorWhenFailing, ask)
 		}
-		return newDiagnosis(last, last.Value.links != links, r.now)
+		moved := last.Value.links != links
+		d := newDiagnosis(last, moved, r.now)
+		d.failed = last.Err != nil
+		d.outdated = moved || last.Value.revision != m.GetDirectoryRevision()
+		return d
 	}
 }
 
@@ -85,6 +94,8 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 	m := last.Value
 	if !moved {
 		d.Summary = view.Checked(m.ExamineResponse)
+		d.Unknown = view.FirstUnknown(m.GetFindings())
+		d.unknown = int64(doctor.CountUnknown(m.GetFindings()))
 	}
 	if d.Age = "just now"; now.Sub(last.At) >= 2*time.Minute {
 		d.Age = view.RoughSpan(now.Sub(last.At)) + " ago"

@@ -161,6 +161,7 @@ func (n names) of(list []routing.GUID) []string {
 
 func effects(e routing.Effects, n names, load offered, limit int) *topologyv1.WhatIfResponse {
 	out := &topologyv1.WhatIfResponse{MovedWays: int32(len(e.Ways)), MovedSpaces: int32(len(e.Spaces))}
+	lostFirst(e, limit)
 	for _, m := range e.Ways {
 		w := load.toGroup(n[m.From], n[m.To])
 		load.move(w, n.of(m.Before.Over), n.of(m.After.Over))
@@ -193,6 +194,29 @@ func effects(e routing.Effects, n names, load offered, limit int) *topologyv1.Wh
 	}
 	out.Messages, out.Bytes, out.Loads = load.moved.messages, load.moved.bytes, load.changes()
 	return out
+}
+
+// lostFirst moves the routes that mail would lose to the front of a list that is going to be cut. The guards of
+// `--may-stop` and of changes to the layout see only that list, and must not take its end for "no route is lost".
+func lostFirst(e routing.Effects, limit int) {
+	rank := func(lost bool) int {
+		if lost {
+			return 0
+		}
+		return 1
+	}
+	if len(e.Ways) > limit {
+		works := func(w routing.Way) bool { return w.Cost >= 0 && w.Held.IsZero() }
+		lost := func(m routing.Move) int { return rank(!works(m.After)) }
+		slices.SortStableFunc(e.Ways, func(a, b routing.Move) int { return cmp.Compare(lost(a), lost(b)) })
+	}
+	if len(e.Spaces) > limit {
+		works := func(x routing.Exit) bool {
+			return slices.Contains([]string{"outbound", "node", "direct"}, x.Kind.String()) && x.Held.IsZero()
+		}
+		lost := func(m routing.SpaceMove) int { return rank(!works(m.After)) }
+		slices.SortStableFunc(e.Spaces, func(a, b routing.SpaceMove) int { return cmp.Compare(lost(a), lost(b)) })
+	}
 }
 
 // overAll are all connectors on a way out, the last one included.

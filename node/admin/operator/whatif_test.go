@@ -10,6 +10,7 @@ import (
 	"github.com/postroad/postroad/node/cluster/load"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
+	"github.com/postroad/postroad/routing"
 )
 
 // What would change is asked for one kind of message: of a connector that takes small
@@ -113,5 +114,14 @@ func TestLoadMoves(t *testing.T) {
 	if few, err := p.WhatIf(&topologyv1.WhatIfRequest{Down: []string{"paris-berlin"}, Limit: 1}, []*topologyv1.TrafficResponse{now}); err != nil ||
 		len(few.GetWays()) != 1 || few.GetMessages() != 3 {
 		t.Errorf("%v, %v", few, err)
+	}
+}
+
+func TestACutListKeepsTheRoutesThatAreLost(t *testing.T) {
+	dearer := routing.Move{Before: routing.Way{Cost: 1}, After: routing.Way{Cost: 2}}
+	lost := routing.Move{Before: routing.Way{Cost: 1}, After: routing.Way{Cost: -1}}
+	m := effects(routing.Effects{Ways: []routing.Move{dearer, dearer, lost}}, names{}, offeredBy(nil), 1)
+	if len(m.GetWays()) != 1 || m.GetWays()[0].GetAfter().GetCost() != -1 {
+		t.Error(m)
 	}
 }

@@ -26,18 +26,25 @@ func Checked(m *doctorv1.ExamineResponse) string {
 	return fmt.Sprintf("Checked %s: %s.", nodes, results(m.GetFindings()))
 }
 
-// unknownChecks gives the reason for the first check whose result is unknown, unless all are listed anyway.
-// One missing source affects many checks, so they get no paragraphs of their own.
-func unknownChecks(findings []*doctorv1.Finding, all bool) string {
+// FirstUnknown gives the reason for the first check whose result is unknown, or nothing. One missing source
+// affects many checks, so they get no paragraphs of their own.
+func FirstUnknown(findings []*doctorv1.Finding) string {
 	i := slices.IndexFunc(findings, doctor.Unknown)
-	if i < 0 || all {
+	if i < 0 {
 		return ""
 	}
-	text := "Unknown: " + findingTitle(findings[i]) + ". " + findings[i].GetText()
-	if doctor.CountUnknown(findings) > 1 {
-		text += " --all lists the others."
+	return "Unknown: " + findingTitle(findings[i]) + ". " + findings[i].GetText()
+}
+
+// unknownChecks wraps [FirstUnknown], unless all checks are listed anyway.
+func unknownChecks(findings []*doctorv1.Finding, all bool) string {
+	switch n := doctor.CountUnknown(findings); {
+	case n == 0 || all:
+		return ""
+	case n == 1:
+		return Wrap("", FirstUnknown(findings))
 	}
-	return Wrap("", text)
+	return Wrap("", FirstUnknown(findings)+" --all lists the others.")
 }
 
 // results counts the findings by their result.

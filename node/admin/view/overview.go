@@ -23,6 +23,9 @@ type Overview struct {
 	Hour *trackingv1.TopResponse
 	// Failures and Warnings count the causes that doctor has found.
 	Failures, Warnings int64
+	// Unknown counts the checks that lack a source, and DoctorFailed says that doctor has given no answer at all.
+	Unknown      int64
+	DoctorFailed bool
 	// Findings are doctor's, causes and effects. The verdict quotes them.
 	Findings []*doctorv1.Finding
 	// Complete says that both doctor and the queues have answered, which a word about everything needs.
@@ -49,6 +52,8 @@ type Waiting struct {
 	// Late counts queues, because only the age of a queue's oldest message is known.
 	Late    int64             `json:"late_queues,string"`
 	Missing map[string]string `json:"-"`
+	// Partial says that a node's queues are missing or that the list was cut, so more mail may wait.
+	Partial bool `json:"partial,omitempty"`
 	// Files is the part of Messages that is still in pickup folders.
 	Files int64 `json:"-"`
 	// AtMost says that Unreachable, Frozen and Retrying may be too high.
@@ -61,6 +66,7 @@ type Waiting struct {
 // WaitingOf sums up a list of queues.
 func WaitingOf(m *queuev1.ListResponse) Waiting {
 	w := Waiting{Known: m != nil, Missing: m.GetMissing(), Failing: map[string]string{}}
+	w.Partial = len(w.Missing) > 0 || m.GetNextPageToken() != ""
 	byState := map[*int64][]*queuev1.Queue{}
 	for _, q := range m.GetQueues() {
 		w.OldestAgeMs = max(w.OldestAgeMs, q.GetOldestAgeMs())
@@ -102,6 +108,7 @@ type Figure struct {
 
 // Figures counts the nodes, the connectors, the waiting mail and the mail of the last hour.
 func (o Overview) Figures() []Figure {
+	const partly = ", not all counted"
 	unknown := func(name, link string) Figure {
 		return Figure{Name: name, Value: "–", Detail: "not known", Link: link}
 	}
@@ -113,10 +120,17 @@ func (o Overview) Figures() []Figure {
 		if w.Messages > w.Files {
 			waiting.Detail += ", oldest " + RoughSpan(time.Duration(w.OldestAgeMs)*time.Millisecond)
 		}
+		if w.Partial {
+			waiting.Detail += partly
+		}
 	}
 	if t := o.Hour.GetTotals(); o.Hour != nil {
 		in.Value, in.Detail = Thousands(t.GetRecipients()), "recipients, "+syntax.RoundSize(t.GetBytes())
 		out.Value, out.Detail = Thousands(t.GetDelivered()+t.GetSent()), fmt.Sprintf("recipients, %s failed", Thousands(t.GetFailed()))
+	}
+	if len(o.Hour.GetMissing()) > 0 {
+		in.Detail += partly
+		out.Detail += partly
 	}
 	return []Figure{o.Links.NodeFigure(o.Waiting.Missing), o.Links.connectorFigure(o.Waiting), waiting, in, out}
 }

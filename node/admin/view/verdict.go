@@ -204,6 +204,9 @@ func (o Overview) Verdict() Verdict {
 	if o.QueuesFailed {
 		all = append(all, Remark{Warning, "the queues cannot be read", "/queues"})
 	}
+	if o.DoctorFailed {
+		all = append(all, Remark{Warning, "there is no answer from " + cmp.Or(o.DoctorName, "doctor"), "#doctor"})
+	}
 	level := Good
 	if len(all) > 0 {
 		level = all[0].Level
@@ -226,18 +229,21 @@ func (o Overview) Verdict() Verdict {
 	from := " from " + cmp.Or(o.DoctorName, "doctor")
 	count(Warning, "#doctor", o.Warnings, "warning"+from, "warnings"+from)
 
+	complete := o.Complete && !w.Partial
 	switch said := min(troubles, 2); {
 	case said > 0:
 		return Verdict{level, sentence(all[:said]), all[said:]}
 	case len(faults) > 0:
 		return Verdict{Good, "Warning: " + warningHeadline(faults[0].Cause) + ".", all}
-	case notes > 0 && o.Complete:
+	case o.Unknown > 0:
+		return Verdict{Good, "No fault was found, but " + syntax.Count(o.Unknown, "check") + " could not be made.", all}
+	case notes > 0 && complete:
 		return Verdict{Good, "Nothing is broken, and " + all[0].Text + ".", all[1:]}
 	case notes > 0:
 		return Verdict{Good, sentence(all[:1]), all[1:]}
-	case len(advice) > 0 && o.Complete:
+	case len(advice) > 0 && complete:
 		return Verdict{Good, "Nothing is broken, but there is standing advice.", all}
-	case o.Complete:
+	case complete:
 		return Verdict{Good, "All is well.", all}
 	}
 	return Verdict{Good, "All nodes and connectors are up.", all}
