@@ -89,7 +89,7 @@ func TestNoScanIsLostToARefusal(t *testing.T) {
 	for range 5 {
 		r.scan(1)
 	}
-	shows(t, doctor, "All mail is held, because Microsoft 365 has blocked the mailbox", "5.2.251")
+	shows(t, doctor, "All mail is held, because Microsoft 365 has blocked the mailbox", "No message bounced before the hold began.", "5.2.251")
 	shows(t, func() string { return fmt.Sprint(r.provider.Refusals()) }, standin.MicrosoftThrottled+":5]")
 	r.provider.Refuse(standin.AtData, "")
 	r.scan(1)

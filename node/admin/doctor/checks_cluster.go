@@ -200,7 +200,7 @@ var clusterChecks = []Check{
 			"trying, and puts the link back into service by itself."},
 	{Code: ServerDown, Area: Cluster, Limit: LongestLimit, Causes: []string{PathMTU, NodeSilent, PortClosed, CertExpired, GroupUnjoined, LinkDown},
 		Passed: "Link state has every server as alive.",
-		Impact: Hurts, Title: "the other nodes take the server for down",
+		Impact: Hurts, Title: "the other nodes see the server as down",
 		Explanation: "According to link state, a server is down or has never been heard of. No mail is routed through it."},
 	{Code: GroupCutOff, Area: Cluster, Limit: LongestLimit, Causes: []string{NodeSilent, GroupUnjoined, LinkOneWay, LinkDown, ServerDown},
 		Passed: "Every routing group reaches every other.",
