@@ -110,7 +110,7 @@ func TestNoScanIsLostToARefusal(t *testing.T) {
 		r.scan(1)
 	}
 	const why = "because several messages in a row were refused"
-	shows(t, doctor, "5 messages are held, "+why, "Tomorrow's reason")
+	shows(t, doctor, "5 messages are held, "+why, "2 messages bounced on oslo-1 before the hold began.", "Tomorrow's reason")
 	shows(t, r.Prints("queue", "list"), why, "Tomorrow's reason")
 	shows(t, r.Prints("track", "find", "-o", "json", "--recipient", r.sent[len(r.sent)-1]), "(held, "+why)
 
@@ -118,7 +118,7 @@ func TestNoScanIsLostToARefusal(t *testing.T) {
 	shows(t, harness.File(saved), `"Cause":"refuses-all"`)
 	r.Kill("oslo-1")
 	r.scan(1)
-	shows(t, doctor, "held, "+why, "1 message has failed")
+	shows(t, doctor, "held, "+why, "2 messages bounced", "1 message has failed")
 	shows(t, r.Prints("track", "find", "-o", "json", "--recipient", r.sent[len(r.sent)-1]), "(held, "+why)
 
 	r.provider.Follow(nil)
