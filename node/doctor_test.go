@@ -5,11 +5,14 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"sigs.k8s.io/yaml"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	words "github.com/postroad/postroad/node/admin/view"
@@ -62,11 +65,28 @@ func (c *cluster) awaitMayStop(node, want string) {
 	})
 }
 
+func (c *cluster) doctorOfAFieldFromTheFuture() {
+	o := c.object("VirtualServer", "berlin-1-smtp")
+	o.GetVirtualServer().ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 9999, protowire.VarintType), 1))
+	c.apply(o)
+	c.awaitCauses("WARN filter-ignored VirtualServer/berlin-1-smtp")
+	req := &doctorv1.ExamineRequest{AllNodes: true, Checks: []string{doctor.FilterIgnored}}
+	m, err := doctorv1.NewDoctorServiceClient(c.api("paris-2")).Examine(c.t.Context(), req)
+	if found := m.GetFindings(); err != nil || len(found) != 1 || !slices.Equal(found[0].GetNodes(), []string{"berlin-1"}) {
+		c.t.Errorf("want one warning that names berlin-1, got %v and %v", found, err)
+	}
+	o = c.object("VirtualServer", "berlin-1-smtp")
+	o.GetVirtualServer().ProtoReflect().SetUnknown(nil)
+	c.apply(o)
+	c.awaitCauses("")
+}
+
 // A cluster is broken in one way after the other. Each time, doctor names that cause and no other.
 func TestDoctorOfALiveCluster(t *testing.T) {
 	c := startCluster(t)
 	c.awaitCauses("")
 	c.doctorOfVirtualServer()
+	c.doctorOfAFieldFromTheFuture()
 
 	key := c.members["berlin-1"].cfg.TLS.Key
 	if err := os.Rename(key, key+".away"); err != nil {

@@ -185,4 +185,8 @@ func (v catalogView) Page(kind string, page *directoryv1.Page) (*directoryv1.Lis
 
 func (v catalogView) Names(kind string) []string { return v.c.Config().Names(kind) }
 
+func (v catalogView) Configured() []*directoryv1.Object { return v.c.Config().Objects() }
+
+func (v catalogView) UnknownKinds() []directory.Key { return v.c.UnknownKinds() }
+
 func (v catalogView) Identity() string { return v.c.Identity() }

@@ -157,10 +157,10 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/grants", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/grants", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/cluster/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "internal/syntax"}},
 	{pkg: "node/admin/console", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/grants", "node/cluster/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
-	{pkg: "node/admin/doctor", imports: []string{"node/admin/verify", "node/mail", "proto/", "store/directory", "internal/syntax"}, not: impure},
+	{pkg: "node/admin/doctor", imports: []string{"node/admin/verify", "node/mail", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/takeaway", imports: []string{"node/categorize", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/directory", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/draw", imports: []string{"proto/", "internal/syntax"}, not: impure},
@@ -180,6 +180,7 @@ var rules = []rule{
 	{pkg: "store/directory", imports: []string{"filter", "node/mail", "node/mail/access", "node/mail/rewrite", "node/mail/srs", "proto/", "store/people", "store/textfile", "internal/syntax"}, not: []string{"net/http", "context", "log/slog", "go.uber.org/zap"}},
 	{pkg: "store/directory/document", imports: []string{"proto/", "store/directory", "store/textfile", "internal/syntax"}},
 	{pkg: "store/directory/layout", imports: []string{"node/mail", "proto/", "store/directory"}, not: []string{"os", "context", "go.uber.org/zap"}},
+	{pkg: "store/directory/vocabulary", imports: []string{"filter", "proto/", "store/directory"}, not: impure},
 	{pkg: "store/etcd", imports: []string{"proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "store/etcd/protocol", imports: []string{"proto/", "store/directory"}},
 	{pkg: "store/export", imports: []string{"proto/", "store/people", "store/textfile", "internal/syntax"}, not: impure},

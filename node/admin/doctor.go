@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -101,11 +102,8 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		c.Organization = objs[0]
 	}
 	c.Servers, _, _, _ = d.s.cfg.Catalog.Objects(directory.KindServer, "") // without them, their checks find nothing
-	for _, kind := range []string{directory.KindVirtualServer, directory.KindMailRule, directory.KindForeignConnector} {
-		objs, _, _, _ := d.s.cfg.Catalog.Objects(kind, "")
-		c.Filters = append(c.Filters, objs...)
-	}
-	statuses := d.s.rollCall(ctx)
+	c.Objects = d.s.cfg.Catalog.Configured()
+	statuses := sync.OnceValues(func() ([]*nodev1.StatusResponse, map[string]string) { return d.s.vocabularies(ctx) })
 	var beside sync.WaitGroup
 	beside.Go(func() { c.Members = d.s.members(ctx)() })
 	beside.Go(func() { c.Paths = d.s.peers.pathsToHosts(ctx, d.s.cfg.Node.Topology()) })

@@ -348,6 +348,10 @@ type fakeCatalog struct {
 	err  error
 }
 
+func (f *fakeCatalog) Configured() []*directoryv1.Object { return f.objs }
+
+func (f *fakeCatalog) UnknownKinds() []directory.Key { return nil }
+
 func (f *fakeCatalog) Identity() string { return "kept" }
 
 func (f *fakeCatalog) Each(kind string, fn func(*directoryv1.Object) error) error {

@@ -80,8 +80,8 @@ type nodeService struct {
 	s *Server
 }
 
-func (n *nodeService) Status(context.Context, *nodev1.StatusRequest) (*nodev1.StatusResponse, error) {
-	return n.s.cfg.Node.Status(), nil
+func (n *nodeService) Status(_ context.Context, req *nodev1.StatusRequest) (*nodev1.StatusResponse, error) {
+	return n.s.ownStatus(req), nil
 }
 
 func (n *nodeService) Nodes(ctx context.Context, _ *nodev1.NodesRequest) (*nodev1.NodesResponse, error) {
@@ -134,8 +134,12 @@ func (s *Server) rollCall(ctx context.Context) rollCall {
 
 // statusesBut is statuses without the nodes that are known not to answer.
 func (s *Server) statusesBut(ctx context.Context, silent map[string]string) ([]*nodev1.StatusResponse, map[string]string) {
-	answers, missing := allBut(ctx, s.peers, silent, asking(nodev1.NewNodeServiceClient, nodev1.NodeServiceClient.Status, &nodev1.StatusRequest{}))
-	own := s.cfg.Node.Status()
+	return s.askStatuses(ctx, &nodev1.StatusRequest{}, silent)
+}
+
+func (s *Server) askStatuses(ctx context.Context, req *nodev1.StatusRequest, silent map[string]string) ([]*nodev1.StatusResponse, map[string]string) {
+	answers, missing := allBut(ctx, s.peers, silent, asking(nodev1.NewNodeServiceClient, nodev1.NodeServiceClient.Status, req))
+	own := s.ownStatus(req)
 	answers[own.GetName()] = own
 	nodes := sortedByName(answers)
 	verify.MailPorts(nodes)

@@ -174,4 +174,8 @@ type Catalog interface {
 	Names(kind string) []string
 	// Identity is that of the directory which it is a replica of.
 	Identity() string
+	// Configured returns all objects but recipients, without waiting for the disk. They must not be changed.
+	Configured() []*directoryv1.Object
+	// UnknownKinds returns the objects in etcd whose kind this version does not know.
+	UnknownKinds() []directory.Key
 }

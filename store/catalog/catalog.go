@@ -85,6 +85,8 @@ type state struct {
 	Mixed bool `json:"mixed,omitempty"`
 	// Kinds is how many kinds the version knew that followed.
 	Kinds int `json:"kinds"`
+	// UnknownKinds are some of the objects that it had to pass over.
+	UnknownKinds []directory.Key `json:"unknownKinds,omitempty"`
 }
 
 func (s *state) follow(p directory.Position, contact time.Time) {

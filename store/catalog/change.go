@@ -194,6 +194,7 @@ func (ch *change) settleAddresses() error {
 func (ch *change) commit(e directory.Event) error {
 	s := *ch.c.state.Load()
 	s.Recipients += ch.count
+	s.UnknownKinds = unknownKindsAfter(e, s.UnknownKinds)
 	if e.Snapshot && !e.End {
 		// Unfinished: a crash, or a lost connection, begins the snapshot anew.
 		// It must still be of the same directory.

@@ -53,7 +53,7 @@ func (c *Catalog) apply(e directory.Event) error {
 	if !e.Snapshot {
 		e.Put = c.withoutKnownKeys(e.Put)
 	}
-	if len(e.Put) == 0 && len(e.Deleted) == 0 && !e.Snapshot {
+	if len(e.Put) == 0 && len(e.Deleted) == 0 && len(e.UnknownKinds) == 0 && !e.Snapshot {
 		return c.confirm(e.Position)
 	}
 	if free, err := c.free(); err != nil {

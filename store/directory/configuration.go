@@ -48,6 +48,7 @@ type (
 type Configuration struct {
 	revision     int64
 	organization *Organization
+	objects      []*Object
 
 	groups         set[*directoryv1.RoutingGroup]
 	servers        set[*directoryv1.Server]
@@ -106,7 +107,9 @@ func NewConfiguration(revision int64, objs []*Object) (*Configuration, error) {
 		if err := c.add(o, guids); err != nil {
 			return nil, err
 		}
+		c.objects = append(c.objects, o)
 	}
+	slices.SortFunc(c.objects, func(a, b *Object) int { return compareKeys(KeyOf(a), KeyOf(b)) })
 	for _, s := range []interface{ index() error }{
 		&c.groups, &c.servers, &c.virtualServers, &c.devices, &c.rgcs, &c.smtpConnectors, &c.foreign,
 		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules, &c.sources, &c.dkimKeys, &c.mailRules, &c.channels, &c.webhooks,
@@ -286,6 +289,9 @@ func (s *set[S]) guid(g GUID) (e Entry[S], ok bool) {
 
 // Revision is the etcd revision that the snapshot shows; 0 for an empty one.
 func (c *Configuration) Revision() int64 { return c.revision }
+
+// Objects lists the objects of the snapshot as they were written, without their presets.
+func (c *Configuration) Objects() []*Object { return c.objects }
 
 // HasOrganization says whether the organisation exists; without it the
 // configuration is empty or has only begun to arrive.

@@ -153,11 +153,12 @@ type Mark struct {
 // the last has End, and an object that is in none of them does not exist any
 // more. Events without changes say that nothing was missed up to Position.
 type Event struct {
-	Position   Position
-	Put        []*directoryv1.Object // created or changed
-	Deleted    []Key                 // never in a snapshot
-	Snapshot   bool
-	Begin, End bool
+	Position     Position
+	Put          []*directoryv1.Object // created or changed
+	Deleted      []Key                 // never in a snapshot
+	UnknownKinds []Key                 // created or changed, but of a kind that this version does not know
+	Snapshot     bool
+	Begin, End   bool
 	// CaughtUp says that Position includes every change that the directory had when the follower began.
 	CaughtUp bool
 }

@@ -18,6 +18,9 @@ const (
 	markPresetTLS  protowire.Number = 50002
 )
 
+// IsPresetMark reports whether an unknown field is one of these marks, and so no setting.
+func IsPresetMark(n protowire.Number) bool { return n == markPresetHost || n == markPresetTLS }
+
 func presetMark(n protowire.Number) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(nil, n, protowire.VarintType), 1)
 }

@@ -228,9 +228,7 @@ func (f *follower) snapshot(ctx context.Context, identity string) error {
 		}
 		begin = false
 		for _, kv := range kvs {
-			if o := f.object(kv); o != nil {
-				e.Put = append(e.Put, o)
-			}
+			f.put(&e, kv)
 		}
 		if err := f.emit(e); err != nil {
 			return err
@@ -250,6 +248,15 @@ func (f *follower) object(kv *mvccpb.KeyValue) *directoryv1.Object {
 		return nil
 	}
 	return o
+}
+
+// put adds a stored object to an event, or only its key if its kind is unknown.
+func (f *follower) put(e *directory.Event, kv *mvccpb.KeyValue) {
+	if o := f.object(kv); o != nil {
+		e.Put = append(e.Put, o)
+	} else if key, ok := f.d.keys.Key(string(kv.Key)); ok && !directory.IsKind(key.Kind) {
+		e.UnknownKinds = append(e.UnknownKinds, key)
+	}
 }
 
 func (f *follower) response(ctx context.Context, resp clientv3.WatchResponse) error {
@@ -319,8 +326,8 @@ func (f *follower) fill(e *directory.Event, events []*clientv3.Event) {
 			if key, ok := f.d.keys.Key(path); ok {
 				e.Deleted = append(e.Deleted, key)
 			}
-		} else if o := f.object(ev.Kv); o != nil {
-			e.Put = append(e.Put, o)
+		} else {
+			f.put(e, ev.Kv)
 		}
 	}
 }

@@ -89,11 +89,11 @@ var clusterChecks = []Check{
 		Impact: Endangers, Title: "strict security is not enforced",
 		Explanation: "The organisation is strict, but a node or a member of etcd runs a version that ignores the setting. " +
 			"An etcd that is not `postroad etcd` always ignores it."},
-	{Code: FilterIgnored, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "No node is too old for its mail filters.",
+	{Code: FilterIgnored, Area: Cluster, OfCluster: true, Limit: LongestLimit, Passed: "Every node knows the settings that concern it.",
 		Impact: Endangers, Title: "the node ignores some settings",
-		Explanation: "A node of 0.4.0 or older ignores `checks` of a virtual server, a redirect rule that names a socket, and `scanner` in " +
-			"`localSenders`. Its mail passes without these filters. It also ignores `tls.onlyTls13`, `ndrCopyHeadersOnly`, and " +
-			"`allowRelay` of a ForeignConnector."},
+		Explanation: "The version of a node does not know a kind, a field, a value or a filter field that the configuration uses, so that " +
+			"setting [does not work there](../upgrade.md#may-versions-be-mixed). Despite its code, the check covers all settings but those of recipients. " +
+			"It gives a field's number if the node that you are connected to does not know the field either."},
 	{Code: EtcdUnreachable, Area: Cluster, Limit: localLimit, Cheap: true,
 		Causes: []string{EtcdDown, CertExpired, CertWithdrawn, DiskSlow}, Passed: "The nodes are connected to etcd.",
 		Impact: Endangers, Title: "the node does not reach etcd",

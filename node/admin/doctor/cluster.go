@@ -39,8 +39,8 @@ type ClusterFacts struct {
 	Validated      []verify.Check
 	// Servers are the objects of that kind.
 	Servers []*directoryv1.Object
-	// Filters are the objects that may filter mail: all virtual servers, mail rules and foreign connectors.
-	Filters []*directoryv1.Object
+	// Objects are all objects of the configuration but the recipients.
+	Objects []*directoryv1.Object
 	// Organization is nil while the asked node has no configuration.
 	Organization *directoryv1.Object
 }
@@ -49,7 +49,7 @@ type ClusterFacts struct {
 func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	var names []string
 	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.network(), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.backups(now), c.validated(),
-		c.singlePoints(), c.renamed(), c.ignoredFilters(), c.slowDisks())
+		c.singlePoints(), c.renamed(), c.unknownSettings(), c.slowDisks())
 	for _, s := range c.Nodes {
 		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}

@@ -1377,7 +1377,9 @@ func (x *Certificate) GetAcme() bool {
 
 // StatusRequest is the request of the call Status.
 type StatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True to get the node's vocabulary too.
+	Vocabulary    bool `protobuf:"varint,1,opt,name=vocabulary,proto3" json:"vocabulary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1410,6 +1412,13 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *StatusRequest) GetVocabulary() bool {
+	if x != nil {
+		return x.Vocabulary
+	}
+	return false
 }
 
 // StatusResponse is the state of one node.
@@ -1482,7 +1491,10 @@ type StatusResponse struct {
 	// start. Older nodes leave it out.
 	UncleanEndsUnixMs []int64 `protobuf:"varint,470,rep,packed,name=unclean_ends_unix_ms,json=uncleanEndsUnixMs,proto3" json:"unclean_ends_unix_ms,omitempty"`
 	// Whether the node takes mail from clients, as /readyz says it. Older nodes leave it out.
-	Readiness     *Readiness `protobuf:"bytes,480,opt,name=readiness,proto3" json:"readiness,omitempty"`
+	Readiness *Readiness `protobuf:"bytes,480,opt,name=readiness,proto3" json:"readiness,omitempty"`
+	// The settings that the node's version knows, if the request asks for them. Versions up to 0.5.0
+	// leave it out.
+	Vocabulary    *Vocabulary `protobuf:"bytes,487,opt,name=vocabulary,proto3" json:"vocabulary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1734,6 +1746,13 @@ func (x *StatusResponse) GetReadiness() *Readiness {
 	return nil
 }
 
+func (x *StatusResponse) GetVocabulary() *Vocabulary {
+	if x != nil {
+		return x.Vocabulary
+	}
+	return nil
+}
+
 // Whether a node takes new mail from clients.
 type Readiness struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1916,6 +1935,126 @@ func (x *WebhookStatus) GetLastDropUnixMs() int64 {
 	return 0
 }
 
+// Vocabulary says which settings a node knows.
+type Vocabulary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each line has the name of a message or an enum of the configuration and its known numbers, as in
+	// "SecondCopy 1 2 3", or a subject of filters and its known fields, as in "filter.messages sender".
+	Lines []string `protobuf:"bytes,1,rep,name=lines,proto3" json:"lines,omitempty"`
+	// Up to 50 objects that concern the node, and that it cannot read.
+	Unreadable    []*UnreadableObject `protobuf:"bytes,2,rep,name=unreadable,proto3" json:"unreadable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Vocabulary) Reset() {
+	*x = Vocabulary{}
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Vocabulary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Vocabulary) ProtoMessage() {}
+
+func (x *Vocabulary) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Vocabulary.ProtoReflect.Descriptor instead.
+func (*Vocabulary) Descriptor() ([]byte, []int) {
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Vocabulary) GetLines() []string {
+	if x != nil {
+		return x.Lines
+	}
+	return nil
+}
+
+func (x *Vocabulary) GetUnreadable() []*UnreadableObject {
+	if x != nil {
+		return x.Unreadable
+	}
+	return nil
+}
+
+// UnreadableObject is an object of the configuration that a newer version has written.
+type UnreadableObject struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The kind of the object.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The name of the object.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The field whose filter the node cannot parse. It is empty if the node does not know the kind.
+	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnreadableObject) Reset() {
+	*x = UnreadableObject{}
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnreadableObject) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnreadableObject) ProtoMessage() {}
+
+func (x *UnreadableObject) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnreadableObject.ProtoReflect.Descriptor instead.
+func (*UnreadableObject) Descriptor() ([]byte, []int) {
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *UnreadableObject) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *UnreadableObject) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *UnreadableObject) GetFilter() string {
+	if x != nil {
+		return x.Filter
+	}
+	return ""
+}
+
 // CertificateInUse is a certificate that a node has read from a file.
 type CertificateInUse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1937,7 +2076,7 @@ type CertificateInUse struct {
 
 func (x *CertificateInUse) Reset() {
 	*x = CertificateInUse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2088,7 @@ func (x *CertificateInUse) String() string {
 func (*CertificateInUse) ProtoMessage() {}
 
 func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[19]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2101,7 @@ func (x *CertificateInUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateInUse.ProtoReflect.Descriptor instead.
 func (*CertificateInUse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{19}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CertificateInUse) GetUse() string {
@@ -2023,7 +2162,7 @@ type LostSpool struct {
 
 func (x *LostSpool) Reset() {
 	*x = LostSpool{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2035,7 +2174,7 @@ func (x *LostSpool) String() string {
 func (*LostSpool) ProtoMessage() {}
 
 func (x *LostSpool) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[20]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2048,7 +2187,7 @@ func (x *LostSpool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostSpool.ProtoReflect.Descriptor instead.
 func (*LostSpool) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{20}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LostSpool) GetSpool() []byte {
@@ -2131,7 +2270,7 @@ type SecondCopyStatus struct {
 
 func (x *SecondCopyStatus) Reset() {
 	*x = SecondCopyStatus{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +2282,7 @@ func (x *SecondCopyStatus) String() string {
 func (*SecondCopyStatus) ProtoMessage() {}
 
 func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[21]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2295,7 @@ func (x *SecondCopyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecondCopyStatus.ProtoReflect.Descriptor instead.
 func (*SecondCopyStatus) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{21}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SecondCopyStatus) GetMode() string {
@@ -2267,7 +2406,7 @@ type Keeper struct {
 
 func (x *Keeper) Reset() {
 	*x = Keeper{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2279,7 +2418,7 @@ func (x *Keeper) String() string {
 func (*Keeper) ProtoMessage() {}
 
 func (x *Keeper) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[22]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2292,7 +2431,7 @@ func (x *Keeper) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keeper.ProtoReflect.Descriptor instead.
 func (*Keeper) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{22}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Keeper) GetNode() string {
@@ -2346,7 +2485,7 @@ type Owner struct {
 
 func (x *Owner) Reset() {
 	*x = Owner{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2497,7 @@ func (x *Owner) String() string {
 func (*Owner) ProtoMessage() {}
 
 func (x *Owner) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[23]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2510,7 @@ func (x *Owner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owner.ProtoReflect.Descriptor instead.
 func (*Owner) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{23}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Owner) GetNode() string {
@@ -2440,7 +2579,7 @@ type Taken struct {
 
 func (x *Taken) Reset() {
 	*x = Taken{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2452,7 +2591,7 @@ func (x *Taken) String() string {
 func (*Taken) ProtoMessage() {}
 
 func (x *Taken) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[24]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2465,7 +2604,7 @@ func (x *Taken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Taken.ProtoReflect.Descriptor instead.
 func (*Taken) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{24}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Taken) GetSpool() []byte {
@@ -2511,7 +2650,7 @@ type ClosedMailPort struct {
 
 func (x *ClosedMailPort) Reset() {
 	*x = ClosedMailPort{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2662,7 @@ func (x *ClosedMailPort) String() string {
 func (*ClosedMailPort) ProtoMessage() {}
 
 func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[25]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2675,7 @@ func (x *ClosedMailPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClosedMailPort.ProtoReflect.Descriptor instead.
 func (*ClosedMailPort) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{25}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ClosedMailPort) GetNode() string {
@@ -2580,7 +2719,7 @@ type Pressure struct {
 
 func (x *Pressure) Reset() {
 	*x = Pressure{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2592,7 +2731,7 @@ func (x *Pressure) String() string {
 func (*Pressure) ProtoMessage() {}
 
 func (x *Pressure) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[26]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2605,7 +2744,7 @@ func (x *Pressure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pressure.ProtoReflect.Descriptor instead.
 func (*Pressure) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{26}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Pressure) GetResource() string {
@@ -2656,7 +2795,7 @@ type BootEvent struct {
 
 func (x *BootEvent) Reset() {
 	*x = BootEvent{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2807,7 @@ func (x *BootEvent) String() string {
 func (*BootEvent) ProtoMessage() {}
 
 func (x *BootEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[27]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2820,7 @@ func (x *BootEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootEvent.ProtoReflect.Descriptor instead.
 func (*BootEvent) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{27}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *BootEvent) GetName() string {
@@ -2707,7 +2846,7 @@ type NodesRequest struct {
 
 func (x *NodesRequest) Reset() {
 	*x = NodesRequest{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2858,7 @@ func (x *NodesRequest) String() string {
 func (*NodesRequest) ProtoMessage() {}
 
 func (x *NodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[28]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2871,7 @@ func (x *NodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesRequest.ProtoReflect.Descriptor instead.
 func (*NodesRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{28}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{30}
 }
 
 // NodesResponse is the answer of the call Nodes.
@@ -2750,7 +2889,7 @@ type NodesResponse struct {
 
 func (x *NodesResponse) Reset() {
 	*x = NodesResponse{}
-	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2762,7 +2901,7 @@ func (x *NodesResponse) String() string {
 func (*NodesResponse) ProtoMessage() {}
 
 func (x *NodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_node_v1_node_proto_msgTypes[29]
+	mi := &file_postroad_node_v1_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2775,7 +2914,7 @@ func (x *NodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodesResponse.ProtoReflect.Descriptor instead.
 func (*NodesResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{29}
+	return file_postroad_node_v1_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NodesResponse) GetNodes() []*StatusResponse {
@@ -2934,9 +3073,11 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x14\n" +
 	"\x05names\x18\x02 \x03(\tR\x05names\x12\x12\n" +
 	"\x04tlsa\x18\x03 \x01(\tR\x04tlsa\x12\x12\n" +
-	"\x04acme\x18\x04 \x01(\bR\x04acme\"\x0f\n" +
-	"\rStatusRequest\"\xfa\n" +
+	"\x04acme\x18\x04 \x01(\bR\x04acme\"/\n" +
+	"\rStatusRequest\x12\x1e\n" +
 	"\n" +
+	"vocabulary\x18\x01 \x01(\bR\n" +
+	"vocabulary\"\xb9\v\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04guid\x18\x02 \x01(\tR\x04guid\x12\x14\n" +
@@ -2971,7 +3112,10 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\bwebhooks\x18\xbe\x01 \x03(\v2\x1f.postroad.node.v1.WebhookStatusR\bwebhooks\x12T\n" +
 	"\x13public_certificates\x18\xb6\x02 \x03(\v2\".postroad.node.v1.CertificateInUseR\x12publicCertificates\x120\n" +
 	"\x14unclean_ends_unix_ms\x18\xd6\x03 \x03(\x03R\x11uncleanEndsUnixMs\x12:\n" +
-	"\treadiness\x18\xe0\x03 \x01(\v2\x1b.postroad.node.v1.ReadinessR\treadiness\"9\n" +
+	"\treadiness\x18\xe0\x03 \x01(\v2\x1b.postroad.node.v1.ReadinessR\treadiness\x12=\n" +
+	"\n" +
+	"vocabulary\x18\xe7\x03 \x01(\v2\x1c.postroad.node.v1.VocabularyR\n" +
+	"vocabulary\"9\n" +
 	"\tReadiness\x12\x14\n" +
 	"\x05ready\x18\x01 \x01(\bR\x05ready\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xcb\x02\n" +
@@ -2987,7 +3131,17 @@ const file_postroad_node_v1_node_proto_rawDesc = "" +
 	"\x0ffailed_requests\x18\b \x01(\x03R\x0efailedRequests\x12\x18\n" +
 	"\adropped\x18\t \x01(\x03R\adropped\x12)\n" +
 	"\x11last_drop_unix_ms\x18\n" +
-	" \x01(\x03R\x0elastDropUnixMs\"\x9d\x01\n" +
+	" \x01(\x03R\x0elastDropUnixMs\"f\n" +
+	"\n" +
+	"Vocabulary\x12\x14\n" +
+	"\x05lines\x18\x01 \x03(\tR\x05lines\x12B\n" +
+	"\n" +
+	"unreadable\x18\x02 \x03(\v2\".postroad.node.v1.UnreadableObjectR\n" +
+	"unreadable\"R\n" +
+	"\x10UnreadableObject\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\"\x9d\x01\n" +
 	"\x10CertificateInUse\x12\x10\n" +
 	"\x03use\x18\x01 \x01(\tR\x03use\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12&\n" +
@@ -3085,7 +3239,7 @@ func file_postroad_node_v1_node_proto_rawDescGZIP() []byte {
 	return file_postroad_node_v1_node_proto_rawDescData
 }
 
-var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_postroad_node_v1_node_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_postroad_node_v1_node_proto_goTypes = []any{
 	(*Passport)(nil),           // 0: postroad.node.v1.Passport
 	(*RestartRequest)(nil),     // 1: postroad.node.v1.RestartRequest
@@ -3106,76 +3260,80 @@ var file_postroad_node_v1_node_proto_goTypes = []any{
 	(*StatusResponse)(nil),     // 16: postroad.node.v1.StatusResponse
 	(*Readiness)(nil),          // 17: postroad.node.v1.Readiness
 	(*WebhookStatus)(nil),      // 18: postroad.node.v1.WebhookStatus
-	(*CertificateInUse)(nil),   // 19: postroad.node.v1.CertificateInUse
-	(*LostSpool)(nil),          // 20: postroad.node.v1.LostSpool
-	(*SecondCopyStatus)(nil),   // 21: postroad.node.v1.SecondCopyStatus
-	(*Keeper)(nil),             // 22: postroad.node.v1.Keeper
-	(*Owner)(nil),              // 23: postroad.node.v1.Owner
-	(*Taken)(nil),              // 24: postroad.node.v1.Taken
-	(*ClosedMailPort)(nil),     // 25: postroad.node.v1.ClosedMailPort
-	(*Pressure)(nil),           // 26: postroad.node.v1.Pressure
-	(*BootEvent)(nil),          // 27: postroad.node.v1.BootEvent
-	(*NodesRequest)(nil),       // 28: postroad.node.v1.NodesRequest
-	(*NodesResponse)(nil),      // 29: postroad.node.v1.NodesResponse
-	nil,                        // 30: postroad.node.v1.TakeOverResponse.TakenOverEntry
-	nil,                        // 31: postroad.node.v1.TakeOverResponse.MissingEntry
-	nil,                        // 32: postroad.node.v1.TakeOverResponse.EarlierEntry
-	nil,                        // 33: postroad.node.v1.LedgerResponse.MissingEntry
-	nil,                        // 34: postroad.node.v1.ObjectsResponse.MissingEntry
-	nil,                        // 35: postroad.node.v1.LostSpool.TakenOverEntry
-	nil,                        // 36: postroad.node.v1.NodesResponse.MissingEntry
-	(*v1.Renewal)(nil),         // 37: postroad.directory.v1.Renewal
-	(*v1.Member)(nil),          // 38: postroad.directory.v1.Member
+	(*Vocabulary)(nil),         // 19: postroad.node.v1.Vocabulary
+	(*UnreadableObject)(nil),   // 20: postroad.node.v1.UnreadableObject
+	(*CertificateInUse)(nil),   // 21: postroad.node.v1.CertificateInUse
+	(*LostSpool)(nil),          // 22: postroad.node.v1.LostSpool
+	(*SecondCopyStatus)(nil),   // 23: postroad.node.v1.SecondCopyStatus
+	(*Keeper)(nil),             // 24: postroad.node.v1.Keeper
+	(*Owner)(nil),              // 25: postroad.node.v1.Owner
+	(*Taken)(nil),              // 26: postroad.node.v1.Taken
+	(*ClosedMailPort)(nil),     // 27: postroad.node.v1.ClosedMailPort
+	(*Pressure)(nil),           // 28: postroad.node.v1.Pressure
+	(*BootEvent)(nil),          // 29: postroad.node.v1.BootEvent
+	(*NodesRequest)(nil),       // 30: postroad.node.v1.NodesRequest
+	(*NodesResponse)(nil),      // 31: postroad.node.v1.NodesResponse
+	nil,                        // 32: postroad.node.v1.TakeOverResponse.TakenOverEntry
+	nil,                        // 33: postroad.node.v1.TakeOverResponse.MissingEntry
+	nil,                        // 34: postroad.node.v1.TakeOverResponse.EarlierEntry
+	nil,                        // 35: postroad.node.v1.LedgerResponse.MissingEntry
+	nil,                        // 36: postroad.node.v1.ObjectsResponse.MissingEntry
+	nil,                        // 37: postroad.node.v1.LostSpool.TakenOverEntry
+	nil,                        // 38: postroad.node.v1.NodesResponse.MissingEntry
+	(*v1.Renewal)(nil),         // 39: postroad.directory.v1.Renewal
+	(*v1.Member)(nil),          // 40: postroad.directory.v1.Member
 }
 var file_postroad_node_v1_node_proto_depIdxs = []int32{
-	30, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
-	31, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
-	32, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
+	32, // 0: postroad.node.v1.TakeOverResponse.taken_over:type_name -> postroad.node.v1.TakeOverResponse.TakenOverEntry
+	33, // 1: postroad.node.v1.TakeOverResponse.missing:type_name -> postroad.node.v1.TakeOverResponse.MissingEntry
+	34, // 2: postroad.node.v1.TakeOverResponse.earlier:type_name -> postroad.node.v1.TakeOverResponse.EarlierEntry
 	9,  // 3: postroad.node.v1.LedgerResponse.nodes:type_name -> postroad.node.v1.NodeLedger
-	33, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
+	35, // 4: postroad.node.v1.LedgerResponse.missing:type_name -> postroad.node.v1.LedgerResponse.MissingEntry
 	10, // 5: postroad.node.v1.NodeLedger.lines:type_name -> postroad.node.v1.LedgerLine
 	10, // 6: postroad.node.v1.NodeLedger.queued:type_name -> postroad.node.v1.LedgerLine
 	10, // 7: postroad.node.v1.NodeLedger.held:type_name -> postroad.node.v1.LedgerLine
-	20, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
+	22, // 8: postroad.node.v1.NodeLedger.lost_spools:type_name -> postroad.node.v1.LostSpool
 	13, // 9: postroad.node.v1.ObjectsResponse.objects:type_name -> postroad.node.v1.ObjectStatus
-	34, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
+	36, // 10: postroad.node.v1.ObjectsResponse.missing:type_name -> postroad.node.v1.ObjectsResponse.MissingEntry
 	14, // 11: postroad.node.v1.ObjectStatus.certificates:type_name -> postroad.node.v1.Certificate
-	27, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
-	26, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
-	25, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
-	21, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
-	20, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
-	19, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
-	37, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
+	29, // 12: postroad.node.v1.StatusResponse.boot:type_name -> postroad.node.v1.BootEvent
+	28, // 13: postroad.node.v1.StatusResponse.pressure:type_name -> postroad.node.v1.Pressure
+	27, // 14: postroad.node.v1.StatusResponse.closed_mail_ports:type_name -> postroad.node.v1.ClosedMailPort
+	23, // 15: postroad.node.v1.StatusResponse.second_copy:type_name -> postroad.node.v1.SecondCopyStatus
+	22, // 16: postroad.node.v1.StatusResponse.lost_spools:type_name -> postroad.node.v1.LostSpool
+	21, // 17: postroad.node.v1.StatusResponse.certificates:type_name -> postroad.node.v1.CertificateInUse
+	39, // 18: postroad.node.v1.StatusResponse.renewal:type_name -> postroad.directory.v1.Renewal
 	18, // 19: postroad.node.v1.StatusResponse.webhooks:type_name -> postroad.node.v1.WebhookStatus
-	19, // 20: postroad.node.v1.StatusResponse.public_certificates:type_name -> postroad.node.v1.CertificateInUse
+	21, // 20: postroad.node.v1.StatusResponse.public_certificates:type_name -> postroad.node.v1.CertificateInUse
 	17, // 21: postroad.node.v1.StatusResponse.readiness:type_name -> postroad.node.v1.Readiness
-	35, // 22: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
-	22, // 23: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
-	23, // 24: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
-	24, // 25: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
-	16, // 26: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
-	36, // 27: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
-	38, // 28: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
-	15, // 29: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
-	28, // 30: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
-	11, // 31: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
-	7,  // 32: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
-	5,  // 33: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
-	3,  // 34: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
-	1,  // 35: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
-	16, // 36: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
-	29, // 37: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
-	12, // 38: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
-	8,  // 39: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
-	6,  // 40: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
-	4,  // 41: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
-	2,  // 42: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
-	36, // [36:43] is the sub-list for method output_type
-	29, // [29:36] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	19, // 22: postroad.node.v1.StatusResponse.vocabulary:type_name -> postroad.node.v1.Vocabulary
+	20, // 23: postroad.node.v1.Vocabulary.unreadable:type_name -> postroad.node.v1.UnreadableObject
+	37, // 24: postroad.node.v1.LostSpool.taken_over:type_name -> postroad.node.v1.LostSpool.TakenOverEntry
+	24, // 25: postroad.node.v1.SecondCopyStatus.keepers:type_name -> postroad.node.v1.Keeper
+	25, // 26: postroad.node.v1.SecondCopyStatus.owners:type_name -> postroad.node.v1.Owner
+	26, // 27: postroad.node.v1.Owner.taken:type_name -> postroad.node.v1.Taken
+	16, // 28: postroad.node.v1.NodesResponse.nodes:type_name -> postroad.node.v1.StatusResponse
+	38, // 29: postroad.node.v1.NodesResponse.missing:type_name -> postroad.node.v1.NodesResponse.MissingEntry
+	40, // 30: postroad.node.v1.NodesResponse.etcd:type_name -> postroad.directory.v1.Member
+	15, // 31: postroad.node.v1.NodeService.Status:input_type -> postroad.node.v1.StatusRequest
+	30, // 32: postroad.node.v1.NodeService.Nodes:input_type -> postroad.node.v1.NodesRequest
+	11, // 33: postroad.node.v1.NodeService.Objects:input_type -> postroad.node.v1.ObjectsRequest
+	7,  // 34: postroad.node.v1.NodeService.Ledger:input_type -> postroad.node.v1.LedgerRequest
+	5,  // 35: postroad.node.v1.NodeService.AcceptLoss:input_type -> postroad.node.v1.AcceptLossRequest
+	3,  // 36: postroad.node.v1.NodeService.TakeOver:input_type -> postroad.node.v1.TakeOverRequest
+	1,  // 37: postroad.node.v1.NodeService.Restart:input_type -> postroad.node.v1.RestartRequest
+	16, // 38: postroad.node.v1.NodeService.Status:output_type -> postroad.node.v1.StatusResponse
+	31, // 39: postroad.node.v1.NodeService.Nodes:output_type -> postroad.node.v1.NodesResponse
+	12, // 40: postroad.node.v1.NodeService.Objects:output_type -> postroad.node.v1.ObjectsResponse
+	8,  // 41: postroad.node.v1.NodeService.Ledger:output_type -> postroad.node.v1.LedgerResponse
+	6,  // 42: postroad.node.v1.NodeService.AcceptLoss:output_type -> postroad.node.v1.AcceptLossResponse
+	4,  // 43: postroad.node.v1.NodeService.TakeOver:output_type -> postroad.node.v1.TakeOverResponse
+	2,  // 44: postroad.node.v1.NodeService.Restart:output_type -> postroad.node.v1.RestartResponse
+	38, // [38:45] is the sub-list for method output_type
+	31, // [31:38] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_postroad_node_v1_node_proto_init() }
@@ -3189,7 +3347,7 @@ func file_postroad_node_v1_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_node_v1_node_proto_rawDesc), len(file_postroad_node_v1_node_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
