@@ -34,6 +34,9 @@ Files with an Organization count as the whole configuration, so a reference to a
 they lack is an error. It is only a warning for recipients, which may be imported, and in files
 without an Organization. 'diff' checks these references against the cluster.
 
+A warning that ends with a code, such as [wide-networks], is one that 'doctor' would give once the
+files are applied.
+
 The exit code is 0 if the files are valid, even with warnings, and 2 if they are not.
 
 'postroad node --check --config FILE' checks a node.yaml.`,
