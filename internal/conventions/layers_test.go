@@ -54,7 +54,7 @@ var rules = []rule{
 	// The stages, in the order in which a message meets them. smtpd and vserver are one stage:
 	// the protocol, and the rules for it.
 	{pkg: "node/inbound/smtpd", imports: []string{"node/mail", "node/mail/dialog"}},
-	{pkg: "node/inbound/httpd", imports: []string{"node/cluster/intake", "node/inbound/smtpd", "node/mail", "node/mail/draft", "node/mail/header", "proto/"}},
+	{pkg: "node/inbound/httpd", imports: []string{"node/cluster/intake", "node/inbound/smtpd", "node/mail", "node/mail/journey", "node/mail/draft", "node/mail/header", "proto/"}},
 	{pkg: "node/inbound/vserver", imports: []string{"node/border/scanticket", "filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/border/policy", "node/mail/access", "node/border/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
@@ -66,7 +66,7 @@ var rules = []rule{
 	{pkg: "node/categorize", imports: []string{"node/mail", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/route", imports: []string{"node/mail", "proto/", "routing", "store/directory", "store/directory/document"}},
 	{pkg: "node/route/live", imports: []string{"linkstate", "node/cluster/gossip", "node/cluster/history", "node/cluster/mailports", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/catalog", "store/directory"}},
-	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
+	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/journey", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
 	{pkg: "node/queue/schedule", imports: []string{"filter", "node/mail", "node/mail/codes"}, not: impure},
 	{pkg: "node/secondcopy", imports: []string{"node/cluster/intake", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
@@ -149,6 +149,7 @@ var rules = []rule{
 	{pkg: "node/mail/dialog"},
 	{pkg: "node/mail/draft", imports: []string{"node/mail/header"}},
 	{pkg: "node/mail/header", imports: []string{"filter", "node/mail"}, not: impure},
+	{pkg: "node/mail/journey", imports: []string{"node/mail", "proto/"}, not: impure},
 	{pkg: "node/mail/preview", imports: []string{"node/mail", "node/mail/header", "proto/"}},
 	{pkg: "node/mail/recode", imports: []string{"node/mail", "node/mail/header", "node/mail/tnef"}, not: impure},
 	{pkg: "node/mail/tnef", not: impure},
@@ -157,9 +158,9 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/grants", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/grants", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/cluster/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "internal/syntax"}},
-	{pkg: "node/admin/console", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/grants", "node/cluster/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
+	{pkg: "node/admin/console", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/grants", "node/cluster/trust", "node/mail", "node/mail/journey", "node/mail/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/doctor", imports: []string{"node/admin/verify", "node/mail", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/takeaway", imports: []string{"node/categorize", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/directory", "internal/syntax"}, not: impure},

@@ -25,6 +25,7 @@ import (
 
 // fakeNode answers what these tests ask.
 type fakeNode struct {
+	waiting map[mail.ID]*trackingv1.WaitingMessage
 	Node
 	name   string
 	digest string
@@ -209,6 +210,17 @@ func (f *fakeNode) Search(r *trackingv1.SearchRequest) (*trackingv1.SearchRespon
 		}
 	}
 	slices.SortStableFunc(resp.Events, func(a, b *trackingv1.Event) int { return int(a.GetTimeUnixUs() - b.GetTimeUnixUs()) })
+	return resp, nil
+}
+
+// Waiting knows the messages in the field waiting.
+func (f *fakeNode) Waiting(ids []mail.ID) (*trackingv1.WaitingResponse, error) {
+	resp := &trackingv1.WaitingResponse{Messages: map[string]*trackingv1.WaitingMessage{}}
+	for _, id := range ids {
+		if m := f.waiting[id]; m != nil {
+			resp.Messages[id.String()] = m
+		}
+	}
 	return resp, nil
 }
 

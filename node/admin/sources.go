@@ -114,6 +114,8 @@ type QueueSource interface {
 type TrackingSource interface {
 	// Search finds events in the tracking log of this node.
 	Search(*trackingv1.SearchRequest) (*trackingv1.SearchResponse, error)
+	// Waiting says which of some messages are still in the queues of this node.
+	Waiting([]mail.ID) (*trackingv1.WaitingResponse, error)
 }
 
 // Peer is another node's admin listener.

@@ -21,10 +21,10 @@ import (
 )
 
 func TestSummary(t *testing.T) {
-	w, paris := journey(t)
+	w, paris := parisToOslo(t)
 	paris.node.events = append(paris.node.events, event(5, "paris", trackingv1.EventKind_EVENT_KIND_REFUSE, "", "", "", "olav"))
 	c := trackingv1.NewTrackingServiceClient(w.local(paris))
-	const refused, whole = "5: REFUSED [olav]", "10: FAILED [nobody] DELIVERED [oda] DELIVERED [olav]"
+	const refused, whole = "5: REFUSED [olav]", "10: FAILED [nobody] DELIVERED [olav] DELIVERED [oda]"
 	for name, x := range map[string]struct {
 		req     *trackingv1.SearchRequest
 		want    []string

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/client"
-	"github.com/postroad/postroad/node/admin/verify"
+	"github.com/postroad/postroad/node/mail/journey"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -163,23 +163,26 @@ func latestEvents(events []*trackingv1.Event, n int, from int64) ([]*trackingv1.
 // summaries fetches all events of the messages to which some events belong, because the last state
 // of a message need not match, nor lie in the range of time.
 func (q *inquiry) summaries(firsts []*trackingv1.Event) (map[*trackingv1.Event]*trackingv1.MessageSummary, error) {
-	messages, byOrigin, nodes := map[*trackingv1.Event]*trackingv1.MessageSummary{}, map[string]*trackingv1.Event{}, q.s.nodeNames()
+	messages, byOrigin := map[*trackingv1.Event]*trackingv1.MessageSummary{}, map[string]*trackingv1.Event{}
 	for _, e := range firsts {
 		if e.GetOriginId() == "" {
-			messages[e] = verify.Summaries([]*trackingv1.Event{e}, nodes)[0]
+			messages[e] = journey.Summaries([]*trackingv1.Event{e}, journey.Sources{})[0]
 		} else {
 			byOrigin[e.GetOriginId()] = e
 		}
 	}
-	if len(byOrigin) == 0 {
-		return messages, nil
-	}
-	whole, cut, err := q.gather(&trackingv1.SearchRequest{OriginIds: slices.Collect(maps.Keys(byOrigin)), Limit: maxSummaryEvents})
-	if cut {
-		q.incomplete[q.s.cfg.Node.Status().GetName()] = "the messages have too many events for one summary; ask for fewer messages"
-	}
-	for _, m := range verify.Summaries(ordered(slices.AppendSeq(whole, maps.Values(byOrigin))), nodes) {
-		messages[byOrigin[m.GetOriginId()]] = m
+	states, err := q.states(slices.Collect(maps.Keys(byOrigin)), func(origins []string) ([]*trackingv1.Event, bool, error) {
+		events, cut, err := q.gather(&trackingv1.SearchRequest{OriginIds: origins, Limit: maxSummaryEvents})
+		if cut {
+			q.incomplete[q.s.cfg.Node.Status().GetName()] = "the messages have too many events for one summary; ask for fewer messages"
+		}
+		for _, id := range origins {
+			events = append(events, byOrigin[id])
+		}
+		return ordered(events), cut, err
+	})
+	for id, m := range states {
+		messages[byOrigin[id]] = m
 	}
 	return messages, err
 }

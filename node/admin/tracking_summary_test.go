@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/mail"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
@@ -35,8 +36,12 @@ func (a archive) Search(r *trackingv1.SearchRequest) (*trackingv1.SearchResponse
 // every third is still tried again after all the others have come. Pairs of messages share a microsecond.
 func busyDay(t *testing.T) trackingv1.TrackingServiceClient {
 	w, nodes := newWorld(t), []archive{{&fakeNode{name: "paris"}}, {&fakeNode{name: "oslo"}}}
+	for _, n := range nodes {
+		n.waiting = map[mail.ID]*trackingv1.WaitingMessage{}
+	}
 	for i := range int64(1500) {
-		n, id, at := nodes[i%2], fmt.Sprint("m", i), 10+i/2*10
+		queueID := mail.ID{byte(i >> 8), byte(i), 1}
+		n, id, at := nodes[i%2], queueID.String(), 10+i/2*10
 		add := func(at int64, kind trackingv1.EventKind, id string) {
 			n.events = append(n.events, event(at, n.name, kind, id, id, "", "olav"))
 		}
@@ -45,6 +50,7 @@ func busyDay(t *testing.T) trackingv1.TrackingServiceClient {
 		case i%100 == 0:
 			add(at+25, trackingv1.EventKind_EVENT_KIND_FAIL, id)
 		case i%3 == 0:
+			n.waiting[queueID] = &trackingv1.WaitingMessage{Recipients: []string{"olav"}}
 			add(100_000+i, trackingv1.EventKind_EVENT_KIND_DEFER, id)
 			add(200_000+i, trackingv1.EventKind_EVENT_KIND_DEFER, id)
 			add(300_000+i, trackingv1.EventKind_EVENT_KIND_DEFER, id)

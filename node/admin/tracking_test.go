@@ -24,12 +24,12 @@ func event(us int64, node string, kind trackingv1.EventKind, queue, origin, link
 	return &trackingv1.Event{TimeUnixUs: us, Node: node, Kind: kind, QueueId: queue, OriginId: origin, LinkedId: linked, Recipients: recipients}
 }
 
-// journey is a message from paris to oslo with two recipients there, one of them
+// parisToOslo is a message from paris to oslo with two recipients there, one of them
 // unknown, and oslo's report that comes back to paris.
-func journey(t *testing.T) (*world, *running) {
+func parisToOslo(t *testing.T) (*world, *running) {
 	w := newWorld(t)
 	oslo := w.start(&fakeNode{name: "oslo", events: []*trackingv1.Event{
-		event(30, "oslo", receive, "o1", "p1", "", "olav", "nobody"),
+		{TimeUnixUs: 30, Node: "oslo", Kind: receive, QueueId: "o1", OriginId: "p1", Recipients: []string{"olav", "nobody"}, Peer: "paris"},
 		event(50, "oslo", fail, "o1", "p1", "", "nobody"),
 		event(40, "oslo", deliver, "o1", "p1", "", "olav"),
 		event(40, "oslo", deliver, "o1", "p1", "", "oda"), // same moment, another recipient
@@ -46,7 +46,7 @@ func journey(t *testing.T) (*world, *running) {
 }
 
 func TestFollow(t *testing.T) {
-	w, paris := journey(t)
+	w, paris := parisToOslo(t)
 	c := trackingv1.NewTrackingServiceClient(w.local(paris))
 	want := []string{
 		"10 paris RECEIVE []", "20 paris SEND [olav nobody]",
@@ -74,7 +74,7 @@ func TestFollow(t *testing.T) {
 }
 
 func TestFollowNobody(t *testing.T) {
-	w, paris := journey(t)
+	w, paris := parisToOslo(t)
 	c := trackingv1.NewTrackingServiceClient(w.local(paris))
 	_, err := c.Follow(t.Context(), &trackingv1.FollowRequest{})
 	requireCode(t, err, codes.InvalidArgument)
@@ -90,7 +90,7 @@ func TestFollowNobody(t *testing.T) {
 }
 
 func TestFind(t *testing.T) {
-	w, paris := journey(t)
+	w, paris := parisToOslo(t)
 	c := trackingv1.NewTrackingServiceClient(w.local(paris))
 	resp, err := c.Find(t.Context(), &trackingv1.FindRequest{Message: "p1"})
 	if err != nil || len(resp.GetEvents()) != 2 {
@@ -118,7 +118,7 @@ func TestOrderedIgnoresOrderAndRepetition(t *testing.T) {
 
 // All nodes are searched, the latest events are given in order, and who is silent is named.
 func TestFindEverywhere(t *testing.T) {
-	w, paris := journey(t)
+	w, paris := parisToOslo(t)
 	gone := listen(t)
 	gone.Close()
 	paris.node.peers = append(paris.node.peers, Peer{"gone", gone.Addr().String()})

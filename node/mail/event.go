@@ -81,6 +81,8 @@ type Event struct {
 	VirtualServer string
 	// Setting names the setting that has refused the client, as users write it. It is empty if none has.
 	Setting string
+	// NextNode is the node of the organisation to which a SEND has handed the message.
+	NextNode string
 	// Sent is set on one event of each message that left this server over a
 	// connector, or outside without one; it is counted, not recorded.
 	Sent *Sent

@@ -48,9 +48,10 @@ type Outcome struct {
 	// Traced: passed on, and the sender wants to hear of that whatever the next
 	// host can do (RFC 2852 section 4: by-trace, or a next host without DELIVERBY).
 	Traced bool
-	// ToNode and ToScanner: delivered to a host that has proved to be a node of the organisation, or to a
-	// content scanner that will return the mail.
-	ToNode, ToScanner bool
+	// NextNode is the name of a smart host or MX host that has taken the message, and has proved to be a node of the organisation.
+	NextNode string
+	// ToScanner: delivered to a content scanner that will return the mail.
+	ToScanner bool
 	// Discarded: failed by the word of a filter, of which the sender is not told.
 	Discarded bool
 	// Deleted: failed by the order of an administrator or a mail rule, so it is not kept for sending again.

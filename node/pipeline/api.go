@@ -11,9 +11,10 @@ import (
 
 // newAPI makes the service by which applications send mail.
 func (p *Pipeline) newAPI() *httpd.Service {
+	organization := func() mail.GUID { return p.Catalog.Config().Organization().GUID }
 	return httpd.New(spoolNotes{p.Spool}, func(ctx context.Context, account string, origin mail.ID) (*trackingv1.SearchResponse, error) {
 		return p.FollowOrigin(ctx, account, origin)
-	}, p.Memory, p.Data)
+	}, organization, p.Memory, p.Data)
 }
 
 type spoolNotes struct{ *spool.Spool }

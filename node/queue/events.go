@@ -1,9 +1,11 @@
 package queue
 
 import (
+	"slices"
 	"time"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/journey"
 )
 
 // events returns the tracking events for the outcomes of an entry.
@@ -12,17 +14,11 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 	var sent *mail.Sent
 	for i := p.from; i < p.to; i++ {
 		o := outcomes[i]
-		kind := mail.EventDefer
-		switch {
-		case o.Quarantine, o.Follows:
+		step := journey.StepOfAttempt(o, hop)
+		if step == journey.NoStep || o.Quarantine { // the quarantine has an event of its own
 			continue
-		case o.Result == mail.Failed:
-			kind = mail.EventFail
-		case o.Result == mail.Delivered && (hop.Kind == mail.HopLocal || hop.Kind == mail.HopLMTP):
-			kind = mail.EventDeliver
-		case o.Result == mail.Delivered:
-			kind = mail.EventSend
 		}
+		kind := step.Kind()
 		peer := o.Remote
 		switch {
 		case peer == "":
@@ -45,6 +41,9 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		e := eventOf(d.Envelope, kind, "QUEUE", o.At)
 		e.Recipients = []string{addressOf(d.Targets[i])}
 		e.Peer, e.Connector, e.Status, e.Detail, e.Table = peer, hop.ConnectorName, status, o.Text, hop.TableVersion
+		if step == journey.HandedOver {
+			e.NextNode = journey.NextNode(o, hop)
+		}
 		e.Tally.Counts = counts(d.Envelope, p, hop)
 		if sent == nil && o.Result == mail.Delivered && leaves(hop) {
 			sent = &mail.Sent{Destination: d.Targets[i].Destination, Entered: len(d.Envelope.Visited) <= 1}
@@ -53,6 +52,39 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		list = append(list, e)
 	}
 	return list
+}
+
+// resolved returns the recipients for the RESOLVE event of a plan, or nil if it needs none. A crash can lose the later events of a
+// plan. Without a list of all recipients ahead of them, a recipient whose event is lost could not be told from an alias. The list is
+// not needed if RECEIVE has the same addresses, or if the plan has only one ROUTE or FAIL event for one recipient.
+func (p *Plan) resolved(env *mail.Envelope) []string {
+	single := len(p.Targets)+len(p.Failed) <= 1 && len(p.diverted)+len(p.Copies) == 0
+	if single || p.keepsRecipients(env) {
+		return nil
+	}
+	var all []string
+	for _, t := range p.Targets {
+		all = append(all, addressOf(t))
+	}
+	for _, f := range p.Failed {
+		all = append(all, addressOf(f.Target))
+	}
+	for _, list := range p.Copies {
+		for _, r := range list.Recipients {
+			all = append(all, r.Address.String())
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all) // a target that a rule has failed is in both lists
+}
+
+// keepsRecipients reports whether a plan has the addresses of the envelope, and no others.
+func (p *Plan) keepsRecipients(env *mail.Envelope) bool {
+	changed := func(t mail.Target) bool {
+		return t.Foreign != "" || t.Recipient >= len(env.Recipients) || t.Address != env.Recipients[t.Recipient].Address
+	}
+	failedChanged := func(f Failure) bool { return changed(f.Target) }
+	return len(p.Events) == 0 && !slices.ContainsFunc(p.Targets, changed) && !slices.ContainsFunc(p.Failed, failedChanged)
 }
 
 // counts returns the statistics in which the outcomes of an attempt count. A message that was taken over has lost its number

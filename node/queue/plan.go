@@ -347,6 +347,11 @@ func (pl *planner) announce(env *mail.Envelope, p Plan) {
 	for _, e := range p.Events {
 		pl.c.Events(e)
 	}
+	if resolved := p.resolved(env); resolved != nil {
+		e := eventOf(env, mail.EventResolve, "CATEGORIZER", pl.c.Now())
+		e.Recipients = resolved
+		pl.c.Events(e)
+	}
 	for _, f := range p.Failed {
 		e := eventOf(env, mail.EventFail, "CATEGORIZER", f.Outcome.At)
 		e.Recipients = []string{addressOf(f.Target)}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/journey"
 	"github.com/postroad/postroad/node/queue/schedule"
 	"github.com/postroad/postroad/store/spool"
 )
@@ -63,20 +64,9 @@ func (c *Config) outcomeNotes(d *delivery, p part, outcomes []mail.Outcome, hop 
 		return nil
 	}
 	for i := p.from; i < p.to; i++ {
-		o, typ := outcomes[i], mail.DeliveryDelivered
-		switch {
-		case o.Follows:
-			continue
-		case o.Result == mail.Failed:
-			typ = mail.DeliveryBounced
-		case o.Quarantine:
-			typ = mail.DeliveryHeld
-		case o.Result == mail.Deferred:
-			typ = mail.DeliveryDeferred
-		case o.ToNode || hop.Kind == mail.HopNode:
-			continue
+		if typ := journey.StepOfAttempt(outcomes[i], hop).Webhook(); typ != "" {
+			notes = append(notes, c.notes(typ, d.Envelope, outcomes[i], int64(p.ref.Attempts)+1, d.Targets[i])...)
 		}
-		notes = append(notes, c.notes(typ, d.Envelope, o, int64(p.ref.Attempts)+1, d.Targets[i])...)
 	}
 	return notes
 }

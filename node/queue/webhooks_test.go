@@ -56,7 +56,10 @@ func TestDeliveryEventsOfOutcomes(t *testing.T) {
 		g, w := newRig(), &fakeWebhooks{}
 		g.agent.answer = func(_ mail.Hop, tr *mail.Transaction, to mail.Target) mail.Outcome {
 			o := delivered
-			if o.ToNode = to.Address.Local == "node"; to.Address.Local == "full" && tr.Attempt == 1 {
+			if to.Address.Local == "node" {
+				o.NextNode = "oslo"
+			}
+			if to.Address.Local == "full" && tr.Attempt == 1 {
 				return mail.FromReply(mail.Reply{Code: 452, Status: mail.Status{Class: 4, Subject: 2, Detail: 2}}, "mx")
 			}
 			return o

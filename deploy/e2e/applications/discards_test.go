@@ -75,4 +75,7 @@ func TestDiscardsAndPauses(t *testing.T) {
 	for _, node := range []string{"mail", "edge"} {
 		harness.Shows(t, within, func() string { return harness.ReadFile(t, s.Node(node).Log) }, "Account/shop")
 	}
+
+	s.Apply(objects).OK(t)
+	s.removeEdge()
 }

@@ -280,7 +280,7 @@ func leastRole(m protoreflect.MethodDescriptor) trust.Role {
 		"LinkStateService": "Diff Get List Validate Watch", "LogService": "FollowLog ListLevels", "NodeService": "Ledger Objects Nodes Status",
 		"ConsoleService": "CreateLink",
 		"ProbeService":   "Sightings", "QueueService": "List Messages Shape Show", "TopologyService": "Explain History Resolve WhatIf Show Traffic",
-		"TrackingService": "Find Follow Search", "TopService": "Top", "TrustService": "List", "Health": "Check List Watch",
+		"TrackingService": "Find Follow Search Waiting", "TopService": "Top", "TrustService": "List", "Health": "Check List Watch",
 		"ServerReflection": "ServerReflectionInfo",
 	}
 	operators := map[string]string{"QueueService": "Act Outbound Retry Quarantine Dequeue", "ProbeService": "Matrix Dialogue Send", "ChannelService": "TestChannels"}

@@ -77,6 +77,14 @@ func fateOf(o *trackingv1.Outcome) fate {
 	return f
 }
 
+// unknownOthers returns a fate for the recipients that a summary may lack, if it has a gap.
+func unknownOthers(m *trackingv1.MessageSummary) []fate {
+	if m.GetGap() == nil {
+		return nil
+	}
+	return []fate{{view.Whereabouts{Word: "Unknown", Sentence: "Note that " + view.OthersUnknown(m.GetGap()) + "."}, idle, "other recipients"}}
+}
+
 func findPage(r *request) (*content, error) {
 	f := &findings{Since: cmp.Or(r.FormValue("since"), "1d"), States: searchStates(), NoSubjects: recordsNoSubjects(r)}
 	f.Subjects = !f.NoSubjects && r.who.Role.Includes(trust.RoleAdmin) // only administrators may see subjects
@@ -132,6 +140,7 @@ func newFoundMessage(s *trackingv1.MessageSummary) foundMessage {
 			}
 		}
 	}
+	found.Fates = append(found.Fates, unknownOthers(s)...)
 	found.Fates = slices.CompactFunc(found.Fates, func(a, b fate) bool { return a.Word == b.Word })
 	return found
 }

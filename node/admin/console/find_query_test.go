@@ -11,8 +11,8 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/mail/journey"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -50,9 +50,9 @@ func TestRefusalsGetOurOwnAdvice(t *testing.T) {
 		return &trackingv1.Event{Kind: trackingv1.EventKind_EVENT_KIND_REFUSE, Node: "paris-1", Peer: hostile + " [10.20.4.11]", Command: command,
 			Account: account, Status: detail[4:9], Detail: detail, Recipients: to}
 	}
-	r := newRig(t, newFake().set(searchMethod, &trackingv1.SearchResponse{Filtered: true, Limited: true, NextUntilUnixUs: 77, Messages: verify.Summaries(
+	r := newRig(t, newFake().set(searchMethod, &trackingv1.SearchResponse{Filtered: true, Limited: true, NextUntilUnixUs: 77, Messages: journey.Summaries(
 		[]*trackingv1.Event{refuse("RCPT", "", "550 5.7.1 Unable to relay for pat@b.test", "pat@b.test"), refuse("AUTH", "shop", "535 5.7.8 Invalid"),
-			refuse("CONNECT", "", "554 5.7.1 Connections from your address are not allowed")}, nil)}))
+			refuse("CONNECT", "", "554 5.7.1 Connections from your address are not allowed")}, journey.Sources{})}))
 	const allow = `href="/tasks/device?address=10.20.4.11"`
 	r.get(trust.RoleViewer, "/find?q=10.20.4.11").isInert().lacks("recipient&#39;s organization", allow).
 		has("not allowed to relay", "Sign-in failed", "could not sign in as shop", `href="/find?before=77&amp;q=10.20.4.11"`, `href="/find.csv?q=10.20.4.11"`)

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -77,16 +76,14 @@ func storyPage(r *request) (*content, error) {
 	s := &story{ID: originIn(trace.GetEvents(), id), NoSubjects: recordsNoSubjects(r)}
 	missing := map[string]string{}
 	maps.Copy(missing, trace.GetMissing())
-	nodes := slices.Collect(maps.Keys(missing))
-	var own []*trackingv1.Event
-	for _, e := range trace.GetEvents() {
-		if nodes = append(nodes, e.GetNode()); e.GetOriginId() == s.ID {
-			own = append(own, e)
-		}
+	own := eventsOf(trace.GetEvents(), s.ID)
+	states, err := statesOf(r, s.ID, trace.GetEvents())
+	if err != nil {
+		return nil, err
 	}
-	slices.Sort(nodes)
+	maps.Copy(missing, states.GetMissing())
 	var summary *trackingv1.MessageSummary
-	for _, m := range verify.Summaries(trace.GetEvents(), slices.Compact(nodes)) {
+	for _, m := range states.GetMessages() {
 		if m.GetOriginId() == s.ID {
 			summary = m
 		} else if len(s.Related) < maxStoryFates {
@@ -94,7 +91,7 @@ func storyPage(r *request) (*content, error) {
 				relatedMessage{storyAddress(m.GetOriginId()), view.Sender(m.GetSender()), view.Few(view.Recipients(m.GetOutcomes())), fateOf(m.GetOutcomes()[0])})
 		}
 	}
-	if summary == nil {
+	if summary == nil || len(own) == 0 {
 		// Tracking may be off, or its record may have expired while the message waited.
 		err = s.addWaits(r, &queuev1.ShowRequest{Message: id, AllNodes: true}, missing)
 		if err == nil && len(s.Waits)+len(missing)+len(trace.GetIncomplete()) == 0 {
@@ -116,6 +113,25 @@ func storyPage(r *request) (*content, error) {
 		s.addSteps(own, trace.GetClocksAheadUs())
 	}
 	return &content{title: "The story of a message", template: "find_story", data: s, missing: searchGaps(missing, trace.GetIncomplete())}, nil
+}
+
+func eventsOf(events []*trackingv1.Event, origin string) []*trackingv1.Event {
+	return slices.DeleteFunc(slices.Clone(events), func(e *trackingv1.Event) bool { return e.GetOriginId() != origin })
+}
+
+// statesOf asks for the summaries of a message and of those that its events lead to. The events alone cannot tell a state,
+// because that takes the list of nodes and the answers of their queues.
+func statesOf(r *request, origin string, events []*trackingv1.Event) (*trackingv1.SearchResponse, error) {
+	if len(events) == 0 {
+		return nil, nil
+	}
+	req := &trackingv1.SearchRequest{Summary: true, AllNodes: true, OriginIds: []string{origin}}
+	for _, e := range events {
+		if id := e.GetOriginId(); id != "" && len(req.OriginIds) <= maxStoryFates && !slices.Contains(req.OriginIds, id) {
+			req.OriginIds = append(req.OriginIds, id)
+		}
+	}
+	return trackingv1.NewTrackingServiceClient(r.conn).Search(r.Context(), req)
 }
 
 // originIn returns the origin ID of the message that id names. The events also tell of its bounces.
@@ -148,6 +164,7 @@ func (s *story) addSummary(m *trackingv1.MessageSummary, size int64) (waiting []
 			}
 		}
 	}
+	s.Fates = append(s.Fates, unknownOthers(m)...)
 	return waiting
 }
 

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/mail/journey"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
@@ -37,8 +37,11 @@ func fakeStory() *fake {
 	add(20, "london-1", "C", "DSN", "", "", "", hostile).OriginId = "C"
 	add(40, "london-1", "B", "DEFER", "mx.example.net", "4.2.2", "452 mailbox full", all[1])
 	missing := map[string]string{"oslo-1": "connection refused"}
+	sources := journey.Sources{Nodes: []string{"london-1"}, Queues: map[string]*trackingv1.WaitingResponse{
+		"london-1": {Messages: map[string]*trackingv1.WaitingMessage{"B": {Recipients: all[1:2]}, "C": {Recipients: []string{hostile}}}},
+	}}
 	return newFake().set(trackingv1.TrackingService_Follow_FullMethodName, &trackingv1.FollowResponse{Events: events, Missing: missing}).
-		set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: verify.Summaries(events, []string{"london-1"}), Missing: missing, Filtered: true}).
+		set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: journey.Summaries(events, sources), Missing: missing, Filtered: true}).
 		set(queuev1.QueueService_Show_FullMethodName, &queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{{
 			Message: &queuev1.Message{Node: "london-1", Queue: "q", QueueId: "B", Recipients: all[1:2]}, Blocks: []*queuev1.Block{{Text: hostile}}}}})
 }
@@ -73,7 +76,7 @@ func TestFindExplainsTheRefusalOfACheck(t *testing.T) {
 	events := []*trackingv1.Event{{TimeUnixUs: time.Now().UnixMicro(), Node: "paris-1", Kind: trackingv1.EventKind_EVENT_KIND_REFUSE, Command: "RCPT",
 		VirtualServer: "mx", Peer: hostile, Sender: "joe@example.net", Recipients: []string{"ada@example.com"}, Status: "4.2.0",
 		Detail: "450 4.2.0 <ada@example.com>: Recipient address rejected: Greylisted; refused by checks[1]"}}
-	f := newFake().set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: verify.Summaries(events, nil), Filtered: true})
+	f := newFake().set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: journey.Summaries(events, journey.Sources{}), Filtered: true})
 	newRig(t, f).get(trust.RoleViewer, "/find?q=joe@example.net").is(http.StatusOK).isInert().
 		has("Refused", "virtual server mx has refused it by its setting checks[1]", "tries again by itself", "Greylisted")
 }
@@ -88,7 +91,7 @@ func TestFindNamesTheSettingOfARefusal(t *testing.T) {
 	} {
 		events := []*trackingv1.Event{{TimeUnixUs: time.Now().UnixMicro(), Node: "paris-1", Kind: trackingv1.EventKind_EVENT_KIND_REFUSE, Command: "RCPT",
 			VirtualServer: "mx", Peer: hostile, Sender: "joe@example.net", Recipients: []string{"ada@example.com"}, Status: c.status, Detail: c.reply, Setting: c.setting}}
-		f := newFake().set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: verify.Summaries(events, nil), Filtered: true})
+		f := newFake().set(trackingv1.TrackingService_Search_FullMethodName, &trackingv1.SearchResponse{Messages: journey.Summaries(events, journey.Sources{}), Filtered: true})
 		newRig(t, f).get(trust.RoleViewer, "/find?q=joe@example.net").is(http.StatusOK).isInert().has(c.want)
 	}
 }

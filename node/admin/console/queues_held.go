@@ -10,10 +10,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/journey"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
@@ -110,12 +110,11 @@ func heldMessagePage(r *request) (*content, error) {
 // trackedClient asks tracking for the client that brought a message, because the queues do not tell.
 func trackedClient(r *request, origin string) string {
 	trace, _ := trackingv1.NewTrackingServiceClient(r.conn).Follow(r.Context(), &trackingv1.FollowRequest{Message: origin}) // the page works without it
-	for _, m := range verify.Summaries(trace.GetEvents(), nil) {
-		if m.GetOriginId() == origin {
-			return m.GetClient()
-		}
+	events := eventsOf(trace.GetEvents(), origin)
+	if len(events) == 0 {
+		return ""
 	}
-	return ""
+	return journey.Heading(events).GetClient()
 }
 
 // maxNamed bounds the messages that the question before an action names.

@@ -31,6 +31,21 @@ func (op *Operator) Search(req *trackingv1.SearchRequest) (*trackingv1.SearchRes
 	return resp, nil
 }
 
+// Waiting says which of some messages are still in this node's queues.
+func (op *Operator) Waiting(ids []mail.ID) (*trackingv1.WaitingResponse, error) {
+	resp := &trackingv1.WaitingResponse{Messages: map[string]*trackingv1.WaitingMessage{}}
+	for _, id := range ids {
+		left, err := op.stages.Queues.Remaining(id)
+		if err != nil {
+			return nil, err
+		}
+		if left != nil {
+			resp.Messages[id.String()] = &trackingv1.WaitingMessage{Recipients: left.Waiting, HeldRecipients: left.Held, Damaged: left.Damaged}
+		}
+	}
+	return resp, nil
+}
+
 func trackingQuery(conf *directory.Configuration, req *trackingv1.SearchRequest) (q track.Query, err error) {
 	q = track.Query{
 		Message: req.GetMessage(), Sender: req.GetSender(), Recipient: req.GetRecipient(), Host: req.GetHost(), Code: req.GetCode(),
@@ -81,7 +96,8 @@ func (op *Operator) trackingEvent(e mail.Event) *trackingv1.Event {
 		QueueId: idText(e.ID), OriginId: idText(e.Origin), MessageId: e.MessageID, Sender: e.Sender, Recipients: e.Recipients,
 		Peer: e.Peer, Connector: e.Connector, Status: e.Status, Detail: e.Detail, Size: e.Size, TableVersion: e.Table, LinkedId: idText(e.Linked),
 		Account: e.Account, Subject: e.Subject, Command: e.Command, VirtualServer: e.VirtualServer, Device: op.deviceOf(&e),
-		Setting: e.Setting,
+		Setting:  e.Setting,
+		NextNode: e.NextNode,
 	}
 }
 

@@ -85,30 +85,36 @@ func Summaries(messages []*trackingv1.MessageSummary) Table {
 	}
 	t := NewTable(slices.Delete(names, subjectColumn, hidden)...).Wide("ORIGIN ID", "CLIENT")
 	for _, m := range messages {
-		var worst *trackingv1.Event
+		var first *trackingv1.Outcome
 		for _, o := range m.GetOutcomes() {
-			worst = cmp.Or(worst, o.GetEvent())
+			first = cmp.Or(first, o)
 		}
+		worst := first.GetEvent()
 		recipients := Recipients(m.GetOutcomes())
-		sender, reply, id := "<"+m.GetSender()+">", Dash(eventDetail(worst)), "-"
+		sender, reply, id := "<"+m.GetSender()+">", Dash(outcomeDetail(first)), "-"
 		if worst.GetCommand() != "" {
 			sender = refusedSender(worst)
 		}
 		if len(m.GetOutcomes()) > 1 {
 			reply = "for " + Some(worst.GetRecipients(), ", ") + ": " + reply
 		}
+		state := states(m.GetOutcomes())
+		if m.GetGap() != nil {
+			state += ", others unknown"
+			reply += " (" + OthersUnknown(m.GetGap()) + ")"
+		}
 		if m.GetMessageId() != "" {
 			id = "<" + m.GetMessageId() + ">"
 		}
 		t.Add(slices.Delete([]string{
-			time.UnixMicro(m.GetTimeUnixUs()).Format(time.DateTime), sender, Dash(Some(recipients, ", ")), Dash(m.GetSubject()), states(m.GetOutcomes()),
+			time.UnixMicro(m.GetTimeUnixUs()).Format(time.DateTime), sender, Dash(Some(recipients, ", ")), Dash(m.GetSubject()), state,
 			worst.GetNode(), Dash(worst.GetPeer() + aside(worst.GetDevice())), reply, id, Dash(m.GetOriginId()), Dash(m.GetClient() + aside(m.GetDevice())),
 		}, subjectColumn, hidden)...)
 	}
 	return t
 }
 
-// Recipients names each recipient once, although a message that was delivered twice has two outcomes for it.
+// Recipients names each recipient once, although the summary of an older node has an outcome for each delivery.
 func Recipients(outcomes []*trackingv1.Outcome) (all []string) {
 	seen := map[string]bool{}
 	for _, o := range outcomes {
@@ -119,6 +125,35 @@ func Recipients(outcomes []*trackingv1.Outcome) (all []string) {
 		}
 	}
 	return all
+}
+
+// outcomeDetail is the last reply, or the reason why the state is unknown.
+func outcomeDetail(o *trackingv1.Outcome) string {
+	if o.GetGap() != nil {
+		return gapText(o.GetGap())
+	}
+	return eventDetail(o.GetEvent())
+}
+
+// OthersUnknown explains the gap of a whole message.
+func OthersUnknown(gap *trackingv1.Gap) string {
+	return "a part of the record is missing, so the message may have other recipients: " + gapText(gap)
+}
+
+// gapText says why events are missing.
+func gapText(gap *trackingv1.Gap) string {
+	node := cmp.Or(gap.GetNode(), "a node")
+	switch gap.GetReason() {
+	case trackingv1.GapReason_GAP_REASON_NODE_SILENT:
+		return node + " did not answer"
+	case trackingv1.GapReason_GAP_REASON_NODE_REMOVED:
+		return node + " has been removed, and its events with it"
+	case trackingv1.GapReason_GAP_REASON_NODE_TOO_OLD:
+		return node + " runs an older version, which cannot confirm that the message still waits"
+	case trackingv1.GapReason_GAP_REASON_SEARCH_INCOMPLETE:
+		return "not all events of " + node + " were searched"
+	}
+	return "the events of " + node + " have expired, or were lost in a crash"
 }
 
 // states is "delivered", or "1 failed, 2 delivered". The outcomes are sorted by state.

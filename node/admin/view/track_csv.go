@@ -3,6 +3,7 @@ package view
 import (
 	"bytes"
 	"encoding/csv"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -28,9 +29,14 @@ func SummariesCSV(messages []*trackingv1.MessageSummary, gaps []string) []byte {
 	}
 	add(head...)
 	for _, m := range messages {
-		for _, o := range m.GetOutcomes() {
+		outcomes := m.GetOutcomes()
+		if m.GetGap() != nil {
+			others := &trackingv1.Outcome{State: trackingv1.State_STATE_UNKNOWN, Event: &trackingv1.Event{Detail: OthersUnknown(m.GetGap())}}
+			outcomes = append(slices.Clip(outcomes), others)
+		}
+		for _, o := range outcomes {
 			e := o.GetEvent()
-			add(time.UnixMicro(m.GetTimeUnixUs()).Format(time.RFC3339), Word(o.GetState().String(), "STATE_"), eventDetail(e), m.GetSender(),
+			add(time.UnixMicro(m.GetTimeUnixUs()).Format(time.RFC3339), Word(o.GetState().String(), "STATE_"), outcomeDetail(o), m.GetSender(),
 				strings.Join(e.GetRecipients(), ", "), m.GetSubject(), m.GetClient(), m.GetDevice(), m.GetAccount(),
 				e.GetNode(), e.GetPeer(), m.GetMessageId(), m.GetOriginId())
 		}

@@ -53,6 +53,10 @@ func WhereIs(o *trackingv1.Outcome) Whereabouts {
 		return refusal(e, at)
 	default:
 		say("Unknown", "On %s, the message was on %s%s. No later record was found.", at, node, clause(", on its way to ", e.GetPeer()))
+		if gap := o.GetGap(); gap != nil {
+			say("Unknown", "On %s, the message was on %s. Nothing later is known, because %s.", at, node, gapText(gap))
+			w.Reply = "" // it may be the 250 of a hand-over, which would look like success
+		}
 	}
 	if s, ok := mail.ParseStatus(e.GetStatus()); ok && s.Class != 2 && w.Reply != "" {
 		if code, ok := codes.FindFor(s, e.GetDetail()); ok {

@@ -173,9 +173,10 @@ var rights = map[string]Rights{
 	topologyv1.TopologyService_Traffic_FullMethodName: {Role: RoleViewer, Impersonal: true},
 	topologyv1.TopologyService_Drain_FullMethodName:   {NeedsAdmin: true, WritesDirectory: true},
 
-	trackingv1.TrackingService_Find_FullMethodName:   {Role: RoleViewer},
-	trackingv1.TrackingService_Follow_FullMethodName: {Role: RoleViewer},
-	trackingv1.TrackingService_Search_FullMethodName: {Role: RoleViewer},
+	trackingv1.TrackingService_Find_FullMethodName:    {Role: RoleViewer},
+	trackingv1.TrackingService_Follow_FullMethodName:  {Role: RoleViewer},
+	trackingv1.TrackingService_Search_FullMethodName:  {Role: RoleViewer},
+	trackingv1.TrackingService_Waiting_FullMethodName: {Role: RoleViewer},
 
 	trackingv1.TopService_Top_FullMethodName: {Role: RoleViewer},
 

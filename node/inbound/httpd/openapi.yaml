@@ -55,7 +55,9 @@ paths:
     get:
       operationId: getMessage
       summary: Ask for the state of a message
-      description: Any node can answer. The message of another account is not found.
+      description: >-
+        Any node can answer. The message of another account is not found. If the records of the account's own message are missing,
+        its state is unknown.
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}}
       responses:
@@ -127,7 +129,10 @@ components:
       required: [id, recipients, incomplete]
       properties:
         id: {type: string}
-        recipients: {type: array, items: {$ref: "#/components/schemas/RecipientState"}}
+        recipients:
+          type: array
+          description: The recipients that the application gave. If no node knows them any more, there is one entry with an empty address and the state unknown.
+          items: {$ref: "#/components/schemas/RecipientState"}
         incomplete: {type: boolean, description: "A node could not be searched, so a state may be out of date."}
     RecipientState:
       type: object
@@ -142,6 +147,11 @@ components:
             If the message has several such recipients and the states behind them differ, all of them are unknown.
         status: {type: string, description: "The enhanced status code of the last attempt, or empty.", example: 5.1.1}
         smtpReply: {type: string, description: "The reply of the other host to the last attempt, or empty."}
+        reason:
+          type: string
+          enum: ["", node_silent, node_removed, node_too_old, search_incomplete, no_record, ambiguous]
+          description: Why the state is unknown. It is empty for other states.
+        node: {type: string, description: "The node whose events are missing, or empty."}
     Error:
       type: object
       required: [reason, message, temporary, smtpReply, recipients]

@@ -36,17 +36,19 @@ const (
 type Service struct {
 	receipts *receipts
 	follow   Follow
-	lookups  chan struct{}
-	bodies   underWay
-	memory   *budget.Budget
-	folder   string
-	lobby    intake.Lobby
+	// organization returns the key for the marks in IDs, which all nodes know and strangers do not.
+	organization func() mail.GUID
+	lookups      chan struct{}
+	bodies       underWay
+	memory       *budget.Budget
+	folder       string
+	lobby        intake.Lobby
 }
 
 // New makes the service. It starts nothing. Large requests lie in folder while they are under way, in files without a name.
-func New(notes Notes, follow Follow, memory *budget.Budget, folder string) *Service {
+func New(notes Notes, follow Follow, organization func() mail.GUID, memory *budget.Budget, folder string) *Service {
 	return &Service{
-		receipts: &receipts{notes: notes, busy: map[string]bool{}}, follow: follow, lookups: make(chan struct{}, maxLookups),
+		receipts: &receipts{notes: notes, busy: map[string]bool{}}, follow: follow, organization: organization, lookups: make(chan struct{}, maxLookups),
 		bodies: underWay{byAccount: map[string]int64{}}, memory: memory, folder: folder,
 	}
 }
@@ -136,6 +138,7 @@ func (c *call) send(ctx context.Context, req *submissionv1.SendRequest) (*submis
 	m.write = nil
 	proto.Reset(req)
 	c.room.Release()
+	c.dialogue.ID = c.newID(time.Now())
 	c.dialogue.Notes = func(id mail.ID) []mail.SpoolNote { return c.notesFor(claim, id, m.to, now) }
 	if f := c.transact(m, content.Reader(), size); f != nil {
 		return nil, f

@@ -101,7 +101,6 @@ func (s *session) Data(content io.Reader) error {
 		return err
 	}
 	q := s.conn.Request()
-	rand.Read(q.ID[6:])
 	notes := q.Notes(q.ID)
 	s.mu.Lock()
 	for _, n := range notes {
@@ -124,7 +123,8 @@ var anyCertificate = &tls.Config{InsecureSkipVerify: true}
 func withRig(t *testing.T, test func(*testing.T, *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, notes: map[string][]byte{}, listener: bufconn.Listen(1 << 20)}
-		r.Service = New(r, func(context.Context, string, mail.ID) (*trackingv1.SearchResponse, error) { return r.found, nil }, budget.New(1<<30), t.TempDir())
+		r.Service = New(r, func(context.Context, string, mail.ID) (*trackingv1.SearchResponse, error) { return r.found, nil },
+			func() mail.GUID { return mail.GUID{1} }, budget.New(1<<30), t.TempDir())
 		r.engine = smtpd.New(smtpd.Config{Hostname: "x.test", MaxConnections: 5},
 			smtpd.BackendFunc(func(c *smtpd.Conn) (smtpd.Session, error) { return &session{rig: r, conn: c}, nil }), nil)
 		public, key, _ := ed25519.GenerateKey(nil)
@@ -286,32 +286,41 @@ func TestStateIsTheAccountsOwn(t *testing.T) {
 	})
 }
 
-func TestAnAliasNeverGetsTheStateOfAnother(t *testing.T) {
-	const failed, deferred, sent, delivered = trackingv1.State_STATE_FAILED, trackingv1.State_STATE_DEFERRED,
-		trackingv1.State_STATE_SENT, trackingv1.State_STATE_DELIVERED
-	for _, c := range []struct {
-		to, statuses string
-		members      []trackingv1.State
-		want         string
-	}{
-		{"sales support", "5.1.1 2.0.0", []trackingv1.State{failed, delivered}, "unknown/ unknown/"},
-		{"sales support", "4.2.2 2.0.0", []trackingv1.State{deferred, sent}, "unknown/ unknown/"},
-		{"sales support", "2.0.0 2.0.0", []trackingv1.State{sent, delivered}, "sent/2.0.0 sent/2.0.0"},
-		{"sales support", "5.1.1 5.2.2", []trackingv1.State{failed, failed}, "failed/ failed/"},
-		{"sales Sales", "5.1.1 2.0.0", []trackingv1.State{failed, delivered}, "failed/5.1.1 failed/5.1.1"},
-		{"sales member1", "5.1.1 2.0.0", []trackingv1.State{failed, delivered}, "failed/5.1.1 delivered/2.0.0"},
-	} {
-		var outcomes []*trackingv1.Outcome
-		for i, status := range strings.Fields(c.statuses) {
-			outcomes = append(outcomes, &trackingv1.Outcome{State: c.members[i], Event: &trackingv1.Event{Recipients: []string{fmt.Sprint("member", i)}, Status: status}})
+// An application that hears 404 sends its message again.
+func TestOwnMailIsFoundWithoutItsFirstNode(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		marked, ofOlderNode := idOf(r.post("ada", "", "team@x.test")), mail.ID{1}.String()
+		clear(r.notes) // as on any other node
+		const unknown = `"recipients":[{"address":"","state":"unknown","status":"","smtpReply":"",`
+		r.want(r.ask("ada", "/"+marked, "", nil), "200 ", unknown, `"reason":"no_record"`)
+		r.want(r.ask("ada", "/"+ofOlderNode, "", nil), "404 ")
+		nothing := r.ask("bob", "/"+marked, "", nil)
+		r.want(nothing, "404 ")
+
+		members := []string{"member@x.test"}
+		r.found = &trackingv1.SearchResponse{
+			Events: []*trackingv1.Event{{Kind: trackingv1.EventKind_EVENT_KIND_RECEIVE, QueueId: "2", Account: "ada", Recipients: members}},
+			Messages: []*trackingv1.MessageSummary{{
+				Outcomes: []*trackingv1.Outcome{{State: trackingv1.State_STATE_SENT, Event: &trackingv1.Event{Recipients: members}}},
+				Gap:      &trackingv1.Gap{Reason: trackingv1.GapReason_GAP_REASON_NODE_REMOVED, Node: "first"},
+			}},
 		}
-		var got []string
-		for _, s := range states(strings.Fields(c.to), outcomes) {
-			got = append(got, s.GetState()+"/"+s.GetStatus())
+		for _, id := range []string{marked, ofOlderNode} {
+			r.want(r.ask("ada", "/"+id, "", nil), "200 ", unknown+`"reason":"node_removed","node":"first"}]`)
+			if other := r.ask("bob", "/"+id, "", nil); other != nothing {
+				t.Errorf("another account gets %s, and without events %s", other, nothing)
+			}
 		}
-		if strings.Join(got, " ") != c.want {
-			t.Errorf("%s with %s: %v, want %s", c.to, c.statuses, got, c.want)
-		}
+	})
+}
+
+func TestAnUnknownStateHasNoReply(t *testing.T) {
+	s := stateOf("b@x.test", &trackingv1.Outcome{
+		State: trackingv1.State_STATE_UNKNOWN, Event: &trackingv1.Event{Status: "2.0.0", Detail: "250 2.0.0 OK"},
+		Gap: &trackingv1.Gap{Reason: trackingv1.GapReason_GAP_REASON_NODE_SILENT, Node: "far"},
+	})
+	if s.GetStatus()+s.GetSmtpReply() != "" || s.GetReason() != "node_silent" || s.GetNode() != "far" {
+		t.Errorf("the state is %v", s)
 	}
 }
 

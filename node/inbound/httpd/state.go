@@ -3,7 +3,6 @@ package httpd
 import (
 	"cmp"
 	"context"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,17 +11,18 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/mail/journey"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )
 
-// Follow asks all nodes for the events of a message, and gives their summary too if there are any. The account is for their logs.
+// Follow asks all nodes for the events of a message, and gives their summary too. The account is for their logs.
 type Follow func(ctx context.Context, account string, origin mail.ID) (*trackingv1.SearchResponse, error)
 
 // state tells an account what has become of its message. The message of another account gets the
 // same search and the same answer as one that does not exist.
 func (c *call) state(ctx context.Context, text string) (*submissionv1.GetMessageResponse, *failure) {
-	notFound := failf(http.StatusNotFound, reasonNotFound, "This account has no message with this ID, or its tracking log has expired")
+	notFound := failf(http.StatusNotFound, reasonNotFound, "This account has no message with this ID")
 	id, err := mail.ParseID(text)
 	if err != nil {
 		return nil, notFound
@@ -43,19 +43,22 @@ func (c *call) state(ctx context.Context, text string) (*submissionv1.GetMessage
 	case err != nil:
 		c.log.Warn("api_request_failed", zap.String("account", c.account), zap.Error(err))
 		return nil, unavailable("The tracking log cannot be read; try again later")
-	case recipients == nil && incomplete:
+	case recipients != nil || c.wasGiven(id) || c.isInEvents(found.GetEvents()):
+		return &submissionv1.GetMessageResponse{Id: id.String(), Recipients: states(recipients, found), Incomplete: incomplete}, nil
+	case incomplete: // an ID without the account's mark can still be its own
 		return nil, unavailable("The message was not found, but not all nodes could be searched; try again later")
-	case recipients == nil:
-		return nil, notFound
 	}
-	var outcomes []*trackingv1.Outcome
-	for _, m := range found.GetMessages() {
-		outcomes = m.GetOutcomes()
-	}
-	return &submissionv1.GetMessageResponse{Id: id.String(), Recipients: states(recipients, outcomes), Incomplete: incomplete}, nil
+	return nil, notFound
 }
 
-// recipientsOf gives the recipients that the account has named, or nil if the message is not its own.
+// isInEvents reports whether a node has received the message as the account's. The account travels with the message.
+func (c *call) isInEvents(events []*trackingv1.Event) bool {
+	return slices.ContainsFunc(events, func(e *trackingv1.Event) bool {
+		return e.GetKind() == trackingv1.EventKind_EVENT_KIND_RECEIVE && e.GetAccount() == c.account
+	})
+}
+
+// recipientsOf gives the recipients that the account has named, or nil if the message is not its own or that record is missing.
 func (c *call) recipientsOf(id mail.ID, events []*trackingv1.Event) ([]string, error) {
 	note, err := c.receipts.find(nameOf("m", c.account, id.String()), time.Now())
 	if note != nil {
@@ -69,56 +72,35 @@ func (c *call) recipientsOf(id mail.ID, events []*trackingv1.Event) ([]string, e
 	return nil, err
 }
 
-// states names only the recipients that the application gave. The members of groups and the targets
-// of forwarding are not its business, and a reply could name them. The outcomes come worst first.
-func states(recipients []string, outcomes []*trackingv1.Outcome) []*submissionv1.RecipientState {
-	own := map[string]*trackingv1.Outcome{}
-	for _, r := range recipients {
-		own[strings.ToLower(r)] = nil
+// states names only the recipients that the application gave. If they are not known, one entry without an address stands for all,
+// because the addresses in later events may be the members of a group, and an empty list would look like success.
+func states(recipients []string, found *trackingv1.SearchResponse) []*submissionv1.RecipientState {
+	var m *trackingv1.MessageSummary
+	if all := found.GetMessages(); len(all) > 0 {
+		m = all[0]
 	}
-	named := len(own)
-	var others []*trackingv1.Outcome
-	for _, o := range slices.Backward(outcomes) {
-		for _, r := range o.GetEvent().GetRecipients() {
-			if _, given := own[strings.ToLower(r)]; given {
-				own[strings.ToLower(r)] = o
-			} else {
-				others = append(others, o)
-			}
-		}
+	if recipients == nil {
+		gap := cmp.Or(m.GetGap(), &trackingv1.Gap{Reason: trackingv1.GapReason_GAP_REASON_NO_RECORD})
+		return []*submissionv1.RecipientState{stateOf("", &trackingv1.Outcome{State: trackingv1.State_STATE_UNKNOWN, Gap: gap})}
 	}
-	maps.DeleteFunc(own, func(_ string, o *trackingv1.Outcome) bool { return o == nil })
-	passedOn := shared(others, named-len(own))
 	list := make([]*submissionv1.RecipientState, len(recipients))
-	for i, r := range recipients {
-		o := cmp.Or(own[strings.ToLower(r)], passedOn, &trackingv1.Outcome{State: trackingv1.State_STATE_UNKNOWN})
-		list[i] = &submissionv1.RecipientState{
-			Address: r, State: strings.ToLower(strings.TrimPrefix(o.GetState().String(), "STATE_")), Status: o.GetEvent().GetStatus(),
-		}
-		// Other details are the node's own words, which may name its rules and folders.
-		if reply, ok := mail.ParseReply(o.GetEvent().GetDetail()); ok {
-			list[i].SmtpReply = replyLine(&reply)
-		}
+	for i, o := range journey.Addressed(recipients, found.GetEvents(), m) {
+		list[i] = stateOf(recipients[i], o)
 	}
 	return list
 }
 
-// shared returns the outcome for the aliases and groups of a message, given the outcomes behind them with the worst last. Tracking does
-// not say which address is behind which alias, so several aliases get only what is true of all. The result may be nil.
-func shared(behind []*trackingv1.Outcome, aliases int) *trackingv1.Outcome {
-	if len(behind) == 0 {
-		return nil
+func stateOf(address string, o *trackingv1.Outcome) *submissionv1.RecipientState {
+	s := &submissionv1.RecipientState{Address: address, State: strings.ToLower(strings.TrimPrefix(o.GetState().String(), "STATE_"))}
+	if gap := o.GetGap(); gap != nil { // the last reply may be the 250 of a hand-over, which would look like success
+		s.Reason = strings.ToLower(strings.TrimPrefix(gap.GetReason().String(), "GAP_REASON_"))
+		s.Node = gap.GetNode()
+		return s
 	}
-	worst := behind[len(behind)-1]
-	state, status := worst.GetState(), worst.GetEvent().GetStatus()
-	for _, o := range behind {
-		switch {
-		case aliases == 1:
-		case o.GetState() != state && state != trackingv1.State_STATE_SENT: // only "delivered" is better than "sent"
-			return nil
-		case o.GetEvent().GetStatus() != status:
-			status = ""
-		}
+	s.Status = o.GetEvent().GetStatus()
+	// Other details are the node's own words, which may name its rules and folders.
+	if reply, ok := mail.ParseReply(o.GetEvent().GetDetail()); ok {
+		s.SmtpReply = replyLine(&reply)
 	}
-	return &trackingv1.Outcome{State: state, Event: &trackingv1.Event{Status: status}}
+	return s
 }

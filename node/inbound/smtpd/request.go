@@ -22,7 +22,7 @@ type Request struct {
 	Protocol string
 	// Notes gives what the session has to store in the same batch as the message.
 	Notes func(mail.ID) []mail.SpoolNote
-	// ID is set by the session when it has accepted the message.
+	// ID is the ID that the message gets if it is accepted.
 	ID mail.ID
 
 	c *Conn

@@ -10,6 +10,7 @@ import (
 
 	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/inbound/smtpd"
+	"github.com/postroad/postroad/node/mail"
 )
 
 // apiListener serves one of the api.bindings of a virtual server.
@@ -110,4 +111,12 @@ func apiOf(c *smtpd.Conn) string {
 		return q.Protocol
 	}
 	return ""
+}
+
+// newID returns the ID for the session's next message. A request of the API brings its own.
+func (s *session) newID() mail.ID {
+	if q := s.conn.Request(); q != nil {
+		return q.ID
+	}
+	return newID()
 }

@@ -20,7 +20,7 @@ type Batch interface {
 // transactions. A protocol log would record the 250 before it is certain.
 func (s *session) submit(sub *mail.Submission, content io.Reader) (err error) {
 	if q := s.conn.Request(); q != nil {
-		sub.ID = cmp.Or(sub.ID, newID())
+		sub.ID = cmp.Or(sub.ID, q.ID)
 		sub.Notes = append(sub.Notes, q.Notes(sub.ID)...)
 	}
 	if !s.client.node || s.v.deps.NewBatch == nil || s.v.protocol.Load() != nil {

@@ -52,7 +52,7 @@ type inspection struct {
 // refusal would lose it: nodes, scanners, and providers from which mail is fetched.
 func (s *session) beginInspection(r *rules) error {
 	if len(r.restrictions) > 0 && !s.client.node && !s.env.Scanned && !s.conn.Turned() {
-		s.inspection = &inspection{Message: mailrule.Message{Envelope: s.env}, s: s, restrictions: r.restrictions, instance: newID(), size: s.mail.options.Size}
+		s.inspection = &inspection{Message: mailrule.Message{Envelope: s.env}, s: s, restrictions: r.restrictions, instance: s.newID(), size: s.mail.options.Size}
 		s.inspection.Directory = s.v.deps.Directory
 		s.inspection.mx = sync.OnceValue(s.inspection.senderMX)
 	}

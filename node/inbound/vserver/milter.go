@@ -31,7 +31,7 @@ func (s *session) milterMail(r *rules) error {
 		s.closeMilters()
 		s.milters = milter.NewSession(s.conn.Context(), filters, c)
 	}
-	s.env.ID = newID()
+	s.env.ID = s.newID()
 	opts := s.mail.options
 	author := ""
 	if opts.Auth != nil {

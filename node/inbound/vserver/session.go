@@ -208,7 +208,7 @@ func (c measured) Read(p []byte) (int, error) {
 // filtered ends a message that a filter has caught.
 func (s *session) filtered(content io.Reader) error {
 	m := s.filter
-	s.env.ID, s.env.Received = newID(), time.Now().UTC()
+	s.env.ID, s.env.Received = s.newID(), time.Now().UTC()
 	content, err := s.noteMessageID(content)
 	if err != nil {
 		return err
@@ -253,9 +253,6 @@ func (s *session) nameOf(a mail.Address) string {
 
 // DataReply has the wording of Exchange 2000, with the ID under which this node tracks the message.
 func (s *session) DataReply() (smtp.EnhancedCode, string) {
-	if q := s.conn.Request(); q != nil {
-		q.ID = s.env.ID
-	}
 	id := s.env.MessageID
 	if id == "" {
 		id = s.env.ID.String() + "@" + s.rules().fqdn

@@ -45,6 +45,7 @@ func appendRecord(b []byte, e *mail.Event) []byte {
 	b = appendField(b, "command", e.Command)
 	b = appendField(b, "virtual_server", e.VirtualServer)
 	b = appendField(b, "setting", e.Setting)
+	b = appendField(b, "next_node", e.NextNode)
 	return append(b, '}', '\n')
 }
 

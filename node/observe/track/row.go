@@ -42,6 +42,7 @@ var fields = [...]field{
 	{"command", func(e *mail.Event) any { return &e.Command }},
 	{"virtual_server", func(e *mail.Event) any { return &e.VirtualServer }},
 	{"setting", func(e *mail.Event) any { return &e.Setting }},
+	{"next_node", func(e *mail.Event) any { return &e.NextNode }},
 }
 
 const idField = 2

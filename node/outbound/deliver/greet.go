@@ -223,6 +223,7 @@ func (a *Agent) tlsForMember(p *peer, stranger *tls.Config) *tls.Config {
 		switch {
 		case err == nil:
 			p.node, p.self = true, a.opts.Members.IsSelf(s)
+			p.nodeName = s.PeerCertificates[0].Subject.CommonName
 			return nil
 		case a.opts.Connections.Withdrawn(s.PeerCertificates) != nil:
 			return fmt.Errorf("%w: %w", errWithdrawn, err)

@@ -37,6 +37,8 @@ type peer struct {
 	verified bool
 	// node says that the host has proved to be a node of the organisation, and self that it is this node.
 	node, self bool
+	// nodeName is the name in the certificate of a smart host or MX host that is a node.
+	nodeName   string
 	resumption resumption
 	// tolerated says how the certificate fails an MTA-STS policy in testing mode.
 	tolerated *ProofError

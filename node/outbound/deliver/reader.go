@@ -317,7 +317,10 @@ func (s *session) final(f *flight, r *reply) mail.Outcome {
 	gateway := s.lmtp && s.peer.hop.ConnectorName != ""
 	o.Relayed = o.Result == mail.Delivered && (gateway || !s.lmtp && !s.peer.ext.dsn)
 	o.Traced = o.Result == mail.Delivered && f.plan.traced
-	o.ToNode, o.ToScanner = o.Result == mail.Delivered && s.peer.node, o.Result == mail.Delivered && s.peer.outside() && !s.peer.leaves()
+	o.ToScanner = o.Result == mail.Delivered && s.peer.outside() && !s.peer.leaves()
+	if o.Result == mail.Delivered && s.peer.node {
+		o.NextNode = s.peer.nodeName
+	}
 	if remark := f.plan.remark; remark != "" && o.Result == mail.Delivered {
 		o.Text += " (" + remark + ")"
 	}

@@ -349,7 +349,8 @@ type GetMessageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The ID of the message.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The recipients that the application gave.
+	// The recipients that the application gave. If no node knows them any more, there is one entry with
+	// an empty address and the state unknown.
 	Recipients []*RecipientState `protobuf:"bytes,2,rep,name=recipients,proto3" json:"recipients,omitempty"`
 	// A node did not answer or could not read its whole tracking log, so a state may be out of date.
 	Incomplete    bool `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
@@ -419,7 +420,12 @@ type RecipientState struct {
 	// The enhanced status code of the last attempt, such as "5.1.1".
 	Status string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
 	// The reply of the other host to the last attempt.
-	SmtpReply     string `protobuf:"bytes,4,opt,name=smtp_reply,json=smtpReply,proto3" json:"smtp_reply,omitempty"`
+	SmtpReply string `protobuf:"bytes,4,opt,name=smtp_reply,json=smtpReply,proto3" json:"smtp_reply,omitempty"`
+	// Why the state is unknown: node_silent, node_removed, node_too_old, search_incomplete, no_record
+	// or ambiguous. It is empty for other states.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The node whose events are missing, if the state is unknown and the node is known.
+	Node          string `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -478,6 +484,20 @@ func (x *RecipientState) GetStatus() string {
 func (x *RecipientState) GetSmtpReply() string {
 	if x != nil {
 		return x.SmtpReply
+	}
+	return ""
+}
+
+func (x *RecipientState) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RecipientState) GetNode() string {
+	if x != nil {
+		return x.Node
 	}
 	return ""
 }
@@ -661,13 +681,15 @@ const file_postroad_submission_v1_submission_proto_rawDesc = "" +
 	"recipients\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"w\n" +
+	"incomplete\"\xa3\x01\n" +
 	"\x0eRecipientState\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
 	"\x06status\x18\x03 \x01(\tR\x06status\x12\x1d\n" +
 	"\n" +
-	"smtp_reply\x18\x04 \x01(\tR\tsmtpReply\"\xc0\x01\n" +
+	"smtp_reply\x18\x04 \x01(\tR\tsmtpReply\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x12\n" +
+	"\x04node\x18\x06 \x01(\tR\x04node\"\xc0\x01\n" +
 	"\x05Error\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1c\n" +

@@ -31,7 +31,8 @@ const (
 	EventKind_EVENT_KIND_UNSPECIFIED EventKind = 0
 	// The message was accepted and is on disk.
 	EventKind_EVENT_KIND_RECEIVE EventKind = 1
-	// The recipients were resolved.
+	// The recipients were resolved (source "CATEGORIZER"), and the event lists all that result. Or
+	// rewrite rules have changed addresses (source "REWRITE").
 	EventKind_EVENT_KIND_RESOLVE EventKind = 2
 	// A distribution group was replaced by its members.
 	EventKind_EVENT_KIND_EXPAND EventKind = 3
@@ -129,6 +130,75 @@ func (EventKind) EnumDescriptor() ([]byte, []int) {
 	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{0}
 }
 
+// GapReason says why events are missing.
+type GapReason int32
+
+const (
+	// The reason is not set.
+	GapReason_GAP_REASON_UNSPECIFIED GapReason = 0
+	// The node did not answer.
+	GapReason_GAP_REASON_NODE_SILENT GapReason = 1
+	// The node no longer belongs to the organisation.
+	GapReason_GAP_REASON_NODE_REMOVED GapReason = 2
+	// The node's version is too old to confirm that the message is still in its queues.
+	GapReason_GAP_REASON_NODE_TOO_OLD GapReason = 3
+	// The node was not asked, could not read all its files, or had more events than one answer has room for.
+	GapReason_GAP_REASON_SEARCH_INCOMPLETE GapReason = 4
+	// The node has answered, but has no further record. The events have expired, or a crash has lost them.
+	GapReason_GAP_REASON_NO_RECORD GapReason = 5
+	// The addresses behind several aliases have different states. Only the submission API gives this reason.
+	GapReason_GAP_REASON_AMBIGUOUS GapReason = 6
+)
+
+// Enum value maps for GapReason.
+var (
+	GapReason_name = map[int32]string{
+		0: "GAP_REASON_UNSPECIFIED",
+		1: "GAP_REASON_NODE_SILENT",
+		2: "GAP_REASON_NODE_REMOVED",
+		3: "GAP_REASON_NODE_TOO_OLD",
+		4: "GAP_REASON_SEARCH_INCOMPLETE",
+		5: "GAP_REASON_NO_RECORD",
+		6: "GAP_REASON_AMBIGUOUS",
+	}
+	GapReason_value = map[string]int32{
+		"GAP_REASON_UNSPECIFIED":       0,
+		"GAP_REASON_NODE_SILENT":       1,
+		"GAP_REASON_NODE_REMOVED":      2,
+		"GAP_REASON_NODE_TOO_OLD":      3,
+		"GAP_REASON_SEARCH_INCOMPLETE": 4,
+		"GAP_REASON_NO_RECORD":         5,
+		"GAP_REASON_AMBIGUOUS":         6,
+	}
+)
+
+func (x GapReason) Enum() *GapReason {
+	p := new(GapReason)
+	*p = x
+	return p
+}
+
+func (x GapReason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (GapReason) Descriptor() protoreflect.EnumDescriptor {
+	return file_postroad_tracking_v1_tracking_proto_enumTypes[1].Descriptor()
+}
+
+func (GapReason) Type() protoreflect.EnumType {
+	return &file_postroad_tracking_v1_tracking_proto_enumTypes[1]
+}
+
+func (x GapReason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use GapReason.Descriptor instead.
+func (GapReason) EnumDescriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{1}
+}
+
 // The state of a recipient. Lower numbers need more attention.
 type State int32
 
@@ -143,7 +213,7 @@ const (
 	State_STATE_HELD State = 3
 	// The last attempt failed, and the node will try again.
 	State_STATE_DEFERRED State = 4
-	// The events end without a result, usually at a hand-over to a node that gave no events.
+	// The events end without a result. The gap of the outcome says why.
 	State_STATE_UNKNOWN State = 5
 	// The message waits for an attempt.
 	State_STATE_QUEUED State = 6
@@ -190,11 +260,11 @@ func (x State) String() string {
 }
 
 func (State) Descriptor() protoreflect.EnumDescriptor {
-	return file_postroad_tracking_v1_tracking_proto_enumTypes[1].Descriptor()
+	return file_postroad_tracking_v1_tracking_proto_enumTypes[2].Descriptor()
 }
 
 func (State) Type() protoreflect.EnumType {
-	return &file_postroad_tracking_v1_tracking_proto_enumTypes[1]
+	return &file_postroad_tracking_v1_tracking_proto_enumTypes[2]
 }
 
 func (x State) Number() protoreflect.EnumNumber {
@@ -203,7 +273,7 @@ func (x State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use State.Descriptor instead.
 func (State) EnumDescriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{1}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{2}
 }
 
 // Event is one step of a message on one node.
@@ -257,7 +327,9 @@ type Event struct {
 	// The setting that refused the client, such as "relay", "checks[2]" or "MailRule no-ads". It is
 	// empty if no setting was the cause, as with a wrong password or a full disk, and in the records
 	// of older versions.
-	Setting       string `protobuf:"bytes,410,opt,name=setting,proto3" json:"setting,omitempty"`
+	Setting string `protobuf:"bytes,410,opt,name=setting,proto3" json:"setting,omitempty"`
+	// The node of the organisation to which a SEND event has handed the message. Older nodes leave it empty.
+	NextNode      string `protobuf:"bytes,350,opt,name=next_node,json=nextNode,proto3" json:"next_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -446,6 +518,169 @@ func (x *Event) GetSetting() string {
 	return ""
 }
 
+func (x *Event) GetNextNode() string {
+	if x != nil {
+		return x.NextNode
+	}
+	return ""
+}
+
+// WaitingRequest is the request of the call Waiting.
+type WaitingRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The queue IDs of the messages, at most 100,000.
+	QueueIds      []string `protobuf:"bytes,1,rep,name=queue_ids,json=queueIds,proto3" json:"queue_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaitingRequest) Reset() {
+	*x = WaitingRequest{}
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaitingRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaitingRequest) ProtoMessage() {}
+
+func (x *WaitingRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaitingRequest.ProtoReflect.Descriptor instead.
+func (*WaitingRequest) Descriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *WaitingRequest) GetQueueIds() []string {
+	if x != nil {
+		return x.QueueIds
+	}
+	return nil
+}
+
+// WaitingResponse is the answer of the call Waiting.
+type WaitingResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The messages that are still in the queues, by their queue IDs.
+	Messages      map[string]*WaitingMessage `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaitingResponse) Reset() {
+	*x = WaitingResponse{}
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaitingResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaitingResponse) ProtoMessage() {}
+
+func (x *WaitingResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaitingResponse.ProtoReflect.Descriptor instead.
+func (*WaitingResponse) Descriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *WaitingResponse) GetMessages() map[string]*WaitingMessage {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+// WaitingMessage has the recipients of a message that are still in the queues of a node.
+type WaitingMessage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The recipients that wait for an attempt.
+	Recipients []string `protobuf:"bytes,1,rep,name=recipients,proto3" json:"recipients,omitempty"`
+	// The recipients that are frozen.
+	HeldRecipients []string `protobuf:"bytes,2,rep,name=held_recipients,json=heldRecipients,proto3" json:"held_recipients,omitempty"`
+	// The message is damaged or in quarantine, so it may have recipients that are not listed.
+	Damaged       bool `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WaitingMessage) Reset() {
+	*x = WaitingMessage{}
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WaitingMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WaitingMessage) ProtoMessage() {}
+
+func (x *WaitingMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WaitingMessage.ProtoReflect.Descriptor instead.
+func (*WaitingMessage) Descriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *WaitingMessage) GetRecipients() []string {
+	if x != nil {
+		return x.Recipients
+	}
+	return nil
+}
+
+func (x *WaitingMessage) GetHeldRecipients() []string {
+	if x != nil {
+		return x.HeldRecipients
+	}
+	return nil
+}
+
+func (x *WaitingMessage) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
+}
+
 // FindRequest is the request of the call Find.
 type FindRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -469,7 +704,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -481,7 +716,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[1]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -494,7 +729,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{1}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FindRequest) GetMessage() string {
@@ -561,7 +796,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -573,7 +808,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[2]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -586,7 +821,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{2}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FindResponse) GetEvents() []*Event {
@@ -623,7 +858,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -635,7 +870,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[3]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -648,7 +883,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{3}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FollowRequest) GetMessage() string {
@@ -684,7 +919,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +931,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[4]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +944,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{4}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FollowResponse) GetEvents() []*Event {
@@ -792,7 +1027,7 @@ type SearchRequest struct {
 
 func (x *SearchRequest) Reset() {
 	*x = SearchRequest{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -804,7 +1039,7 @@ func (x *SearchRequest) String() string {
 func (*SearchRequest) ProtoMessage() {}
 
 func (x *SearchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[5]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -817,7 +1052,7 @@ func (x *SearchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchRequest.ProtoReflect.Descriptor instead.
 func (*SearchRequest) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{5}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SearchRequest) GetMessage() string {
@@ -978,7 +1213,7 @@ type SearchResponse struct {
 
 func (x *SearchResponse) Reset() {
 	*x = SearchResponse{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +1225,7 @@ func (x *SearchResponse) String() string {
 func (*SearchResponse) ProtoMessage() {}
 
 func (x *SearchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[6]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +1238,7 @@ func (x *SearchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchResponse.ProtoReflect.Descriptor instead.
 func (*SearchResponse) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{6}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SearchResponse) GetEvents() []*Event {
@@ -1070,19 +1305,21 @@ type MessageSummary struct {
 	Subject string `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The client that brought the message.
 	Client string `protobuf:"bytes,6,opt,name=client,proto3" json:"client,omitempty"`
-	// The last state of each recipient, worst first. Aliases and distribution groups are resolved.
+	// The last state of each recipient, worst first. Each recipient is in one outcome. Aliases and distribution groups are resolved.
 	Outcomes []*Outcome `protobuf:"bytes,7,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
 	// The account with which the client signed in, or failed to sign in.
 	Account string `protobuf:"bytes,320,opt,name=account,proto3" json:"account,omitempty"`
 	// The Device that has the client's address today.
-	Device        string `protobuf:"bytes,330,opt,name=device,proto3" json:"device,omitempty"`
+	Device string `protobuf:"bytes,330,opt,name=device,proto3" json:"device,omitempty"`
+	// It is set if the events that name the recipients are missing on a node. The message may then have more recipients than the outcomes name.
+	Gap           *Gap `protobuf:"bytes,350,opt,name=gap,proto3" json:"gap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MessageSummary) Reset() {
 	*x = MessageSummary{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1331,7 @@ func (x *MessageSummary) String() string {
 func (*MessageSummary) ProtoMessage() {}
 
 func (x *MessageSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[7]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1344,7 @@ func (x *MessageSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageSummary.ProtoReflect.Descriptor instead.
 func (*MessageSummary) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{7}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MessageSummary) GetTimeUnixUs() int64 {
@@ -1173,20 +1410,29 @@ func (x *MessageSummary) GetDevice() string {
 	return ""
 }
 
+func (x *MessageSummary) GetGap() *Gap {
+	if x != nil {
+		return x.Gap
+	}
+	return nil
+}
+
 // The last state of the recipients that share one event.
 type Outcome struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What the event means for its recipients.
 	State State `protobuf:"varint,1,opt,name=state,proto3,enum=postroad.tracking.v1.State" json:"state,omitempty"`
 	// The event, with only those recipients for which it is the last. Its detail has the reply of the other host.
-	Event         *Event `protobuf:"bytes,2,opt,name=event,proto3" json:"event,omitempty"`
+	Event *Event `protobuf:"bytes,2,opt,name=event,proto3" json:"event,omitempty"`
+	// Why the state is unknown. Other states have none.
+	Gap           *Gap `protobuf:"bytes,3,opt,name=gap,proto3" json:"gap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1198,7 +1444,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[8]
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1211,7 +1457,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{8}
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Outcome) GetState() State {
@@ -1228,11 +1474,73 @@ func (x *Outcome) GetEvent() *Event {
 	return nil
 }
 
+func (x *Outcome) GetGap() *Gap {
+	if x != nil {
+		return x.Gap
+	}
+	return nil
+}
+
+// Gap says why a part of a message's way is not known.
+type Gap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why the events are missing.
+	Reason GapReason `protobuf:"varint,1,opt,name=reason,proto3,enum=postroad.tracking.v1.GapReason" json:"reason,omitempty"`
+	// The node whose events are missing, if it is known.
+	Node          string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Gap) Reset() {
+	*x = Gap{}
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gap) ProtoMessage() {}
+
+func (x *Gap) ProtoReflect() protoreflect.Message {
+	mi := &file_postroad_tracking_v1_tracking_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gap.ProtoReflect.Descriptor instead.
+func (*Gap) Descriptor() ([]byte, []int) {
+	return file_postroad_tracking_v1_tracking_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Gap) GetReason() GapReason {
+	if x != nil {
+		return x.Reason
+	}
+	return GapReason_GAP_REASON_UNSPECIFIED
+}
+
+func (x *Gap) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 var File_postroad_tracking_v1_tracking_proto protoreflect.FileDescriptor
 
 const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\n" +
-	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\xfa\x04\n" +
+	"#postroad/tracking/v1/tracking.proto\x12\x14postroad.tracking.v1\"\x98\x05\n" +
 	"\x05Event\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x12\n" +
@@ -1260,7 +1568,21 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\acommand\x18\x13 \x01(\tR\acommand\x12%\n" +
 	"\x0evirtual_server\x18\x14 \x01(\tR\rvirtualServer\x12\x17\n" +
 	"\x06device\x18\xca\x02 \x01(\tR\x06device\x12\x19\n" +
-	"\asetting\x18\x9a\x03 \x01(\tR\asetting\"\xc8\x01\n" +
+	"\asetting\x18\x9a\x03 \x01(\tR\asetting\x12\x1c\n" +
+	"\tnext_node\x18\xde\x02 \x01(\tR\bnextNode\"-\n" +
+	"\x0eWaitingRequest\x12\x1b\n" +
+	"\tqueue_ids\x18\x01 \x03(\tR\bqueueIds\"\xc5\x01\n" +
+	"\x0fWaitingResponse\x12O\n" +
+	"\bmessages\x18\x01 \x03(\v23.postroad.tracking.v1.WaitingResponse.MessagesEntryR\bmessages\x1aa\n" +
+	"\rMessagesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12:\n" +
+	"\x05value\x18\x02 \x01(\v2$.postroad.tracking.v1.WaitingMessageR\x05value:\x028\x01\"s\n" +
+	"\x0eWaitingMessage\x12\x1e\n" +
+	"\n" +
+	"recipients\x18\x01 \x03(\tR\n" +
+	"recipients\x12'\n" +
+	"\x0fheld_recipients\x18\x02 \x03(\tR\x0eheldRecipients\x12\x18\n" +
+	"\adamaged\x18\x03 \x01(\bR\adamaged\"\xc8\x01\n" +
 	"\vFindRequest\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x16\n" +
 	"\x06sender\x18\x02 \x01(\tR\x06sender\x12\x1c\n" +
@@ -1337,7 +1659,7 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
 	"\x0fIncompleteEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x02\n" +
 	"\x0eMessageSummary\x12 \n" +
 	"\ftime_unix_us\x18\x01 \x01(\x03R\n" +
 	"timeUnixUs\x12\x1b\n" +
@@ -1349,10 +1671,15 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x06client\x18\x06 \x01(\tR\x06client\x129\n" +
 	"\boutcomes\x18\a \x03(\v2\x1d.postroad.tracking.v1.OutcomeR\boutcomes\x12\x19\n" +
 	"\aaccount\x18\xc0\x02 \x01(\tR\aaccount\x12\x17\n" +
-	"\x06device\x18\xca\x02 \x01(\tR\x06device\"o\n" +
+	"\x06device\x18\xca\x02 \x01(\tR\x06device\x12,\n" +
+	"\x03gap\x18\xde\x02 \x01(\v2\x19.postroad.tracking.v1.GapR\x03gap\"\x9c\x01\n" +
 	"\aOutcome\x121\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1b.postroad.tracking.v1.StateR\x05state\x121\n" +
-	"\x05event\x18\x02 \x01(\v2\x1b.postroad.tracking.v1.EventR\x05event*\xff\x02\n" +
+	"\x05event\x18\x02 \x01(\v2\x1b.postroad.tracking.v1.EventR\x05event\x12+\n" +
+	"\x03gap\x18\x03 \x01(\v2\x19.postroad.tracking.v1.GapR\x03gap\"R\n" +
+	"\x03Gap\x127\n" +
+	"\x06reason\x18\x01 \x01(\x0e2\x1f.postroad.tracking.v1.GapReasonR\x06reason\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node*\xff\x02\n" +
 	"\tEventKind\x12\x1a\n" +
 	"\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12EVENT_KIND_RECEIVE\x10\x01\x12\x16\n" +
@@ -1370,7 +1697,15 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\x11EVENT_KIND_FREEZE\x10\f\x12\x13\n" +
 	"\x0fEVENT_KIND_THAW\x10\r\x12\x17\n" +
 	"\x13EVENT_KIND_TAKEOVER\x10\x0e\x12\x15\n" +
-	"\x11EVENT_KIND_REFUSE\x10\x0f*\xb1\x01\n" +
+	"\x11EVENT_KIND_REFUSE\x10\x0f*\xd3\x01\n" +
+	"\tGapReason\x12\x1a\n" +
+	"\x16GAP_REASON_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16GAP_REASON_NODE_SILENT\x10\x01\x12\x1b\n" +
+	"\x17GAP_REASON_NODE_REMOVED\x10\x02\x12\x1b\n" +
+	"\x17GAP_REASON_NODE_TOO_OLD\x10\x03\x12 \n" +
+	"\x1cGAP_REASON_SEARCH_INCOMPLETE\x10\x04\x12\x18\n" +
+	"\x14GAP_REASON_NO_RECORD\x10\x05\x12\x18\n" +
+	"\x14GAP_REASON_AMBIGUOUS\x10\x06*\xb1\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_REFUSED\x10\x01\x12\x10\n" +
@@ -1382,11 +1717,12 @@ const file_postroad_tracking_v1_tracking_proto_rawDesc = "" +
 	"\fSTATE_QUEUED\x10\x06\x12\x0e\n" +
 	"\n" +
 	"STATE_SENT\x10\a\x12\x13\n" +
-	"\x0fSTATE_DELIVERED\x10\b2\x8a\x02\n" +
+	"\x0fSTATE_DELIVERED\x10\b2\xe2\x02\n" +
 	"\x0fTrackingService\x12M\n" +
 	"\x04Find\x12!.postroad.tracking.v1.FindRequest\x1a\".postroad.tracking.v1.FindResponse\x12S\n" +
 	"\x06Follow\x12#.postroad.tracking.v1.FollowRequest\x1a$.postroad.tracking.v1.FollowResponse\x12S\n" +
-	"\x06Search\x12#.postroad.tracking.v1.SearchRequest\x1a$.postroad.tracking.v1.SearchResponseBDZBgithub.com/postroad/postroad/proto/postroad/tracking/v1;trackingv1b\x06proto3"
+	"\x06Search\x12#.postroad.tracking.v1.SearchRequest\x1a$.postroad.tracking.v1.SearchResponse\x12V\n" +
+	"\aWaiting\x12$.postroad.tracking.v1.WaitingRequest\x1a%.postroad.tracking.v1.WaitingResponseBDZBgithub.com/postroad/postroad/proto/postroad/tracking/v1;trackingv1b\x06proto3"
 
 var (
 	file_postroad_tracking_v1_tracking_proto_rawDescOnce sync.Once
@@ -1400,57 +1736,70 @@ func file_postroad_tracking_v1_tracking_proto_rawDescGZIP() []byte {
 	return file_postroad_tracking_v1_tracking_proto_rawDescData
 }
 
-var file_postroad_tracking_v1_tracking_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_postroad_tracking_v1_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_postroad_tracking_v1_tracking_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_postroad_tracking_v1_tracking_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_postroad_tracking_v1_tracking_proto_goTypes = []any{
-	(EventKind)(0),         // 0: postroad.tracking.v1.EventKind
-	(State)(0),             // 1: postroad.tracking.v1.State
-	(*Event)(nil),          // 2: postroad.tracking.v1.Event
-	(*FindRequest)(nil),    // 3: postroad.tracking.v1.FindRequest
-	(*FindResponse)(nil),   // 4: postroad.tracking.v1.FindResponse
-	(*FollowRequest)(nil),  // 5: postroad.tracking.v1.FollowRequest
-	(*FollowResponse)(nil), // 6: postroad.tracking.v1.FollowResponse
-	(*SearchRequest)(nil),  // 7: postroad.tracking.v1.SearchRequest
-	(*SearchResponse)(nil), // 8: postroad.tracking.v1.SearchResponse
-	(*MessageSummary)(nil), // 9: postroad.tracking.v1.MessageSummary
-	(*Outcome)(nil),        // 10: postroad.tracking.v1.Outcome
-	nil,                    // 11: postroad.tracking.v1.FindResponse.MissingEntry
-	nil,                    // 12: postroad.tracking.v1.FindResponse.IncompleteEntry
-	nil,                    // 13: postroad.tracking.v1.FollowResponse.MissingEntry
-	nil,                    // 14: postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	nil,                    // 15: postroad.tracking.v1.FollowResponse.IncompleteEntry
-	nil,                    // 16: postroad.tracking.v1.SearchResponse.MissingEntry
-	nil,                    // 17: postroad.tracking.v1.SearchResponse.IncompleteEntry
+	(EventKind)(0),          // 0: postroad.tracking.v1.EventKind
+	(GapReason)(0),          // 1: postroad.tracking.v1.GapReason
+	(State)(0),              // 2: postroad.tracking.v1.State
+	(*Event)(nil),           // 3: postroad.tracking.v1.Event
+	(*WaitingRequest)(nil),  // 4: postroad.tracking.v1.WaitingRequest
+	(*WaitingResponse)(nil), // 5: postroad.tracking.v1.WaitingResponse
+	(*WaitingMessage)(nil),  // 6: postroad.tracking.v1.WaitingMessage
+	(*FindRequest)(nil),     // 7: postroad.tracking.v1.FindRequest
+	(*FindResponse)(nil),    // 8: postroad.tracking.v1.FindResponse
+	(*FollowRequest)(nil),   // 9: postroad.tracking.v1.FollowRequest
+	(*FollowResponse)(nil),  // 10: postroad.tracking.v1.FollowResponse
+	(*SearchRequest)(nil),   // 11: postroad.tracking.v1.SearchRequest
+	(*SearchResponse)(nil),  // 12: postroad.tracking.v1.SearchResponse
+	(*MessageSummary)(nil),  // 13: postroad.tracking.v1.MessageSummary
+	(*Outcome)(nil),         // 14: postroad.tracking.v1.Outcome
+	(*Gap)(nil),             // 15: postroad.tracking.v1.Gap
+	nil,                     // 16: postroad.tracking.v1.WaitingResponse.MessagesEntry
+	nil,                     // 17: postroad.tracking.v1.FindResponse.MissingEntry
+	nil,                     // 18: postroad.tracking.v1.FindResponse.IncompleteEntry
+	nil,                     // 19: postroad.tracking.v1.FollowResponse.MissingEntry
+	nil,                     // 20: postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	nil,                     // 21: postroad.tracking.v1.FollowResponse.IncompleteEntry
+	nil,                     // 22: postroad.tracking.v1.SearchResponse.MissingEntry
+	nil,                     // 23: postroad.tracking.v1.SearchResponse.IncompleteEntry
 }
 var file_postroad_tracking_v1_tracking_proto_depIdxs = []int32{
 	0,  // 0: postroad.tracking.v1.Event.kind:type_name -> postroad.tracking.v1.EventKind
-	2,  // 1: postroad.tracking.v1.FindResponse.events:type_name -> postroad.tracking.v1.Event
-	11, // 2: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
-	12, // 3: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
-	2,  // 4: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
-	13, // 5: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
-	14, // 6: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
-	15, // 7: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
-	1,  // 8: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
-	0,  // 9: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
-	2,  // 10: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
-	16, // 11: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
-	17, // 12: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
-	9,  // 13: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
-	10, // 14: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
-	1,  // 15: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
-	2,  // 16: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
-	3,  // 17: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
-	5,  // 18: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
-	7,  // 19: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
-	4,  // 20: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
-	6,  // 21: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
-	8,  // 22: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	16, // 1: postroad.tracking.v1.WaitingResponse.messages:type_name -> postroad.tracking.v1.WaitingResponse.MessagesEntry
+	3,  // 2: postroad.tracking.v1.FindResponse.events:type_name -> postroad.tracking.v1.Event
+	17, // 3: postroad.tracking.v1.FindResponse.missing:type_name -> postroad.tracking.v1.FindResponse.MissingEntry
+	18, // 4: postroad.tracking.v1.FindResponse.incomplete:type_name -> postroad.tracking.v1.FindResponse.IncompleteEntry
+	3,  // 5: postroad.tracking.v1.FollowResponse.events:type_name -> postroad.tracking.v1.Event
+	19, // 6: postroad.tracking.v1.FollowResponse.missing:type_name -> postroad.tracking.v1.FollowResponse.MissingEntry
+	20, // 7: postroad.tracking.v1.FollowResponse.clocks_ahead_us:type_name -> postroad.tracking.v1.FollowResponse.ClocksAheadUsEntry
+	21, // 8: postroad.tracking.v1.FollowResponse.incomplete:type_name -> postroad.tracking.v1.FollowResponse.IncompleteEntry
+	2,  // 9: postroad.tracking.v1.SearchRequest.states:type_name -> postroad.tracking.v1.State
+	0,  // 10: postroad.tracking.v1.SearchRequest.kinds:type_name -> postroad.tracking.v1.EventKind
+	3,  // 11: postroad.tracking.v1.SearchResponse.events:type_name -> postroad.tracking.v1.Event
+	22, // 12: postroad.tracking.v1.SearchResponse.missing:type_name -> postroad.tracking.v1.SearchResponse.MissingEntry
+	23, // 13: postroad.tracking.v1.SearchResponse.incomplete:type_name -> postroad.tracking.v1.SearchResponse.IncompleteEntry
+	13, // 14: postroad.tracking.v1.SearchResponse.messages:type_name -> postroad.tracking.v1.MessageSummary
+	14, // 15: postroad.tracking.v1.MessageSummary.outcomes:type_name -> postroad.tracking.v1.Outcome
+	15, // 16: postroad.tracking.v1.MessageSummary.gap:type_name -> postroad.tracking.v1.Gap
+	2,  // 17: postroad.tracking.v1.Outcome.state:type_name -> postroad.tracking.v1.State
+	3,  // 18: postroad.tracking.v1.Outcome.event:type_name -> postroad.tracking.v1.Event
+	15, // 19: postroad.tracking.v1.Outcome.gap:type_name -> postroad.tracking.v1.Gap
+	1,  // 20: postroad.tracking.v1.Gap.reason:type_name -> postroad.tracking.v1.GapReason
+	6,  // 21: postroad.tracking.v1.WaitingResponse.MessagesEntry.value:type_name -> postroad.tracking.v1.WaitingMessage
+	7,  // 22: postroad.tracking.v1.TrackingService.Find:input_type -> postroad.tracking.v1.FindRequest
+	9,  // 23: postroad.tracking.v1.TrackingService.Follow:input_type -> postroad.tracking.v1.FollowRequest
+	11, // 24: postroad.tracking.v1.TrackingService.Search:input_type -> postroad.tracking.v1.SearchRequest
+	4,  // 25: postroad.tracking.v1.TrackingService.Waiting:input_type -> postroad.tracking.v1.WaitingRequest
+	8,  // 26: postroad.tracking.v1.TrackingService.Find:output_type -> postroad.tracking.v1.FindResponse
+	10, // 27: postroad.tracking.v1.TrackingService.Follow:output_type -> postroad.tracking.v1.FollowResponse
+	12, // 28: postroad.tracking.v1.TrackingService.Search:output_type -> postroad.tracking.v1.SearchResponse
+	5,  // 29: postroad.tracking.v1.TrackingService.Waiting:output_type -> postroad.tracking.v1.WaitingResponse
+	26, // [26:30] is the sub-list for method output_type
+	22, // [22:26] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_postroad_tracking_v1_tracking_proto_init() }
@@ -1463,8 +1812,8 @@ func file_postroad_tracking_v1_tracking_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_postroad_tracking_v1_tracking_proto_rawDesc), len(file_postroad_tracking_v1_tracking_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   16,
+			NumEnums:      3,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

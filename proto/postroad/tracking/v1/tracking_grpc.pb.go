@@ -21,9 +21,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	TrackingService_Find_FullMethodName   = "/postroad.tracking.v1.TrackingService/Find"
-	TrackingService_Follow_FullMethodName = "/postroad.tracking.v1.TrackingService/Follow"
-	TrackingService_Search_FullMethodName = "/postroad.tracking.v1.TrackingService/Search"
+	TrackingService_Find_FullMethodName    = "/postroad.tracking.v1.TrackingService/Find"
+	TrackingService_Follow_FullMethodName  = "/postroad.tracking.v1.TrackingService/Follow"
+	TrackingService_Search_FullMethodName  = "/postroad.tracking.v1.TrackingService/Search"
+	TrackingService_Waiting_FullMethodName = "/postroad.tracking.v1.TrackingService/Waiting"
 )
 
 // TrackingServiceClient is the client API for TrackingService service.
@@ -39,6 +40,9 @@ type TrackingServiceClient interface {
 	// Search is Find with more conditions. It also finds refused clients, and can sum up each message.
 	// A node that is too old for this call is listed as missing.
 	Search(ctx context.Context, in *SearchRequest, opts ...grpc.CallOption) (*SearchResponse, error)
+	// Waiting says which of some messages are still in the queues of the node that gets the call. A
+	// summary asks it, because a crash can lose the event with which a message has left.
+	Waiting(ctx context.Context, in *WaitingRequest, opts ...grpc.CallOption) (*WaitingResponse, error)
 }
 
 type trackingServiceClient struct {
@@ -79,6 +83,16 @@ func (c *trackingServiceClient) Search(ctx context.Context, in *SearchRequest, o
 	return out, nil
 }
 
+func (c *trackingServiceClient) Waiting(ctx context.Context, in *WaitingRequest, opts ...grpc.CallOption) (*WaitingResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(WaitingResponse)
+	err := c.cc.Invoke(ctx, TrackingService_Waiting_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // TrackingServiceServer is the server API for TrackingService service.
 // All implementations must embed UnimplementedTrackingServiceServer
 // for forward compatibility.
@@ -92,6 +106,9 @@ type TrackingServiceServer interface {
 	// Search is Find with more conditions. It also finds refused clients, and can sum up each message.
 	// A node that is too old for this call is listed as missing.
 	Search(context.Context, *SearchRequest) (*SearchResponse, error)
+	// Waiting says which of some messages are still in the queues of the node that gets the call. A
+	// summary asks it, because a crash can lose the event with which a message has left.
+	Waiting(context.Context, *WaitingRequest) (*WaitingResponse, error)
 	mustEmbedUnimplementedTrackingServiceServer()
 }
 
@@ -110,6 +127,9 @@ func (UnimplementedTrackingServiceServer) Follow(context.Context, *FollowRequest
 }
 func (UnimplementedTrackingServiceServer) Search(context.Context, *SearchRequest) (*SearchResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Search not implemented")
+}
+func (UnimplementedTrackingServiceServer) Waiting(context.Context, *WaitingRequest) (*WaitingResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Waiting not implemented")
 }
 func (UnimplementedTrackingServiceServer) mustEmbedUnimplementedTrackingServiceServer() {}
 func (UnimplementedTrackingServiceServer) testEmbeddedByValue()                         {}
@@ -186,6 +206,24 @@ func _TrackingService_Search_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TrackingService_Waiting_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(WaitingRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TrackingServiceServer).Waiting(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TrackingService_Waiting_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TrackingServiceServer).Waiting(ctx, req.(*WaitingRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // TrackingService_ServiceDesc is the grpc.ServiceDesc for TrackingService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -204,6 +242,10 @@ var TrackingService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Search",
 			Handler:    _TrackingService_Search_Handler,
+		},
+		{
+			MethodName: "Waiting",
+			Handler:    _TrackingService_Waiting_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
