@@ -56,14 +56,15 @@ func (o Obstacle) IsOfRecipient() bool {
 	return o.Reason == reasonUnknown || o.Reason == reasonPermanentFailure
 }
 
-// Inquire is the function [Inquire] with what this node knows. It knows routes, mailboxes and free
-// space only for its own virtual servers.
+// Inquire is the function [Inquire] with what this node knows. It knows routes, mailboxes, free
+// space and keepers only for its own virtual servers.
 func (s *Set) Inquire(ctx context.Context, e directory.VirtualServer, q Question) Prospect {
 	server, _ := s.deps.Directory.Config().Server(e.Spec.GetServer())
 	deps := Deps{Self: server.GUID, Directory: s.deps.Directory}
 	if server.GUID == s.deps.Self {
 		deps.Precheck = s.deps.Precheck
 		deps.Full = s.deps.Full
+		deps.Copies = s.deps.HasKeeper
 	}
 	return Inquire(ctx, e, deps, q)
 }

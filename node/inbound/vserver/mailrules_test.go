@@ -1,6 +1,7 @@
 package vserver
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -42,6 +43,27 @@ func TestFieldsThatRulesCannotSearchAreRefused(t *testing.T) {
 			if reply := p.send("a@outside.test", "bob@example.test", c.header); !strings.Contains(reply, c.want) {
 				t.Errorf("the reply is %q, want %q", reply, c.want)
 			}
+		})
+	}
+}
+
+// A shared domain needs no lookup for relay control, so only the field addressee meets the fault.
+func TestMailWaitsWhileItsAddresseeIsUnknown(t *testing.T) {
+	const shared = "---\n{kind: RecipientPolicy, name: partners, spec: {domains: [{domain: both.test, shared: true}]}}\n"
+	for name, c := range map[string]struct{ server, objects, want string }{
+		"neither": {"", "", "250"},
+		"check":   {", checks: [{match: addressee = all@both.test, action: REJECT}]", "", "451 4.4.3"},
+		"rule":    {"", "---\n{kind: MailRule, name: r, spec: {action: refuse, match: addressee = all@both.test}}\n", "451 4.4.3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, c.server, shared+c.objects)
+			p := s.connect()
+			p.say("EHLO c.example", "250")
+			p.say("MAIL FROM:<a@outside.test>", "250")
+			s.book.mu.Lock()
+			s.book.err = errors.New("the catalog is closed")
+			s.book.mu.Unlock()
+			p.say("RCPT TO:<everyone@both.test>", c.want)
 		})
 	}
 }
