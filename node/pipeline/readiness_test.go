@@ -16,7 +16,6 @@ import (
 	"github.com/postroad/postroad/internal/testnode"
 	"github.com/postroad/postroad/linkstate"
 	"github.com/postroad/postroad/node/observe/pressure"
-	"github.com/postroad/postroad/node/secondcopy"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"
@@ -51,9 +50,26 @@ func paris1(t *testing.T, parts testnode.Parts, virtualServers ...string) *Pipel
 	return p
 }
 
+// quietPort is a port to which nobody connects.
+type quietPort chan struct{}
+
+func (q quietPort) Accept() (net.Conn, error) { <-q; return nil, net.ErrClosed }
+func (q quietPort) Close() error              { close(q); return nil }
+func (quietPort) Addr() net.Addr              { return &net.TCPAddr{} }
+
+// listening is paris1 with its virtual servers started, on ports that are not real.
+func listening(t *testing.T, parts testnode.Parts, virtualServers ...string) *Pipeline {
+	t.Helper()
+	parts.Listen = func(string) (net.Listener, error) { return make(quietPort), nil }
+	p := paris1(t, parts, virtualServers...)
+	p.Servers.Update()
+	t.Cleanup(func() { _ = p.Servers.Shutdown(context.Background()) })
+	return p
+}
+
 func wantRefusal(t *testing.T, p *Pipeline, want string) {
 	t.Helper()
-	if got := p.refusal(); got != want || len(got) > linkstate.MaxReason {
+	if got := p.Readiness().Nodes; got != want || len(got) > linkstate.MaxReason {
 		t.Errorf("the node refuses mail because %q, want %q in at most %d octets", got, want, linkstate.MaxReason)
 	}
 }
@@ -155,7 +171,28 @@ func TestRefusalOfAVirtualServer(t *testing.T) {
 		"translated, and submission": {[]string{`bindings: [":25"], state: paused`, `preset: submission`}, paused},
 		"none for nodes":             {[]string{`preset: submission, state: paused`}, ""},
 	} {
-		t.Run(name, func(t *testing.T) { wantRefusal(t, paris1(t, testnode.New(t), c.virtualServers...), c.want) })
+		t.Run(name, func(t *testing.T) { wantRefusal(t, listening(t, testnode.New(t), c.virtualServers...), c.want) })
+	}
+}
+
+// One virtual server that takes mail makes the node ready for clients, and the others are listed.
+func TestReadinessForClients(t *testing.T) {
+	const running, paused = `bindings: [":26"]`, `bindings: [":2501"], state: paused`
+	for name, c := range map[string]struct {
+		virtualServers []string
+		want           string
+		closed         int
+	}{
+		"none":       {nil, "the node has no virtual server", 0},
+		"running":    {[]string{running}, "", 0},
+		"one of two": {[]string{paused, running}, "", 1},
+		"all closed": {[]string{paused, running + ", state: stopped"}, "the virtual server is paused", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if r := listening(t, testnode.New(t), c.virtualServers...).Readiness(); r.Clients != c.want || len(r.Closed) != c.closed {
+				t.Errorf("the readiness is %+v, want %q and %d closed", r, c.want, c.closed)
+			}
+		})
 	}
 }
 
@@ -172,13 +209,9 @@ func TestRefusalOfAVirtualServerThatCannotListen(t *testing.T) {
 func TestRefusalWithoutAKeeper(t *testing.T) {
 	for mode, want := range map[string]string{"prefer": "", "require": "no second copy can be stored"} {
 		synctest.Test(t, func(t *testing.T) {
-			p := paris1(t, testnode.New(t), `bindings: [":2501"], secondCopy: {mode: `+mode+`}`)
-			p.Copies.Close()
-			p.Copies = secondcopy.Open(secondcopy.Config{
-				Self: p.member.guid(), Directory: p.Catalog.Config, Spool: p.Spool, Logger: p.Logger,
-				ClientTLS: p.member.gossipTLS, Alive: p.alive, CutOff: p.cutOff,
-				Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.New("connection refused") },
-			})
+			parts := testnode.New(t)
+			parts.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("connection refused") }
+			p := listening(t, parts, `bindings: [":2501"], secondCopy: {mode: `+mode+`}`)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			done := make(chan error)
 			go func() { done <- p.Copies.Run(ctx) }()
