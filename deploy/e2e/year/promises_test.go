@@ -15,8 +15,10 @@ import (
 
 // checkPromises runs after each step.
 func (w *world) checkPromises() {
+	var settled time.Time
 	if w.calm() {
 		w.checkHealth()
+		settled = time.Now()
 		w.checkMail()
 		w.checkResources()
 	} else {
@@ -25,6 +27,7 @@ func (w *world) checkPromises() {
 	w.checkReadiness()
 	w.checkSlowDisks()
 	w.checkRoute()
+	w.checkStates(settled)
 	harness.Must(w.t, w.record.mistakes())
 }
 

@@ -22,6 +22,8 @@ type letter struct {
 	hold string
 
 	sent time.Time
+	// apiID is the ID that the API has given. It may be read once owed is set.
+	apiID string
 	// owed says that a node has accepted the message.
 	owed, excused bool
 	got           map[string][]arrival

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -49,6 +50,8 @@ var everyday = []letter{
 	{door: fromUser, to: outsider},
 	{door: fromSendmail, to: "ada@" + domain},
 	{door: fromAPI, to: "olav@" + domain, entry: founders[0]},
+	{door: fromAPI, to: unknownAddress, want: []string{bounce("5.1.1")}, entry: founders[0]},
+	{door: fromAPI, to: "staff@" + domain, want: []string{"ada@" + domain, "bert@" + domain, "olav@" + domain, outsider}, entry: founders[0]},
 }
 
 // startTraffic sends three messages a second to any host, whatever its state, and collects the mail that arrives.
@@ -110,7 +113,8 @@ func (w *world) submit(l *letter) error {
 	c := smtp.NewClient(conn)
 	switch l.door {
 	case fromAPI:
-		return post(tls.Client(conn, anyCertificate), text)
+		l.apiID, err = post(tls.Client(conn, anyCertificate), text)
+		return err
 	case fromUser:
 		if c, err = smtp.NewClientStartTLS(conn, anyCertificate); err != nil {
 			return err
@@ -122,18 +126,23 @@ func (w *world) submit(l *letter) error {
 	return c.SendMail(from, []string{l.to}, strings.NewReader(text))
 }
 
-func post(conn net.Conn, text string) error {
+func post(conn net.Conn, text string) (id string, err error) {
 	request, _ := http.NewRequest(http.MethodPost, "https://mail/v1/messages", strings.NewReader(text))
 	request.Header.Set("Content-Type", "message/rfc822")
 	request.SetBasicAuth("bert", password)
 	if err := request.Write(conn); err != nil {
-		return err
+		return "", err
 	}
 	response, err := http.ReadResponse(bufio.NewReader(conn), request)
-	if err == nil && response.StatusCode != http.StatusAccepted {
-		return errors.New(response.Status)
+	if err != nil {
+		return "", err
 	}
-	return err
+	if response.StatusCode != http.StatusAccepted {
+		return "", errors.New(response.Status)
+	}
+	var answer struct{ ID string }
+	err = json.NewDecoder(response.Body).Decode(&answer)
+	return answer.ID, err
 }
 
 // collect moves all new mail into the record. It empties the maildirs, which would otherwise hide duplicates.
