@@ -62,3 +62,25 @@ func TestASummaryNamesEachRecipientOnce(t *testing.T) {
 		}
 	}
 }
+
+// The last reply before a gap is often the 250 of a hand-over, which would look like success.
+func TestAnUnknownStateShowsItsReasonAndNoReply(t *testing.T) {
+	o := &trackingv1.Outcome{
+		State: trackingv1.State_STATE_UNKNOWN, Event: &trackingv1.Event{Node: "paris-1", Recipients: []string{"x"}, Detail: "250 queued"},
+		Gap: &trackingv1.Gap{Reason: trackingv1.GapReason_GAP_REASON_NODE_REMOVED, Node: "oslo-1"},
+	}
+	messages := []*trackingv1.MessageSummary{{
+		Outcomes: []*trackingv1.Outcome{o}, Gap: &trackingv1.Gap{Reason: trackingv1.GapReason_GAP_REASON_NODE_SILENT, Node: "rome-1"},
+	}}
+	table, file := fmt.Sprint(Summaries(messages).Rows), string(SummariesCSV(messages, nil))
+	for _, text := range []string{table, file, fmt.Sprint(WhereIs(o))} {
+		if !strings.Contains(text, "oslo-1 has been removed") || strings.Contains(text, "250 queued") {
+			t.Error(text)
+		}
+	}
+	for _, text := range []string{table, file} {
+		if !strings.Contains(text, "may have other recipients: rome-1 did not answer") {
+			t.Error(text)
+		}
+	}
+}
