@@ -43,7 +43,8 @@ func (s *site) leavesNoTrace() {
 	}
 	before, logins := state(), strings.Count(s.provider.Log(), "auth=1")
 	s.eventually(func() error {
-		if out := s.ctl("doctor").Stdout; !strings.Contains(out, "Checked 3 nodes: 0 failed, ") || strings.Contains(out, "PASS") {
+		if out := s.ctl("doctor").Stdout; !strings.Contains(out, "Checked 3 nodes: 0 failed, ") || strings.Contains(out, "PASS") ||
+			strings.Contains(out, "unknown") {
 			return fmt.Errorf("want the counts, and no check that has passed:\n%s", out)
 		}
 		return nil
