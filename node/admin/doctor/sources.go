@@ -46,7 +46,7 @@ func (s Source) readers() []string {
 			StrictIgnored, BackupOverdue, BackupsOnOneDisk, BackupCopyFails}
 	case AllNodes:
 		return append(StatusCodes(), ClockWrong, PathMTU, CertExpired, CertExpiring, RenameLeft, NodesDisagree, NodeTakesNoMail, LinkDown, LoadUneven,
-			StrictIgnored, FilterIgnored, ValidateOther)
+			StrictIgnored, FilterIgnored, ValidateOther, DiskSlow)
 	case OwnAddress:
 		return append(DomainChecks(), TLSA, HostPTR)
 	case Recipients:
