@@ -113,24 +113,33 @@ func (p *process) kill() {
 	p.Kill()
 }
 
-// ready waits until the node takes mail.
+// ready waits until the node has started. It may still refuse mail, for example while its keeper is away.
 func (p *process) ready() {
 	p.w.t.Helper()
 	p.Await(time.Minute, func() error {
-		_, err := p.get("/readyz")
-		return err
+		r, err := p.request("/readyz")
+		if err != nil {
+			return err
+		}
+		defer r.Body.Close()
+		return harness.Contains(r.Header.Get("Postroad-Phase"), "started")
 	})
 }
 
-// get asks the node's metrics listener, which is on its loopback.
-func (p *process) get(path string) (string, error) {
+// request asks the node's metrics listener, which is on its loopback.
+func (p *process) request(path string) (*http.Response, error) {
 	c := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			return p.host.Dial(ctx, network, address)
 		},
 		DisableKeepAlives: true,
 	}}
-	r, err := c.Get("http://127.0.0.1:9691" + path)
+	return c.Get("http://127.0.0.1:9691" + path)
+}
+
+// get returns a page of the metrics listener.
+func (p *process) get(path string) (string, error) {
+	r, err := p.request(path)
 	if err != nil {
 		return "", err
 	}

@@ -42,8 +42,8 @@ func (w *world) checkSlowDisks() {
 	for _, slow := range where(w.servers, func(name string) bool { return w.suffers(name, "disk-slow") }) {
 		w.eventually(func() error {
 			said := w.try("", "status").Stdout
-			if strings.Contains(said, "etcd is down") {
-				w.t.Fatalf("only the disk of %s is slow, but status says:\n%s", slow, said)
+			if strings.Contains(said, "lost its majority") {
+				return fmt.Errorf("the disk of %s is slow, but status blames etcd:\n%s", slow, said)
 			}
 			if len(w.faults) > 1 {
 				return nil // The other fault may lead the status, and may leave no other way.

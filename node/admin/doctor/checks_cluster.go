@@ -57,7 +57,8 @@ var clusterChecks = []Check{
 		Impact: Endangers, Title: "a member of etcd has lost its data",
 		Explanation: "A member of another etcd answers at the address of a member, as after a start with an empty disk. " +
 			"Nodes do not use it while one of their own members answers."},
-	{Code: EtcdDown, Area: Cluster, OfCluster: true, Limit: LongestLimit, Causes: []string{CertExpired, CertWithdrawn, EtcdForeignMember, NetworkPartition, PathMTU},
+	{Code: EtcdDown, Area: Cluster, OfCluster: true, Limit: LongestLimit,
+		Causes: []string{CertExpired, CertWithdrawn, EtcdForeignMember, NetworkPartition, PathMTU},
 		Passed: "etcd accepts changes.",
 		Impact: Endangers, Title: "etcd has lost its majority",
 		Consequence: "As seen from this side, etcd has lost its majority. The nodes that run still accept and deliver mail, " +

@@ -100,10 +100,10 @@ func ServerState(s *topologyv1.Server) (level, word string) {
 		return Warning, s.GetState()
 	case s.GetRefusal() != "":
 		return Bad, "refuses mail"
-	case s.GetSlowDisk():
-		return Bad, "slow disk"
 	case s.GetDrain() != "":
 		return Idle, "drained " + s.GetDrain()
+	case s.GetSlowDisk():
+		return Bad, "slow disk"
 	}
 	return Good, "up"
 }
