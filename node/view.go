@@ -50,7 +50,10 @@ func (v view) Status() *nodev1.StatusResponse {
 		LedgerImbalance: v.imbalance(), Certificates: v.node.certificates(), Renewal: v.node.renewer.Status(),
 		BackPressure: level.String(), Pressure: v.pressures(), Queued: v.spool.Stats().Messages, Pid: int32(os.Getpid()),
 	}
+	why := v.node.readiness().Clients
+	s.Readiness = &nodev1.Readiness{Ready: why == "", Reason: why}
 	v.losses(s)
+	s.UncleanEndsUnixMs = v.node.uncleanEnds()
 	s.PublicCertificates = v.publicCertificates()
 	s.Webhooks = v.stages.Webhooks.Status()
 	s.SmtpAddress = nodeListener(v.stages.Servers.Addresses(), v.self.Spec)
@@ -181,5 +184,9 @@ func (v catalogView) Page(kind string, page *directoryv1.Page) (*directoryv1.Lis
 }
 
 func (v catalogView) Names(kind string) []string { return v.c.Config().Names(kind) }
+
+func (v catalogView) Configured() []*directoryv1.Object { return v.c.Config().Objects() }
+
+func (v catalogView) UnknownKinds() []directory.Key { return v.c.UnknownKinds() }
 
 func (v catalogView) Identity() string { return v.c.Identity() }

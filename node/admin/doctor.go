@@ -16,6 +16,7 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
+	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	"github.com/postroad/postroad/store/directory"
 )
@@ -65,18 +66,22 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 		mine, judged := <-own, facts.Judge(time.Now())
 		resp.Findings = slices.Clone(mine)
 		for name, a := range answers {
+			resp.Findings = append(resp.Findings, doctor.NotRun(name, mine, a.GetFindings())...)
 			resp.Examined, resp.Findings = append(resp.Examined, name), append(resp.Findings, facts.Confine(name, a.GetFindings(), mine, judged)...)
 		}
 		slices.Sort(resp.Examined)
+		resp.Missing = maps.Clone(facts.Silent)
+		maps.Copy(resp.Missing, facts.Unchecked)
+		doctor.NotEverywhere(resp.Findings, resp.Missing)
 		// The statuses of all nodes together say more than each node knows alone.
-		resp.Findings = slices.DeleteFunc(resp.Findings, func(f *doctorv1.Finding) bool { return slices.Contains(doctor.StatusCodes(), f.GetCode()) })
+		resp.Findings = slices.DeleteFunc(resp.Findings, func(f *doctorv1.Finding) bool {
+			return slices.Contains(doctor.StatusCodes(), f.GetCode()) && !doctor.Unknown(f)
+		})
 		for _, f := range judged {
 			if len(req.GetChecks()) == 0 || slices.Contains(req.GetChecks(), f.GetCode()) {
 				resp.Findings = append(resp.Findings, f)
 			}
 		}
-		resp.Missing = maps.Clone(facts.Silent)
-		maps.Copy(resp.Missing, facts.Unchecked)
 	} else {
 		resp.Findings = <-own
 	}
@@ -97,11 +102,8 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 		c.Organization = objs[0]
 	}
 	c.Servers, _, _, _ = d.s.cfg.Catalog.Objects(directory.KindServer, "") // without them, their checks find nothing
-	for _, kind := range []string{directory.KindVirtualServer, directory.KindMailRule, directory.KindForeignConnector} {
-		objs, _, _, _ := d.s.cfg.Catalog.Objects(kind, "")
-		c.Filters = append(c.Filters, objs...)
-	}
-	statuses := d.s.rollCall(ctx)
+	c.Objects = d.s.cfg.Catalog.Configured()
+	statuses := sync.OnceValues(func() ([]*nodev1.StatusResponse, map[string]string) { return d.s.vocabularies(ctx) })
 	var beside sync.WaitGroup
 	beside.Go(func() { c.Members = d.s.members(ctx)() })
 	beside.Go(func() { c.Paths = d.s.peers.pathsToHosts(ctx, d.s.cfg.Node.Topology()) })
@@ -127,6 +129,7 @@ func (d *doctorService) gather(ctx context.Context, self string, checks []string
 			c.Beside[name] = membersBeside(lookups, name, c.Map, c.Members)
 		}
 	}
+	c.HostOf = hostsOfSilent(lookups, c.Map, c.Members)
 	for name, a := range answers {
 		c.Clocks[name] = a.clock
 	}
@@ -168,6 +171,23 @@ func (s *Server) hasMailboxes() error {
 		return status.Error(codes.FailedPrecondition, "this server has hashedRecipients, so it does not know the mailboxes of other nodes; ask a node inside")
 	}
 	return nil
+}
+
+// hostsOfSilent names, for each member of etcd that did not answer, the node on the same host.
+func hostsOfSilent(ctx context.Context, m *topologyv1.ShowResponse, members []*directoryv1.Member) map[*directoryv1.Member]string {
+	silent := slices.DeleteFunc(slices.Clone(members), func(member *directoryv1.Member) bool { return member.GetRole() != "" })
+	hosts := make(map[*directoryv1.Member]string)
+	for _, g := range m.GetGroups() {
+		for _, s := range g.GetServers() {
+			if len(hosts) == len(silent) {
+				return hosts
+			}
+			for _, member := range membersBeside(ctx, s.GetName(), m, silent) {
+				hosts[member] = s.GetName()
+			}
+		}
+	}
+	return hosts
 }
 
 // membersBeside returns the members of etcd that have the name or the address of a node. An

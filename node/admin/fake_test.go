@@ -25,6 +25,7 @@ import (
 
 // fakeNode answers what these tests ask.
 type fakeNode struct {
+	waiting map[mail.ID]*trackingv1.WaitingMessage
 	Node
 	name   string
 	digest string
@@ -212,6 +213,17 @@ func (f *fakeNode) Search(r *trackingv1.SearchRequest) (*trackingv1.SearchRespon
 	return resp, nil
 }
 
+// Waiting knows the messages in the field waiting.
+func (f *fakeNode) Waiting(ids []mail.ID) (*trackingv1.WaitingResponse, error) {
+	resp := &trackingv1.WaitingResponse{Messages: map[string]*trackingv1.WaitingMessage{}}
+	for _, id := range ids {
+		if m := f.waiting[id]; m != nil {
+			resp.Messages[id.String()] = m
+		}
+	}
+	return resp, nil
+}
+
 func (f *fakeNode) Peers() []Peer { return f.peers }
 
 // fakeDirectory gives what it holds, or fails.
@@ -347,6 +359,10 @@ type fakeCatalog struct {
 	objs []*directoryv1.Object
 	err  error
 }
+
+func (f *fakeCatalog) Configured() []*directoryv1.Object { return f.objs }
+
+func (f *fakeCatalog) UnknownKinds() []directory.Key { return nil }
 
 func (f *fakeCatalog) Identity() string { return "kept" }
 

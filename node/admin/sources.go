@@ -114,6 +114,8 @@ type QueueSource interface {
 type TrackingSource interface {
 	// Search finds events in the tracking log of this node.
 	Search(*trackingv1.SearchRequest) (*trackingv1.SearchResponse, error)
+	// Waiting says which of some messages are still in the queues of this node.
+	Waiting([]mail.ID) (*trackingv1.WaitingResponse, error)
 }
 
 // Peer is another node's admin listener.
@@ -174,4 +176,8 @@ type Catalog interface {
 	Names(kind string) []string
 	// Identity is that of the directory which it is a replica of.
 	Identity() string
+	// Configured returns all objects but recipients, without waiting for the disk. They must not be changed.
+	Configured() []*directoryv1.Object
+	// UnknownKinds returns the objects in etcd whose kind this version does not know.
+	UnknownKinds() []directory.Key
 }

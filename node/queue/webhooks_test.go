@@ -56,7 +56,10 @@ func TestDeliveryEventsOfOutcomes(t *testing.T) {
 		g, w := newRig(), &fakeWebhooks{}
 		g.agent.answer = func(_ mail.Hop, tr *mail.Transaction, to mail.Target) mail.Outcome {
 			o := delivered
-			if o.ToNode = to.Address.Local == "node"; to.Address.Local == "full" && tr.Attempt == 1 {
+			if to.Address.Local == "node" {
+				o.NextNode = "oslo"
+			}
+			if to.Address.Local == "full" && tr.Attempt == 1 {
 				return mail.FromReply(mail.Reply{Code: 452, Status: mail.Status{Class: 4, Subject: 2, Detail: 2}}, "mx")
 			}
 			return o
@@ -105,6 +108,18 @@ func TestSlowConnectionAttemptsRepeatNoEvent(t *testing.T) {
 		if err := g.NoteWaiting(t.Context()); err != nil || len(g.noted) != 0 {
 			t.Errorf("the positions of empty queues are %v, error %v", g.noted, err)
 		}
+	})
+}
+
+func TestMailThatIsFrozenBeforeItsLookupIsAcceptedAndHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, w := newRig(), &fakeWebhooks{}
+		g.dir.set(errAway)
+		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
+		env := g.send(1, "b@x")
+		synctest.Wait()
+		g.act(t, Selection{IDs: []mail.ID{env.ID}}, byHand)
+		equal(t, "events", w.take(), []string{"accepted b@x ", "held b@x "})
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/rewrite"
@@ -47,6 +48,7 @@ type (
 type Configuration struct {
 	revision     int64
 	organization *Organization
+	objects      []*Object
 
 	groups         set[*directoryv1.RoutingGroup]
 	servers        set[*directoryv1.Server]
@@ -87,6 +89,8 @@ type Configuration struct {
 	signing map[string]func() []SigningKey // by DomainKey
 
 	rewrites func() rewrite.Set // nil: there is no rewrite rule
+
+	findings func() []Finding // nil in the zero value
 }
 
 // NewConfiguration builds the snapshot of objs at an etcd revision; recipients
@@ -103,7 +107,9 @@ func NewConfiguration(revision int64, objs []*Object) (*Configuration, error) {
 		if err := c.add(o, guids); err != nil {
 			return nil, err
 		}
+		c.objects = append(c.objects, o)
 	}
+	slices.SortFunc(c.objects, func(a, b *Object) int { return compareKeys(KeyOf(a), KeyOf(b)) })
 	for _, s := range []interface{ index() error }{
 		&c.groups, &c.servers, &c.virtualServers, &c.devices, &c.rgcs, &c.smtpConnectors, &c.foreign,
 		&c.policies, &c.filters, &c.formats, &c.accounts, &c.schedules, &c.sources, &c.dkimKeys, &c.mailRules, &c.channels, &c.webhooks,
@@ -117,6 +123,7 @@ func NewConfiguration(revision int64, objs []*Object) (*Configuration, error) {
 	c.deriveSenderLists()
 	c.deriveSigning()
 	c.deriveRewrites()
+	c.findings = sync.OnceValue(c.judge)
 	return c, nil
 }
 
@@ -282,6 +289,9 @@ func (s *set[S]) guid(g GUID) (e Entry[S], ok bool) {
 
 // Revision is the etcd revision that the snapshot shows; 0 for an empty one.
 func (c *Configuration) Revision() int64 { return c.revision }
+
+// Objects lists the objects of the snapshot as they were written, without their presets.
+func (c *Configuration) Objects() []*Object { return c.objects }
 
 // HasOrganization says whether the organisation exists; without it the
 // configuration is empty or has only begun to arrive.

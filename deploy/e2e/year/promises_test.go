@@ -15,14 +15,19 @@ import (
 
 // checkPromises runs after each step.
 func (w *world) checkPromises() {
+	var settled time.Time
 	if w.calm() {
 		w.checkHealth()
+		settled = time.Now()
 		w.checkMail()
 		w.checkResources()
 	} else {
 		w.checkDiagnosis()
 	}
+	w.checkReadiness()
+	w.checkSlowDisks()
 	w.checkRoute()
+	w.checkStates(settled)
 	harness.Must(w.t, w.record.mistakes())
 }
 

@@ -28,12 +28,23 @@ type Check struct {
 	Limit time.Duration
 	// Cheap marks a check that opens no connection, and that each node therefore runs by itself.
 	Cheap bool
+	// OfCluster marks a check that the asked node judges for all, from [ClusterFacts]. The checks that
+	// come from `linkstate validate` or from a node's status need no mark.
+	OfCluster bool
 	// Causes are the codes of the checks whose findings can explain a finding of this one. [Fold]
 	// says when they do.
 	Causes []string
 	// NodeWide marks a check whose findings affect all that a node does, such as a full disk.
 	// Other findings explain only effects that name their object.
 	NodeWide bool
+	// Impact says what a finding of the check means for mail. Every check must have one.
+	Impact Impact
+	// OfWarning is the impact of a warning, if that is lower than the impact of a failure.
+	OfWarning Impact
+	// Title says in a few plain words what is wrong. In a notice, it follows the name of the host.
+	Title string
+	// Consequence is set for a finding so grave that people must hear of it even if it is only the effect of another.
+	Consequence string
 	// Passed is the sentence that is shown if the check finds nothing.
 	Passed string
 	// Explanation is the manual's text, in Markdown: what is checked, and why it matters.

@@ -36,21 +36,14 @@ func checksPasswordsAt(servers []directory.VirtualServer, s source) bool {
 	})
 }
 
-// sourcesWithPasswords lists the LDAP sources to which this node sends a password, its own or a user's.
-func (w *world) sourcesWithPasswords() []source {
-	own := w.ownSources()
-	return slices.DeleteFunc(slices.Clone(w.conf.DirectorySources()), func(s source) bool {
-		reads := slices.ContainsFunc(own, func(o source) bool { return o.Name == s.Name })
-		return !(reads && s.Spec.GetCredentials() != nil || checksPasswordsAt(w.running(), s))
-	})
-}
-
 func (w *world) sources(ctx context.Context) []doctor.Finding {
 	sources := w.ownSources()
 	all := make([]doctor.SourceAnswer, len(sources))
 	each(sources, func(i int, s source) {
 		if all[i] = w.askSource(ctx, s.Name, s.Spec); all[i].Works && w.Imports != nil {
-			if list, _ := w.Imports(ctx, s.Name); len(list) == 1 { // other checks report an etcd that is away
+			list, err := w.Imports(ctx, s.Name)
+			all[i].ImportUnknown = errorText(err)
+			if len(list) == 1 {
 				all[i].Import = list[0]
 			}
 		}

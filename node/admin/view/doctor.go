@@ -2,6 +2,8 @@ package view
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/internal/syntax"
@@ -12,13 +14,48 @@ import (
 // Diagnosis writes the faults that doctor found, and a line that counts all results. With all, it
 // also writes the checks that passed or were skipped, and every effect with its cure.
 func Diagnosis(m *doctorv1.ExamineResponse, all bool) string {
-	return Findings(m.GetFindings(), all) + fmt.Sprintf("Checked %s: %s.\n", syntax.Count(len(m.GetExamined()), "node"), Results(m.GetFindings()))
+	return Findings(m.GetFindings(), all) + Checked(m) + "\n" + unknownChecks(m.GetFindings(), all)
 }
 
-// Results counts the findings by their result.
-func Results(findings []*doctorv1.Finding) string {
-	return fmt.Sprintf("%d failed, %s, %d passed, %d skipped", doctor.Count(findings, doctor.Fail),
-		syntax.Count(doctor.Count(findings, doctor.Warn), "warning"), doctor.Count(findings, doctor.Pass), doctor.Count(findings, doctor.Skip))
+// Checked says which nodes doctor has examined, and counts the results.
+func Checked(m *doctorv1.ExamineResponse) string {
+	nodes := syntax.Count(len(m.GetExamined()), "node")
+	if missing := slices.Sorted(maps.Keys(m.GetMissing())); len(missing) > 0 {
+		nodes += ", but not " + Some(missing, ", ")
+	}
+	return fmt.Sprintf("Checked %s: %s.", nodes, results(m.GetFindings()))
+}
+
+// FirstUnknown gives the reason for the first check whose result is unknown, or nothing. One missing source
+// affects many checks, so they get no paragraphs of their own.
+func FirstUnknown(findings []*doctorv1.Finding) string {
+	i := slices.IndexFunc(findings, doctor.Unknown)
+	if i < 0 {
+		return ""
+	}
+	return "Unknown: " + findingTitle(findings[i]) + ". " + findings[i].GetText()
+}
+
+// unknownChecks wraps [FirstUnknown], unless all checks are listed anyway.
+func unknownChecks(findings []*doctorv1.Finding, all bool) string {
+	switch n := doctor.CountUnknown(findings); {
+	case n == 0 || all:
+		return ""
+	case n == 1:
+		return Wrap("", FirstUnknown(findings))
+	}
+	return Wrap("", FirstUnknown(findings)+" --all lists the others.")
+}
+
+// results counts the findings by their result.
+func results(findings []*doctorv1.Finding) string {
+	skipped := doctor.Count(slices.DeleteFunc(slices.Clone(findings), doctor.Unknown), doctor.Skip)
+	text := fmt.Sprintf("%d failed, %s, %d passed, %d skipped", doctor.Count(findings, doctor.Fail),
+		syntax.Count(doctor.Count(findings, doctor.Warn), "warning"), doctor.Count(findings, doctor.Pass), skipped)
+	if n := doctor.CountUnknown(findings); n > 0 {
+		text += fmt.Sprintf(", %d unknown", n)
+	}
+	return text
 }
 
 const (
@@ -27,28 +64,45 @@ const (
 	mostEffects = 5
 )
 
-// Findings writes a paragraph for each cause, with its effects below it.
+// adviceHeading stands above the warnings that are standing advice.
+const adviceHeading = "Standing advice"
+
+// Findings writes a paragraph for each cause, with its effects below it. Standing advice follows under a heading of its own.
 func Findings(findings []*doctorv1.Finding, all bool) string {
-	var b strings.Builder
+	troubles, advice := doctor.Faults(findings)
+	text := paragraphs(troubles, all)
+	if len(advice) > 0 {
+		text += adviceHeading + ":\n\n" + paragraphs(advice, all)
+	}
 	var quiet string
-	for len(findings) > 0 {
-		f, n := findings[0], 1
-		for n < len(findings) && findings[n].GetCausedBy() != "" {
-			n++
-		}
-		head := strings.TrimPrefix(f.GetResult().String(), "RESULT_") + "  "
+	for _, f := range findings {
 		switch {
-		case f.GetResult() >= doctor.Warn:
-			b.WriteString(head + findingTitle(f) + "\n" + findingBody(f, findingIndent) + effects(findings[1:n], all) + "\n")
-		case all:
-			quiet += head + OneLine(f.GetCode()+clause("  ", f.GetObject())+"  "+f.GetText()) + "\n"
+		case all && doctor.Unknown(f):
+			quiet += "UNKNOWN  " + findingTitle(f) + "  " + OneLine(f.GetText()) + "\n"
+		case all && f.GetResult() < doctor.Warn:
+			quiet += resultWord(f) + OneLine(f.GetCode()+clause("  ", f.GetObject())+"  "+f.GetText()) + "\n"
 		}
-		findings = findings[n:]
 	}
 	if quiet != "" {
 		quiet += "\n"
 	}
-	return b.String() + quiet
+	return text + quiet
+}
+
+func paragraphs(groups []doctor.Group, all bool) string {
+	var b strings.Builder
+	for _, g := range groups {
+		b.WriteString(resultWord(g.Cause) + findingTitle(g.Cause) + "\n" + findingBody(g.Cause, findingIndent))
+		if grave := g.Consequences(); grave != "" {
+			b.WriteString(Wrap(findingIndent, grave))
+		}
+		b.WriteString(effects(g.Effects, all) + "\n")
+	}
+	return b.String()
+}
+
+func resultWord(f *doctorv1.Finding) string {
+	return strings.TrimPrefix(f.GetResult().String(), "RESULT_") + "  "
 }
 
 func findingTitle(f *doctorv1.Finding) string {
@@ -89,7 +143,8 @@ func effects(findings []*doctorv1.Finding, all bool) (text string) {
 
 // HostDiagnosis is Diagnosis for `postroad doctor`, which has looked at one host as a user.
 func HostDiagnosis(m *doctorv1.ExamineResponse, user string, runs, all bool) string {
-	text := Findings(m.GetFindings(), all) + fmt.Sprintf("Checked this host as the user %s: %s.\n", user, Results(m.GetFindings()))
+	text := Findings(m.GetFindings(), all) + fmt.Sprintf("Checked this host as the user %s: %s.\n", user, results(m.GetFindings()))
+	text += unknownChecks(m.GetFindings(), all)
 	if runs {
 		text += "The node is running, so its ports were not tried. `postroadctl doctor` checks much more.\n"
 	} else {

@@ -18,12 +18,12 @@ type screening struct {
 // screenMail asks the mail rules about a new transaction. Mail from another node or back from a
 // scanner was asked about when it entered the organisation, and its client is not its sender.
 func (s *session) screenMail(r *rules) error {
-	s.screening = nil
 	if len(r.mailRules) == 0 || s.client.node || s.env.Scanned {
 		return nil
 	}
 	s.env.Screened = r.mailRules.Revision()
-	sc := &screening{message: mailrule.Message{Node: r.server, VirtualServer: s.v.name, Envelope: s.env}}
+	sc := &screening{message: mailrule.Message{Node: r.server, VirtualServer: s.v.name, Envelope: s.env, Directory: s.v.deps.Directory}}
+	sc.message.Unknown = s.v.untold
 	if sc.rules = r.mailRules.Narrow(&sc.message, time.Now()); len(sc.rules) > 0 {
 		s.screening = sc
 	}
@@ -31,13 +31,16 @@ func (s *session) screenMail(r *rules) error {
 }
 
 // screenRcpt asks them about a recipient.
-func (s *session) screenRcpt(a mail.Address) error {
+func (s *session) screenRcpt(*rules) error {
 	sc := s.screening
 	if sc == nil {
 		return nil
 	}
-	sc.message.Recipient = a
+	sc.message.Recipient, sc.message.LookupErr = s.rcpt.Address, nil
 	rule, open := sc.rules.Refusing(&sc.message)
+	if err := sc.message.LookupErr; err != nil {
+		return directoryDown(err)
+	}
 	sc.open = sc.open || open
 	return ruleDenial(rule)
 }
@@ -48,8 +51,12 @@ func (s *session) screenContent(_ *mail.Submission, d *draft.Draft) error {
 	m := &s.screening.message
 	m.Content = &mailrule.Content{Header: d.Header, MessageID: messageIDOf(d.Header), Size: d.Size()}
 	for _, to := range s.env.Recipients {
-		m.Recipient = to.Address
-		if rule, _ := s.screening.rules.Refusing(m); rule != nil {
+		m.Recipient, m.LookupErr = to.Address, nil
+		rule, _ := s.screening.rules.Refusing(m)
+		if m.LookupErr != nil {
+			return directoryDown(m.LookupErr)
+		}
+		if rule != nil {
 			s.env.MessageID = m.Content.MessageID // for tracking
 			return ruleDenial(rule)
 		}
@@ -58,11 +65,11 @@ func (s *session) screenContent(_ *mail.Submission, d *draft.Draft) error {
 }
 
 // withinLimits refuses a message whose header the mail rules would take too long to search.
-func withinLimits(limits mailrule.FieldLimits) check {
+func withinLimits(limits mailrule.FieldLimits) contentStep {
 	return func(_ *mail.Submission, d *draft.Draft) error {
 		if name, limit := limits.Exceeded(d.Header); limit > 0 {
-			return deny(reasonContent, 552, mail.StatusTooLarge,
-				"Header field %s: longer than the %d bytes that this server's mail rules can search; shorten it", name, limit)
+			return bySetting("MailRule", deny(reasonContent, 552, mail.StatusTooLarge,
+				"Header field %s: longer than the %d bytes that this server's mail rules can search; shorten it", name, limit))
 		}
 		return nil
 	}
@@ -73,5 +80,8 @@ func ruleDenial(rule *mailrule.Rule) error {
 		return nil
 	}
 	r := rule.Reply()
-	return deny(reasonRule, r.Code, r.Status, "%s", r.Lines[0])
+	return bySetting(RuleSetting(rule.Name), deny(reasonRule, r.Code, r.Status, "%s", r.Lines[0]))
 }
+
+// RuleSetting is the setting that the refusal of a mail rule names.
+func RuleSetting(name string) string { return "MailRule " + name }

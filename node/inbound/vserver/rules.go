@@ -54,8 +54,9 @@ type rules struct {
 	// channelBinding offers SCRAM-SHA-256-PLUS.
 	channelBinding bool
 
-	maxMessageSize int64 // octets; 0: no limit
-	maxSessionSize int64
+	maxMessageSize   int64 // octets; 0: no limit
+	organizationSize int64 // is one of the limits of which maxMessageSize is the smaller
+	maxSessionSize   int64
 	// Recipients of one message, and of one message of a sender.
 	maxRecipients, senderRecipients int
 
@@ -72,12 +73,15 @@ type rules struct {
 	server      string
 	mailRules   mailrule.Rules
 	fieldLimits func() mailrule.FieldLimits
+
+	// order has the entries of the settings that are set, and fullOrder has all.
+	order, fullOrder order
 }
 
 func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 	server, _ := conf.Server(v.Spec.GetServer())
 	auth := v.Spec.GetAuthentication()
-	return &rules{
+	r := &rules{
 		guid:           v.GUID,
 		daemon:         v.Spec.GetMilterDaemonName(),
 		fqdn:           cmp.Or(v.Spec.GetFqdn(), server.Spec.GetFqdn(), server.Name),
@@ -106,6 +110,7 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		maxSessionSize: v.Spec.GetLimits().GetMaxSessionSize(),
 		maxRecipients:  cmp.Or(int(v.Spec.GetLimits().GetMaxRecipients()), defaultMaxRecipients),
 
+		organizationSize: conf.Organization().Spec.GetMaxMessageSize(),
 		senderRecipients: directory.MaxRecipients(conf.Organization().Spec),
 		relay:            newRelayRules(v, conf),
 		filters:          newFilters(v.Spec.GetFiltering(), conf),
@@ -118,6 +123,9 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 		fieldLimits:      sync.OnceValue(func() mailrule.FieldLimits { return mailrule.FieldLimitsOf(conf) }),
 		names:            newDisplayNames(v.Spec.GetDisplayNames()),
 	}
+	r.fullOrder = newOrder(r)
+	r.order = r.fullOrder.withoutUnset()
+	return r
 }
 
 // inClients says whether the field clients lets a client in.
@@ -214,6 +222,7 @@ type client struct {
 	node    bool
 	// revision of the directory that the node had when it sent the message.
 	revision int64
+	supposed *suppositions // nil except in [Inquire]
 }
 
 // stranger is who has not said who he is.

@@ -116,7 +116,8 @@ func (r *Rule) setStage(stage directoryv1.RewriteStage, bad *faults) {
 			if r.Stage = Departure; stage == directoryv1.RewriteStage_REWRITE_STAGE_ARRIVAL {
 				bad.add("stage", "is arrival, but match names a connector, which is chosen later; write departure, or match by client, account or sender")
 			}
-		case filter.Queue, filter.Kind, filter.Destination, filter.NextHop, filter.State, filter.Error, filter.Age, filter.Attempts, filter.Hold:
+		case filter.Queue, filter.Kind, filter.Destination, filter.NextHop, filter.State, filter.Error, filter.Age, filter.Attempts, filter.Hold,
+			filter.Addressee:
 			bad.add("match", "has the field %s, which a rewrite rule cannot test; use others, such as client, account, sender or connector", c.Field)
 		}
 	}
@@ -161,6 +162,12 @@ func (r *Rule) replaces(field string) bool {
 
 // ChangesSender says whether the rule can change the envelope sender.
 func (r *Rule) ChangesSender() bool { return r.sender }
+
+// ChangesRecipient says whether the rule, if it matches, replaces a recipient of the envelope.
+func (r *Rule) ChangesRecipient(a mail.Address) bool {
+	e, _ := r.table.find(a)
+	return r.recipient && e != nil
+}
 
 // OnlySender is the envelope sender that the rule gives to all mail; zero: it has no such entry.
 func (r *Rule) OnlySender() mail.Address {

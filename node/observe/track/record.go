@@ -44,6 +44,8 @@ func appendRecord(b []byte, e *mail.Event) []byte {
 	b = appendField(b, "subject", e.Subject)
 	b = appendField(b, "command", e.Command)
 	b = appendField(b, "virtual_server", e.VirtualServer)
+	b = appendField(b, "setting", e.Setting)
+	b = appendField(b, "next_node", e.NextNode)
 	return append(b, '}', '\n')
 }
 

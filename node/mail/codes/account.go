@@ -1,0 +1,44 @@
+package codes
+
+import "github.com/postroad/postroad/node/mail"
+
+// Refusal is the meaning of a smart host's reply that is about our account or its quota. The same
+// message passes once the cause is gone.
+type Refusal struct {
+	Cause      string // a label of metrics, so there are few
+	Text, Cure string
+	// All says that no message of the account passes. Otherwise mail of other senders, or to
+	// other recipients, may.
+	All bool
+	// Sparing says that repeated attempts may do harm.
+	Sparing bool
+}
+
+// Causes of refusals.
+const (
+	causeQuota       = "quota"
+	causeMailboxFull = "mailbox-full"
+	causeSignIn      = "sign-in"
+	causeRelay       = "relay"
+	causeSender      = "sender"
+	causeThrottled   = "throttled"
+	causeBlocked     = "blocked"
+)
+
+const (
+	waitOrSpread = "wait until the last 24 hours have room again, and send less or spread the mail over more accounts"
+	lookForSpam  = "look for spam in the queue and delete it, then "
+)
+
+// AboutAccount says whether a smart host's refusal is about our account or its quota, and not
+// about the message. It goes by the reply alone, because providers have more host names than any
+// list. A reply of a recipient's own mail host must not be judged by it.
+func AboutAccount(r mail.Reply) (Refusal, bool) {
+	reading := Read(r, 0)
+	for i := range knownReplies {
+		if k := &knownReplies[i]; k.refusal.Cause != "" && k.fits(reading) {
+			return k.refusal, true
+		}
+	}
+	return Refusal{}, false
+}
