@@ -141,9 +141,9 @@ func (c *call) holds(h *secondcopyv1.Held) {
 	id, mark, passed := mail.ID(sixteen(h.GetId())), markOf(h.GetMark()), c.passed(h.GetMark())
 	c.lookUp(id)
 	c.change(func() {
-		disowned := mark.Run == c.c.Spool.LastMark().Run && c.core.Receipts(c.keeper).Disown(id, mark.Number)
-		c.core.Holds(c.keeper, id, h.GetDigest(), passed && !disowned)
-		if !passed || disowned {
+		neverSent := mark.Run == c.c.Spool.LastMark().Run && c.core.Receipts(c.keeper).NeverSent(id, mark.Number)
+		c.core.Holds(c.keeper, id, h.GetDigest(), passed && !neverSent)
+		if !passed || neverSent {
 			c.unpassed[id] = true
 		}
 	})
@@ -211,7 +211,7 @@ func (c *call) listen(ctx context.Context) error {
 			return err
 		}
 		c.change(func() {
-			if c.core.KeeperState(c.keeper).Owed == 0 {
+			if c.core.KeeperState(c.keeper).Unanswered == 0 {
 				err = errUnasked
 				return
 			}

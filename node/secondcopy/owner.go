@@ -177,7 +177,7 @@ func (o *owner) allTold() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for g := range o.peers {
-		if s := o.core.KeeperState(g); s.Listed && s.Owed+s.Pending > 0 {
+		if s := o.core.KeeperState(g); s.Listed && s.Unanswered+s.Pending > 0 {
 			return false
 		}
 	}

@@ -83,10 +83,10 @@ func (r *requester) send() (more bool, err error) {
 	r.mu.Lock()
 	state := r.core.KeeperState(r.keeper)
 	r.mu.Unlock()
-	if r.released && state.Owed == 0 {
+	if r.released && state.Unanswered == 0 {
 		return false, errDrained
 	}
-	if r.released || state.Owed >= fullWindow || state.Owed >= window && r.octets < pieceSize {
+	if r.released || state.Unanswered >= fullWindow || state.Unanswered >= window && r.octets < pieceSize {
 		return false, nil
 	}
 	r.req, r.content, r.marked, r.octets, r.unmarked = &secondcopyv1.KeepRequest{}, r.content[:0], r.marked[:0], 0, false
@@ -231,7 +231,7 @@ func (r *requester) unread(id mail.ID, err error) {
 	if errors.Is(err, spool.ErrNotFound) {
 		r.core.Finished(id)
 	} else {
-		r.core.Damaged(id, true)
+		r.core.Damaged(id)
 	}
 }
 

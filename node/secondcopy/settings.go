@@ -149,7 +149,7 @@ func (o *owner) lookUp(id mail.ID) {
 	case !errors.Is(err, spool.ErrNotFound):
 		o.change(func() {
 			o.core.Add(id, custody.Found)
-			o.core.Damaged(id, true)
+			o.core.Damaged(id)
 		})
 	}
 }

@@ -119,7 +119,7 @@ func (o *owner) await(msgs []spool.Incoming, e *mail.Envelope) bool {
 			id := mail.ID(m.ID)
 			o.answer(id)
 			if keeper, wanted := o.core.KeeperOf(id); wanted && keeper.IsZero() {
-				o.core.Unawaited(id)
+				o.core.ClientStoppedWaiting(id)
 				all = false
 			}
 		}
@@ -212,13 +212,13 @@ func (s Store) SetAside(id spool.ID, note []byte, entries ...spool.Entry) error 
 
 func (o *owner) setAside(id spool.ID, note []byte) {
 	if d, _ := codec.DecodeDamage(note); !d.Crashed { // a message that caused a crash here would cause one on the keeper too
-		o.change(func() { o.core.Damaged(mail.ID(id), true) })
+		o.change(func() { o.core.Damaged(mail.ID(id)) })
 	}
 }
 
 // Release wraps Spool.Release.
 func (s Store) Release(id spool.ID) ([]spool.Entry, bool, error) {
-	s.o.change(func() { s.o.core.Damaged(mail.ID(id), false) })
+	s.o.change(func() { s.o.core.Readable(mail.ID(id)) })
 	return s.Spool.Release(id)
 }
 

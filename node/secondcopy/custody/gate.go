@@ -2,29 +2,42 @@ package custody
 
 import "github.com/postroad/postroad/node/mail"
 
-// gate is a queue of news for a keeper. A message whose children lack copies is parked in aside, so it blocks no others.
-type gate struct{ ready, aside fifo }
+// gate is a queue of messages about which a keeper (the node that stores their second copies) has yet to be told.
+//
+// Delivering a message may create children, such as bounces. The keeper must not hear of that step before the children
+// have copies too, or the loss of this node would lose them. The gate parks such a parent when it reaches the front, so
+// that it does not block the messages behind it.
+type gate struct {
+	waiting fifo // These messages wait for their turn.
+	parked  fifo // These messages have had their turn, and wait for unpark.
+}
 
+// add queues a message, unless it is already waiting or parked.
 func (g *gate) add(id mail.ID) {
-	if !g.aside.has[id] {
-		g.ready.add(id)
+	if !g.parked.contains(id) {
+		g.waiting.add(id)
 	}
 }
 
+// remove takes a message out of the gate, whether it is waiting or parked.
 func (g *gate) remove(id mail.ID) {
-	g.ready.remove(id)
-	g.aside.remove(id)
+	g.waiting.remove(id)
+	g.parked.remove(id)
 }
 
-func (g *gate) contains(id mail.ID) bool { return g.ready.has[id] || g.aside.has[id] }
+// contains reports whether a message is waiting or parked.
+func (g *gate) contains(id mail.ID) bool { return g.waiting.contains(id) || g.parked.contains(id) }
 
-func (g *gate) len() int { return g.ready.len() + g.aside.len() }
+// len returns the number of messages, including the parked messages.
+func (g *gate) len() int { return g.waiting.len() + g.parked.len() }
 
-// pass dequeues up to most messages. It parks those for which children counts a child without a copy.
-func (g *gate) pass(most int, children map[mail.ID]int) (ids []mail.ID) {
-	for len(ids) < most && g.ready.len() > 0 {
-		if id, _ := g.ready.pop(); children[id] > 0 {
-			g.aside.add(id)
+// popUpTo removes and returns at most limit messages. uncopiedChildren gives the number of children without a copy for
+// each parent. A message that has such children is parked instead of being returned.
+func (g *gate) popUpTo(limit int, uncopiedChildren map[mail.ID]int) (ids []mail.ID) {
+	for len(ids) < limit && g.waiting.len() > 0 {
+		id, _ := g.waiting.pop()
+		if uncopiedChildren[id] > 0 {
+			g.parked.add(id)
 		} else {
 			ids = append(ids, id)
 		}
@@ -32,10 +45,10 @@ func (g *gate) pass(most int, children map[mail.ID]int) (ids []mail.ID) {
 	return ids
 }
 
-// open unparks a message after all its children have been copied.
-func (g *gate) open(id mail.ID) {
-	if g.aside.has[id] {
-		g.aside.remove(id)
-		g.ready.add(id)
+// unpark moves a parked message to the end of the queue. The owner calls it when no child holds the message back any more.
+func (g *gate) unpark(id mail.ID) {
+	if g.parked.contains(id) {
+		g.parked.remove(id)
+		g.waiting.add(id)
 	}
 }

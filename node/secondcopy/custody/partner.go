@@ -7,11 +7,12 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// Time limits for keepers. Slow and Stall measure silence while a response is due, not the age of a request: each
-// response restarts the clock.
+// These are the owner's time limits for its keepers. Slow and Stall measure silence while a response is due, not the age
+// of a request: each response restarts the clock.
 const (
-	// A keeper that was silent for Slow or longer is ranked behind the others for Penalty.
-	Slow    = 500 * time.Millisecond
+	// Slow is the silence after which a keeper is ranked behind the other keepers.
+	Slow = 500 * time.Millisecond
+	// Penalty is how long a slow keeper stays ranked behind the others.
 	Penalty = 30 * time.Second
 	// Stall is how long a keeper may be silent before the copies in flight go to another keeper.
 	Stall = 2 * time.Second
@@ -19,45 +20,62 @@ const (
 	Grace = 20 * time.Second
 )
 
-// partner is the owner's record of one keeper. (The type Keeper is the state on the keeper's own node.)
+// partner is the owner's record of one keeper. The owner is this node, which delivers the messages. A keeper is another
+// node, which stores second copies of them and takes them over (delivers them itself) if the owner loses them or is gone.
+// The type [Keeper] is the state on the keeper's own node.
+//
+// The owner opens a stream to the keeper, and the keeper begins it with a list of its copies and takeovers. After the
+// list, the owner sends requests with new copies and with news of the existing copies, and the keeper answers each request.
 type partner struct {
 	server mail.GUID
-	wanted bool // the settings name it as a keeper
-	copies int
+	wanted bool // The settings name this server as a keeper.
+	copies int  // This many messages are assigned to the keeper.
 
-	listAwaited bool      // delivery waits for its list, because it may have taken mail over
-	everListed  bool      // it has sent a complete list, in this stream or an earlier one
-	away        time.Time // when it was disconnected
-	overdue     bool      // it has been away for Grace or longer
-	slowUntil   time.Time // zero if it is not slow
+	awaitingList bool      // Delivery waits for the keeper's list, because the keeper may have taken mail over.
+	everListed   bool      // The keeper has sent a complete list, in this stream or an earlier stream.
+	awaySince    time.Time // At this time the record was created, or the last stream with a complete list ended.
+	graceExpired bool      // The keeper has been away for Grace or longer, so its copies no longer count.
+	slowUntil    time.Time // The keeper's Penalty ends at this time. It is zero if there is no penalty.
 
-	stream int // the number of the current stream
-	onStream
+	streamNumber int // This number rises with each stream.
+	streamState
 }
 
-// onStream is the part of a partner that is reset when its stream ends.
-type onStream struct {
-	connected bool
-	listed    bool // its list is complete
-	full      bool // it has said that it takes no new copies
-	stalled   bool // it has been silent for Stall
+// streamState is the part of a partner that is reset when its stream ends. Unsent news may be discarded then, because
+// the next list shows the same differences again.
+type streamState struct {
+	connected    bool
+	listComplete bool // The keeper has sent its whole list.
+	full         bool // The keeper has said that it takes no new copies.
+	stalled      bool // The keeper has been silent for Stall.
 
-	owed  int       // outstanding responses
-	since time.Time // when the wait for the next response began
+	unanswered  int       // This many requests wait for their responses.
+	silentSince time.Time // The wait for the next response began at this time.
 
-	inFlight fifo // copies sent and not yet confirmed
+	inFlight fifo // These copies were handed out for sending, and the keeper has not confirmed them yet.
 
-	// The unsent news. A gate is a fifo that holds back a message until its children have copies.
-	lost         fifo // the owner's spool has lost the message, so the keeper must take it over
-	relinquished fifo // the owner has deleted the original of a takeover
-	changed      gate // the progress has changed
-	doubtful     gate // the keeper's progress may be out of date; sent after changed
-	drop         gate // the copy is no longer needed
-	damaged      gate // the original is unreadable, so the keeper must take it over
+	// The remaining fields queue the unsent news. A gate is a fifo that holds a message back until its children, such as
+	// its bounces, have copies.
+	lost         fifo // The owner's spool has lost the message, so the keeper must take it over.
+	relinquished fifo // The keeper has taken the message over, and the owner has deleted the original.
+	changed      gate // The message's progress (delivery state) has changed.
+	maybeStale   gate // The keeper's version of the progress may be out of date. This news follows changed.
+	drop         gate // The copy is no longer needed.
+	damaged      gate // The original is unreadable, so the keeper must take it over.
 }
 
-func (p *partner) usable() bool { return p.wanted && p.listed && !p.full && !p.stalled }
+// takesCopies reports whether new copies may be sent to the keeper now.
+func (p *partner) takesCopies() bool {
+	responsive := p.listComplete && !p.stalled
+	return p.wanted && responsive && !p.full
+}
 
+// unsentNews returns the number of entries in all the keeper's queues of news.
+func (p *partner) unsentNews() int {
+	return p.lost.len() + p.relinquished.len() + p.changed.len() + p.maybeStale.len() + p.drop.len() + p.damaged.len()
+}
+
+// partner returns the record of a keeper, or nil if there is none.
 func (o *Owner) partner(server mail.GUID) *partner {
 	for _, p := range o.partners {
 		if p.server == server {
@@ -67,162 +85,200 @@ func (o *Owner) partner(server mail.GUID) *partner {
 	return nil
 }
 
-// chosen returns the keeper for new copies, or nil. Using one keeper at a time lets many copies share
-// a sync. If all keepers have been slow, the one whose penalty ends first is chosen.
-func (o *Owner) chosen() (best *partner) {
+// chosenPartner returns the keeper for new copies, or nil if no keeper takes copies. Using one keeper at a time lets many
+// copies share a disk sync. The choice is the most preferred keeper without a penalty. If all keepers have been slow, it
+// is the keeper whose penalty ends first.
+func (o *Owner) chosenPartner() (best *partner) {
 	for _, p := range o.partners {
-		if p.usable() && (best == nil || p.slowUntil.Before(best.slowUntil)) {
+		if !p.takesCopies() {
+			continue
+		}
+		if best == nil || p.slowUntil.Before(best.slowUntil) {
 			best = p
 		}
 	}
 	return best
 }
 
-// Chosen returns the keeper for new copies, or zero if none is usable.
+// Chosen returns the keeper for new copies, or zero if no keeper takes copies.
 func (o *Owner) Chosen() (keeper mail.GUID) {
-	if p := o.chosen(); p != nil {
+	if p := o.chosenPartner(); p != nil {
 		keeper = p.server
 	}
 	return keeper
 }
 
-// Available reports whether a copy is worth waiting for: a keeper is usable, or a wanted keeper has been asked for its
+// Available reports whether a copy is worth waiting for: a keeper takes copies, or a wanted keeper has been asked for its
 // list and has neither sent it nor proved unreachable.
 func (o *Owner) Available() bool {
-	return slices.ContainsFunc(o.partners, func(p *partner) bool { return p.usable() || p.wanted && p.listAwaited })
+	return slices.ContainsFunc(o.partners, func(p *partner) bool {
+		mayBeReadySoon := p.wanted && p.awaitingList
+		return p.takesCopies() || mayBeReadySoon
+	})
 }
 
 // Paused reports whether delivery must wait until the keepers have said which messages they took over.
 func (o *Owner) Paused() bool {
-	return slices.ContainsFunc(o.partners, func(p *partner) bool { return p.listAwaited })
+	return slices.ContainsFunc(o.partners, func(p *partner) bool { return p.awaitingList })
 }
 
-// Ask pauses delivery until a keeper has sent its list or has proved unreachable.
+// Ask pauses delivery until a keeper has sent its list or has proved unreachable. It creates the record of an unknown
+// keeper, and does not pause for a keeper whose current stream already has a complete list.
 func (o *Owner) Ask(keeper mail.GUID, now time.Time) {
 	if p := o.partner(keeper); p != nil {
-		p.listAwaited = !p.listed
+		p.awaitingList = !p.listComplete
 		return
 	}
-	o.partners = append(o.partners, &partner{server: keeper, away: now, listAwaited: true})
+	o.partners = append(o.partners, &partner{server: keeper, awaySince: now, awaitingList: true})
 }
 
-// SetKeepers sets the keepers in order of preference. Copies on any other keeper are moved to these.
+// SetKeepers sets the wanted keepers in order of preference. Copies on any other keeper are moved to these.
 func (o *Owner) SetKeepers(wanted []mail.GUID, now time.Time) {
-	for _, k := range wanted {
-		if o.partner(k) == nil {
-			o.Ask(k, now)
+	for _, keeper := range wanted {
+		if o.partner(keeper) == nil {
+			o.Ask(keeper, now)
 		}
 	}
 	for _, p := range o.partners {
 		p.wanted = slices.Contains(wanted, p.server)
 	}
-	slices.SortStableFunc(o.partners, func(a, b *partner) int { return slices.Index(wanted, a.server) - slices.Index(wanted, b.server) })
-	o.sweep()
+	slices.SortStableFunc(o.partners, func(a, b *partner) int {
+		return slices.Index(wanted, a.server) - slices.Index(wanted, b.server)
+	})
+	o.queueAllForCopy()
 }
 
-// Forget removes a disconnected keeper.
+// Forget removes the record of a disconnected keeper, and queues all its messages to be copied to another keeper.
 func (o *Owner) Forget(keeper mail.GUID) {
 	p := o.partner(keeper)
-	o.partners = slices.DeleteFunc(o.partners, func(q *partner) bool { return q == p })
-	p.stream++
-	o.recopyUnlisted(p)
+	o.partners = slices.DeleteFunc(o.partners, func(other *partner) bool { return other == p })
+	p.streamNumber++ // No copy is confirmed in a stream with the new number.
+	o.recopyUnconfirmed(p)
 }
 
-// recopyUnlisted forgets the copies that p has neither listed nor stored in its current stream, and queues their messages for
-// copying.
-func (o *Owner) recopyUnlisted(p *partner) {
+// recopyUnconfirmed gives up the copies that p has neither listed nor stored in its current stream, and queues their
+// messages for copying.
+func (o *Owner) recopyUnconfirmed(p *partner) {
 	for _, m := range o.messages {
-		if m.keeper == p && m.stream != p.stream {
+		if m.keeper == p && m.confirmedInStream != p.streamNumber {
 			m.keeper = nil
 			p.copies--
 		}
 	}
-	o.sweep()
+	o.queueAllForCopy()
 }
 
-// Connected starts a stream. The caller then goes through the keeper's list: it calls [Owner.Holds] for each copy, and
-// [Owner.Relinquished] for each takeover once the original is deleted. Then it calls Listed.
+// Connected records the start of a stream. The caller then goes through the keeper's list: it calls [Owner.Holds] for each
+// copy, and [Owner.Relinquished] for each takeover once the original is deleted. Then it calls [Owner.Listed].
 func (o *Owner) Connected(keeper mail.GUID) {
 	p := o.partner(keeper)
-	p.stream++
-	p.onStream = onStream{connected: true}
+	p.streamNumber++
+	p.streamState = streamState{connected: true}
 }
 
-// Listed records the end of a keeper's list. NextCopy and News must not be called for the keeper before.
+// Listed records the end of a keeper's list. full says that the keeper takes no new copies. Messages that the keeper
+// should have listed and did not are copied again. NextCopy and News must not be called for the keeper before Listed.
 func (o *Owner) Listed(keeper mail.GUID, full bool) {
 	p := o.partner(keeper)
-	p.listed, p.everListed, p.listAwaited, p.overdue, p.full = true, true, false, false, full
-	o.recopyUnlisted(p)
+	p.listComplete = true
+	p.everListed = true
+	p.awaitingList = false
+	p.graceExpired = false
+	p.full = full
+	o.recopyUnconfirmed(p)
 }
 
-// Disconnected records that a stream has ended or could not be opened.
+// Disconnected records that a stream has ended or could not be opened. Delivery stops waiting for the keeper's list.
+// The keeper's stored copies still count until Grace has passed.
 func (o *Owner) Disconnected(keeper mail.GUID, now time.Time) {
 	p := o.partner(keeper)
-	if p.listed {
-		p.away = now
+	if p.listComplete { // A failed attempt to connect does not restart Grace.
+		p.awaySince = now
 	}
-	o.requeue(p)
-	p.onStream = onStream{}
-	if p.listAwaited {
-		p.listAwaited = false
-		o.sweep()
+	o.requeueInFlight(p)
+	p.streamState = streamState{}
+	if p.awaitingList {
+		p.awaitingList = false
+		o.queueAllForCopy()
 	}
 }
 
-func (o *Owner) requeue(p *partner) {
+// requeueInFlight queues the copies that p has not confirmed once more, so that another keeper can get them.
+func (o *Owner) requeueInFlight(p *partner) {
 	for _, id := range p.inFlight.order {
-		o.queue(id)
+		o.queueForCopy(id)
 	}
 }
 
-// Sent records a request to a keeper.
+// Sent records a request to a keeper. The clock for Slow and Stall starts unless it already runs for an earlier request.
 func (o *Owner) Sent(keeper mail.GUID, now time.Time) {
 	p := o.partner(keeper)
-	if p.owed++; p.owed == 1 {
-		p.since = now
+	p.unanswered++
+	if p.unanswered == 1 {
+		p.silentSince = now
 	}
 }
 
-// Answered records a keeper's response.
+// Answered records a keeper's response, and gives the keeper a penalty if the response was slow. full says that the
+// keeper takes no new copies.
 func (o *Owner) Answered(keeper mail.GUID, full bool, now time.Time) {
 	p := o.partner(keeper)
-	if now.Sub(p.since) >= Slow {
+	if now.Sub(p.silentSince) >= Slow {
 		p.slowUntil = now.Add(Penalty)
 	}
-	p.owed--
-	p.since, p.full, p.stalled = now, full, false
+	p.unanswered--
+	p.silentSince = now
+	p.stalled = false
+	p.full = full
 }
 
-// Tick applies the time limits Penalty, Stall and Grace.
+// Tick applies the time limits Penalty, Stall and Grace. The caller calls it regularly.
 func (o *Owner) Tick(now time.Time) {
 	for _, p := range o.partners {
 		if now.After(p.slowUntil) {
 			p.slowUntil = time.Time{}
 		}
-		if p.owed > 0 && !p.stalled && now.Sub(p.since) >= Stall {
-			p.stalled, p.slowUntil = true, now.Add(Penalty)
-			o.requeue(p)
+		silentTooLong := p.unanswered > 0 && now.Sub(p.silentSince) >= Stall
+		if silentTooLong && !p.stalled {
+			p.stalled = true
+			p.slowUntil = now.Add(Penalty)
+			o.requeueInFlight(p)
 		}
-		if !p.listed && !p.overdue && now.Sub(p.away) >= Grace {
-			p.overdue = true
-			o.sweep()
+		awayTooLong := !p.listComplete && now.Sub(p.awaySince) >= Grace
+		if awayTooLong && !p.graceExpired {
+			p.graceExpired = true
+			o.queueAllForCopy()
 		}
 	}
 }
 
-// KeeperState is the owner's view of one keeper.
+// KeeperState is the owner's summary of one keeper.
 type KeeperState struct {
-	Wanted, Listed, Full, Stalled bool
-	Copies                        int
-	Owed                          int // outstanding responses
-	Pending                       int // copies in flight, and unsent news
+	Wanted     bool // The settings name this server as a keeper.
+	Listed     bool // The keeper is connected and has sent its whole list.
+	Full       bool // The keeper has said that it takes no new copies.
+	Stalled    bool // The keeper has been silent for Stall.
+	Copies     int  // This many messages are assigned to the keeper.
+	Unanswered int  // This many requests wait for their responses.
+	Pending    int  // This is the number of copies in flight plus the number of unsent news.
 }
 
+// KeeperState returns the summary of a keeper, which must be known from Ask or SetKeepers.
 func (o *Owner) KeeperState(keeper mail.GUID) KeeperState {
 	p := o.partner(keeper)
-	pending := p.inFlight.len() + p.changed.len() + p.doubtful.len() + p.drop.len() + p.lost.len() + p.damaged.len() + p.relinquished.len()
-	return KeeperState{p.wanted, p.listed, p.full, p.stalled, p.copies, p.owed, pending}
+	return KeeperState{
+		Wanted:     p.wanted,
+		Listed:     p.listComplete,
+		Full:       p.full,
+		Stalled:    p.stalled,
+		Copies:     p.copies,
+		Unanswered: p.unanswered,
+		Pending:    p.inFlight.len() + p.unsentNews(),
+	}
 }
 
-// Drained reports whether a keeper is no longer wanted and has no copies or work left.
-func (s KeeperState) Drained() bool { return !s.Wanted && s.Listed && s.Copies+s.Owed+s.Pending == 0 }
+// Drained reports whether a keeper is no longer wanted and has no copies or work left, so that its stream can be closed.
+func (s KeeperState) Drained() bool {
+	nothingLeft := s.Copies+s.Unanswered+s.Pending == 0
+	return !s.Wanted && s.Listed && nothingLeft
+}

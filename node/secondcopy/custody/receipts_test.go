@@ -13,18 +13,18 @@ func TestReceipts(t *testing.T) {
 	r.Answered()
 	for stream := range 2 {
 		r.Connected()
-		if r.Disown(nth(1), 1) || r.Disown(nth(2), 3) {
+		if r.NeverSent(nth(1), 1) || r.NeverSent(nth(2), 3) {
 			t.Errorf("stream %d: what was sent is disowned", stream)
 		}
-		if !r.Disown(nth(3), 2) || !r.Disown(nth(4), 4) {
+		if !r.NeverSent(nth(3), 2) || !r.NeverSent(nth(4), 4) {
 			t.Errorf("stream %d: what was never sent is taken for finished", stream)
 		}
 		r.Sent(9, nil)
-		if r.Answered(); len(r.unanswered) > 0 {
-			t.Errorf("stream %d: %v is left", stream, r.unanswered)
+		if r.Answered(); len(r.unconfirmed) > 0 {
+			t.Errorf("stream %d: %v is left", stream, r.unconfirmed)
 		}
 	}
-	if r.Disown(nth(3), 9) {
+	if r.NeverSent(nth(3), 9) {
 		t.Error("a copy stays disowned after an update")
 	}
 }

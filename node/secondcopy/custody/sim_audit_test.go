@@ -159,11 +159,11 @@ func left(lines ...fifo) (n int) {
 
 func (p *process) checkOwnerTidy() {
 	o := p.core
-	if len(o.messages) != len(p.disk.messages) || len(o.partners) != len(p.keepers) || len(o.parents)+len(o.children)+left(o.awaited, o.backlog) > 0 {
+	if len(o.messages) != len(p.disk.messages) || len(o.partners) != len(p.keepers) || len(o.parentOf)+len(o.uncopiedChildren)+left(o.urgent, o.backlog) > 0 {
 		p.failf("%v is left with %+v", p.node, o)
 	}
 	for _, k := range o.partners {
-		if !k.usable() || left(k.inFlight, k.lost, k.relinquished)+k.changed.len()+k.doubtful.len()+k.drop.len()+k.damaged.len() > 0 {
+		if !k.takesCopies() || left(k.inFlight, k.lost, k.relinquished)+k.changed.len()+k.maybeStale.len()+k.drop.len()+k.damaged.len() > 0 {
 			p.failf("%v is left with %+v", p.node, k)
 		}
 	}
@@ -173,7 +173,7 @@ func (p *process) checkKeepersTidy() {
 	var copies, notes int
 	for _, w := range p.wards[:len(p.nodes)] {
 		k := w.core
-		if len(k.why)+left(k.due, k.unreported) > 0 || len(k.sources) != min(len(k.copies), 1) || k.Holding().NeedsReminder() {
+		if len(k.reasons)+left(k.scheduled, k.unreported) > 0 || len(k.copiesByVirtualServer) != min(len(k.copies), 1) || k.Holding().NeedsReminder() {
 			p.failf("%v is left with %+v", p.node, k)
 		}
 		copies, notes = copies+len(k.copies), notes+len(k.Expired(p.time().Add(Remember)))

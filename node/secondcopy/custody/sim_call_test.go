@@ -96,7 +96,7 @@ func (p *process) list(k *peer) bool {
 			p.breathe()
 			p.log("%v hears that %v holds %d", p.node, k.node, number(h.id))
 			p.fate(h.id).named = p.now
-			disowned := h.mark.Run == p.mark.Run && p.core.Receipts(k.guid).Disown(h.id, h.mark.Number)
+			disowned := h.mark.Run == p.mark.Run && p.core.Receipts(k.guid).NeverSent(h.id, h.mark.Number)
 			p.change(func() { p.core.Holds(k.guid, h.id, h.settled, p.disk.passed(h.mark) && !disowned) })
 		}
 		if res.listed {
@@ -163,13 +163,13 @@ func (p *process) request(k *peer) (spent bool) {
 	s, sent, tick, newsDue, unmarked := k.stream, -never, p.now, true, true
 	for p.now < s.responses.ends {
 		state := p.core.KeeperState(k.guid)
-		if spent && state.Owed == 0 {
+		if spent && state.Unanswered == 0 {
 			return true
 		}
 		for ; tick <= p.now; tick += tellEvery {
 			newsDue = newsDue || !k.idle
 		}
-		if k.idle = false; spent || state.Owed >= window {
+		if k.idle = false; spent || state.Unanswered >= window {
 			p.wait(&k.wake, never)
 			continue
 		}
@@ -242,7 +242,7 @@ func (p *process) read(id mail.ID) (item, bool) {
 	if !ok {
 		p.change(func() { p.core.Finished(id) })
 	} else if l.damaged {
-		p.change(func() { p.core.Damaged(id, true) })
+		p.change(func() { p.core.Damaged(id) })
 	}
 	return item{id: id, letter: l}, ok && !l.damaged
 }

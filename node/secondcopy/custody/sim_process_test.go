@@ -34,7 +34,7 @@ type client struct {
 func (w *world) start(n *node) {
 	w.log("%v starts", n)
 	p := &process{
-		world: w, node: n, core: NewOwner(), mark: Mark{Run: w.rand.Uint64()}, queued: sorted(n.disk.messages),
+		world: w, node: n, core: NewOwner(), mark: Mark{Run: w.rand.Uint64()}, queued: sortedIDs(n.disk.messages),
 		sending: map[mail.ID]uint64{}, parent: map[mail.ID]mail.ID{}, heldBack: map[mail.ID]time.Duration{},
 	}
 	n.process = p
@@ -52,7 +52,7 @@ func (w *world) start(n *node) {
 			p.core.Add(id, Found)
 		}
 		if n.disk.messages[id].damaged {
-			p.core.Damaged(id, true)
+			p.core.Damaged(id)
 		}
 	}
 	p.openShelf()
@@ -125,7 +125,7 @@ func (p *process) accept() {
 	without := wanted && keeper.IsZero()
 	if without {
 		p.checkNobodyCould(began)
-		p.change(func() { p.core.Unawaited(c.id) })
+		p.change(func() { p.core.ClientStoppedWaiting(c.id) })
 	}
 	if without && required {
 		p.saw("withdrawn")

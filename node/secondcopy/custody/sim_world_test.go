@@ -235,7 +235,7 @@ func (w *world) setBack(n *node) {
 
 func (w *world) swapDisk(n *node, d *disk) {
 	w.crash(n)
-	w.log("%v gets a disk with %v and copies %v", n, numbers(sorted(d.messages)), numbers(sorted(d.copies)))
+	w.log("%v gets a disk with %v and copies %v", n, numbers(sortedIDs(d.messages)), numbers(sortedIDs(d.copies)))
 	w.swapped(n.disk, d)
 	n.disk = d
 	n.era++
@@ -293,7 +293,7 @@ func (w *world) damage(n *node) {
 		w.damaged(id, l)
 		l.damaged = true
 		n.disk.messages[id] = l
-		p.change(func() { p.core.Damaged(id, true) })
+		p.change(func() { p.core.Damaged(id) })
 	}
 }
 
