@@ -45,9 +45,9 @@ func TestAnyWayOfCollecting(t *testing.T) {
 	for name, form := range forms {
 		var log strings.Builder
 		for line := range strings.Lines(string(sample(t, "postfix.log"))) {
-			if rec, _ := parseSyslog(clean(line)); daemonOf(rec.tag) != "" && (form != "TEXT" || !strings.HasPrefix(rec.text, "message repeated")) {
+			if rec, _ := parseSyslog(trimLine(line)); daemonOf(rec.tag) != "" && (form != "TEXT" || !strings.HasPrefix(rec.text, "message repeated")) {
 				pid := strings.TrimSuffix(rec.pid, "]") + "4567"
-				log.WriteString(strings.NewReplacer("TAG", rec.tag, "PID", pid, "TEXT", rec.text, "LINE", clean(line), "QUOTED", quoted(rec.text),
+				log.WriteString(strings.NewReplacer("TAG", rec.tag, "PID", pid, "TEXT", rec.text, "LINE", trimLine(line), "QUOTED", quoted(rec.text),
 					"WHOLE", quoted(line), "CUT", fmt.Sprintf("%.32s", rec.tag+"["+pid+"]:")).Replace(form) + "\n")
 			}
 		}

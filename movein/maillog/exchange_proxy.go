@@ -2,62 +2,70 @@ package maillog
 
 import "strings"
 
-// proxied joins the two parts of a session that has signed in. The front end's log has the account,
-// the mechanism, the port and TLS. The hub's log has the mail, and the ID of the front end's session.
-// Either file may be read first.
-type proxied struct {
-	take    func(*Message)
-	clients table[string, Client]
-	waiting table[string, *proxiedMail]
+// proxyJoiner joins the two parts of an SMTP session that Exchange has proxied.
+//
+// Exchange's front end (the Front End Transport service) lets a client sign in, and then passes the session on to the hub
+// (the Transport service). The front end's log has the account, the mechanism, the port and TLS. The hub's log has the
+// mail, and the ID of the front end's session. Either file may be read first. Both tables have that ID as their key.
+type proxyJoiner struct {
+	emit    func(*Message)
+	clients table[string, Client]       // These clients have signed in at the front end.
+	waiting table[string, *proxiedMail] // This mail from the hub's log waits for its client.
 }
 
+// proxiedMail is the mail of one session in the hub's log.
 type proxiedMail struct {
-	messages []*entry
-	weight   int
+	messages []*pendingMessage
+	weight   int // This is the sum of the messages' weights.
 }
 
-func newProxied(take func(*Message)) *proxied {
-	p := &proxied{take: take}
-	p.clients.evict = func(Client) {}
-	p.waiting.evict = func(w *proxiedMail) {
-		for _, e := range w.messages {
-			take(&e.Message)
+// newProxyJoiner returns a proxyJoiner that passes messages to emit. If the front end's part never comes, the mail is
+// emitted without an account when it is evicted.
+func newProxyJoiner(emit func(*Message)) *proxyJoiner {
+	p := &proxyJoiner{emit: emit}
+	p.clients.onEvict = func(Client) {}
+	p.waiting.onEvict = func(mail *proxiedMail) {
+		for _, m := range mail.messages {
+			emit(&m.Message)
 		}
 	}
 	return p
 }
 
-// proxiedAccount reads the line with which the front end passes a session on. Exchange writes no space before the name.
+// proxiedAccount returns the account in the remark with which the front end passes a session on, and reports whether
+// context is that remark. Exchange writes no space before the account.
 func proxiedAccount(context string) (account string, ok bool) {
 	rest, ok := strings.CutPrefix(context, "Proxy session was successfully set up. Session for")
 	return strings.TrimSpace(strings.TrimSuffix(rest, "will now be proxied")), ok
 }
 
-// signedIn takes the client of the front end's session id.
-func (p *proxied) signedIn(id string, c Client) {
-	p.clients.take(id)
-	p.clients.add(keep(id), c)
-	if w, ok := p.waiting.take(id); ok {
-		for _, e := range w.messages {
-			p.message(id, e)
+// addClient records the client that has signed in during a session of the front end, and emits the mail that waits for it.
+func (p *proxyJoiner) addClient(sessionID string, client Client) {
+	p.clients.remove(sessionID)
+	p.clients.add(boundedCopy(sessionID), client)
+	if mail, ok := p.waiting.remove(sessionID); ok {
+		for _, m := range mail.messages {
+			p.addMessage(sessionID, m)
 		}
 	}
 }
 
-// message takes mail from the hub's log. If the front end's part never comes, the mail has no account.
-func (p *proxied) message(id string, e *entry) {
-	if c, ok := p.clients.get(id); ok {
-		if c.Addr == e.Client.Addr { // two servers may use the same ID
-			e.Client = c
+// addMessage processes a message from the hub's log. If the front end's session is known, the message gets that session's
+// client and is emitted. Otherwise it waits.
+func (p *proxyJoiner) addMessage(sessionID string, m *pendingMessage) {
+	if client, ok := p.clients.get(sessionID); ok {
+		if client.Addr == m.Client.Addr { // Two servers may use the same session ID for different clients.
+			m.Client = client
 		}
-		p.take(&e.Message)
+		p.emit(&m.Message)
 		return
 	}
-	w, ok := p.waiting.get(id)
+	mail, ok := p.waiting.get(sessionID)
 	if !ok {
-		w = &proxiedMail{}
-		p.waiting.add(id, w)
+		mail = &proxiedMail{}
+		p.waiting.add(sessionID, mail)
 	}
-	w.messages, w.weight = append(w.messages, e), w.weight+e.weight()
-	p.waiting.weigh(id, w.weight)
+	mail.messages = append(mail.messages, m)
+	mail.weight += m.weight()
+	p.waiting.setWeight(sessionID, mail.weight)
 }

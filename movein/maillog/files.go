@@ -27,74 +27,93 @@ import (
 // source is one log: a file, a member of a zip archive, or a pipe.
 type source struct {
 	name     string
-	size     int64 // as it is stored; 0 for a pipe
+	size     int64 // This is the number of octets that open yields, or 0 for a pipe.
 	modified time.Time
-	pipe     bool // it can be read only once
+	isPipe   bool // The log can be read only once.
 	open     func() (io.ReadCloser, error)
-	begins   time.Time
+	begins   time.Time // The logs are sorted by this time.
 }
 
-// sources are the logs that the paths name.
+// sources collects the logs that the user's paths name.
 type sources struct {
 	list     []source
-	seen     map[string]bool
-	archives []io.Closer
+	seen     map[string]bool // These absolute paths, with symbolic links resolved, have been added.
+	archives []io.Closer     // These zip archives stay open until their members are read.
 }
 
+// close closes the zip archives.
 func (s *sources) close() {
-	for _, a := range s.archives {
-		a.Close()
+	for _, archive := range s.archives {
+		archive.Close()
 	}
 }
 
-// add takes a file, or all files below a folder. A file that is named twice is read once.
+// addStdin adds the standard input as a log.
+func (s *sources) addStdin(stdin io.Reader) {
+	open := func() (io.ReadCloser, error) { return io.NopCloser(stdin), nil }
+	s.list = append(s.list, source{name: "standard input", modified: time.Now(), isPipe: true, open: open})
+}
+
+// add adds a file, a pipe, the members of a zip archive, or all files below a folder. A file that is named twice is
+// added once.
 func (s *sources) add(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	real, err := filepath.EvalSymlinks(path)
+	resolved, err := filepath.EvalSymlinks(path)
 	if err == nil {
-		real, err = filepath.Abs(real)
+		resolved, err = filepath.Abs(resolved)
 	}
-	if err == nil && s.seen[real] {
+	if err == nil && s.seen[resolved] {
 		return nil
 	}
-	s.seen[real] = true
-	open := func() (io.ReadCloser, error) { return os.Open(path) }
-	switch {
-	case info.IsDir():
+	s.seen[resolved] = true
+	if info.IsDir() {
 		return s.addFolder(path)
-	case !info.Mode().IsRegular():
-		s.list = append(s.list, source{name: path, modified: time.Now(), pipe: true, open: open})
+	}
+	open := func() (io.ReadCloser, error) { return os.Open(path) }
+	if !info.Mode().IsRegular() {
+		s.list = append(s.list, source{name: path, modified: time.Now(), isPipe: true, open: open})
 		return nil
 	}
-	if isZip, err := beginsWith(path, zipMagic); err != nil {
+	isZip, err := fileBeginsWith(path, zipMagic)
+	if err != nil {
 		return err
-	} else if isZip {
+	}
+	if isZip {
 		return s.addArchive(path)
 	}
 	s.list = append(s.list, source{name: path, size: info.Size(), modified: info.ModTime(), open: open})
 	return nil
 }
 
+// addFolder adds the files, folders and symbolic links in a folder. It skips pipes, sockets and devices.
 func (s *sources) addFolder(path string) error {
 	entries, err := os.ReadDir(path)
-	for _, e := range entries {
-		if err == nil && e.Type()&^(fs.ModeDir|fs.ModeSymlink) == 0 {
-			err = s.add(filepath.Join(path, e.Name()))
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		isSpecial := entry.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0
+		if isSpecial {
+			continue
+		}
+		if err := s.add(filepath.Join(path, entry.Name())); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
+// addArchive adds each file in a zip archive as a log.
 func (s *sources) addArchive(path string) error {
-	z, err := zip.OpenReader(path)
+	archive, err := zip.OpenReader(path)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	s.archives = append(s.archives, z)
-	for _, f := range z.File {
+	s.archives = append(s.archives, archive)
+	for _, f := range archive.File {
 		if !f.FileInfo().IsDir() {
 			s.list = append(s.list, source{name: path + "/" + f.Name, size: int64(f.UncompressedSize64), modified: f.Modified, open: f.Open})
 		}
@@ -102,7 +121,8 @@ func (s *sources) addArchive(path string) error {
 	return nil
 }
 
-func beginsWith(path, magic string) (bool, error) {
+// fileBeginsWith reports whether the content of a file begins with magic.
+func fileBeginsWith(path, magic string) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return false, err
@@ -113,93 +133,138 @@ func beginsWith(path, magic string) (bool, error) {
 	return string(head[:n]) == magic, nil
 }
 
-// sort puts the logs into the order of their first lines, because the names of rotated files follow
-// no rule that holds everywhere. Pipes come last, as they were given.
+// totalSize returns the size of all logs, or 0 if that is unknown because one of them is a pipe.
+func (s *sources) totalSize() (total int64) {
+	for _, log := range s.list {
+		if log.isPipe {
+			return 0
+		}
+		total += log.size
+	}
+	return total
+}
+
+// sort orders the logs by the times in their first lines, because the names of rotated files follow no rule that holds
+// everywhere. A log without such a time is placed by its modification time. Pipes come last, in the order given.
 func (s *sources) sort() {
 	for i := range s.list {
-		f := &s.list[i]
-		if f.begins = f.modified; !f.pipe && len(s.list) > 1 {
-			f.begins = cmp.Or(f.firstTime(), f.modified)
+		log := &s.list[i]
+		log.begins = log.modified
+		if !log.isPipe && len(s.list) > 1 {
+			log.begins = cmp.Or(log.firstTime(), log.modified)
 		}
 	}
 	slices.SortStableFunc(s.list, func(a, b source) int {
 		switch {
-		case a.pipe && b.pipe:
+		case a.isPipe && b.isPipe:
 			return 0
-		case a.pipe:
+		case a.isPipe:
 			return 1
-		case b.pipe:
+		case b.isPipe:
 			return -1
 		}
 		return cmp.Or(a.begins.Compare(b.begins), a.modified.Compare(b.modified))
 	})
 }
 
-// firstTime is zero if the first lines have no time. Errors are met again when the log is read.
-func (f *source) firstTime() time.Time {
-	raw, err := f.open()
+// firstTime returns the first time that it finds near the beginning of the log, or zero. It ignores errors, because
+// they occur again and are reported when the log is read.
+func (s *source) firstTime() time.Time {
+	raw, err := s.open()
 	if err != nil {
 		return time.Time{}
 	}
 	defer raw.Close()
-	text, done, err := decode(raw)
+	text, release, err := decode(raw)
 	if err != nil {
 		return time.Time{}
 	}
-	defer done()
+	defer release()
 	lines := bufio.NewScanner(io.LimitReader(text, 64<<10))
 	for lines.Scan() {
-		if t := timeOfLine(clean(lines.Text()), f.modified); !t.IsZero() {
+		if t := timeOfLine(trimLine(lines.Text()), s.modified); !t.IsZero() {
 			return t
 		}
 	}
 	return time.Time{}
 }
 
-const zipMagic = "PK\x03\x04"
+// These octets at the beginning of a file identify its format.
+const (
+	zipMagic     = "PK\x03\x04"
+	gzipMagic    = "\x1f\x8b"
+	bzip2Magic   = "BZh"
+	xzMagic      = "\xfd7zXZ\x00"
+	zstdMagic    = "\x28\xb5\x2f\xfd"
+	journalMagic = "LPKSHHRH"
+)
 
-// decode gives the text of a log in UTF-8, whatever its name says. Unlike textfile.NewReader it lets
-// broken characters pass: they are common in logs, and spoil only their own line.
-func decode(raw io.Reader) (text io.Reader, done func(), err error) {
-	in := bufio.NewReaderSize(raw, 64<<10)
-	head, _ := in.Peek(6)
-	is := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
-	text, done = in, func() {}
-	switch {
-	case is("\x1f\x8b"):
-		text, err = gzip.NewReader(in)
-	case is("BZh"):
-		text = bzip2.NewReader(in)
-	case is("\xfd7zXZ\x00"):
-		text, err = xz.NewReader(in)
-	case is("\x28\xb5\x2f\xfd"):
-		var z *zstd.Decoder
-		if z, err = zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20)); err == nil {
-			text, done = z, z.Close
-		}
-	case is(zipMagic):
-		err = errors.New("a zip archive cannot be read from a pipe or from another archive; name its file")
-	}
+// A tar archive is identified by tarMagic at tarMagicOffset.
+const (
+	tarMagic       = "ustar"
+	tarMagicOffset = 257
+)
+
+// decode returns the text of a log in UTF-8. It recognises compression and encoding by the content and not by the
+// file's name. Unless there is an error, the caller must call release after reading.
+func decode(raw io.Reader) (text io.Reader, release func(), err error) {
+	content, release, err := decompress(raw)
 	if err != nil {
 		return nil, nil, err
 	}
-	in = bufio.NewReaderSize(text, 64<<10)
-	head, err = in.Peek(262)
+	text, err = toUTF8(content)
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return text, release, nil
+}
+
+// decompress undoes gzip, bzip2, xz or zstd, and passes other content through. release frees the decompressor.
+func decompress(raw io.Reader) (content io.Reader, release func(), err error) {
+	in := bufio.NewReaderSize(raw, 64<<10)
+	head, _ := in.Peek(len(xzMagic)) // No other compression has a longer magic.
+	beginsWith := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
 	switch {
-	case err != nil && err != io.EOF && len(head) == 0:
-	case len(head) == 262 && string(head[257:]) == "ustar":
-		err = errors.New("this is a tar archive; unpack it, and name the folder")
-	case is("LPKSHHRH"):
-		err = errors.New("this is a binary journal; pass the output of 'journalctl --file FILE' instead")
+	case beginsWith(gzipMagic):
+		content, err = gzip.NewReader(in)
+	case beginsWith(bzip2Magic):
+		content = bzip2.NewReader(in)
+	case beginsWith(xzMagic):
+		content, err = xz.NewReader(in)
+	case beginsWith(zstdMagic):
+		decoder, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20))
+		if err != nil {
+			return nil, nil, err
+		}
+		return decoder, decoder.Close, nil
+	case beginsWith(zipMagic):
+		err = errors.New("a zip archive cannot be read from a pipe or from another archive; name its file")
+	default:
+		content = in
+	}
+	return content, func() {}, err
+}
+
+// toUTF8 converts UTF-16 and passes other text through. It refuses tar archives and binary journals with advice.
+// Unlike textfile.NewReader it lets broken characters pass: they are common in logs, and spoil only their own line.
+func toUTF8(content io.Reader) (io.Reader, error) {
+	const headSize = tarMagicOffset + len(tarMagic)
+	in := bufio.NewReaderSize(content, 64<<10)
+	head, err := in.Peek(headSize)
+	switch {
+	case len(head) == 0 && unlessEOF(err) != nil:
+		return nil, err
+	case len(head) == headSize && string(head[tarMagicOffset:]) == tarMagic:
+		return nil, errors.New("this is a tar archive; unpack it, and name the folder")
+	case bytes.HasPrefix(head, []byte(journalMagic)):
+		return nil, errors.New("this is a binary journal; pass the output of 'journalctl --file FILE' instead")
 	case textfile.IsUTF16(head):
 		order := unicode.LittleEndian
-		if head[0] == 0xFE || head[0] == 0 {
+		if head[0] == 0xFE || head[0] == 0 { // This begins a big-endian byte-order mark or ASCII character.
 			order = unicode.BigEndian
 		}
-		return transform.NewReader(in, unicode.UTF16(order, unicode.IgnoreBOM).NewDecoder()), done, nil
-	default:
-		return in, done, nil
+		return transform.NewReader(in, unicode.UTF16(order, unicode.IgnoreBOM).NewDecoder()), nil
 	}
-	done()
-	return nil, nil, err
+	return in, nil
 }

@@ -7,132 +7,181 @@ import (
 	"strings"
 )
 
-// iis reads the W3C log of the SMTP service of IIS. It has no IDs of sessions or messages. A session
-// is known by the address of the other host, and mail that leaves by its sender and recipient.
-type iis struct {
-	r        *reader
+// iisParser reads the W3C log of the SMTP service of IIS. The log has a line for each SMTP command, both of inbound
+// sessions and of the outbound sessions in which IIS passes the mail on.
+//
+// The log has no IDs of sessions or messages. The parser therefore identifies a session by the address of the other
+// host. It matches an outbound RCPT to the oldest accepted message that has the same sender and recipient.
+type iisParser struct {
+	reader   *reader
 	sessions table[iisPeer, *dialogue]
-	waiting  table[[2]string, *iisQueue] // by sender and recipient
+	waiting  table[iisAddresses, *iisQueue] // These accepted messages wait for their outbound lines.
 }
 
+// iisPeer identifies a session.
 type iisPeer struct {
 	addr     netip.Addr
-	outbound bool
+	outbound bool // IIS is the client in this session.
 }
 
-// iisQueue has the messages that have not left yet for one recipient, oldest first.
-type iisQueue struct {
-	list   []*entry
-	weight int
+// iisAddresses is a sender and one recipient, both in lower case.
+type iisAddresses struct{ sender, recipient string }
+
+// newIISAddresses returns the key under which mail from sender to recipient waits.
+func newIISAddresses(sender, recipient string) iisAddresses {
+	return iisAddresses{strings.ToLower(sender), strings.ToLower(recipient)}
 }
 
-func newIIS(r *reader) *iis {
-	x := &iis{r: r}
-	x.sessions.evict = func(*dialogue) {}
-	x.waiting.evict = func(q *iisQueue) {
-		for _, e := range q.list {
-			x.settled(e)
+// iisQueue has the messages of one sender that have not been sent on to one recipient yet, oldest first.
+type iisQueue struct{ messages []*pendingMessage }
+
+// weight returns the rough size of the queue, by which the table limits its memory. Each message counts with one result.
+func (q *iisQueue) weight() int { return 2 * len(q.messages) }
+
+// newIISParser returns a parser that reports to r. A message whose outbound line never comes is emitted when its queue
+// is evicted, and that recipient keeps the fate Accepted.
+func newIISParser(r *reader) *iisParser {
+	p := &iisParser{reader: r}
+	p.sessions.onEvict = func(*dialogue) {}
+	p.waiting.onEvict = func(q *iisQueue) {
+		for _, m := range q.messages {
+			p.finishPart(m)
 		}
 	}
-	return x
+	return p
 }
 
-func (x *iis) rows(c columns) func(string) bool {
-	date, clock, ip, user, port := c.find("date"), c.find("time"), c.find("c-ip"), c.find("cs-username"), c.find("s-port")
-	method, query, status, size := c.find("cs-method"), c.find("cs-uri-query"), c.find("sc-status"), c.find("cs-bytes")
-	return func(line string) bool {
-		row := x.r.w3c.words(line)
-		if len(row) <= int(max(ip, method, query)) {
-			return false
-		}
-		// Without the user name, an outbound line is known by its status, which is 0.
-		verb, argument := strings.ToUpper(method.of(row)), query.of(row)
-		peer := iisPeer{parseAddr(ip.of(row)), strings.HasPrefix(user.of(row), "OutboundConnection") || user < 0 && status.of(row) == "0"}
-		if !peer.addr.IsValid() || verb == "GET" || verb == "POST" {
-			return peer.outbound
-		}
-		d, ok := x.sessions.get(peer)
-		if !ok {
-			d = &dialogue{client: Client{Addr: peer.addr}}
-			x.sessions.add(peer, d)
-		}
-		number, _ := strconv.ParseUint(port.of(row), 10, 16)
-		var e *entry
-		switch reply := status.of(row); {
-		case verb == "HELO" || verb == "EHLO":
-			d.client.Hello = keep(strings.TrimLeft(argument, "+"))
-		case verb == "MAIL":
-			sender, _ := pathOf(argument, "+")
-			d.client.Port = int(number)
-			e = d.mail(parseW3CTime(cmp.Or(date.of(row), x.r.w3c.date)+" "+clock.of(row)), x.r.place, sender, 0, reply)
-		case verb == "RCPT" && peer.outbound:
-			x.left(d, argument, int(number))
-		case verb == "RCPT":
-			to, _ := pathOf(argument, "+")
-			e = d.rcpt(to, reply)
-			x.sessions.weigh(peer, d.weight())
-		case verb == "DATA" || verb == "BDAT":
-			if e = d.content(reply); e != nil {
-				e.Size, _ = strconv.ParseInt(size.of(row), 10, 64)
-			}
-		}
-		if e != nil {
-			x.ended(e)
-		}
-		return true
+// iisColumns are the positions of the fields that the parser reads.
+type iisColumns struct {
+	date, clock, peerIP, user, port, verb, argument, status, size column
+}
+
+// rowReader returns the function that processes each row of a log with these columns.
+func (p *iisParser) rowReader(names columnNames) func(line string) bool {
+	c := &iisColumns{
+		date:     names.find("date"),
+		clock:    names.find("time"),
+		peerIP:   names.find("c-ip"),
+		user:     names.find("cs-username"),
+		port:     names.find("s-port"),
+		verb:     names.find("cs-method"),
+		argument: names.find("cs-uri-query"),
+		status:   names.find("sc-status"),
+		size:     names.find("cs-bytes"),
 	}
+	return func(line string) bool { return p.readRow(c, p.reader.w3c.splitAtSpaces(line)) }
 }
 
-func iisKey(sender, to string) [2]string {
-	return [2]string{strings.ToLower(sender), strings.ToLower(to)}
+// isOutbound reports whether a row belongs to a session that IIS has opened. IIS says so in place of the user name. In a
+// log without that column, such a row is recognised by its status, which is 0.
+func (c *iisColumns) isOutbound(row []string) bool {
+	if c.user < 0 {
+		return c.status.of(row) == "0"
+	}
+	return strings.HasPrefix(c.user.of(row), "OutboundConnection")
 }
 
-// ended lets an accepted message wait for the lines with which it leaves.
-func (x *iis) ended(e *entry) {
-	e.waits = 1
-	for _, r := range e.Results {
-		if r.Fate == Refused {
+// readRow processes one row, and reports whether it was understood.
+func (p *iisParser) readRow(c *iisColumns, row []string) bool {
+	if len(row) <= int(max(c.peerIP, c.verb, c.argument)) {
+		return false
+	}
+	verb := strings.ToUpper(c.verb.of(row))
+	peer := iisPeer{addr: parseAddr(c.peerIP.of(row)), outbound: c.isOutbound(row)}
+	isHTTP := verb == "GET" || verb == "POST" // The web server of IIS writes logs with the same columns.
+	if !peer.addr.IsValid() || isHTTP {
+		return peer.outbound // An outbound row may lack the address.
+	}
+	d, ok := p.sessions.get(peer)
+	if !ok {
+		d = &dialogue{client: Client{Addr: peer.addr}}
+		p.sessions.add(peer, d)
+	}
+	argument := c.argument.of(row)
+	reply := c.status.of(row)
+	port, _ := strconv.ParseUint(c.port.of(row), 10, 16)
+	var ended *pendingMessage
+	switch verb {
+	case "HELO", "EHLO":
+		d.client.Hello = boundedCopy(strings.TrimLeft(argument, "+"))
+	case "MAIL":
+		const sizeUnknown = 0
+		sender, _ := parsePath(argument, "+")
+		at := parseW3CTime(cmp.Or(c.date.of(row), p.reader.w3c.date) + " " + c.clock.of(row))
+		d.client.Port = int(port)
+		ended = d.mail(at, p.reader.place, sender, sizeUnknown, reply)
+	case "RCPT":
+		to, _ := parsePath(argument, "+")
+		if peer.outbound {
+			p.recordOutbound(d, to, int(port))
+		} else {
+			ended = d.rcpt(to, reply)
+			p.sessions.setWeight(peer, d.weight())
+		}
+	case "DATA", "BDAT":
+		ended = d.endOfData(reply)
+		if ended != nil {
+			ended.Size, _ = strconv.ParseInt(c.size.of(row), 10, 64)
+		}
+	}
+	if ended != nil {
+		p.awaitOutbound(ended)
+	}
+	return true
+}
+
+// awaitOutbound lets a message whose transaction has ended wait for an outbound RCPT for each accepted recipient. A
+// message without such recipients is emitted at once.
+func (p *iisParser) awaitOutbound(m *pendingMessage) {
+	m.awaitedParts = 1 // This extra part keeps an eviction during the loop from emitting the message early.
+	for _, result := range m.Results {
+		if result.Fate == Refused {
 			continue
 		}
-		key := iisKey(e.Sender, r.Recipient)
-		q, ok := x.waiting.get(key)
+		key := newIISAddresses(m.Sender, result.Recipient)
+		q, ok := p.waiting.get(key)
 		if !ok {
 			q = &iisQueue{}
-			x.waiting.add(key, q)
+			p.waiting.add(key, q)
 		}
-		e.waits++
-		q.list, q.weight = append(q.list, e), q.weight+2
-		x.waiting.weigh(key, q.weight)
+		m.awaitedParts++
+		q.messages = append(q.messages, m)
+		p.waiting.setWeight(key, q.weight())
 	}
-	x.settled(e)
+	p.finishPart(m)
 }
 
-// left takes an outbound RCPT.
-func (x *iis) left(d *dialogue, argument string, port int) {
-	if d.open == nil {
+// recordOutbound processes a RCPT command of the outbound session d. It marks the recipient of the oldest matching
+// message as sent to that session's host.
+func (p *iisParser) recordOutbound(d *dialogue, to string, port int) {
+	if d.transaction == nil {
 		return
 	}
-	to, _ := pathOf(argument, "+")
-	key := iisKey(d.open.Sender, to)
-	q, ok := x.waiting.get(key)
+	key := newIISAddresses(d.transaction.Sender, to)
+	q, ok := p.waiting.get(key)
 	if !ok {
 		return
 	}
-	e := q.list[0]
-	if q.list, q.weight = q.list[1:], q.weight-2; len(q.list) == 0 {
-		x.waiting.take(key)
+	m := q.messages[0]
+	q.messages = q.messages[1:]
+	if len(q.messages) == 0 {
+		p.waiting.remove(key)
 	} else {
-		x.waiting.weigh(key, q.weight)
+		p.waiting.setWeight(key, q.weight())
 	}
-	if i := e.find(to, to); i >= 0 {
-		r := &e.Results[i]
-		r.Fate, r.Addr, r.Port = Sent, d.client.Addr, port
+	if i := m.findResult(to, to); i >= 0 {
+		result := &m.Results[i]
+		result.Fate = Sent
+		result.Addr = d.client.Addr // In an outbound session, this field holds the receiving host.
+		result.Port = port
 	}
-	x.settled(e)
+	p.finishPart(m)
 }
 
-func (x *iis) settled(e *entry) {
-	if e.waits--; e.waits == 0 {
-		x.r.take(&e.Message)
+// finishPart records that a message waits for one thing less, and emits the message when it waits for nothing more.
+func (p *iisParser) finishPart(m *pendingMessage) {
+	m.awaitedParts--
+	if m.awaitedParts == 0 {
+		p.reader.emit(&m.Message)
 	}
 }

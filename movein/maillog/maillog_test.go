@@ -186,7 +186,7 @@ func TestFormsOfSyslog(t *testing.T) {
 	for name, form := range forms {
 		var log strings.Builder
 		for line := range strings.Lines(string(sample(t, "postfix.log"))) {
-			rec, _ := parseSyslog(clean(line))
+			rec, _ := parseSyslog(trimLine(line))
 			log.WriteString(form(rec.host, rec.tag, strings.TrimSuffix(rec.pid, "]"), rec.text))
 		}
 		path := write(t, t.TempDir(), name, []byte(log.String()))
@@ -261,13 +261,13 @@ func TestTablesAreBounded(t *testing.T) {
 	const n = maxWeight
 	for i := range n {
 		id := fmt.Sprintf("%010X: ", i)
-		r.postfix.record(&record{tag: "postfix/pickup", form: stampMicro, text: id + "uid=0 from=<root>"})
-		r.postfix.record(&record{tag: "postfix/error", text: id + "to=<a@example.com>, relay=none, status=deferred (later)"})
+		r.postfix.readRecord(&record{tag: "postfix/pickup", stampFormat: stampUnixMicro, text: id + "uid=0 from=<root>"})
+		r.postfix.readRecord(&record{tag: "postfix/error", text: id + "to=<a@example.com>, relay=none, status=deferred (later)"})
 	}
 	if r.postfix.messages.weight > maxWeight || handed < n/2 {
 		t.Errorf("the table weighs %d, and %d messages were handed over", r.postfix.messages.weight, handed)
 	}
-	if r.finish(); handed != n {
+	if r.flush(); handed != n {
 		t.Errorf("%d of %d messages", handed, n)
 	}
 }
@@ -275,7 +275,7 @@ func TestTablesAreBounded(t *testing.T) {
 // A search gives only its latest events, so a busy period has to be read in parts.
 func TestTrackingIsReadWhole(t *testing.T) {
 	var events []*trackingv1.Event
-	for i := range int64(pageEvents) {
+	for i := range int64(searchLimit) {
 		id, to := fmt.Sprint(i), []string{"a@example.com"}
 		events = append(events,
 			&trackingv1.Event{TimeUnixUs: 5000 + i, OriginId: id, Kind: trackingv1.EventKind_EVENT_KIND_RECEIVE, Source: "SMTP", Peer: "pc [10.0.0.1]", Recipients: to},
@@ -299,7 +299,7 @@ func TestTrackingIsReadWhole(t *testing.T) {
 			sent++
 		}
 	})
-	if err != nil || sent != pageEvents || s.Lines != 2*pageEvents || len(s.Gaps) != 1 {
+	if err != nil || sent != searchLimit || s.Lines != 2*searchLimit || len(s.Gaps) != 1 {
 		t.Errorf("%d messages, %+v, %v", sent, s, err)
 	}
 }
@@ -319,12 +319,12 @@ func FuzzRead(f *testing.F) {
 		})
 		r.modified = time.Unix(1e9, 0)
 		for line := range strings.Lines(string(log)) {
-			if timeOfLine(line, r.modified); r.export.inBinary() {
-				r.export.binary(line)
-			} else if r.line(clean(line)) != nil {
+			if timeOfLine(line, r.modified); r.journal.inBinaryField() {
+				r.journal.addBinaryLine(line)
+			} else if r.readLine(trimLine(line)) != nil {
 				break
 			}
 		}
-		r.finish()
+		r.flush()
 	})
 }

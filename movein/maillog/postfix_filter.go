@@ -6,33 +6,38 @@ import (
 	"strings"
 )
 
-// A content filter hands mail back as a new message. This file joins the two, so that the client is
-// that of the first and the results are those of the second. Either may be removed from the queue first.
-const (
-	maxRemoved = 4000 // the weight of the removed messages that wait for their other part
-	maxNearby  = 100  // messages among which a part is looked for that no reply names
-	maxFilters = 100
+// Postfix delivers a message to a content filter such as Amavis, and the filter reinjects it: it hands the mail back as
+// a new message with a new queue ID, from the same host. This file joins the two, so that one message results. It has
+// the client of the original and the results of the reinjected message. Either may leave the queue first.
 
+const (
+	maxRemovedWeight = 4000 // This bounds the messages that are kept after they have left the queue.
+	maxRecent        = 100  // This bounds, for each table, the search for a message whose queue ID is not known.
+	maxFilterHops    = 100  // This bounds the number of content filters that are remembered.
+
+	// proxyAccept begins the line in which smtpd reports that smtpd_proxy_filter has accepted a message.
 	proxyAccept = "proxy-accept: "
 )
 
-// remove lets a message that has left the queue wait a little for its other part.
-func (p *postfix) remove(key onHost, e *entry) {
-	p.removed.end(key)
-	p.removed.add(key.keep(), e)
-	p.removed.weigh(key, e.weight())
-	p.removed.shrink(maxRemoved)
+// keepAfterRemoval keeps a message that has left the queue for a while, because a later line may join it with another
+// message. An earlier message with the same queue ID is finished first.
+func (p *postfixParser) keepAfterRemoval(key hostID, m *pendingMessage) {
+	p.removed.evict(key)
+	p.removed.add(key.boundedCopy(), m)
+	p.removed.setWeight(key, m.weight())
+	p.removed.shrinkTo(maxRemovedWeight)
 }
 
-func (p *postfix) lookUp(key onHost) (*entry, bool) {
-	if e, ok := p.messages.get(key); ok {
-		return e, true
+// findQueuedOrRemoved looks for a message among those in the queue, and then among those that have recently left it.
+func (p *postfixParser) findQueuedOrRemoved(key hostID) (*pendingMessage, bool) {
+	if m, ok := p.messages.get(key); ok {
+		return m, true
 	}
 	return p.removed.get(key)
 }
 
-// queuedAs is the queue ID that a reply names, or "".
-func queuedAs(reply string) string {
+// queueIDInReply returns the queue ID in a reply such as "250 Ok: queued as 4F2A1", or "".
+func queueIDInReply(reply string) string {
 	_, id, _ := strings.Cut(reply, "queued as ")
 	if i := strings.IndexAny(id, " ;,)"); i >= 0 {
 		id = id[:i]
@@ -40,107 +45,154 @@ func queuedAs(reply string) string {
 	return id
 }
 
-// nearby visits the latest messages of a host.
-func (p *postfix) nearby(host string, visit func(*entry)) {
-	for _, t := range []*table[onHost, *entry]{&p.messages, &p.removed} {
-		for r, n := t.last, 0; r != nil && n < maxNearby; r, n = r.prev, n+1 {
-			if r.key.host == host {
-				visit(r.value)
+// visitRecent calls visit for the messages of a host that are among the newest maxRecent queued or the newest maxRecent
+// removed messages.
+func (p *postfixParser) visitRecent(host string, visit func(*pendingMessage)) {
+	for _, messages := range []*table[hostID, *pendingMessage]{&p.messages, &p.removed} {
+		row := messages.newest
+		for n := 0; row != nil && n < maxRecent; n++ {
+			if row.key.host == host {
+				visit(row.value)
 			}
+			row = row.older
 		}
 	}
 }
 
-// handedOn looks for the message as which a delivery has come back. A pipe's reply names none.
-func (p *postfix) handedOn(host string, e *entry, r *Result, reply string) {
-	if back, ok := p.lookUp(onHost{host, queuedAs(reply)}); ok {
-		e.adopt(back)
-	} else if r.Addr.IsLoopback() || strings.HasPrefix(reply, "delivered via ") {
-		e.mayReturn, p.mayReturn = true, true
-		p.nearby(host, e.adoptTwin)
+// detectContentFilter checks whether a delivery of m went to a content filter, and links m with the reinjected message.
+// reply is the answer of the next hop. An SMTP filter usually names the new queue ID in it. A pipe does not, so after a
+// delivery to a pipe or a loopback address the reinjected message is recognised by its Message-ID, now or when it is queued.
+func (p *postfixParser) detectContentFilter(host string, m *pendingMessage, result *Result, reply string) {
+	toLoopback := result.Addr.IsLoopback()
+	if reinjected, ok := p.findQueuedOrRemoved(hostID{host, queueIDInReply(reply)}); ok {
+		m.adoptReinjected(reinjected)
+	} else if toLoopback || strings.HasPrefix(reply, "delivered via ") {
+		m.mayReinject = true
+		p.anyMayReinject = true
+		p.visitRecent(host, m.adoptIfSameMail)
 	}
-	if r.Addr.IsLoopback() && strings.Contains(reply, ", id=") { // Amavis has kept the mail
-		p.learnFilter(r.hop())
+	// Amavis puts its own ID into the reply, which identifies it even if it never hands the mail back.
+	if toLoopback && strings.Contains(reply, ", id=") {
+		p.rememberFilter(result.nextHop())
 	}
 }
 
-func (e *entry) isFromThisHost() bool { return !e.Client.Addr.IsValid() || e.Client.Addr.IsLoopback() }
+// isFromThisHost reports whether the message has no client address, as with a local program, or a loopback address.
+func (m *pendingMessage) isFromThisHost() bool {
+	return !m.Client.Addr.IsValid() || m.Client.Addr.IsLoopback()
+}
 
-// adoptTwin adopts a message that looks like e. Postfix gives mail from its own host a Message-ID if it has none.
-func (e *entry) adoptTwin(back *entry) {
-	if !e.mayReturn || !back.queued || !back.isFromThisHost() {
+// adoptIfSameMail calls adoptReinjected if m may have gone to a filter and candidate looks like the same mail. The two
+// are compared by Message-ID. If m has none, they are compared by sender, because Postfix adds a Message-ID to mail from
+// its own host, and therefore to the reinjected message only.
+func (m *pendingMessage) adoptIfSameMail(candidate *pendingMessage) {
+	if !m.mayReinject || !candidate.queued || !candidate.isFromThisHost() {
 		return
 	}
-	if unnamed := len(e.messageID) <= len("<>"); unnamed && e.Sender == back.Sender || !unnamed && e.messageID == back.messageID {
-		e.adopt(back)
+	var same bool
+	if len(m.messageID) > len("<>") {
+		same = m.messageID == candidate.messageID
+	} else {
+		same = m.Sender == candidate.Sender
+	}
+	if same {
+		m.adoptReinjected(candidate)
 	}
 }
 
-func (e *entry) adopt(back *entry) {
-	if back.began && back.number > e.number && back.parent == nil {
-		back.parent, e.returned = e, append(e.returned, back)
-		e.waits++
+// adoptReinjected records that a filter has handed m back as child, so that m waits for the child's results. The child
+// must have arrived after m, which rules out cycles, and must not have a parent yet.
+func (m *pendingMessage) adoptReinjected(child *pendingMessage) {
+	if child.arrivalSeen && child.sequence > m.sequence && child.parent == nil {
+		child.parent = m
+		m.reinjected = append(m.reinjected, child)
+		m.awaitedParts++
 	}
 }
 
-// hop names the next host or program of a result.
-func (r *Result) hop() string {
+// nextHop names the place to which a delivery went: the address and port of a host, or else the result's Text, which
+// for the fate Delivered is the name of the transport.
+func (r *Result) nextHop() string {
 	if r.Fate == Sent {
 		return netip.AddrPortFrom(r.Addr, uint16(r.Port)).String()
 	}
 	return r.Text
 }
 
-func (p *postfix) learnFilter(hop string) {
-	if len(p.filters) < maxFilters {
-		p.filters[keep(hop)] = true
+// rememberFilter records that a next hop is a content filter.
+func (p *postfixParser) rememberFilter(hop string) {
+	if len(p.filterHops) < maxFilterHops {
+		p.filterHops[boundedCopy(hop)] = true
 	}
 }
 
-// skipFilter replaces each delivery to a filter with what became of the mail afterwards. A returned
-// message for other recipients, such as a Sieve script's copy, remains a message of its own.
-func (p *postfix) skipFilter(e *entry) {
-	if len(e.returned) == 0 && len(p.filters) == 0 {
+// mergeReinjected replaces each delivery of m to a content filter with the results that the mail had after the filter.
+// A reinjected message that has results for other recipients, such as the copy that a Sieve script sends, keeps these
+// results and remains a message of its own.
+func (p *postfixParser) mergeReinjected(m *pendingMessage) {
+	if len(m.reinjected) == 0 && len(p.filterHops) == 0 {
 		return
 	}
-	later := map[string][]Result{}
-	for _, back := range e.returned {
-		e.Complete = e.Complete && back.Complete
-		for _, r := range back.Results {
-			later[strings.ToLower(r.Recipient)] = append(later[strings.ToLower(r.Recipient)], r)
+	afterFilter := map[string][]Result{}
+	for _, child := range m.reinjected {
+		m.Complete = m.Complete && child.Complete
+		for _, result := range child.Results {
+			recipient := strings.ToLower(result.Recipient)
+			afterFilter[recipient] = append(afterFilter[recipient], result)
 		}
 	}
-	var results []Result
-	joined := map[string]bool{}
-	for _, r := range e.Results {
-		hop, final := r.hop(), strings.ToLower(r.Final)
-		switch next := later[final]; {
-		case r.Fate != Sent && r.Fate != Delivered:
-		case len(next) > 0 && next[0].hop() != hop:
-			p.learnFilter(hop)
-			joined[final] = true
-			for _, n := range next[:max(0, min(len(next), maxResults-len(results)))] {
-				n.Recipient, n.Filter = r.Recipient, hop
-				results = append(results, n)
-			}
-			continue
-		case p.filters[hop]:
-			r = Result{Recipient: r.Recipient, Final: r.Final, Fate: Accepted, Filter: hop}
-		}
-		results = append(results, r)
-	}
-	e.Results, e.index = results, nil
-	for _, back := range e.returned {
-		if back.Results = slices.DeleteFunc(back.Results, func(r Result) bool { return joined[strings.ToLower(r.Recipient)] }); len(back.Results) > 0 {
-			p.release(back)
+	merged := p.replaceFilterDeliveries(m, afterFilter)
+	for _, child := range m.reinjected {
+		child.Results = slices.DeleteFunc(child.Results, func(r Result) bool { return merged[strings.ToLower(r.Recipient)] })
+		if len(child.Results) > 0 {
+			p.emitOrHold(child)
 		}
 	}
-	e.returned = nil
+	m.reinjected = nil
 }
 
-// proxied gives the real client to a message that smtpd_proxy_filter has passed to a second smtpd.
-func (p *postfix) proxied(rec *record, s *session) {
-	if e, ok := p.lookUp(p.underAnyHost(onHost{rec.host, queuedAs(rec.text)})); ok && s.proxied != nil {
-		e.Client, e.session = *s.proxied, s
+// replaceFilterDeliveries rewrites the results of m. afterFilter has the results of the reinjected messages by their
+// recipients in lower case, and merged says which of its keys were used. A delivery to a known filter from which nothing
+// came back gets the fate Accepted.
+func (p *postfixParser) replaceFilterDeliveries(m *pendingMessage, afterFilter map[string][]Result) (merged map[string]bool) {
+	merged = map[string]bool{}
+	var results []Result
+	for _, result := range m.Results {
+		if result.Fate != Sent && result.Fate != Delivered {
+			results = append(results, result)
+			continue
+		}
+		hop := result.nextHop()
+		final := strings.ToLower(result.Final)
+		laterResults := afterFilter[final]
+		switch {
+		case len(laterResults) > 0 && laterResults[0].nextHop() != hop: // Mail that takes the same hop again was not filtered there.
+			p.rememberFilter(hop)
+			merged[final] = true
+			room := max(0, maxResults-len(results))
+			for _, later := range laterResults[:min(len(laterResults), room)] {
+				later.Recipient = result.Recipient
+				later.Filter = hop
+				results = append(results, later)
+			}
+		case p.filterHops[hop]:
+			results = append(results, Result{Recipient: result.Recipient, Final: result.Final, Fate: Accepted, Filter: hop})
+		default:
+			results = append(results, result)
+		}
+	}
+	m.Results = results
+	m.resultIndex = nil
+	return merged
+}
+
+// restoreProxyClient processes the line "proxy-accept" of session s. With smtpd_proxy_filter, the filter passes the mail
+// to a second smtpd before it is queued, so the queued message names the filter as its client. The line has that
+// message's queue ID, and restoreProxyClient gives the message its real client and session.
+func (p *postfixParser) restoreProxyClient(rec *record, s *session) {
+	key := p.keyOnAnyHost(hostID{rec.host, queueIDInReply(rec.text)})
+	if m, ok := p.findQueuedOrRemoved(key); ok && s.proxyClient != nil {
+		m.Client = *s.proxyClient
+		m.session = s
 	}
 }

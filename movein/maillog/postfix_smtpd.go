@@ -6,174 +6,257 @@ import (
 	"strings"
 )
 
-// cutHost reads "name[192.0.2.1]" with an optional port.
-func cutHost(s string) (name string, addr netip.Addr, port int, rest string, ok bool) {
-	name, s, _ = strings.Cut(s, "[")
-	ip, rest, _ := strings.Cut(s, "]")
+// This file reads the lines in which Postfix names an SMTP client: the sessions of smtpd, the arrival of a message, and
+// verdicts such as refusals. The methods whose names begin with "read" return whether they understood their line.
+
+// loggedHost is a host as Postfix writes it: "name[192.0.2.1]" or "name[192.0.2.1]:25".
+type loggedHost struct {
+	name string
+	addr netip.Addr
+	port int // This is 0 if the text has no port.
+}
+
+// cutHost reads a host at the beginning of s, and returns the text after it. If there is no host, all results are zero.
+func cutHost(s string) (host loggedHost, rest string, ok bool) {
+	name, afterName, _ := strings.Cut(s, "[")
+	ip, rest, _ := strings.Cut(afterName, "]")
 	if ip == "" || strings.Contains(name, " ") {
-		return "", addr, 0, "", false
+		return loggedHost{}, "", false
 	}
-	if addr = parseAddr(ip); !addr.IsValid() {
-		return "", addr, 0, "", false
+	addr := parseAddr(ip)
+	if !addr.IsValid() {
+		return loggedHost{}, "", false
 	}
-	if digits := strings.TrimPrefix(rest, ":"); len(digits) < len(rest) {
-		after := strings.TrimLeft(digits, "0123456789")
-		if number := digits[:len(digits)-len(after)]; number != "" { // an error is slow to make, and each refusal has ": " here
-			if n, err := strconv.ParseUint(number, 10, 16); err == nil {
-				port, rest = int(n), after
-			}
-		}
-	}
-	return name, addr, port, rest, true
+	port, rest := cutPort(rest)
+	return loggedHost{name: name, addr: addr, port: port}, rest, true
 }
 
-// cutClient reads a client. Postfix names it "unknown" unless its name is verified.
-func cutClient(s, tag string) (c Client, rest string, ok bool) {
-	name, addr, _, rest, ok := cutHost(s)
-	c = Client{Addr: addr, NameKnown: name != "", Port: portOf(tag)}
-	if name != "unknown" {
-		c.Name = keep(name)
+// cutPort reads a port such as ":25" at the beginning of s. If there is none, it returns 0 and s.
+func cutPort(s string) (port int, rest string) {
+	afterColon, ok := strings.CutPrefix(s, ":")
+	if !ok {
+		return 0, s
 	}
-	return c, rest, ok
+	rest = strings.TrimLeft(afterColon, "0123456789")
+	digits := afterColon[:len(afterColon)-len(rest)]
+	if digits == "" { // Each refusal has ": " here, and ParseUint would be slow to build its error.
+		return 0, s
+	}
+	n, err := strconv.ParseUint(digits, 10, 16)
+	if err != nil {
+		return 0, s
+	}
+	return int(n), rest
 }
 
-// attribute is the value behind a name such as "helo=<", up to end.
-func attribute(text, name, end string) (string, bool) {
-	_, value, ok := strings.Cut(text, name)
+// cutClient reads a client at the beginning of s, and returns the text after it. Postfix names a client "unknown" unless
+// its host name is verified. The syslog tag of the line may reveal the port to which the client connected.
+func cutClient(s, tag string) (client Client, rest string, ok bool) {
+	host, rest, ok := cutHost(s)
+	client = Client{Addr: host.addr, NameKnown: host.name != "", Port: portOf(tag)}
+	if host.name != "unknown" {
+		client.Name = boundedCopy(host.name)
+	}
+	return client, rest, ok
+}
+
+// textBetween returns the text between the first occurrence of start, such as "helo=<", and the next occurrence of end.
+// Without an end, the value is all the remaining text. ok reports whether start occurs.
+func textBetween(text, start, end string) (value string, ok bool) {
+	_, value, ok = strings.Cut(text, start)
 	value, _, _ = strings.Cut(value, end)
 	return value, ok
 }
 
-// connection follows the lines of smtpd that have no queue ID.
-func (p *postfix) connection(rec *record) {
-	key := onHost{rec.host, rec.pid}
+// trackSession processes a line of smtpd that has no queue ID. An smtpd process serves one connection at a time, so its
+// process ID identifies the session.
+func (p *postfixParser) trackSession(rec *record) {
+	key := hostID{rec.host, rec.pid}
 	if text, ok := strings.CutPrefix(rec.text, "connect from "); ok {
-		p.sessions.end(key)
-		if _, addr, _, _, ok := cutHost(text); ok {
-			p.sessions.add(key.keep(), &session{client: Client{Addr: addr}})
+		p.sessions.evict(key)
+		if host, _, ok := cutHost(text); ok {
+			p.sessions.add(key.boundedCopy(), &session{client: Client{Addr: host.addr}})
 		}
 		return
 	}
 	s, ok := p.sessions.get(key)
+	if !ok {
+		return
+	}
+	if strings.HasPrefix(rec.text, proxyAccept) {
+		p.restoreProxyClient(rec, s)
+		return
+	}
+	if !s.clientIsNamedIn(rec.text) {
+		return
+	}
 	switch {
-	case !ok:
-	case strings.HasPrefix(rec.text, proxyAccept):
-		p.proxied(rec, s)
-	case !s.isClientOf(rec.text):
 	case strings.HasPrefix(rec.text, "disconnect from "):
-		// Since Postfix 3.0 the line counts the commands. "auth=0/1" is one that failed.
-		succeeded := func(command string) bool {
-			count, ok := attribute(rec.text, command, " ")
-			return ok && !strings.HasPrefix(count, "0")
-		}
-		if succeeded(" starttls=") || portOf(rec.tag) == 465 {
-			s.client.TLS = Yes
-		} else if s.client.TLS == Unknown && strings.Contains(rec.text, " commands=") {
-			s.client.TLS = No
-		}
-		s.client.SignedIn = s.client.SignedIn || succeeded(" auth=")
-		p.sessions.end(key)
+		s.learnFromDisconnect(rec)
+		p.sessions.evict(key)
 	case strings.Contains(rec.text, "TLS connection established from "):
 		s.client.TLS = Yes
 	}
 }
 
-// isClientOf keeps sessions apart whose process IDs are cut short or missing.
-func (s *session) isClientOf(text string) bool {
-	_, client, _ := strings.Cut(text, " from ")
-	_, addr, _, _, _ := cutHost(client)
-	return addr == s.client.Addr
+// learnFromDisconnect finds out from a session's last line whether the client used TLS and signed in. Since Postfix 3.0
+// that line counts the commands, as in "ehlo=2 starttls=1 auth=0/1 commands=3/4", where 0/1 means that one attempt failed.
+func (s *session) learnFromDisconnect(rec *record) {
+	succeeded := func(command string) bool {
+		count, ok := textBetween(rec.text, command, " ")
+		return ok && !strings.HasPrefix(count, "0")
+	}
+	const implicitTLSPort = 465
+	if succeeded(" starttls=") || portOf(rec.tag) == implicitTLSPort {
+		s.client.TLS = Yes
+	} else if s.client.TLS == Unknown && strings.Contains(rec.text, " commands=") {
+		s.client.TLS = No
+	}
+	if succeeded(" auth=") {
+		s.client.SignedIn = true
+	}
 }
 
-// join finds the session of a message, and shares the account with it: before Postfix 3.9, a
-// refusal does not name the account.
-func (p *postfix) join(e *entry, rec *record, attributes string) {
-	if account, ok := attribute(attributes, "sasl_username=", ", "); ok {
-		account, _, _ = strings.Cut(account, " sasl_")
-		e.Client.Account, e.Client.SignedIn = keep(account), true
-		mechanism, _ := attribute(attributes, "sasl_method=", ",")
-		e.Client.Mechanism = keep(strings.ToUpper(mechanism))
-		p.r.signedIn(&e.Client)
+// clientIsNamedIn reports whether the host after " from " in a line is the session's client. This keeps sessions apart
+// whose process IDs are truncated or missing in the log.
+func (s *session) clientIsNamedIn(text string) bool {
+	_, afterFrom, _ := strings.Cut(text, " from ")
+	host, _, _ := cutHost(afterFrom)
+	return host.addr == s.client.Addr
+}
+
+// attachSession reads the SASL account of a message from the attributes of its line, and links the message to its session
+// if that is known. The session remembers the account for its later messages, because a refusal does not name the account
+// before Postfix 3.9.
+func (p *postfixParser) attachSession(m *pendingMessage, rec *record, attributes string) {
+	if account, ok := textBetween(attributes, "sasl_username=", ", "); ok {
+		account, _, _ = strings.Cut(account, " sasl_") // In a refusal, only a space separates the attributes.
+		mechanism, _ := textBetween(attributes, "sasl_method=", ",")
+		m.Client.SignedIn = true
+		m.Client.Account = boundedCopy(account)
+		m.Client.Mechanism = boundedCopy(strings.ToUpper(mechanism))
+		p.reader.noteSignIn(&m.Client)
 	}
-	s, ok := p.sessions.get(onHost{rec.host, rec.pid})
-	if !ok || s.client.Addr != e.Client.Addr {
+	s, ok := p.sessions.get(hostID{rec.host, rec.pid})
+	if !ok || s.client.Addr != m.Client.Addr {
 		return
 	}
-	if e.session = s; e.Client.SignedIn {
-		s.client.Account = e.Client.Account
+	m.session = s
+	if m.Client.SignedIn {
+		s.client.Account = m.Client.Account
+	} else {
+		m.Client.Account = s.client.Account
 	}
-	e.Client.Account = s.client.Account
 }
 
-// client reads "name[192.0.2.1], sasl_method=PLAIN, sasl_username=ada".
-func (p *postfix) client(key onHost, rec *record, text string) bool {
-	c, attributes, ok := cutClient(text, rec.tag)
-	switch {
-	case !ok:
+// readClient processes the arrival of a message by SMTP. text is the part after "client=", such as
+// "name[192.0.2.1], sasl_method=PLAIN, sasl_username=ada".
+//
+// The line has "NOQUEUE" in place of a queue ID if the mail goes to smtpd_proxy_filter. The session then keeps the client
+// until the filter has answered.
+func (p *postfixParser) readClient(key hostID, rec *record, text string) bool {
+	client, attributes, ok := cutClient(text, rec.tag)
+	if !ok {
 		return key.id == "NOQUEUE"
-	case key.id == "NOQUEUE":
-		e := &entry{Message: Message{Client: c}}
-		if p.join(e, rec, attributes); e.session != nil {
-			e.session.proxied = &e.Client
-		}
-	default:
-		e := p.begin(key, rec)
-		e.Client = c
-		p.join(e, rec, attributes)
 	}
+	if key.id == "NOQUEUE" {
+		unqueued := &pendingMessage{Message: Message{Client: client}}
+		p.attachSession(unqueued, rec, attributes)
+		if unqueued.session != nil {
+			unqueued.session.proxyClient = &unqueued.Client
+		}
+		return true
+	}
+	m := p.beginMessage(key, rec)
+	m.Client = client
+	p.attachSession(m, rec, attributes)
 	return true
 }
 
-// verdict reads what follows "reject: ", "discard: " or "hold: ". smtpd and milters write
+// verdict holds the parts of the text that follows "reject: ", "discard: " or "hold: ". smtpd and milters write
 //
 //	RCPT from name[192.0.2.1]: 554 5.7.1 TEXT; from=<a> to=<b> proto=ESMTP helo=<c>
 //
-// and the checks of the content write
+// and header_checks and body_checks write
 //
 //	header Subject: x from name[192.0.2.1]; from=<a> to=<b> proto=ESMTP helo=<c>: 5.7.1 TEXT
-func (p *postfix) verdict(key onHost, rec *record, daemon, action string, fate Fate, text string) bool {
-	reason, attributes := text, ""
-	for _, first := range []string{"; from=<", "; proto="} {
-		if i := strings.Index(text, first); i >= 0 {
-			reason, attributes = text[:i], text[i+1:]
+type verdict struct {
+	reason     string // This is the text before the semicolon.
+	attributes string // This is the text after the semicolon.
+	stage      string // This is the text before the first " from ", such as "RCPT".
+	client     Client
+	hasClient  bool // A client follows the first " from ".
+	sender     string
+	result     Result
+}
+
+// parseVerdict splits the text of a verdict. The result's Text is the SMTP reply in the first form, and the whole reason
+// in the second form.
+func parseVerdict(text, tag string, fate Fate) verdict {
+	v := verdict{reason: text}
+	for _, firstAttribute := range []string{"; from=<", "; proto="} {
+		if i := strings.Index(text, firstAttribute); i >= 0 {
+			v.reason = text[:i]
+			v.attributes = text[i+1:]
 			break
 		}
 	}
-	sender, _ := attribute(attributes, " from=<", ">")
-	r := Result{Fate: fate, Text: reason}
-	r.Recipient, _ = attribute(attributes, " to=<", ">")
-	r.Final = r.Recipient
-	stage, rest, _ := strings.Cut(reason, " from ")
-	c, reply, named := cutClient(rest, rec.tag)
-	if named && !strings.Contains(stage, " ") {
-		r.Text = strings.TrimPrefix(reply, ": ")
+	v.sender, _ = textBetween(v.attributes, " from=<", ">")
+	recipient, _ := textBetween(v.attributes, " to=<", ">")
+	v.result = Result{Recipient: recipient, Final: recipient, Fate: fate, Text: v.reason}
+
+	var afterFrom, afterClient string
+	v.stage, afterFrom, _ = strings.Cut(v.reason, " from ")
+	v.client, afterClient, v.hasClient = cutClient(afterFrom, tag)
+	if v.hasClient && !strings.Contains(v.stage, " ") {
+		v.result.Text = strings.TrimPrefix(afterClient, ": ")
 	}
+	return v
+}
+
+// readVerdict processes a line whose action is "reject", "discard" or "hold", with or without the prefix "milter-". text
+// is the part after the action. A verdict of the daemon cleanup applies to the message with the line's queue ID. Any other
+// verdict answers one SMTP command, and becomes a message of its own.
+func (p *postfixParser) readVerdict(key hostID, rec *record, daemon, action string, fate Fate, text string) bool {
+	v := parseVerdict(text, rec.tag, fate)
 	if daemon == "cleanup" {
-		// Only the last recipient is named.
-		r.ByContent = true
-		e := p.entry(key)
-		if e.Sender = keep(sender); r.Recipient != "" {
-			e.set(r)
-		}
-		if fate != Held {
-			p.messages.end(key)
-		}
+		p.applyContentVerdict(key, &v)
 		return true
 	}
-	switch {
-	case !named:
+	if !v.hasClient {
 		return false
-	case stage == "VRFY" || stage == "ETRN":
+	}
+	if v.stage == "VRFY" || v.stage == "ETRN" { // These commands carry no mail.
 		return true
 	}
-	hello, _ := attribute(attributes, " helo=<", ">")
-	c.Hello, r.ByContent = keep(hello), strings.HasPrefix(action, "milter-")
-	if account, ok := attribute(reason, "not owned by user ", " "); ok {
-		c.Account, c.SignedIn = keep(account), true
+	hello, _ := textBetween(v.attributes, " helo=<", ">")
+	v.client.Hello = boundedCopy(hello)
+	// The refusal of reject_sender_login_mismatch names the account.
+	if account, ok := textBetween(v.reason, "not owned by user ", " "); ok {
+		v.client.Account = boundedCopy(account)
+		v.client.SignedIn = true
 	}
-	e := &entry{began: true, Message: Message{Time: rec.time(p.r.modified), Place: p.r.place, Client: c, Sender: keep(sender)}}
-	p.join(e, rec, attributes)
-	e.set(r)
-	p.finish(e)
+	v.result.ByContent = strings.HasPrefix(action, "milter-")
+	m := &pendingMessage{
+		Message:     Message{Time: rec.time(p.reader.modified), Place: p.reader.place, Client: v.client, Sender: boundedCopy(v.sender)},
+		arrivalSeen: true,
+	}
+	p.attachSession(m, rec, v.attributes)
+	m.setResult(v.result)
+	p.finishPart(m)
 	return true
+}
+
+// applyContentVerdict records a verdict on the content of a message. The line names only the last recipient, so the
+// other recipients get no result. Unless the message is held, it never reaches the queue and is finished here.
+func (p *postfixParser) applyContentVerdict(key hostID, v *verdict) {
+	m := p.findOrAddMessage(key)
+	m.Sender = boundedCopy(v.sender)
+	v.result.ByContent = true
+	if v.result.Recipient != "" {
+		m.setResult(v.result)
+	}
+	if v.result.Fate != Held {
+		p.messages.evict(key)
+	}
 }

@@ -14,220 +14,286 @@ import (
 
 // Tracking says which part of a cluster's own message tracking to read.
 type Tracking struct {
+	// Search queries the tracking of the cluster.
 	Search       func(context.Context, *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error)
 	Since, Until time.Time
-	// Servers are the names of all nodes.
+	// Servers are the names of all nodes. They tell hops within the cluster from deliveries to other hosts.
 	Servers []string
-	// Progress is told how many of all microseconds are read. It may be nil.
+	// Progress is told how many microseconds of the period have been read. It may be nil.
 	Progress func(done, total int64)
 }
 
-// pageEvents is how many events are asked for at a time.
-const pageEvents = 20_000
+// searchLimit is the greatest number of events that one search returns.
+const searchLimit = 20_000
 
-// ReadTracking hands each message and each refusal of the period to take.
-func ReadTracking(ctx context.Context, t Tracking, take func(*Message)) (Summary, error) {
-	p := &postroad{r: newReader(take), servers: t.Servers, gaps: map[string]string{}}
-	p.r.found("Postroad tracking")
-	p.messages.evict = func(e *entry) {
-		switch {
-		case e.began:
-			e.attribute()
-			e.restore()
-			take(&e.Message)
-		case e.own:
-			p.r.LeftOut[leftOwn]++
-		case len(e.Results) > 0:
-			p.r.LeftOut[leftEarlier]++
-		}
+// ReadTracking passes each message and each refusal of the period to emit.
+func ReadTracking(ctx context.Context, t Tracking, emit func(*Message)) (Summary, error) {
+	p := &postroadParser{reader: newReader(emit), servers: t.Servers, gaps: map[string]string{}}
+	p.messages.onEvict = p.finishMessage
+	p.reader.noteFormat("Postroad tracking")
+	if err := p.readPeriod(ctx, t); err != nil {
+		return p.reader.Summary, err
 	}
-	// A search gives the latest events only, so the period is read in windows that are small enough.
-	first, end := t.Since.UnixMicro(), t.Until.UnixMicro()
-	for from, window := first, end-first; from < end; {
+	p.messages.evictAll()
+	for _, node := range slices.Sorted(maps.Keys(p.gaps)) {
+		p.reader.Gaps = append(p.reader.Gaps, fmt.Sprintf("the tracking of %s is missing or incomplete: %s", node, p.gaps[node]))
+	}
+	return p.reader.Summary, nil
+}
+
+// postroadParser joins the tracking events of all nodes into messages. It groups them by origin ID, which a message gets
+// at its first node and keeps on all others. A message stays in the table until the table is full or the period ends.
+type postroadParser struct {
+	reader   *reader
+	servers  []string // These are the names of all nodes.
+	messages table[string, *pendingMessage]
+	gaps     map[string]string // For each node whose tracking is missing or incomplete, this has the reason.
+}
+
+// readPeriod processes all events of the period. A search that reaches searchLimit returns only the latest events, so
+// the period is read in windows of time. A window that has too many events is tried again at a quarter of its length, and
+// a window with few events makes the next window twice as long.
+func (p *postroadParser) readPeriod(ctx context.Context, t Tracking) error {
+	start := t.Since.UnixMicro()
+	end := t.Until.UnixMicro()
+	window := end - start
+	for from := start; from < end; {
 		to := min(from+window, end)
-		events, limited, err := p.window(ctx, t, from, to)
+		events, limited, err := p.searchWindow(ctx, t, from, to)
 		if err != nil {
-			return p.r.Summary, err
+			return err
 		}
 		if limited && to-from > 1 {
 			window = max((to-from)/4, 1)
 			continue
 		}
-		for _, e := range events {
-			p.event(e)
+		for _, event := range events {
+			p.recordEvent(event)
 		}
-		if from = to; len(events) < pageEvents/4 {
-			window = min(2*window, end-first)
+		from = to
+		if len(events) < searchLimit/4 {
+			window = min(2*window, end-start)
 		}
 		if t.Progress != nil {
-			t.Progress(from-first, end-first)
+			t.Progress(from-start, end-start)
 		}
 	}
-	p.messages.shrink(0)
-	for _, node := range slices.Sorted(maps.Keys(p.gaps)) {
-		p.r.Gaps = append(p.r.Gaps, fmt.Sprintf("the tracking of %s is missing or incomplete: %s", node, p.gaps[node]))
-	}
-	return p.r.Summary, nil
+	return nil
 }
 
-// postroad joins the events of all nodes by the origin ID.
-type postroad struct {
-	r        *reader
-	servers  []string
-	messages table[string, *entry]
-	gaps     map[string]string
-}
-
-func (p *postroad) window(ctx context.Context, t Tracking, from, to int64) (events []*trackingv1.Event, limited bool, err error) {
+// searchWindow returns the events between two times in Unix microseconds. It needs one search for accepted mail and
+// another for refusals. limited says that the events are incomplete, because a search has reached searchLimit. Otherwise
+// searchWindow also notes the nodes that could not answer in full.
+func (p *postroadParser) searchWindow(ctx context.Context, t Tracking, from, to int64) (events []*trackingv1.Event, limited bool, err error) {
 	gaps := map[string]string{}
 	for _, refused := range []bool{false, true} {
-		m, err := t.Search(ctx, &trackingv1.SearchRequest{SinceUnixUs: from, UntilUnixUs: to, Refused: refused, Limit: pageEvents, AllNodes: true})
+		res, err := t.Search(ctx, &trackingv1.SearchRequest{SinceUnixUs: from, UntilUnixUs: to, Refused: refused, Limit: searchLimit, AllNodes: true})
 		if err != nil {
 			return nil, false, err
 		}
-		if events = append(events, m.GetEvents()...); m.GetLimited() {
+		events = append(events, res.GetEvents()...)
+		if res.GetLimited() {
 			return events, true, nil
 		}
-		maps.Copy(gaps, m.GetMissing())
-		maps.Copy(gaps, m.GetIncomplete())
+		maps.Copy(gaps, res.GetMissing())
+		maps.Copy(gaps, res.GetIncomplete())
 	}
 	maps.Copy(p.gaps, gaps)
 	return events, false, nil
 }
 
-// written is an envelope as its client gave it.
-type written struct {
+// finishMessage emits a message that has left the table, or counts it as left out if no client's arrival was seen.
+func (p *postroadParser) finishMessage(m *pendingMessage) {
+	switch {
+	case m.arrivalSeen:
+		m.matchResultsToRecipients()
+		m.undoRewrite()
+		p.reader.emit(&m.Message)
+	case m.notFromClient:
+		p.reader.LeftOut[leftOutGenerated]++
+	case len(m.Results) > 0:
+		p.reader.LeftOut[leftOutBeforeLog]++
+	}
+}
+
+// envelope is the sender and the recipients of a message.
+type envelope struct {
 	sender     string
 	recipients []string
 }
 
-// restore puts back the addresses that were rewritten at arrival, since the rules will meet them again.
-func (e *entry) restore() {
-	if e.written == nil || len(e.written.recipients) != len(e.listed) {
+// undoRewrite puts back the addresses as the client gave them, if address rewriting changed them at arrival. A replay
+// applies the rewriting rules again, so it must start from the original addresses. The two lists of recipients correspond
+// by position, and nothing is put back if their lengths differ.
+func (m *pendingMessage) undoRewrite() {
+	if m.beforeRewrite == nil || len(m.beforeRewrite.recipients) != len(m.envelopeRecipients) {
 		return
 	}
-	was := make(map[string]string, len(e.listed))
-	for i, to := range e.listed {
-		was[to] = e.written.recipients[i]
+	originalOf := make(map[string]string, len(m.envelopeRecipients))
+	for i, to := range m.envelopeRecipients {
+		originalOf[to] = m.beforeRewrite.recipients[i]
 	}
-	e.Sender = e.written.sender
-	for i := range e.Results {
-		e.Results[i].Recipient = was[e.Results[i].Recipient]
+	m.Sender = m.beforeRewrite.sender
+	for i := range m.Results {
+		m.Results[i].Recipient = originalOf[m.Results[i].Recipient]
 	}
 }
 
-// cutPeer reads "name [192.0.2.1]:25", of which only the address is always there.
-func cutPeer(peer string) (r Result, ok bool) {
-	i := strings.LastIndexByte(peer, '[')
-	if i < 0 {
-		return r, false
+// parsePeer reads the peer of an event in the form "name [192.0.2.1]:25", in which the name and the port are optional.
+// ok is false if the peer has no IP address.
+func parsePeer(peer string) (host loggedHost, ok bool) {
+	bracket := strings.LastIndexByte(peer, '[')
+	if bracket < 0 {
+		return host, false
 	}
-	_, r.Addr, r.Port, _, ok = cutHost(peer[i:])
-	r.Host = strings.TrimSpace(peer[:i])
-	return r, ok
+	host, _, ok = cutHost(peer[bracket:])
+	host.name = strings.TrimSpace(peer[:bracket])
+	return host, ok
 }
 
-func messageOf(e *trackingv1.Event) (m Message, ok bool) {
+// messageOf builds a message without results from the event of an arrival or a refusal. ok is false if the event's peer
+// is neither a local user nor a host with an IP address.
+func messageOf(event *trackingv1.Event) (m Message, ok bool) {
 	m = Message{
-		Time: time.UnixMicro(e.GetTimeUnixUs()), Place: Place{File: e.GetOriginId()}, Server: e.GetNode(), VirtualServer: e.GetVirtualServer(),
-		Sender: e.GetSender(), Size: e.GetSize(),
+		Time:          time.UnixMicro(event.GetTimeUnixUs()),
+		Place:         Place{File: event.GetOriginId()},
+		Server:        event.GetNode(),
+		VirtualServer: event.GetVirtualServer(),
+		Sender:        event.GetSender(),
+		Size:          event.GetSize(),
 	}
-	if uid, local := strings.CutPrefix(e.GetPeer(), string(phrase.LocalUser)); local {
+	if uid, local := strings.CutPrefix(event.GetPeer(), string(phrase.LocalUser)); local {
 		m.Client.User = uid
 		return m, true
 	}
-	peer, ok := cutPeer(e.GetPeer())
-	m.Client = Client{Addr: peer.Addr, Hello: peer.Host, Account: e.GetAccount(), SignedIn: e.GetAccount() != ""}
+	peer, ok := parsePeer(event.GetPeer())
+	m.Client = Client{Addr: peer.addr, Hello: peer.name, Account: event.GetAccount(), SignedIn: event.GetAccount() != ""}
 	return m, ok
 }
 
-func (p *postroad) refusal(event *trackingv1.Event) {
+// recordRefusal emits a refused connection or command as a message of its own. An event whose detail is not a 4xx or
+// 5xx reply stands for mail that was discarded in the dialogue.
+func (p *postroadParser) recordRefusal(event *trackingv1.Event) {
 	m, ok := messageOf(event)
 	command := event.GetCommand()
 	if !ok || !slices.Contains([]string{"CONNECT", "MAIL", "RCPT", "DATA", "BDAT"}, command) {
 		return
 	}
 	// A replay has neither the TLS handshake nor the commands of the client, so it cannot judge their faults.
-	if command == "CONNECT" && !isRefusal(event.GetDetail()) || strings.HasPrefix(event.GetStatus(), "5.5.") {
+	handshakeFailed := command == "CONNECT" && !isRefusal(event.GetDetail())
+	protocolError := strings.HasPrefix(event.GetStatus(), "5.5.")
+	if handshakeFailed || protocolError {
 		return
 	}
-	r := Result{Fate: Refused, Text: event.GetDetail(), ByContent: command == "DATA" || command == "BDAT"}
-	if !isRefusal(r.Text) {
-		r.Fate = Discarded
+	result := Result{Fate: Refused, Text: event.GetDetail(), ByContent: command == "DATA" || command == "BDAT"}
+	if !isRefusal(result.Text) {
+		result.Fate = Discarded
 	}
 	for _, to := range event.GetRecipients() {
-		r.Recipient, r.Final = to, to
-		m.Results = append(m.Results, r)
+		result.Recipient = to
+		result.Final = to
+		m.Results = append(m.Results, result)
 	}
 	if len(m.Results) == 0 {
-		m.Results = []Result{r}
+		m.Results = []Result{result}
 	}
-	p.r.take(&m)
+	p.reader.emit(&m)
 }
 
-func (p *postroad) event(event *trackingv1.Event) {
-	p.r.Lines++
+// recordEvent adds one tracking event to its message.
+func (p *postroadParser) recordEvent(event *trackingv1.Event) {
+	p.reader.Lines++
 	if event.GetKind() == trackingv1.EventKind_EVENT_KIND_REFUSE {
-		p.refusal(event)
+		p.recordRefusal(event)
 		return
 	}
 	key := event.GetOriginId()
-	e, ok := p.messages.get(key)
+	m, ok := p.messages.get(key)
 	if !ok {
-		e = &entry{}
-		p.messages.add(key, e)
+		m = &pendingMessage{}
+		p.messages.add(key, m)
 	}
 	switch event.GetKind() {
 	case trackingv1.EventKind_EVENT_KIND_RESOLVE:
-		if event.GetSource() == "REWRITE" && !e.queued && e.written == nil { // later ones are of departures
-			e.written = &written{event.GetSender(), event.GetRecipients()}
+		// Only the first rewrite before routing happened at arrival. Later rewrites apply to mail that leaves.
+		if event.GetSource() == "REWRITE" && !m.queued && m.beforeRewrite == nil {
+			m.beforeRewrite = &envelope{sender: event.GetSender(), recipients: event.GetRecipients()}
 		}
 	case trackingv1.EventKind_EVENT_KIND_DSN:
-		e.own = true
+		m.notFromClient = true
 	case trackingv1.EventKind_EVENT_KIND_RECEIVE:
-		switch m, ok := messageOf(event); {
-		case !ok || !slices.Contains([]string{"SMTP", "HTTP", "GRPC"}, event.GetSource()):
-			e.own = e.own || event.GetQueueId() == key
-		case !e.began:
-			m.Results = e.Results
-			e.Message, e.began, e.listed = m, true, event.GetRecipients()
-		}
+		m.recordReceive(event)
 	default:
-		p.outcome(e, event)
+		p.recordOutcome(m, event)
 	}
-	p.messages.weigh(key, e.weight())
+	p.messages.setWeight(key, m.weight())
 }
 
-func (p *postroad) outcome(e *entry, event *trackingv1.Event) {
-	r, remote := cutPeer(event.GetPeer())
-	e.queued = e.queued || event.GetKind() == trackingv1.EventKind_EVENT_KIND_ROUTE
-	if first, _ := word(event.GetPeer()); slices.Contains(p.servers, first) {
-		return // the next node tells the rest
-	}
-	switch kind := event.GetKind(); {
-	case kind == trackingv1.EventKind_EVENT_KIND_ROUTE && phrase.ByMX.In(event.GetPeer()):
-		r = Result{Fate: Sent, ByMX: true, provisional: true}
-	case kind == trackingv1.EventKind_EVENT_KIND_ROUTE:
+// recordReceive processes a RECEIVE event. The first arrival from a client supplies the client and the envelope, and later
+// arrivals are hops within the cluster. If a message has its origin in an event without a client, a node generated it.
+func (m *pendingMessage) recordReceive(event *trackingv1.Event) {
+	arrival, hasClient := messageOf(event)
+	fromClient := hasClient && slices.Contains([]string{"SMTP", "HTTP", "GRPC"}, event.GetSource())
+	if !fromClient {
+		if event.GetQueueId() == event.GetOriginId() {
+			m.notFromClient = true
+		}
 		return
-	case kind == trackingv1.EventKind_EVENT_KIND_DELIVER:
-		r = Result{Fate: Delivered, Text: event.GetPeer()}
-	case kind == trackingv1.EventKind_EVENT_KIND_FREEZE:
-		r = Result{Fate: Held, Text: event.GetDetail(), provisional: true}
-	case remote && event.GetSource() == "QUEUE":
-		r.Fate, r.provisional = Sent, kind == trackingv1.EventKind_EVENT_KIND_DEFER
-	case kind == trackingv1.EventKind_EVENT_KIND_FAIL && event.GetSource() == "RULE":
-		r = Result{Fate: Discarded, Text: event.GetDetail()}
-	case kind == trackingv1.EventKind_EVENT_KIND_FAIL && event.GetSource() != "ADMIN":
-		r = Result{Fate: Bounced, Text: event.GetDetail(), ByContent: event.GetSource() == "MILTER"}
-	default:
+	}
+	if m.arrivalSeen {
+		return
+	}
+	arrival.Results = m.Results // The events of another node may have come first.
+	m.Message = arrival
+	m.arrivalSeen = true
+	m.envelopeRecipients = event.GetRecipients()
+}
+
+// recordOutcome records the result that an event gives to its recipients, if it gives any.
+func (p *postroadParser) recordOutcome(m *pendingMessage, event *trackingv1.Event) {
+	if event.GetKind() == trackingv1.EventKind_EVENT_KIND_ROUTE {
+		m.queued = true
+	}
+	if peerName, _ := cutWord(event.GetPeer()); slices.Contains(p.servers, peerName) {
+		return // The mail goes to another node, whose events have the result.
+	}
+	outcome, ok := resultOfEvent(event)
+	if !ok {
 		return
 	}
 	for _, to := range event.GetRecipients() {
-		r := r
-		if i := e.find(to, to); i >= 0 {
-			r.ByMX = r.ByMX || e.Results[i].ByMX
+		result := outcome
+		result.Recipient = to
+		result.Final = to
+		if i := m.findResult(to, to); i >= 0 && m.Results[i].ByMX { // Only the earlier ROUTE event knows of the MX lookup.
+			result.ByMX = true
 		}
-		r.Recipient, r.Final = to, to
-		e.set(r)
+		m.setResult(result)
 	}
+}
+
+// resultOfEvent translates an event into a result without addresses. ok is false if the event decides no recipient's
+// fate. Any attempt at another host counts as Sent, even if it failed, because it shows the chosen route.
+func resultOfEvent(event *trackingv1.Event) (result Result, ok bool) {
+	kind := event.GetKind()
+	source := event.GetSource()
+	peer, peerIsHost := parsePeer(event.GetPeer())
+	switch {
+	case kind == trackingv1.EventKind_EVENT_KIND_ROUTE && phrase.ByMX.In(event.GetPeer()):
+		return Result{Fate: Sent, ByMX: true, provisional: true}, true
+	case kind == trackingv1.EventKind_EVENT_KIND_ROUTE:
+		return Result{}, false
+	case kind == trackingv1.EventKind_EVENT_KIND_DELIVER:
+		return Result{Fate: Delivered, Text: event.GetPeer()}, true
+	case kind == trackingv1.EventKind_EVENT_KIND_FREEZE:
+		return Result{Fate: Held, Text: event.GetDetail(), provisional: true}, true
+	case peerIsHost && source == "QUEUE":
+		deferred := kind == trackingv1.EventKind_EVENT_KIND_DEFER
+		return Result{Fate: Sent, Host: peer.name, Addr: peer.addr, Port: peer.port, provisional: deferred}, true
+	case kind == trackingv1.EventKind_EVENT_KIND_FAIL && source == "RULE":
+		return Result{Fate: Discarded, Text: event.GetDetail()}, true
+	case kind == trackingv1.EventKind_EVENT_KIND_FAIL && source != "ADMIN":
+		return Result{Fate: Bounced, Text: event.GetDetail(), ByContent: source == "MILTER"}, true
+	}
+	return Result{}, false
 }

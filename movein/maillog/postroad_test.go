@@ -16,8 +16,8 @@ func TestFaultsOfTheDialogueAreNoMessages(t *testing.T) {
 		{"CONNECT", "5.7.1", "554 5.7.1 Connections from your address are not allowed", 1},
 	} {
 		got := 0
-		p := postroad{r: newReader(func(*Message) { got++ })}
-		p.refusal(&trackingv1.Event{Source: "SMTP", Peer: "mfp [10.0.0.1]", Command: c.command, Status: c.status, Detail: c.detail})
+		p := postroadParser{reader: newReader(func(*Message) { got++ })}
+		p.recordRefusal(&trackingv1.Event{Source: "SMTP", Peer: "mfp [10.0.0.1]", Command: c.command, Status: c.status, Detail: c.detail})
 		if got != c.want {
 			t.Errorf("%s: %d messages, want %d", c.detail, got, c.want)
 		}

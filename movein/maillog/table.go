@@ -1,87 +1,96 @@
 package maillog
 
-// maxWeight bounds a table. A message weighs 1, and 1 more for each of its results.
+// maxWeight is the limit of a table. Weight is a rough measure of memory: a value weighs 1 when it is added, and a
+// message gains about 1 for each of its recipients.
 const maxWeight = 150_000
 
-// table keeps what is still incomplete, in the order in which it came.
+// table is a map of limited size that remembers the order of insertion. It holds the messages and sessions of which
+// more lines may follow. When it becomes too heavy, it evicts its oldest values. onEvict must be set before use.
 type table[K comparable, V any] struct {
-	// evict gets the oldest values when the table is too heavy, and all values at the end.
-	evict       func(V)
-	rows        map[K]*row[K, V]
-	first, last *row[K, V]
-	weight      int
+	// onEvict receives each evicted value, after the value has left the table.
+	onEvict        func(V)
+	rows           map[K]*tableRow[K, V]
+	oldest, newest *tableRow[K, V]
+	weight         int // This is the sum of the rows' weights.
 }
 
-type row[K comparable, V any] struct {
-	key        K
-	value      V
-	weight     int
-	prev, next *row[K, V]
+// tableRow is one value of a table, and an element of the table's doubly linked list.
+type tableRow[K comparable, V any] struct {
+	key          K
+	value        V
+	weight       int
+	older, newer *tableRow[K, V]
 }
 
-func (t *table[K, V]) get(k K) (v V, ok bool) {
-	if r := t.rows[k]; r != nil {
-		return r.value, true
+// get looks up a value. It does not change the order of eviction.
+func (t *table[K, V]) get(key K) (value V, ok bool) {
+	if row := t.rows[key]; row != nil {
+		return row.value, true
 	}
-	return v, false
+	return value, false
 }
 
-// add puts in a value whose key is not in the table. The table keeps the key.
-func (t *table[K, V]) add(k K, v V) {
-	t.shrink(maxWeight - 1)
+// add inserts a value with the weight 1, and evicts old values to make room. The key must not be in the table yet. The
+// table retains the key, so a key that is part of a long line should be copied first.
+func (t *table[K, V]) add(key K, value V) {
+	t.shrinkTo(maxWeight - 1)
 	if t.rows == nil {
-		t.rows = map[K]*row[K, V]{}
+		t.rows = map[K]*tableRow[K, V]{}
 	}
-	r := &row[K, V]{key: k, value: v, weight: 1, prev: t.last}
-	if t.last == nil {
-		t.first = r
+	row := &tableRow[K, V]{key: key, value: value, weight: 1, older: t.newest}
+	if t.newest == nil {
+		t.oldest = row
 	} else {
-		t.last.next = r
+		t.newest.newer = row
 	}
-	t.rows[k], t.last = r, r
+	t.newest = row
+	t.rows[key] = row
 	t.weight++
 }
 
-// weigh notes that a value has grown. That may evict it.
-func (t *table[K, V]) weigh(k K, weight int) {
-	if r := t.rows[k]; r != nil {
-		t.weight += weight - r.weight
-		r.weight = weight
-		t.shrink(maxWeight)
+// setWeight records the new weight of a value, if the key is in the table. That may evict values, including this value.
+func (t *table[K, V]) setWeight(key K, weight int) {
+	if row := t.rows[key]; row != nil {
+		t.weight += weight - row.weight
+		row.weight = weight
+		t.shrinkTo(maxWeight)
 	}
 }
 
-// take removes a value without evicting it.
-func (t *table[K, V]) take(k K) (v V, ok bool) {
-	r := t.rows[k]
-	if r == nil {
-		return v, false
+// remove takes a value out of the table and returns it, without calling onEvict.
+func (t *table[K, V]) remove(key K) (value V, ok bool) {
+	row := t.rows[key]
+	if row == nil {
+		return value, false
 	}
-	delete(t.rows, k)
-	t.weight -= r.weight
-	if r.prev == nil {
-		t.first = r.next
+	delete(t.rows, key)
+	t.weight -= row.weight
+	if row.older == nil {
+		t.oldest = row.newer
 	} else {
-		r.prev.next = r.next
+		row.older.newer = row.newer
 	}
-	if r.next == nil {
-		t.last = r.prev
+	if row.newer == nil {
+		t.newest = row.older
 	} else {
-		r.next.prev = r.prev
+		row.newer.older = row.older
 	}
-	return r.value, true
+	return row.value, true
 }
 
-// end evicts one value, if it is there.
-func (t *table[K, V]) end(k K) {
-	if v, ok := t.take(k); ok {
-		t.evict(v)
+// evict removes a value and passes it to onEvict. It does nothing if the key is not in the table.
+func (t *table[K, V]) evict(key K) {
+	if value, ok := t.remove(key); ok {
+		t.onEvict(value)
 	}
 }
 
-// shrink evicts the oldest values until the table weighs no more than most.
-func (t *table[K, V]) shrink(most int) {
-	for t.weight > most {
-		t.end(t.first.key)
+// shrinkTo evicts the oldest values until the table weighs no more than limit.
+func (t *table[K, V]) shrinkTo(limit int) {
+	for t.weight > limit {
+		t.evict(t.oldest.key)
 	}
 }
+
+// evictAll evicts all values, oldest first.
+func (t *table[K, V]) evictAll() { t.shrinkTo(0) }

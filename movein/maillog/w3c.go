@@ -6,96 +6,116 @@ import (
 	"time"
 )
 
-// w3c is the state of a log whose "#Fields:" line names its columns. Exchange and IIS write such
-// logs, and their versions and settings differ in the columns.
-type w3c struct {
-	date string // of "#Date:"
-	send bool   // it is Exchange's SMTP send log, which has the columns of the receive log
-	// row reads a line and says whether it was understood. It is nil before "#Fields:".
-	row   func(line string) bool
-	cells []string
+// w3cFile is the state of a log in the W3C extended format, whose "#Fields:" line names its columns. Exchange and IIS
+// write such logs. Their versions and settings differ in the columns, so each column is found by its name.
+type w3cFile struct {
+	date      string // This is the day of the "#Date:" line, for logs without a column for the date.
+	isSendLog bool   // The file is Exchange's SMTP send log, which has the same columns as the receive log.
+	// readRow processes a line and reports whether it was understood. It is nil before the "#Fields:" line.
+	readRow func(line string) bool
+	cells   []string // This buffer is reused for the cells of each line.
 }
 
-// columns are the names of a log's fields.
-type columns []string
+// columnNames are the names in a "#Fields:" line.
+type columnNames []string
 
-// column is the position of a field, or -1.
+// column is the position of a field in a row, or -1 if the log does not have the field.
 type column int
 
-func (c columns) find(name string) column { return column(slices.Index(c, name)) }
+// find returns the column with the given name.
+func (c columnNames) find(name string) column { return column(slices.Index(c, name)) }
 
-func (c columns) has(names ...string) bool {
-	return !slices.ContainsFunc(names, func(name string) bool { return c.find(name) < 0 })
+// hasAll reports whether the log has all the named columns.
+func (c columnNames) hasAll(names ...string) bool {
+	for _, name := range names {
+		if c.find(name) < 0 {
+			return false
+		}
+	}
+	return true
 }
 
-// of is empty if the row has no such field.
-func (c column) of(cells []string) string {
-	if c < 0 || int(c) >= len(cells) {
+// of returns the column's cell in a row. It returns "" if the log lacks the column or the row is too short.
+func (c column) of(row []string) string {
+	if c < 0 || int(c) >= len(row) {
 		return ""
 	}
-	return cells[c]
+	return row[c]
 }
 
-func (r *reader) directive(line string) error {
+// readW3CDirective processes a line that begins with "#", and ignores directives that it does not know.
+func (r *reader) readW3CDirective(line string) error {
 	name, value, _ := strings.Cut(line, ": ")
 	switch name {
 	case "#Date":
-		r.w3c.date, _ = word(keep(value))
+		r.w3c.date, _ = cutWord(boundedCopy(value))
 	case "#Log-type":
-		r.w3c.send = strings.Contains(value, "SMTP Send")
+		r.w3c.isSendLog = strings.Contains(value, "SMTP Send")
 	case "#Fields":
-		return r.fields(strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' }))
+		return r.chooseRowReader(strings.FieldsFunc(value, func(c rune) bool { return c == ',' || c == ' ' }))
 	}
 	return nil
 }
 
-func (r *reader) fields(c columns) error {
+// chooseRowReader recognises the kind of log by its columns, and selects the parser for the following rows. It returns an
+// error with advice for a mail log that lacks the facts for a replay. The rows of an unknown log count as not understood.
+func (r *reader) chooseRowReader(names columnNames) error {
 	switch {
-	case c.has("event-id", "source", "recipient-address", "message-id"):
-		r.found("Exchange message tracking")
-		r.w3c.row = r.tracking.rows(c)
-	case c.has("session-id", "remote-endpoint", "event", "data") && r.w3c.send:
-		return unusable("this is Exchange's SMTP send log, which has no clients; name the folder SmtpReceive or MessageTracking")
-	case c.has("session-id", "remote-endpoint", "event", "data"):
-		r.found("Exchange SMTP receive")
-		r.w3c.row = r.receive.rows(c)
-	case c.has("c-ip", "cs-method", "cs-uri-query"):
-		r.found("IIS SMTP")
-		r.w3c.row = r.iis.rows(c)
-	case c.has("cs-method"):
-		return unusable("this IIS log has no addresses; in the logging properties of the SMTP virtual server, " +
+	case names.hasAll("event-id", "source", "recipient-address", "message-id"):
+		r.noteFormat("Exchange message tracking")
+		r.w3c.readRow = r.tracking.rowReader(names)
+	case names.hasAll("session-id", "remote-endpoint", "event", "data"):
+		if r.w3c.isSendLog {
+			return unusableLogError("this is Exchange's SMTP send log, which has no clients; name the folder SmtpReceive or MessageTracking")
+		}
+		r.noteFormat("Exchange SMTP receive")
+		r.w3c.readRow = r.receive.rowReader(names)
+	case names.hasAll("c-ip", "cs-method", "cs-uri-query"):
+		r.noteFormat("IIS SMTP")
+		r.w3c.readRow = r.iis.rowReader(names)
+	case names.hasAll("cs-method"):
+		return unusableLogError("this IIS log has no addresses; in the logging properties of the SMTP virtual server, " +
 			"select Client IP Address, Method, URI Query and Protocol Status, and collect a new log")
 	default:
-		r.w3c.row = func(string) bool { return false }
+		r.w3c.readRow = func(string) bool { return false }
 	}
 	return nil
 }
 
-// csv splits a line of Exchange. The cells are valid until the next call. Doubled quotes within a
-// cell stay doubled, since no field that is read here has any.
-func (w *w3c) csv(line string) []string {
+// splitCSV splits a line of Exchange at its commas. The result is valid until the next line is split. Doubled quotes
+// within a quoted cell stay doubled, since no field that is read here has any.
+func (w *w3cFile) splitCSV(line string) []string {
 	w.cells = w.cells[:0]
 	for more := true; more; {
 		var cell string
-		if !strings.HasPrefix(line, `"`) {
+		if strings.HasPrefix(line, `"`) {
+			end := closingQuote(line)
+			cell = line[1:end]
+			_, line, more = strings.Cut(line[end:], ",")
+		} else {
 			cell, line, more = strings.Cut(line, ",")
-			w.cells = append(w.cells, cell)
-			continue
 		}
-		end := 1
-		for ; end < len(line) && (line[end] != '"' || strings.HasPrefix(line[end:], `""`)); end++ {
-			if line[end] == '"' {
-				end++
-			}
-		}
-		w.cells = append(w.cells, line[1:end])
-		_, line, more = strings.Cut(line[end:], ",")
+		w.cells = append(w.cells, cell)
 	}
 	return w.cells
 }
 
-// words splits a line of IIS, which writes "-" for an empty field.
-func (w *w3c) words(line string) []string {
+// closingQuote returns the position of the quote that ends the CSV cell at the beginning of s, or len(s) if it is missing.
+func closingQuote(s string) int {
+	for i := 1; i < len(s); i++ {
+		if s[i] != '"' {
+			continue
+		}
+		if !strings.HasPrefix(s[i:], `""`) {
+			return i
+		}
+		i++ // A doubled quote belongs to the cell.
+	}
+	return len(s)
+}
+
+// splitAtSpaces splits a line of IIS, which writes "-" for an empty field. The result is valid until the next line is split.
+func (w *w3cFile) splitAtSpaces(line string) []string {
 	w.cells = w.cells[:0]
 	for cell := range strings.SplitSeq(line, " ") {
 		if cell == "-" {
@@ -106,7 +126,7 @@ func (w *w3c) words(line string) []string {
 	return w.cells
 }
 
-// parseW3CTime reads the times of Exchange and IIS, which are in UTC.
+// parseW3CTime reads a time of Exchange or IIS, which both log in UTC. It returns zero if s is no such time.
 func parseW3CTime(s string) time.Time {
 	t, err := time.Parse(time.RFC3339, s)
 	if err != nil {
@@ -115,14 +135,15 @@ func parseW3CTime(s string) time.Time {
 	return t
 }
 
-// pathOf is the address in "FROM:<a@example.com> SIZE=5", with or without the brackets. blank is
-// the character that stands for a blank.
-func pathOf(argument, blank string) (address, parameters string) {
+// parsePath splits the argument of MAIL or RCPT, such as "FROM:<a@example.com> SIZE=5", into the address and the
+// parameters. The angle brackets may be missing. space is the character that the log writes for a space, which is "+" in IIS.
+func parsePath(argument, space string) (address, parameters string) {
 	_, path, _ := strings.Cut(argument, ":")
-	path, bracketed := strings.CutPrefix(strings.TrimLeft(path, blank), "<")
+	path, bracketed := strings.CutPrefix(strings.TrimLeft(path, space), "<")
+	end := space
 	if bracketed {
-		blank = ">"
+		end = ">"
 	}
-	address, parameters, _ = strings.Cut(path, blank)
-	return keep(address), parameters
+	address, parameters, _ = strings.Cut(path, end)
+	return boundedCopy(address), parameters
 }

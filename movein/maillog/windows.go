@@ -15,23 +15,29 @@ type WindowsClient struct {
 	Mechanism string     `json:"mechanism"`
 }
 
-// MaxWindowsClients is the number at which [Summary.WindowsClients] ends.
+// MaxWindowsClients is the greatest number of entries in [Summary.WindowsClients]. Further clients are not listed.
 const MaxWindowsClients = 10_000
 
-// UsesWindows says whether the client is known to have signed in with Kerberos or NTLM.
+// UsesWindows reports whether the client is known to have signed in with Kerberos or NTLM.
 func (c *Client) UsesWindows() bool {
-	return c.SignedIn && (c.Mechanism == "GSSAPI" || c.Mechanism == "NTLM")
+	isWindowsMechanism := c.Mechanism == "GSSAPI" || c.Mechanism == "NTLM"
+	return c.SignedIn && isWindowsMechanism
 }
 
-// signedIn notes a client that has just signed in. The list stays sorted.
-func (r *reader) signedIn(c *Client) {
+// noteSignIn adds a client that has just signed in to [Summary.WindowsClients], if it used Kerberos or NTLM. The list
+// stays sorted and has no duplicates.
+func (r *reader) noteSignIn(c *Client) {
 	if !c.UsesWindows() || len(r.WindowsClients) >= MaxWindowsClients {
 		return
 	}
-	w := WindowsClient{c.Addr, c.Account, c.Mechanism}
-	if i, found := slices.BinarySearchFunc(r.WindowsClients, w, func(a, b WindowsClient) int {
-		return cmp.Or(a.Client.Compare(b.Client), strings.Compare(a.Account, b.Account), strings.Compare(a.Mechanism, b.Mechanism))
-	}); !found {
-		r.WindowsClients = slices.Insert(r.WindowsClients, i, w)
+	client := WindowsClient{Client: c.Addr, Account: c.Account, Mechanism: c.Mechanism}
+	i, listed := slices.BinarySearchFunc(r.WindowsClients, client, compareWindowsClients)
+	if !listed {
+		r.WindowsClients = slices.Insert(r.WindowsClients, i, client)
 	}
+}
+
+// compareWindowsClients orders clients by address, then by account, and then by mechanism.
+func compareWindowsClients(a, b WindowsClient) int {
+	return cmp.Or(a.Client.Compare(b.Client), strings.Compare(a.Account, b.Account), strings.Compare(a.Mechanism, b.Mechanism))
 }
