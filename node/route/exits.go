@@ -9,62 +9,89 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Exit is a way by which this server itself hands mail to another host or to a mailbox store.
+// Exit is a way by which this server itself hands mail to a host outside the cluster or to a mailbox store.
 type Exit struct {
 	// Object is the connector, virtual server, server or rule that configures the exit.
 	Object directory.Key
-	// Hop has no Domain.
+	// Hop is the hop that mail would take. Its Domain is empty, because it stands for no particular destination.
 	Hop mail.Hop
 	// AnyDomain says that the exit takes mail for all domains that have no better route.
 	AnyDomain bool
 }
 
-// Exits lists the mailbox store, the way out without a connector, the sockets of redirect rules, and the SMTP and foreign
-// connectors of which this server is a bridgehead. It leaves out connectors that are disabled or
-// take no new mail.
+// Exits lists the exits of this server in this order: the mailbox store, the virtual server if outside mail leaves without
+// a connector, the sockets of redirect rules, and the SMTP and foreign connectors over which this server sends. It leaves
+// out connectors that are disabled or hard-drained, because they take no new mail.
 func (r *Route) Exits() []Exit {
-	v := r.now.Load()
-	all := []Exit{{Object: directory.Key{Kind: directory.KindServer, Name: v.self.Name}, Hop: v.local()}}
-	dest := mail.Destination{Place: mail.PlaceForeign, Type: directory.TypeSMTP}
-	if v.table.ToAddress(directory.TypeSMTP, "anywhere.invalid", nil).Kind == routing.Direct {
-		if h := v.direct(dest, ""); h.VirtualServerName != "" {
-			all = append(all, Exit{directory.Key{Kind: directory.KindVirtualServer, Name: h.VirtualServerName}, h, true})
+	s := r.current.Load()
+	exits := []Exit{{Object: directory.Key{Kind: directory.KindServer, Name: s.self.Name}, Hop: s.toMailboxStore()}}
+	anyAddress := mail.Destination{Place: mail.PlaceForeign, Type: directory.TypeSMTP}
+
+	if s.table.ToAddress(directory.TypeSMTP, "anywhere.invalid", nil).Kind == routing.Direct {
+		if hop := s.withoutConnector(anyAddress, ""); hop.VirtualServerName != "" {
+			key := directory.Key{Kind: directory.KindVirtualServer, Name: hop.VirtualServerName}
+			exits = append(exits, Exit{Object: key, Hop: hop, AnyDomain: true})
 		}
 	}
-	for _, rule := range v.conf.MailRules() {
+
+	for _, rule := range s.config.MailRules() {
 		servers := rule.Spec.GetServers()
-		if to := rule.Spec.GetTo(); directory.IsSocket(to) && (len(servers) == 0 || slices.Contains(servers, v.self.Name)) {
-			all = append(all, Exit{Object: directory.Key{Kind: directory.KindMailRule, Name: rule.Name}, Hop: r.Via(to, mail.Class{})})
+		appliesHere := len(servers) == 0 || slices.Contains(servers, s.self.Name)
+		if to := rule.Spec.GetTo(); directory.IsSocket(to) && appliesHere {
+			key := directory.Key{Kind: directory.KindMailRule, Name: rule.Name}
+			exits = append(exits, Exit{Object: key, Hop: r.Via(to, mail.Class{})})
 		}
 	}
-	for i := range v.top.Connectors {
-		c, kind := &v.top.Connectors[i], directory.KindSMTPConnector
-		ours := slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return b.Server == v.top.Self })
-		if _, inside := v.conf.RoutingGroupConnectorByGUID(directory.GUID(c.GUID)); inside || !ours || c.Disabled || c.Drain == routing.DrainHard {
+
+	for i := range s.topology.Connectors {
+		connector := &s.topology.Connectors[i]
+		if !s.isExit(connector) {
 			continue
 		}
-		if _, ok := v.conf.ForeignConnectorByGUID(directory.GUID(c.GUID)); ok {
-			kind = directory.KindForeignConnector
+		key := directory.Key{Kind: directory.KindSMTPConnector, Name: connector.Name}
+		if _, ok := s.config.ForeignConnectorByGUID(directory.GUID(connector.GUID)); ok {
+			key.Kind = directory.KindForeignConnector
 		}
-		all = append(all, Exit{
-			directory.Key{Kind: kind, Name: c.Name}, v.over(dest, routing.Decision{Via: c.GUID}),
-			slices.ContainsFunc(c.AddressSpaces, func(s routing.AddressSpace) bool {
-				return s.Pattern == "*" && strings.EqualFold(s.Type, directory.TypeSMTP)
-			}),
+		exits = append(exits, Exit{
+			Object:    key,
+			Hop:       s.viaConnector(anyAddress, routing.Decision{Via: connector.GUID}),
+			AnyDomain: slices.ContainsFunc(connector.AddressSpaces, matchesAllDomains),
 		})
 	}
-	return all
+	return exits
 }
 
-// Bridgeheads names the servers that send over a connector.
-func (r *Route) Bridgeheads(connector string) (names []string) {
-	v := r.now.Load()
-	for i := range v.top.Connectors {
-		if c := &v.top.Connectors[i]; c.Name == connector && c.Kind != routing.RoutingGroupConnector {
-			for _, b := range c.Bridgeheads {
-				if s, ok := v.conf.ServerByGUID(directory.GUID(b.Server)); ok {
-					names = append(names, s.Name)
-				}
+// isExit reports whether a connector is an SMTP or foreign connector that takes new mail, and has this server among its
+// bridgeheads, which are the servers that send over it.
+func (s *snapshot) isExit(connector *routing.Connector) bool {
+	if _, ok := s.config.RoutingGroupConnectorByGUID(directory.GUID(connector.GUID)); ok {
+		return false
+	}
+	isBridgehead := slices.ContainsFunc(connector.Bridgeheads, func(b routing.Bridgehead) bool { return b.Server == s.topology.Self })
+	return isBridgehead && takesNewMail(connector)
+}
+
+// takesNewMail reports whether a connector is neither disabled nor hard-drained.
+func takesNewMail(connector *routing.Connector) bool {
+	return !connector.Disabled && connector.Drain != routing.DrainHard
+}
+
+// matchesAllDomains reports whether an address space, which is a connector's pattern for addresses, is "SMTP:*".
+func matchesAllDomains(space routing.AddressSpace) bool {
+	return space.Pattern == "*" && strings.EqualFold(space.Type, directory.TypeSMTP)
+}
+
+// Bridgeheads returns the names of the servers that send over the SMTP or foreign connector with the given name.
+func (r *Route) Bridgeheads(connectorName string) (names []string) {
+	s := r.current.Load()
+	for i := range s.topology.Connectors {
+		connector := &s.topology.Connectors[i]
+		if connector.Name != connectorName || connector.Kind == routing.RoutingGroupConnector {
+			continue
+		}
+		for _, bridgehead := range connector.Bridgeheads {
+			if server, ok := s.config.ServerByGUID(directory.GUID(bridgehead.Server)); ok {
+				names = append(names, server.Name)
 			}
 		}
 	}

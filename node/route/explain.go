@@ -10,78 +10,116 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Explain decides like [Route.Hop], by the same code, and tells how, all objects by their names.
+// Explain decides like [Route.Hop], by the same code, and returns the decision with its reasons for an administrator. The
+// result lists the connectors (routes) and the bridgeheads (their servers) that were considered, all by their names.
 func (r *Route) Explain(dest mail.Destination, class mail.Class, visited []mail.GUID) *topologyv1.Route {
-	e, _ := r.now.Load().explain(r.holds.Load(), dest, class, visited)
-	return e
+	explanation, _ := r.current.Load().explain(r.holds.Load(), dest, class, visited)
+	return explanation
 }
 
-// ExplainRedirect is [Route.Explain] for mail that a rule sends to a host or, without one, over
-// the connector of dest. Routing has no choice to explain then.
+// ExplainRedirect is [Route.Explain] for mail that a rule redirects. The rule names a host, or, if host is empty, the
+// connector in dest. Routing has no choice then, so the result lists no candidates.
 func (r *Route) ExplainRedirect(host string, dest mail.Destination, class mail.Class, visited []mail.GUID) *topologyv1.Route {
-	v := r.now.Load()
+	s := r.current.Load()
 	if host != "" {
-		return v.named(dest, r.Via(host, class))
+		return s.describeHop(dest, r.Via(host, class))
 	}
-	e, h := v.explain(r.holds.Load(), dest, class, visited)
-	e.Candidates, e.Reasons = nil, []string{h.Reason}
-	return e
+	explanation, hop := s.explain(r.holds.Load(), dest, class, visited)
+	explanation.Candidates = nil
+	explanation.Reasons = []string{hop.Reason}
+	return explanation
 }
 
-func (v *view) explain(holds *Holds, dest mail.Destination, class mail.Class, visited []mail.GUID) (*topologyv1.Route, mail.Hop) {
+// explain does the work of [Route.Explain], and also returns the hop that it explains.
+func (s *snapshot) explain(holds *Holds, dest mail.Destination, class mail.Class, visited []mail.GUID) (*topologyv1.Route, mail.Hop) {
 	if dest.Unresolved() {
-		h := v.unresolved(dest.Connector)
-		e := v.named(dest, h)
-		e.Reasons = []string{h.Reason}
-		return e, h
+		hop := s.toUnresolvedHost(dest.Connector)
+		explanation := s.describeHop(dest, hop)
+		explanation.Reasons = []string{hop.Reason}
+		return explanation, hop
 	}
-	m := message(dest, class, visited)
-	var x routing.Explanation
+	decision := s.decideWithReasons(dest, class, visited)
+	hop := s.handOverIfRefused(holds, s.hopFor(dest, decision.Decision), visited)
+
+	explanation := s.describeHop(dest, hop)
+	if hop.Kind == mail.HopLMTP && dest.Place != mail.PlaceForeign { // The LMTP server is the mailbox store, and no gateway.
+		explanation.Result = "local"
+	}
+	// Mail for an outside address has a connector by which it leaves. Other mail shows the connector that this hop crosses.
+	explanation.Connector = cmp.Or(s.connectorName(decision.Connector), s.connectorName(decision.Via))
+	explanation.Cost = int32(decision.Cost)
+	explanation.Path = s.groupNames(decision.Path)
+	explanation.Reasons = slices.Compact(append(decision.Reasons, hop.Reason))
+	explanation.Candidates = s.describeCandidates(decision.Candidates)
+	explanation.Bridgeheads = s.describeRanking(decision.Bridgeheads, hop)
+	return explanation, hop
+}
+
+// decideWithReasons asks the routing table for its decision together with the alternatives that it considered.
+func (s *snapshot) decideWithReasons(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Explanation {
+	m := routingMessage(dest, class, visited)
 	switch dest.Place {
 	case mail.PlaceLocal:
-		x = v.table.ExplainServer(v.top.Self, &m)
+		return s.table.ExplainServer(s.topology.Self, &m)
 	case mail.PlaceServer:
-		x = v.table.ExplainServer(v.serverFor(dest, &m), &m)
-	default:
-		x = v.table.ExplainAddress(dest.Type, dest.Domain, &m)
+		return s.table.ExplainServer(s.destinationServer(dest, &m), &m)
 	}
-	h := v.handOver(holds, v.hop(dest, x.Decision), visited)
-	e := v.named(dest, h)
-	// The connector is the one chosen, else the one that this hop crosses.
-	e.Connector = cmp.Or(v.connectorName(x.Connector), v.connectorName(x.Via))
-	e.Cost, e.Path, e.Reasons = int32(x.Cost), v.groupNames(x.Path), slices.Compact(append(x.Reasons, h.Reason))
-	if h.Kind == mail.HopLMTP && dest.Place != mail.PlaceForeign {
-		e.Result = "local"
-	}
-	for _, c := range x.Candidates {
-		e.Candidates = append(e.Candidates, &topologyv1.Candidate{
-			Connector: v.connectorName(c.Connector), AddressSpace: c.AddressSpace, Cost: int32(c.Cost),
-			Path: v.groupNames(c.Path), Chosen: c.Chosen, Reason: c.Reason,
+	return s.table.ExplainAddress(dest.Type, dest.Domain, &m)
+}
+
+// describeCandidates converts the connectors that the routing table considered into the form of the API.
+func (s *snapshot) describeCandidates(candidates []routing.Candidate) (described []*topologyv1.Candidate) {
+	for _, candidate := range candidates {
+		described = append(described, &topologyv1.Candidate{
+			Connector:    s.connectorName(candidate.Connector),
+			AddressSpace: candidate.AddressSpace,
+			Cost:         int32(candidate.Cost),
+			Path:         s.groupNames(candidate.Path),
+			Chosen:       candidate.Chosen,
+			Reason:       candidate.Reason,
 		})
 	}
-	for _, b := range x.Bridgeheads {
-		if !h.RefusedFrom.IsZero() && b.Up {
-			if b.Chosen, b.Reason = mail.GUID(b.Server) == h.Server, ""; mail.GUID(b.Server) == h.RefusedFrom {
-				b.Reason = "the smart host has refused its mail"
+	return described
+}
+
+// describeRanking converts the routing table's ranking of bridgeheads into the form of the API. If the hop hands the mail
+// to another bridgehead because a smart host refuses it from this server, the table's choice no longer holds, and the
+// ranking is corrected to match the hop.
+func (s *snapshot) describeRanking(ranking []routing.Ranked, hop mail.Hop) (described []*topologyv1.RankedBridgehead) {
+	handedOver := !hop.RefusedFrom.IsZero()
+	for _, bridgehead := range ranking {
+		if handedOver && bridgehead.Up {
+			bridgehead.Chosen = mail.GUID(bridgehead.Server) == hop.Server
+			bridgehead.Reason = ""
+			if mail.GUID(bridgehead.Server) == hop.RefusedFrom {
+				bridgehead.Reason = "the smart host has refused its mail"
 			}
 		}
-		e.Bridgeheads = append(e.Bridgeheads, &topologyv1.RankedBridgehead{
-			Server: v.serverName(b.Server), Up: b.Up, Weight: b.Weight, Chosen: b.Chosen, Reason: b.Reason,
+		described = append(described, &topologyv1.RankedBridgehead{
+			Server: s.serverName(bridgehead.Server),
+			Up:     bridgehead.Up,
+			Weight: bridgehead.Weight,
+			Chosen: bridgehead.Chosen,
+			Reason: bridgehead.Reason,
 		})
 	}
-	return e, h
+	return described
 }
 
-// named is the part of an explanation that the hop alone gives.
-func (v *view) named(dest mail.Destination, h mail.Hop) *topologyv1.Route {
+// describeHop returns the part of an explanation that follows from the destination and the hop alone.
+func (s *snapshot) describeHop(dest mail.Destination, hop mail.Hop) *topologyv1.Route {
 	return &topologyv1.Route{
-		Destination: v.destination(dest), Result: resultWord(h.Kind), NextHop: h.Name,
-		VirtualServer: h.VirtualServerName, Status: h.Status.String(),
+		Destination:   s.describeDestination(dest),
+		Result:        describeHopKind(hop.Kind),
+		NextHop:       hop.Name,
+		VirtualServer: hop.VirtualServerName,
+		Status:        hop.Status.String(),
 	}
 }
 
-func resultWord(k mail.HopKind) string {
-	switch k {
+// describeHopKind returns the API's word for a kind of hop.
+func describeHopKind(kind mail.HopKind) string {
+	switch kind {
 	case mail.HopLocal:
 		return "local"
 	case mail.HopNode:
@@ -100,43 +138,46 @@ func resultWord(k mail.HopKind) string {
 	return "unreachable"
 }
 
-func (v *view) destination(d mail.Destination) string {
-	if d.Place == mail.PlaceServer && !d.Inside() {
-		return "server " + v.serverName(routing.GUID(d.Server))
+// describeDestination returns a destination as text. A particular server is shown by its name instead of its GUID.
+func (s *snapshot) describeDestination(dest mail.Destination) string {
+	if dest.Place == mail.PlaceServer && !dest.Inside() {
+		return "server " + s.serverName(routing.GUID(dest.Server))
 	}
-	return d.String()
+	return dest.String()
 }
 
-// A name that is gone is shown as the GUID.
-
-func (v *view) serverName(g routing.GUID) string {
-	if s, ok := v.conf.ServerByGUID(directory.GUID(g)); ok {
-		return s.Name
+// serverName returns the name of a server, or its GUID as text if the configuration does not have the server.
+func (s *snapshot) serverName(guid routing.GUID) string {
+	if server, ok := s.config.ServerByGUID(directory.GUID(guid)); ok {
+		return server.Name
 	}
-	return mail.GUID(g).String()
+	return mail.GUID(guid).String()
 }
 
-func (v *view) connectorName(g routing.GUID) string {
-	if g.IsZero() {
+// connectorName is like serverName for a connector. It returns "" for the zero GUID, which stands for no connector.
+func (s *snapshot) connectorName(guid routing.GUID) string {
+	if guid.IsZero() {
 		return ""
 	}
-	if name, ok := v.conf.ConnectorName(directory.GUID(g)); ok {
+	if name, ok := s.config.ConnectorName(directory.GUID(guid)); ok {
 		return name
 	}
-	return mail.GUID(g).String()
+	return mail.GUID(guid).String()
 }
 
-func (v *view) groupName(g routing.GUID) string {
-	if group, ok := v.conf.GroupByGUID(directory.GUID(g)); ok {
+// groupName is like serverName for a routing group.
+func (s *snapshot) groupName(guid routing.GUID) string {
+	if group, ok := s.config.GroupByGUID(directory.GUID(guid)); ok {
 		return group.Name
 	}
-	return mail.GUID(g).String()
+	return mail.GUID(guid).String()
 }
 
-func (v *view) groupNames(path []routing.GUID) []string {
+// groupNames returns the names of the routing groups along a path.
+func (s *snapshot) groupNames(path []routing.GUID) []string {
 	var names []string
-	for _, g := range path {
-		names = append(names, v.groupName(g))
+	for _, group := range path {
+		names = append(names, s.groupName(group))
 	}
 	return names
 }

@@ -7,98 +7,109 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// gate is when a connector may be used, in the form that hops carry.
+// gate says when a connector (a configured route for mail) may be used. A nil timetable means always.
 type gate struct {
-	usual, oversize *mail.Timetable
-	threshold       int64 // octets; 0: nothing is oversize
-	remote          bool
+	timetable *mail.Timetable
+	// Messages of more than oversizeThreshold octets follow oversizeTimetable instead. A threshold of 0 turns that off.
+	oversizeTimetable *mail.Timetable
+	oversizeThreshold int64
+	// remoteTriggered says that mail waits until the other side asks for it, as with ETRN.
+	remoteTriggered bool
 }
 
-func newGate(o directory.Opening) gate {
-	return gate{usual: timetable(o.Week), oversize: timetable(o.Oversize), threshold: o.Threshold, remote: o.Remote}
+// newGate converts a connector's schedule into the form that hops carry.
+func newGate(opening directory.Opening) gate {
+	return gate{
+		timetable:         timetableOf(opening.Week),
+		oversizeTimetable: timetableOf(opening.Oversize),
+		oversizeThreshold: opening.Threshold,
+		remoteTriggered:   opening.Remote,
+	}
 }
 
-func timetable(w *directory.Week) *mail.Timetable {
-	if w == nil {
+// timetableOf converts a configured weekly schedule. It returns nil for nil.
+func timetableOf(week *directory.Week) *mail.Timetable {
+	if week == nil {
 		return nil
 	}
-	return &mail.Timetable{Name: w.Name, Open: w.Open, Location: w.Location}
+	return &mail.Timetable{Name: week.Name, Open: week.Open, Location: week.Location}
 }
 
 // connectorGUIDs lists the connectors of all kinds.
-func connectorGUIDs(conf *directory.Configuration) (all []directory.GUID) {
-	for _, c := range conf.RoutingGroupConnectors() {
-		all = append(all, c.GUID)
+func connectorGUIDs(config *directory.Configuration) (all []directory.GUID) {
+	for _, connector := range config.RoutingGroupConnectors() {
+		all = append(all, connector.GUID)
 	}
-	for _, c := range conf.SMTPConnectors() {
-		all = append(all, c.GUID)
+	for _, connector := range config.SMTPConnectors() {
+		all = append(all, connector.GUID)
 	}
-	for _, c := range conf.ForeignConnectors() {
-		all = append(all, c.GUID)
+	for _, connector := range config.ForeignConnectors() {
+		all = append(all, connector.GUID)
 	}
 	return all
 }
 
-// gates are those of all connectors.
-func gates(conf *directory.Configuration) map[mail.GUID]gate {
-	all := make(map[mail.GUID]gate)
-	for _, g := range connectorGUIDs(conf) {
-		if o := conf.Opening(g); o.Week != nil || o.Threshold > 0 || o.Remote {
-			all[mail.GUID(g)] = newGate(o)
+// gatesOf returns a gate for each connector that has a schedule or an oversize threshold, or is remote-triggered.
+func gatesOf(config *directory.Configuration) map[mail.GUID]gate {
+	gates := make(map[mail.GUID]gate)
+	for _, connector := range connectorGUIDs(config) {
+		if opening := config.Opening(connector); opening.Week != nil || opening.Threshold > 0 || opening.Remote {
+			gates[mail.GUID(connector)] = newGate(opening)
 		}
 	}
-	return all
+	return gates
 }
 
-// Gated is Hop with what the connector and the class ask of the channel and of
-// the time: hops of which one is shut and the other open are two links.
+// Gated is [Route.Hop] with the conditions under which the hop may be used: the connector's schedule, and REQUIRETLS if
+// the mail asks for it. It does not look at the clock, because the queue applies the timetable. Oversize mail gets a
+// separate hop, so that it can wait while smaller mail flows.
 func (r *Route) Gated(dest mail.Destination, class mail.Class, visited []mail.GUID) mail.Hop {
-	h := r.Hop(dest, class, visited)
-	switch h.Kind {
+	hop := r.Hop(dest, class, visited)
+	switch hop.Kind {
 	case mail.HopNode, mail.HopSmartHost, mail.HopMX:
-		h.Options.RequireTLS = class.RequireTLS
+		hop.Options.RequireTLS = class.RequireTLS
 	}
-	if h.Connector.IsZero() {
-		return h
+	if hop.Connector.IsZero() {
+		return hop
 	}
-	g, ok := r.now.Load().gates[h.Connector]
+	gate, ok := r.current.Load().gates[hop.Connector]
 	if !ok {
-		return h
+		return hop
 	}
-	h.Options.Timetable, h.Options.Remote = g.usual, g.remote
-	if g.threshold > 0 && class.Size > g.threshold {
-		h.Options.Timetable, h.Options.Oversize = g.oversize, true
+	hop.Options.Timetable = gate.timetable
+	hop.Options.Remote = gate.remoteTriggered
+	if gate.oversizeThreshold > 0 && class.Size > gate.oversizeThreshold {
+		hop.Options.Timetable = gate.oversizeTimetable
+		hop.Options.Oversize = true
 	}
-	return h
+	return hop
 }
 
-// Waiting names the connectors that are shut at a time, of those that have a
-// schedule or are remote-triggered, by open.
-func (r *Route) Waiting(open func(*mail.Timetable) bool) []mail.GUID {
-	var list []mail.GUID
-	for c, g := range r.now.Load().gates {
-		if g.remote || !open(g.usual) {
-			list = append(list, c)
+// Waiting returns the connectors whose mail waits on purpose, sorted by GUID. These are the remote-triggered connectors,
+// and the connectors for whose ordinary timetable isOpen returns false. isOpen must accept nil, which means always open.
+func (r *Route) Waiting(isOpen func(*mail.Timetable) bool) []mail.GUID {
+	var closed []mail.GUID
+	for connector, gate := range r.current.Load().gates {
+		if gate.remoteTriggered || !isOpen(gate.timetable) {
+			closed = append(closed, connector)
 		}
 	}
-	slices.SortFunc(list, func(a, b mail.GUID) int { return slices.Compare(a[:], b[:]) })
-	return list
+	slices.SortFunc(closed, func(a, b mail.GUID) int { return slices.Compare(a[:], b[:]) })
+	return closed
 }
 
-// SizeLimits are the sizes in octets that tell messages apart: those of [Route.Limits]
-// and from which on messages are oversize; sorted, each once.
-func (r *Route) SizeLimits() []int64 {
-	v := r.now.Load()
-	return v.sizes
-}
+// SizeLimits returns the sizes in octets at which the treatment of a message can change: the size limits and the oversize
+// thresholds of all connectors. They are sorted and have no duplicates. The caller must not modify the result.
+func (r *Route) SizeLimits() []int64 { return r.current.Load().sizeLimits }
 
-func sizes(limits []int64, all map[mail.GUID]gate) []int64 {
-	out := slices.Clone(limits)
-	for _, g := range all {
-		if g.threshold > 0 {
-			out = append(out, g.threshold)
+// mergeSizeLimits returns the connectors' size limits together with the gates' thresholds, sorted and without duplicates.
+func mergeSizeLimits(limits []int64, gates map[mail.GUID]gate) []int64 {
+	merged := slices.Clone(limits)
+	for _, gate := range gates {
+		if gate.oversizeThreshold > 0 {
+			merged = append(merged, gate.oversizeThreshold)
 		}
 	}
-	slices.Sort(out)
-	return slices.Compact(out)
+	slices.Sort(merged)
+	return slices.Compact(merged)
 }

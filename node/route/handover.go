@@ -9,109 +9,136 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// A smart host may refuse one bridgehead and accept another, for example by IP address. So a refused
-// message is handed to each other bridgehead of its connector once, and stays at the last one.
+// An SMTP connector is a route to smart hosts, and its bridgeheads are the servers that send over it. A smart host may
+// refuse one bridgehead and accept another, for example by IP address. Mail that it refuses for such a reason is held
+// instead of being returned. The held message is handed over to each other bridgehead once, and stays at the last.
 //
-// The bridgeheads that it was refused from are listed among its visited routing groups. That list is
-// part of a queue's name and travels with the message, and older versions ignore a GUID of no group.
+// The bridgeheads from which a message was refused are recorded in its visited list, which otherwise has the routing groups
+// that it has passed through. That list is part of a queue's name and travels with the message, and older versions ignore
+// a GUID in it that names no routing group.
 
-// Hold says what the smart hosts of a connector refuse from this server.
+// Hold says which mail the smart hosts of a connector refuse from this server. Zero means that no mail is held.
 type Hold uint8
 
-// The kinds of hold, the mildest first.
+// These are the kinds of hold, the mildest first.
 const (
-	HoldAccount Hold = iota + 1 // mail that they would refuse from any bridgehead
-	HoldSome                    // some mail that they may accept from another bridgehead
-	HoldAll                     // all mail, which they may accept from another bridgehead
+	HoldAccount Hold = iota + 1 // The smart hosts refuse mail that they would refuse from any bridgehead.
+	HoldSome                    // They refuse some mail, which they may accept from another bridgehead.
+	HoldAll                     // They refuse all mail, which they may accept from another bridgehead.
 )
 
-// Holds is what a handover depends on, beside the map.
+// Holds has the facts on which a handover depends, apart from the routing table.
 type Holds struct {
-	Connectors map[string]Hold // by name
-	// Takers are the servers whose version takes held mail. Older versions might bounce it.
+	// Connectors has the hold of each connector by its name.
+	Connectors map[string]Hold
+	// Takers are the servers whose version can take held mail. Older versions might bounce it.
 	Takers map[mail.GUID]bool
 }
 
-// SetHolds replaces the holds, and tells all subscribers if they differ. The caller must not change them afterwards.
-func (r *Route) SetHolds(h Holds) {
-	if old := r.holds.Swap(&h); !maps.Equal(old.Connectors, h.Connectors) || !maps.Equal(old.Takers, h.Takers) {
-		r.changed()
+// SetHolds replaces the holds, and notifies all subscribers if they differ. The caller must not change the maps afterwards.
+func (r *Route) SetHolds(holds Holds) {
+	old := r.holds.Swap(&holds)
+	if !maps.Equal(old.Connectors, holds.Connectors) || !maps.Equal(old.Takers, holds.Takers) {
+		r.notifySubscribers()
 	}
 }
 
-// Refused returns the visited list of a message that a connector's smart host has just refused. With anew,
-// the list forgets the other bridgeheads, so that the next one gets another attempt. ok is false if the
-// connector has no other bridgehead.
-func (r *Route) Refused(connector mail.GUID, visited []mail.GUID, anew bool) (after []mail.GUID, ok bool) {
-	v := r.now.Load()
-	after = slices.Clone(visited)
-	if anew {
-		after = slices.DeleteFunc(after, v.isServer)
+// Refused returns the visited list for a message that a connector's smart host has just refused, which is the old list
+// with this server added. With newRound, the earlier refusals are removed, so that the other bridgeheads try once more.
+// ok is false if the connector has no other bridgehead.
+func (r *Route) Refused(connector mail.GUID, visited []mail.GUID, newRound bool) (newVisited []mail.GUID, ok bool) {
+	s := r.current.Load()
+	newVisited = slices.Clone(visited)
+	if newRound {
+		newVisited = slices.DeleteFunc(newVisited, s.isServer)
 	}
-	return append(after, mail.GUID(v.top.Self)), len(v.otherBridgeheads(connector)) > 0
+	newVisited = append(newVisited, mail.GUID(s.topology.Self))
+	return newVisited, len(s.otherBridgeheads(connector)) > 0
 }
 
-func (v *view) isServer(g mail.GUID) bool {
-	_, ok := v.conf.ServerByGUID(directory.GUID(g))
+// isServer reports whether a GUID names a server. In a visited list, such an entry records a refusal.
+func (s *snapshot) isServer(guid mail.GUID) bool {
+	_, ok := s.config.ServerByGUID(directory.GUID(guid))
 	return ok
 }
 
-// otherBridgeheads lists those of a connector as a ring that begins after this server.
-func (v *view) otherBridgeheads(connector mail.GUID) []routing.Bridgehead {
-	for i := range v.top.Connectors {
-		if c := &v.top.Connectors[i]; c.GUID == routing.GUID(connector) {
-			if self := slices.IndexFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return b.Server == v.top.Self }); self >= 0 {
-				return slices.Concat(c.Bridgeheads[self+1:], c.Bridgeheads[:self])
-			}
-		}
+// otherBridgeheads returns a connector's bridgeheads without this server. They begin after this server and wrap around, so
+// that a message travels round all of them. The result is empty if this server is no bridgehead of the connector.
+func (s *snapshot) otherBridgeheads(connectorGUID mail.GUID) []routing.Bridgehead {
+	connector := s.findConnector(routing.GUID(connectorGUID))
+	if connector == nil {
+		return nil
 	}
-	return nil
+	self := slices.IndexFunc(connector.Bridgeheads, func(b routing.Bridgehead) bool { return b.Server == s.topology.Self })
+	if self < 0 {
+		return nil
+	}
+	return slices.Concat(connector.Bridgeheads[self+1:], connector.Bridgeheads[:self])
 }
 
-func (v *view) drained(server routing.GUID) bool {
-	return slices.ContainsFunc(v.top.Servers, func(s routing.Server) bool { return s.GUID == server && s.Drain != routing.DrainNone })
+// isDrained reports whether mail is being kept away from a server, as before maintenance.
+func (s *snapshot) isDrained(guid routing.GUID) bool {
+	return slices.ContainsFunc(s.topology.Servers, func(server routing.Server) bool {
+		return server.GUID == guid && server.Drain != routing.DrainNone
+	})
 }
 
-// taker is the next bridgehead that works, takes held mail and is not among the visited.
-func (v *view) taker(holds *Holds, connector mail.GUID, visited []mail.GUID) (routing.GUID, bool) {
-	for _, b := range v.otherBridgeheads(connector) {
-		g := b.Server
-		if _, down := v.down[g]; b.Up && !down && v.barred[g] == "" && !v.drained(g) && holds.Takers[mail.GUID(g)] && !slices.Contains(visited, mail.GUID(g)) {
-			return g, true
+// nextTaker returns the first of the other bridgeheads that works, is not drained, can take held mail and is not in skip.
+func (s *snapshot) nextTaker(holds *Holds, connector mail.GUID, skip []mail.GUID) (routing.GUID, bool) {
+	for _, bridgehead := range s.otherBridgeheads(connector) {
+		server := bridgehead.Server
+		works := bridgehead.Up && !s.isUnavailable(server) && !s.isDrained(server)
+		if works && holds.Takers[mail.GUID(server)] && !slices.Contains(skip, mail.GUID(server)) {
+			return server, true
 		}
 	}
 	return routing.GUID{}, false
 }
 
-// handOver replaces a hop to a smart host by one to another bridgehead, if the smart host refuses the
-// mail from this server. A drained server hands over all the mail of a connector that holds any.
-func (v *view) handOver(holds *Holds, h mail.Hop, visited []mail.GUID) mail.Hop {
-	if h.Kind != mail.HopSmartHost || h.Connector.IsZero() || h.Options.Joins {
-		return h
+// handOverIfRefused replaces a hop to a connector's smart host with a hop to another bridgehead, if the smart host has
+// refused this message or refuses all mail from this server. A drained server also hands over any mail that was held
+// before, and all mail of a connector that has a hold. In every other case, and if no bridgehead can take the mail, the hop
+// still leads to the smart host. Connectors that lead to other routing groups have no handover.
+func (s *snapshot) handOverIfRefused(holds *Holds, hop mail.Hop, visited []mail.GUID) mail.Hop {
+	toSmartHostOfConnector := hop.Kind == mail.HopSmartHost && !hop.Connector.IsZero()
+	if !toSmartHostOfConnector || hop.Options.Joins {
+		return hop
 	}
-	self, hold := mail.GUID(v.top.Self), holds.Connectors[h.ConnectorName]
-	if h.HeldBefore = slices.ContainsFunc(visited, v.isServer); !h.HeldBefore && hold == 0 {
-		return h
+	hop.HeldBefore = slices.ContainsFunc(visited, s.isServer)
+	hold := holds.Connectors[hop.ConnectorName]
+	if !hop.HeldBefore && hold == 0 {
+		return hop
 	}
-	next, ok := v.taker(holds, h.Connector, visited)
-	why := "the smart host of connector " + h.ConnectorName + " refuses this mail from " + v.self.Name + ", so another bridgehead tries"
-	switch {
-	case v.drained(v.top.Self):
-		if why = v.self.Name + " is drained, so another bridgehead takes the held mail of connector " + h.ConnectorName; !ok {
-			next, ok = v.taker(holds, h.Connector, nil)
+	taker, hasTaker := s.nextTaker(holds, hop.Connector, visited)
+	if s.isDrained(s.topology.Self) {
+		if !hasTaker { // The mail must leave this server, even for a bridgehead that has tried it before.
+			taker, hasTaker = s.nextTaker(holds, hop.Connector, nil)
 		}
-	case hold == HoldAll || slices.Contains(visited, self):
-	case hold == HoldSome && ok:
-		h.Reason = "the smart host has refused mail from " + v.self.Name + "; if it refuses this message, " + v.serverName(next) + " tries"
-		return h
-	default:
-		return h
+		if !hasTaker {
+			return hop
+		}
+		return s.handOverTo(taker, hop, s.self.Name+" is drained, so another bridgehead takes the held mail of connector "+hop.ConnectorName)
 	}
-	if !ok {
-		return h
+	if !hasTaker {
+		return hop
 	}
-	to := v.node(routing.Decision{Next: next, Connector: routing.GUID(h.Connector), Reason: why})
-	// The name keeps the mail under the freezes and orders for its connector.
-	to.RefusedFrom, to.ConnectorName, to.Exit = self, h.ConnectorName, h.Exit
-	return to
+	refusedFromHere := slices.Contains(visited, mail.GUID(s.topology.Self))
+	if hold == HoldAll || refusedFromHere {
+		reason := "the smart host of connector " + hop.ConnectorName + " refuses this mail from " + s.self.Name + ", so another bridgehead tries"
+		return s.handOverTo(taker, hop, reason)
+	}
+	if hold == HoldSome {
+		hop.Reason = "the smart host has refused mail from " + s.self.Name + "; if it refuses this message, " + s.serverName(taker) + " tries"
+	}
+	return hop
+}
+
+// handOverTo returns the hop to the bridgehead taker that replaces a hop to a smart host. The new hop tells the taker to
+// use the same connector.
+func (s *snapshot) handOverTo(taker routing.GUID, replaced mail.Hop, reason string) mail.Hop {
+	hop := s.toNode(routing.Decision{Next: taker, Connector: routing.GUID(replaced.Connector), Reason: reason})
+	hop.RefusedFrom = mail.GUID(s.topology.Self)
+	hop.ConnectorName = replaced.ConnectorName // An administrator's actions on the connector's mail, such as a freeze, still apply.
+	hop.Exit = replaced.Exit
+	return hop
 }

@@ -8,111 +8,118 @@ import (
 	"github.com/postroad/postroad/routing"
 )
 
-// listed bounds the lines that tell of one change.
-const listed = 16
+// maxLines is the greatest number of triggers, and of examples, that a Change spells out.
+const maxLines = 16
 
-// History tells what each new table changed. It is safe for concurrent use. The
-// zero value has seen no table yet.
+// History describes for administrators why each new routing table was built and which routes it changed. It remembers only
+// the previous table. It is safe for concurrent use, and its zero value has seen no table yet.
 type History struct {
-	mu   sync.Mutex
-	last *view
+	mu       sync.Mutex
+	previous *snapshot
 }
 
-// Change is one version of the table.
+// Change describes one version of the routing table in comparison with the version before.
 type Change struct {
-	Version  uint64
-	Time     time.Time
-	Revision int64 // of the directory
-	// Triggers is what changed since the version before, one line each.
+	Version uint64
+	Time    time.Time
+	// Revision is the revision of the configuration.
+	Revision int64
+	// Triggers has a line for each change of the configuration, of a server or of a connector.
 	Triggers []string
-	// Took is the time to build the table.
+	// Took is the time that building the table took.
 	Took time.Duration
-	// Moved of all Destinations (servers and address spaces) have another next
-	// hop; Examples are some of them, with the hop before and after.
+	// Destinations counts the servers and the address spaces, which are the connectors' patterns for outside addresses.
+	// Moved counts those that have another next hop now.
 	Moved, Destinations int
-	Examples            []string
+	// Examples show some of the moved destinations, each with its hop before and after.
+	Examples []string
 }
 
-// Note compares the table that decides now with the one before, and says what
-// changed; false if nothing did. at and took are when it was built and in what
-// time. It is called from one goroutine, after mail has begun to use the table:
-// comparing takes longer than deciding.
-func (h *History) Note(r *Route, at time.Time, took time.Duration) (Change, bool) {
-	now := r.now.Load()
+// Note compares r's current table with the table of the previous call, and returns the change. It returns false if it finds
+// no trigger. builtAt and took say when and how quickly the table was built.
+//
+// Note is meant to be called from one goroutine after [Route.Update]. It is separate from Update because comparing takes
+// long, and mail should not wait for it.
+func (h *History) Note(r *Route, builtAt time.Time, took time.Duration) (Change, bool) {
+	current := r.current.Load()
 	h.mu.Lock()
-	before := h.last
-	h.last = now
+	previous := h.previous
+	h.previous = current
 	h.mu.Unlock()
-	c := Change{Version: now.table.Version(), Time: at, Revision: now.conf.Revision(), Took: took}
-	if before == nil {
-		c.Triggers = []string{"first table of this process"}
-		return c, true
+	change := Change{Version: current.table.Version(), Time: builtAt, Revision: current.config.Revision(), Took: took}
+	if previous == nil {
+		change.Triggers = []string{"first table of this process"}
+		return change, true
 	}
-	c.Triggers = triggers(before, now)
-	if len(c.Triggers) == 0 {
-		return c, false
+	change.Triggers = triggers(previous, current)
+	if len(change.Triggers) == 0 {
+		return change, false
 	}
-	c.compare(before, now)
-	return c, true
+	change.countMoved(previous, current)
+	return change, true
 }
 
-func (c *Change) compare(before, after *view) {
-	c.Destinations = routing.Moved(before.table, after.table, func(server routing.GUID, space string, a, b routing.Decision) {
+// countMoved fills in Destinations, Moved and Examples by comparing the next hop of every destination in two tables.
+func (c *Change) countMoved(before, after *snapshot) {
+	c.Destinations = routing.Moved(before.table, after.table, func(server routing.GUID, addressSpace string, was, is routing.Decision) {
 		c.Moved++
-		if len(c.Examples) == listed {
+		if len(c.Examples) == maxLines {
 			return
 		}
-		what := space
-		if what == "" {
-			what = "server " + either(before, after, server)
+		destination := addressSpace
+		if destination == "" {
+			destination = "server " + serverNameInEither(before, after, server)
 		}
-		c.Examples = append(c.Examples, what+": "+before.hopWords(&a)+" → "+after.hopWords(&b))
+		c.Examples = append(c.Examples, destination+": "+before.describeDecision(&was)+" → "+after.describeDecision(&is))
 	})
 }
 
-// either names a server of two maps.
-func either(before, after *view, server routing.GUID) string {
-	for _, v := range []*view{after, before} {
-		for i := range v.top.Servers {
-			if s := &v.top.Servers[i]; s.GUID == server {
-				return s.Name
+// serverNameInEither returns the name of a server that may have been added or removed between two snapshots. It prefers
+// the newer name.
+func serverNameInEither(before, after *snapshot, guid routing.GUID) string {
+	for _, s := range []*snapshot{after, before} {
+		for i := range s.topology.Servers {
+			if server := &s.topology.Servers[i]; server.GUID == guid {
+				return server.Name
 			}
 		}
 	}
-	return after.serverName(server)
+	return after.serverName(guid)
 }
 
-// hopWords is a next hop in few words.
-func (v *view) hopWords(d *routing.Decision) string {
-	switch d.Kind {
+// describeDecision returns the next hop of a decision in a few words.
+func (s *snapshot) describeDecision(decision *routing.Decision) string {
+	switch decision.Kind {
 	case routing.ToNode:
-		if d.Via.IsZero() {
-			return v.serverName(d.Next)
+		if decision.Via.IsZero() {
+			return s.serverName(decision.Next)
 		}
-		return v.serverName(d.Next) + " over " + v.connectorName(d.Via)
+		return s.serverName(decision.Next) + " over " + s.connectorName(decision.Via)
 	case routing.Outbound:
-		return "out over " + v.connectorName(d.Via)
+		return "out over " + s.connectorName(decision.Via)
 	}
-	return d.Kind.String()
+	return decision.Kind.String()
 }
 
-// lines collects text up to a bound.
-type lines struct {
-	text []string
-	more int
+// boundedLines keeps the first maxLines lines that it is given, and counts the rest.
+type boundedLines struct {
+	kept    []string
+	omitted int
 }
 
-func (l *lines) add(s string) {
-	if len(l.text) < listed {
-		l.text = append(l.text, s)
+// add keeps or counts a line.
+func (l *boundedLines) add(line string) {
+	if len(l.kept) < maxLines {
+		l.kept = append(l.kept, line)
 	} else {
-		l.more++
+		l.omitted++
 	}
 }
 
-func (l *lines) all() []string {
-	if l.more > 0 {
-		return append(l.text, "and "+strconv.Itoa(l.more)+" more")
+// lines returns the kept lines, followed by a line with the number of omitted lines if there are any.
+func (l *boundedLines) lines() []string {
+	if l.omitted > 0 {
+		return append(l.kept, "and "+strconv.Itoa(l.omitted)+" more")
 	}
-	return l.text
+	return l.kept
 }

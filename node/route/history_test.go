@@ -110,7 +110,7 @@ func TestTriggers(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			before, after := topology("paris-1"), topology("paris-1")
 			c.change(&after)
-			a, b := newView(before, conf), newView(after, conf)
+			a, b := newSnapshot(before, conf), newSnapshot(after, conf)
 			if got := triggers(a, b); !slices.Equal(got, c.want) {
 				t.Errorf("%q, want %q", got, c.want)
 			}
@@ -129,8 +129,8 @@ func TestTriggersAreBounded(t *testing.T) {
 	for i := range 100 {
 		after.Servers = append(after.Servers, routing.Server{GUID: routing.GUID{byte(i), 1}, Name: "s"})
 	}
-	got := triggers(newView(before, conf), newView(after, conf))
-	if len(got) != listed+1 || got[listed] != "and 84 more" {
+	got := triggers(newSnapshot(before, conf), newSnapshot(after, conf))
+	if len(got) != maxLines+1 || got[maxLines] != "and 84 more" {
 		t.Errorf("%d lines, the last %q", len(got), got[len(got)-1])
 	}
 }
@@ -204,7 +204,7 @@ func TestNothingMovesMailWithoutATrigger(t *testing.T) {
 				if field := part(&after).Field(i); !disturb(field) {
 					t.Fatalf("%s: the test cannot change it", name)
 				}
-				got := triggers(newView(before, conf), newView(after, conf))
+				got := triggers(newSnapshot(before, conf), newSnapshot(after, conf))
 				if (len(got) == 0) != words[name] && name != "Group.Name" && name != "Server.Name" && name != "Connector.Name" {
 					t.Errorf("%s changed: %q", name, got)
 				}

@@ -13,276 +13,334 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file turns a decision of the routing table, which names servers and connectors, into a hop, which has the hosts and
+// options that delivery needs.
+//
+// A routing group is a set of servers that reach each other directly. A connector is a one-way route to another routing
+// group or out of the organisation, and its bridgeheads are the servers that send over it. A virtual server is an SMTP
+// listener, and also holds the settings with which its server sends, including an optional smart host.
+//
+// A decision names two connectors. Via is the connector that this hop crosses, and becomes Hop.Connector. Connector is the
+// connector by which the mail is to leave the organisation. It becomes Hop.Travel, and is passed on to the next node.
+
 var (
-	// Of mail that waits: unable to route (RFC 3463 section 3.5).
+	// statusNoPath is the status of mail that waits for a route: "unable to route" (RFC 3463 section 3.5).
 	statusNoPath = mail.Status{Class: 4, Subject: 4, Detail: 4}
-	// Delivery not authorized: a restriction keeps the sender out.
+	// statusForbidden is the status of mail whose sender the connectors do not admit: "delivery not authorized".
 	statusForbidden = mail.Status{Class: 5, Subject: 7, Detail: 1}
 )
 
-// hop puts a decision for a destination into hosts and options.
-func (v *view) hop(dest mail.Destination, d routing.Decision) mail.Hop {
-	h := v.next(dest, d)
-	h.Exit = v.connectorName(cmp.Or(d.Connector, d.Exit))
-	return h
-}
-
-func (v *view) next(dest mail.Destination, d routing.Decision) mail.Hop {
-	switch d.Kind {
+// hopFor translates a decision for a destination into a hop. The hop's Exit names the connector by which the mail is to
+// leave the organisation, even if the mail cannot move now.
+func (s *snapshot) hopFor(dest mail.Destination, decision routing.Decision) mail.Hop {
+	var hop mail.Hop
+	switch decision.Kind {
 	case routing.Local:
-		return v.local()
+		hop = s.toMailboxStore()
 	case routing.ToNode:
-		return v.node(d)
+		hop = s.toNode(decision)
 	case routing.Outbound:
-		return v.over(dest, d)
+		hop = s.viaConnector(dest, decision)
 	case routing.Direct:
-		return v.direct(dest, d.Reason)
+		hop = s.withoutConnector(dest, decision.Reason)
 	case routing.NoRoute:
-		h := v.wait(mail.StatusNoRoute, d.Reason)
-		h.Kind, h.Name = mail.HopFail, "no route"
-		if d.TooLarge {
-			h.Status = mail.StatusTooLarge
-		}
-		if d.Forbidden {
-			h.Status = statusForbidden
-		}
-		return h
-	}
-	h := v.wait(statusNoPath, d.Reason)
-	if d.Unjoined {
-		h.Status = mail.StatusNoRoute // once its time is up; the connectors may still be written
-	}
-	h.ConnectorName = v.connectorName(d.Waits)
-	return h
-}
-
-func (v *view) wait(s mail.Status, reason string) mail.Hop {
-	return mail.Hop{Kind: mail.HopUnreachable, Name: "currently unreachable", Status: s, Reason: reason, TableVersion: v.table.Version()}
-}
-
-// local is the mailbox store of this server.
-func (v *view) local() mail.Hop {
-	h := mail.Hop{Kind: mail.HopLocal, Name: "local delivery", TableVersion: v.table.Version()}
-	if lmtp := v.self.Spec.GetLocalDelivery().GetLmtp(); lmtp != nil {
-		h.Kind, h.Hosts = mail.HopLMTP, []string{lmtp.GetAddress()}
-		h.Name = "local delivery (LMTP " + lmtp.GetAddress() + ")"
-	}
-	return h
-}
-
-// node hands over to another node, over a connector or inside the group.
-func (v *view) node(d routing.Decision) mail.Hop {
-	s, ok := v.conf.ServerByGUID(directory.GUID(d.Next))
-	if !ok {
-		return v.wait(statusNoPath, "the next server is not in the directory")
-	}
-	h := mail.Hop{
-		Kind: mail.HopNode, Name: s.Name, Server: mail.GUID(d.Next), Hosts: []string{directory.SMTPAddress(s.Spec)},
-		Connector: mail.GUID(d.Via), Travel: mail.GUID(d.Connector), Reason: d.Reason, TableVersion: v.table.Version(),
-	}
-	// Between servers of a group no connector is crossed, and all is as for other mail.
-	by := v.sender(h.Connector)
-	by.sends(&h)
-	h.Options.MaxConnections = by.perLink
-	if c, ok := v.conf.RoutingGroupConnectorByGUID(directory.GUID(d.Via)); ok {
-		h.ConnectorName = c.Name
-		detect(&h.Options, c.Spec.GetDetection())
-	}
-	return h
-}
-
-// over sends over an SMTP or foreign connector of which this server is a
-// bridgehead.
-func (v *view) over(dest mail.Destination, d routing.Decision) mail.Hop {
-	h := mail.Hop{Connector: mail.GUID(d.Via), Travel: mail.GUID(d.Connector), Reason: d.Reason, TableVersion: v.table.Version()}
-	by := v.sender(h.Connector)
-	by.sends(&h)
-	if c, ok := v.conf.SMTPConnectorByGUID(directory.GUID(d.Via)); ok {
-		h.ConnectorName = c.Name
-		h.Options = by.smtpOptions(c.Spec)
-		h.Options.Shares = shares(c.Spec)
-		hosts := len(c.Spec.GetSmartHosts()) > 0
-		h.Options.Joins = !d.NextGroup.IsZero() || hosts && len(c.Spec.GetConnectedGroups()) > 0
-		switch {
-		case !h.Options.Joins:
-		case d.NextGroup.IsZero():
-			h.Travel = mail.GUID{} // the connector ends here: a node behind it has to choose another one
-		case !hosts:
-			return v.toGroup(h, dest, d.NextGroup)
-		}
-		if !hosts && by.named {
-			// The connector's settings override those of its virtual server.
-			return v.bySender(h, dest, by)
-		}
-		return v.outside(h, dest, c.Spec.GetSmartHosts())
-	}
-	c, ok := v.conf.ForeignConnectorByGUID(directory.GUID(d.Via))
-	if !ok {
-		return v.wait(statusNoPath, "the connector is not in the directory")
-	}
-	h.ConnectorName = c.Name
-	h.Options.MaxConnections = by.perLink
-	detect(&h.Options, c.Spec.GetDetection())
-	switch g := c.Spec.GetGateway().(type) {
-	case *directoryv1.ForeignConnector_DropDirectory:
-		h.Kind, h.Name, h.Options.Directory = mail.HopDrop, "drop directory "+g.DropDirectory, g.DropDirectory
-	case *directoryv1.ForeignConnector_Lmtp:
-		h.Kind, h.Name, h.Hosts = mail.HopLMTP, "gateway "+g.Lmtp.GetAddress(), []string{g.Lmtp.GetAddress()}
+		hop = s.noRoute(decision)
 	default:
-		return v.wait(statusNoPath, "connector "+c.Name+" names no gateway; give it dropDirectory or lmtp")
+		hop = s.unreachable(decision.Reason)
+		hop.ConnectorName = s.connectorName(decision.Waits)
+		if decision.Unjoined {
+			// No connectors lead there at all. The mail waits, because an administrator may still add them, and it is
+			// returned with this status when it expires.
+			hop.Status = mail.StatusNoRoute
+		}
 	}
-	return h
+	hop.Exit = s.connectorName(cmp.Or(decision.Connector, decision.Exit))
+	return hop
 }
 
-// direct sends by the virtual server itself.
-func (v *view) direct(dest mail.Destination, reason string) mail.Hop {
-	by := v.sender(mail.GUID{})
-	h := mail.Hop{Reason: reason, TableVersion: v.table.Version(), Options: by.options}
-	by.sends(&h)
-	return v.bySender(h, dest, by)
+// noRoute returns the hop that fails mail which no connector will ever take. The status says whether its size or its
+// sender is the cause.
+func (s *snapshot) noRoute(decision routing.Decision) mail.Hop {
+	status := mail.StatusNoRoute
+	switch {
+	case decision.Forbidden:
+		status = statusForbidden
+	case decision.TooLarge:
+		status = mail.StatusTooLarge
+	}
+	return mail.Hop{Kind: mail.HopFail, Name: "no route", Status: status, Reason: decision.Reason, TableVersion: s.table.Version()}
 }
 
-// bySender completes a hop to the virtual server's smart host or, without one, to the
-// hosts that DNS names. What proves its identity is for its smart host alone.
-func (v *view) bySender(h mail.Hop, dest mail.Destination, by *sender) mail.Hop {
-	var hosts []string
-	if hosts = directory.SmartHosts(by.smartHost); len(hosts) > 0 {
-		signIn(&h.Options, by.creds)
-		h.Options.ImplicitTLS = by.implicit
-	}
-	if by.direct && len(hosts) > 0 && dest.Type == directory.TypeSMTP {
-		h = v.outside(h, dest, nil)
-		h.Options.Smart = hosts
-		h.Name += ", then smart host " + by.smartHost
-		return h
-	}
-	return v.outside(h, dest, hosts)
+// unreachable returns the hop that keeps mail in its queue until the routing table changes.
+func (s *snapshot) unreachable(reason string) mail.Hop {
+	return mail.Hop{Kind: mail.HopUnreachable, Name: "currently unreachable", Status: statusNoPath, Reason: reason, TableVersion: s.table.Version()}
 }
 
-// outside completes a hop to smart hosts or, without any, to the hosts that DNS
-// names for the destination.
-func (v *view) outside(h mail.Hop, dest mail.Destination, smartHosts []string) mail.Hop {
-	if len(smartHosts) > 0 {
-		h.Kind, h.Hosts, h.Name = mail.HopSmartHost, smartHosts, "smart host "+named(smartHosts, h.Options.Shares)
-		return h
+// toMailboxStore returns the hop for mailboxes on this server. It leads to an LMTP server if one is configured.
+func (s *snapshot) toMailboxStore() mail.Hop {
+	hop := mail.Hop{Kind: mail.HopLocal, Name: "local delivery", TableVersion: s.table.Version()}
+	if lmtp := s.self.Spec.GetLocalDelivery().GetLmtp(); lmtp != nil {
+		hop.Kind = mail.HopLMTP
+		hop.Name = "local delivery (LMTP " + lmtp.GetAddress() + ")"
+		hop.Hosts = []string{lmtp.GetAddress()}
 	}
-	h.Kind, h.Domain = mail.HopMX, dest.Domain
+	return hop
+}
+
+// toNode returns the hop to the node decision.Next, over a routing group connector or within this routing group.
+func (s *snapshot) toNode(decision routing.Decision) mail.Hop {
+	server, ok := s.config.ServerByGUID(directory.GUID(decision.Next))
+	if !ok {
+		return s.unreachable("the next server is not in the directory")
+	}
+	hop := mail.Hop{
+		Kind:         mail.HopNode,
+		Name:         server.Name,
+		Server:       mail.GUID(decision.Next),
+		Hosts:        []string{directory.SMTPAddress(server.Spec)},
+		Connector:    mail.GUID(decision.Via),
+		Travel:       mail.GUID(decision.Connector),
+		Reason:       decision.Reason,
+		TableVersion: s.table.Version(),
+	}
+	// Within a routing group the connector is zero, which selects the server's default settings.
+	outbound := s.outboundFor(hop.Connector)
+	outbound.setVirtualServer(&hop)
+	hop.Options.MaxConnections = outbound.maxConnectionsPerLink
+	if connector, ok := s.config.RoutingGroupConnectorByGUID(directory.GUID(decision.Via)); ok {
+		hop.ConnectorName = connector.Name
+		setGlitchRetries(&hop.Options, connector.Spec.GetDetection())
+	}
+	return hop
+}
+
+// viaConnector returns the hop over the SMTP or foreign connector decision.Via, of which this server is a bridgehead.
+func (s *snapshot) viaConnector(dest mail.Destination, decision routing.Decision) mail.Hop {
+	hop := mail.Hop{
+		Connector:    mail.GUID(decision.Via),
+		Travel:       mail.GUID(decision.Connector),
+		Reason:       decision.Reason,
+		TableVersion: s.table.Version(),
+	}
+	outbound := s.outboundFor(hop.Connector)
+	outbound.setVirtualServer(&hop)
+	if connector, ok := s.config.SMTPConnectorByGUID(directory.GUID(decision.Via)); ok {
+		return s.viaSMTPConnector(hop, dest, connector, decision.NextGroup, outbound)
+	}
+	if connector, ok := s.config.ForeignConnectorByGUID(directory.GUID(decision.Via)); ok {
+		return s.viaForeignConnector(hop, connector, outbound)
+	}
+	return s.unreachable("the connector is not in the directory")
+}
+
+// viaSMTPConnector completes a hop over an SMTP connector. Such a connector usually leads out of the organisation, but it
+// can also connect routing groups. nextGroup is the routing group that the mail is to enter, or zero if the mail leaves.
+func (s *snapshot) viaSMTPConnector(hop mail.Hop, dest mail.Destination, connector directory.SMTPConnector, nextGroup routing.GUID, outbound *outboundSettings) mail.Hop {
+	hop.ConnectorName = connector.Name
+	hop.Options = outbound.optionsFor(connector.Spec)
+	hop.Options.Shares = smartHostShares(connector.Spec)
+
+	smartHosts := connector.Spec.GetSmartHosts()
+	entersGroup := !nextGroup.IsZero()
+	smartHostMayBeNode := len(smartHosts) > 0 && len(connector.Spec.GetConnectedGroups()) > 0
+	hop.Options.Joins = entersGroup || smartHostMayBeNode
+	if smartHostMayBeNode && !entersGroup {
+		// The chosen connector ends with this hop. If the smart host is a node, it must choose another connector.
+		hop.Travel = mail.GUID{}
+	}
+
+	switch {
+	case len(smartHosts) > 0:
+		return toSmartHosts(hop, smartHosts)
+	case entersGroup:
+		return s.toGroupByDNS(hop, dest, nextGroup)
+	case outbound.namedByConnector:
+		// The connector has no smart hosts, so the smart host of the virtual server that it names applies.
+		return s.viaVirtualServer(hop, dest, outbound)
+	}
+	return s.toMX(hop, dest)
+}
+
+// viaForeignConnector completes a hop to the gateway of a foreign connector, which is a drop directory or an LMTP server.
+func (s *snapshot) viaForeignConnector(hop mail.Hop, connector directory.ForeignConnector, outbound *outboundSettings) mail.Hop {
+	hop.ConnectorName = connector.Name
+	hop.Options.MaxConnections = outbound.maxConnectionsPerLink
+	setGlitchRetries(&hop.Options, connector.Spec.GetDetection())
+	switch gateway := connector.Spec.GetGateway().(type) {
+	case *directoryv1.ForeignConnector_DropDirectory:
+		hop.Kind = mail.HopDrop
+		hop.Name = "drop directory " + gateway.DropDirectory
+		hop.Options.Directory = gateway.DropDirectory
+	case *directoryv1.ForeignConnector_Lmtp:
+		hop.Kind = mail.HopLMTP
+		hop.Name = "gateway " + gateway.Lmtp.GetAddress()
+		hop.Hosts = []string{gateway.Lmtp.GetAddress()}
+	default:
+		return s.unreachable("connector " + connector.Name + " names no gateway; give it dropDirectory or lmtp")
+	}
+	return hop
+}
+
+// withoutConnector returns the hop for outside mail that uses no connector. It leaves by the settings of this server's
+// default virtual server.
+func (s *snapshot) withoutConnector(dest mail.Destination, reason string) mail.Hop {
+	outbound := s.defaultOutbound()
+	hop := mail.Hop{Reason: reason, TableVersion: s.table.Version(), Options: outbound.options}
+	outbound.setVirtualServer(&hop)
+	return s.viaVirtualServer(hop, dest, outbound)
+}
+
+// viaVirtualServer completes a hop to the virtual server's smart host, or to the destination's MX hosts if there is no
+// smart host. With the setting directFirst, the MX hosts are tried first and the smart host is the fallback. The virtual
+// server's credentials are meant for its smart host, so a hop without that host does not get them.
+func (s *snapshot) viaVirtualServer(hop mail.Hop, dest mail.Destination, outbound *outboundSettings) mail.Hop {
+	smartHosts := directory.SmartHosts(outbound.smartHost)
+	if len(smartHosts) == 0 {
+		return s.toMX(hop, dest)
+	}
+	setCredentials(&hop.Options, outbound.credentials)
+	hop.Options.ImplicitTLS = outbound.implicitTLS
+	if outbound.directFirst && dest.Type == directory.TypeSMTP {
+		hop = s.toMX(hop, dest)
+		hop.Options.Smart = smartHosts
+		hop.Name += ", then smart host " + outbound.smartHost
+		return hop
+	}
+	return toSmartHosts(hop, smartHosts)
+}
+
+// toSmartHosts completes a hop to one or more smart hosts.
+func toSmartHosts(hop mail.Hop, smartHosts []string) mail.Hop {
+	hop.Kind = mail.HopSmartHost
+	hop.Name = "smart host " + describeHosts(smartHosts, hop.Options.Shares)
+	hop.Hosts = smartHosts
+	return hop
+}
+
+// toMX completes a hop to the MX hosts of the destination's domain. Mail for other types of address than SMTP, such as
+// fax numbers, has to wait instead.
+func (s *snapshot) toMX(hop mail.Hop, dest mail.Destination) mail.Hop {
 	if dest.Type != directory.TypeSMTP {
-		return v.wait(statusNoPath, "connector "+h.ConnectorName+" has no smart host, and addresses of type "+dest.Type+" are not in DNS")
+		return s.unreachable("connector " + hop.ConnectorName + " has no smart host, and addresses of type " + dest.Type + " are not in DNS")
 	}
-	h.Name = h.Domain + string(phrase.ByMX)
-	return h
+	hop.Kind = mail.HopMX
+	hop.Name = dest.Domain + string(phrase.ByMX)
+	hop.Domain = dest.Domain
+	return hop
 }
 
-// toGroup completes a hop to the next group by DNS: to the server that has the mailbox, or
-// to any server of the group for mail that only passes. The smart host of a virtual server
-// is for mail that leaves the organisation.
-func (v *view) toGroup(h mail.Hop, dest mail.Destination, group routing.GUID) mail.Hop {
+// toGroupByDNS completes a hop into another routing group over an SMTP connector that has no smart hosts. It addresses the
+// group's servers by their names in DNS: only the destination server if that is in the group, and otherwise all of them in
+// turn. It ignores the virtual server's smart host, which is for mail that leaves the organisation.
+func (s *snapshot) toGroupByDNS(hop mail.Hop, dest mail.Destination, group routing.GUID) mail.Hop {
 	var names []string
-	for _, g := range v.table.Members(group) {
-		s, ok := v.conf.ServerByGUID(directory.GUID(g))
+	for _, member := range s.table.Members(group) {
+		server, ok := s.config.ServerByGUID(directory.GUID(member))
 		if !ok {
 			continue
 		}
-		name := directory.DomainKey(s.Spec.GetFqdn())
-		if dest.Place == mail.PlaceServer && mail.GUID(g) == dest.Server {
+		name := directory.DomainKey(server.Spec.GetFqdn())
+		if dest.Place == mail.PlaceServer && mail.GUID(member) == dest.Server {
 			names = []string{name}
 			break
 		}
 		names = append(names, name)
 	}
 	if len(names) == 0 {
-		return v.wait(statusNoPath, "group "+v.groupName(group)+" has no server")
+		return s.unreachable("group " + s.groupName(group) + " has no server")
 	}
-	h.Kind, h.Domain, h.ByHand = mail.HopMX, names[0], true
+	hop.Kind = mail.HopMX
+	hop.Name = names[0] + string(phrase.ByMX)
+	hop.Domain = names[0]
+	hop.ByHand = true // If DNS lacks the name, the mail waits and is not returned.
 	if len(names) > 1 {
-		h.Options.Smart = names[1:]
+		hop.Options.Smart = names[1:] // These hosts are tried when the first does not answer.
 	}
-	h.Name = h.Domain + string(phrase.ByMX)
-	return h
+	return hop
 }
 
-// named lists smart hosts for people: with spares, or with the share of each.
-func named(hosts []string, shares []int) string {
+// describeHosts lists smart hosts for people. If several hosts share the mail, each is followed by its rounded percentage.
+func describeHosts(hosts []string, shares []int) string {
 	if len(shares) == 0 || len(hosts) < 2 {
 		return strings.Join(hosts, ", ")
 	}
 	total := 0
-	for _, n := range shares {
-		total += n
+	for _, share := range shares {
+		total += share
 	}
-	words := make([]string, len(hosts))
-	for i, h := range hosts {
-		words[i] = fmt.Sprintf("%s (%d%%)", h, (100*shares[i]+total/2)/total)
+	descriptions := make([]string, len(hosts))
+	for i, host := range hosts {
+		descriptions[i] = fmt.Sprintf("%s (%d%%)", host, (100*shares[i]+total/2)/total)
 	}
-	return strings.Join(words, ", ")
+	return strings.Join(descriptions, ", ")
 }
 
-// shares of a connector's smart hosts; nil: they are tried as they are written.
-func shares(s *directoryv1.SMTPConnector) []int {
-	if s.GetSmartHostOrder() != directoryv1.SmartHostOrder_SMART_HOST_ORDER_EVEN {
+// smartHostShares returns the weight of each smart host of a connector that spreads its mail over them. The default weight
+// is 1. The result is nil if the hosts are tried in the order in which they are written.
+func smartHostShares(connector *directoryv1.SMTPConnector) []int {
+	if connector.GetSmartHostOrder() != directoryv1.SmartHostOrder_SMART_HOST_ORDER_EVEN {
 		return nil
 	}
-	list := make([]int, len(s.GetSmartHosts()))
-	for i, h := range s.GetSmartHosts() {
-		list[i] = 1
-		for _, w := range s.GetSmartHostWeights() {
-			if strings.EqualFold(w.GetHost(), h) {
-				list[i] = directory.Weight(w.GetWeight())
+	shares := make([]int, len(connector.GetSmartHosts()))
+	for i, host := range connector.GetSmartHosts() {
+		shares[i] = 1
+		for _, weight := range connector.GetSmartHostWeights() {
+			if strings.EqualFold(weight.GetHost(), host) {
+				shares[i] = directory.Weight(weight.GetWeight())
 			}
 		}
 	}
-	return list
+	return shares
 }
 
-// Node is the hop to a server, over that connector or, with a zero one, inside the group.
-// ok is false if there is no such server, or if it is down.
-func (r *Route) Node(server, connector mail.GUID) (h mail.Hop, ok bool) {
-	v := r.now.Load()
-	h = v.node(routing.Decision{Next: routing.GUID(server), Via: routing.GUID(connector)})
-	_, down := v.down[routing.GUID(server)]
-	return h, h.Kind == mail.HopNode && !down
+// Node returns the hop to a server without asking the routing table. The hop crosses the given connector, which is zero
+// within a routing group. ok is false if there is no such server, or if it is down.
+func (r *Route) Node(server, connector mail.GUID) (hop mail.Hop, ok bool) {
+	s := r.current.Load()
+	hop = s.toNode(routing.Decision{Next: routing.GUID(server), Via: routing.GUID(connector)})
+	return hop, hop.Kind == mail.HopNode && !s.isDown(routing.GUID(server))
 }
 
-// Probes gives the hops with which to find out whether a connector works; it does
-// if one of them answers. For a routing group connector these are the remote
-// bridgeheads: server first if it is one, then those not known to be down. There
-// are none where nothing can be tried: DNS connectors and drop directories.
-func (r *Route) Probes(connector, server mail.GUID) []mail.Hop {
-	v := r.now.Load()
-	d := routing.Decision{Via: routing.GUID(connector)}
-	if _, ok := v.conf.RoutingGroupConnectorByGUID(connector); !ok {
-		h := v.over(mail.Destination{Place: mail.PlaceForeign, Type: directory.TypeSMTP}, d)
-		if h.Kind != mail.HopSmartHost && h.Kind != mail.HopLMTP {
+// Probes returns the hops with which to test a connector. The connector works if one of them answers.
+//
+// For a routing group connector, the hops lead to its remote bridgeheads, which are the servers that receive its mail in
+// the other group. preferred comes first if it is one of them. Any other connector has one hop to its smart hosts or its
+// LMTP gateway. There is no hop if the connector has no fixed host, as with delivery by DNS or a drop directory.
+func (r *Route) Probes(connector, preferred mail.GUID) []mail.Hop {
+	s := r.current.Load()
+	via := routing.GUID(connector)
+	if _, ok := s.config.RoutingGroupConnectorByGUID(connector); !ok {
+		anyAddress := mail.Destination{Place: mail.PlaceForeign, Type: directory.TypeSMTP}
+		hop := s.viaConnector(anyAddress, routing.Decision{Via: via})
+		if hop.Kind != mail.HopSmartHost && hop.Kind != mail.HopLMTP {
 			return nil
 		}
-		return []mail.Hop{h}
+		return []mail.Hop{hop}
 	}
 	var hops []mail.Hop
-	for _, g := range v.remotes(d.Via, routing.GUID(server)) {
-		d.Next = g
-		if h := v.node(d); h.Kind == mail.HopNode {
-			hops = append(hops, h)
+	for _, server := range s.remoteBridgeheads(via, routing.GUID(preferred)) {
+		if hop := s.toNode(routing.Decision{Via: via, Next: server}); hop.Kind == mail.HopNode {
+			hops = append(hops, hop)
 		}
 	}
 	return hops
 }
 
-// remotes are a connector's remote bridgeheads in the order to try them.
-func (v *view) remotes(connector, first routing.GUID) []routing.GUID {
-	i := slices.IndexFunc(v.top.Connectors, func(c routing.Connector) bool { return c.GUID == connector })
-	if i < 0 {
+// remoteBridgeheads returns the receiving servers of a routing group connector in the order in which to try them:
+// preferred, then the available servers, and then the rest.
+func (s *snapshot) remoteBridgeheads(connectorGUID, preferred routing.GUID) []routing.GUID {
+	connector := s.findConnector(connectorGUID)
+	if connector == nil {
 		return nil
 	}
-	isDown := func(g routing.GUID) bool { _, down := v.down[g]; return down || v.barred[g] != "" }
-	rank := func(g routing.GUID) int {
+	rank := func(server routing.GUID) int {
 		switch {
-		case g == first:
+		case server == preferred:
 			return 0
-		case !isDown(g):
+		case !s.isUnavailable(server):
 			return 1
 		}
 		return 2
 	}
-	return slices.SortedStableFunc(slices.Values(v.top.Connectors[i].Remote), func(a, b routing.GUID) int { return rank(a) - rank(b) })
+	return slices.SortedStableFunc(slices.Values(connector.Remote), func(a, b routing.GUID) int { return rank(a) - rank(b) })
 }

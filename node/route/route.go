@@ -2,6 +2,7 @@ package route
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -13,194 +14,243 @@ import (
 
 // Route answers where mail goes next. Its methods are safe for concurrent use.
 type Route struct {
-	now   atomic.Pointer[view]
-	holds atomic.Pointer[Holds]
+	current atomic.Pointer[snapshot]
+	holds   atomic.Pointer[Holds] // These say which mail the smart hosts refuse from this server (see handover.go).
 
-	mu          sync.Mutex // of subscribers
+	mu          sync.Mutex // This lock guards subscribers.
 	subscribers []func()
 }
 
-// view is one table with the configuration that it was made of.
-type view struct {
-	top   routing.Topology
-	table *routing.Table
-	conf  *directory.Configuration
-	self  directory.Server
-	// senders are the virtual servers that this server sends as, by connector; the zero
-	// GUID has that of all other mail.
-	senders map[mail.GUID]*sender
-	gates   map[mail.GUID]gate // of connectors that are not always open
-	sizes   []int64
-	// down says of the servers that are, why.
-	down map[routing.GUID]string
-	// unheard has the servers of which link state knows nothing yet.
+// snapshot is one routing table together with its inputs and with data derived from them. It is never modified.
+//
+// The inputs are the configuration and the topology. The topology has the servers and the connectors (one-way routes to
+// another routing group or out of the organisation), with their states according to link state, which is the nodes'
+// shared knowledge of what works.
+type snapshot struct {
+	topology routing.Topology
+	table    *routing.Table
+	config   *directory.Configuration
+	self     directory.Server // This is the server on which the process runs. Its Spec is never nil.
+
+	// outbound has the settings with which this server sends, for each connector that names a virtual server for it.
+	// The zero GUID has the settings for all other mail.
+	outbound map[mail.GUID]*outboundSettings
+	// gates has the schedules of the connectors that are not always open.
+	gates map[mail.GUID]gate
+	// sizeLimits is the result of [Route.SizeLimits].
+	sizeLimits []int64
+
+	// downReasons has an entry for each server that is down. The reason may be empty.
+	downReasons map[routing.GUID]string
+	// obstacles says why mail cannot go to a server or over a connector from here, apart from a server being down.
+	obstacles map[routing.GUID]string
+	// unheard has the servers that count as up although they have not been heard of yet, or take no connections from here.
 	unheard map[routing.GUID]bool
-	// barred says of the servers that refuse mail or take no connections from here, and of the
-	// connectors that are down at this server, why.
-	barred map[routing.GUID]string
 }
 
-// New has no table yet: until the first Update everything waits.
+// New returns a Route with an empty table, so all mail for other hosts waits until the first Update.
 func New() *Route {
 	r := new(Route)
 	r.holds.Store(new(Holds))
-	r.now.Store(newView(routing.Topology{}, new(directory.Configuration)))
+	r.current.Store(newSnapshot(routing.Topology{}, new(directory.Configuration)))
 	return r
 }
 
-// Update makes top the map that decides, with conf the configuration that it was
-// made of, and tells all subscribers.
-func (r *Route) Update(top routing.Topology, conf *directory.Configuration) {
-	r.now.Store(newView(top, conf))
-	r.changed()
+// Update builds a new routing table from a topology, puts it into effect, and notifies all subscribers. config is the
+// configuration from which the topology was made.
+func (r *Route) Update(topology routing.Topology, config *directory.Configuration) {
+	r.current.Store(newSnapshot(topology, config))
+	r.notifySubscribers()
 }
 
-func (r *Route) changed() {
+// notifySubscribers calls each subscriber, without holding the lock.
+func (r *Route) notifySubscribers() {
 	r.mu.Lock()
-	list := r.subscribers
+	subscribers := r.subscribers
 	r.mu.Unlock()
-	for _, f := range list {
-		f()
+	for _, notify := range subscribers {
+		notify()
 	}
 }
 
-func newView(top routing.Topology, conf *directory.Configuration) *view {
-	v := &view{top: top, table: routing.Build(top), conf: conf}
-	v.self, _ = conf.ServerByGUID(directory.GUID(top.Self))
-	if v.self.Spec == nil {
-		v.self.Spec = new(directoryv1.Server)
+// newSnapshot builds the routing table, and precomputes the data that lookups need.
+func newSnapshot(topology routing.Topology, config *directory.Configuration) *snapshot {
+	s := &snapshot{
+		topology:    topology,
+		table:       routing.Build(topology),
+		config:      config,
+		gates:       gatesOf(config),
+		downReasons: make(map[routing.GUID]string),
+		obstacles:   obstaclesIn(&topology),
+		unheard:     make(map[routing.GUID]bool),
 	}
-	v.senders = senders(conf, v.self.Name)
-	v.gates = gates(conf)
-	v.sizes = sizes(v.table.Limits(), v.gates)
-	v.down, v.unheard = make(map[routing.GUID]string), make(map[routing.GUID]bool)
-	for i := range top.Servers {
-		if s := &top.Servers[i]; !s.Up {
-			v.down[s.GUID] = s.Reason
-		} else if s.Unheard {
-			v.unheard[s.GUID] = true
+	s.self, _ = config.ServerByGUID(directory.GUID(topology.Self))
+	if s.self.Spec == nil { // The configuration does not have this server.
+		s.self.Spec = new(directoryv1.Server)
+	}
+	s.outbound = outboundByConnector(config, s.self.Name)
+	s.sizeLimits = mergeSizeLimits(s.table.Limits(), s.gates)
+	for i := range topology.Servers {
+		if server := &topology.Servers[i]; !server.Up {
+			s.downReasons[server.GUID] = server.Reason
+		} else if server.Unheard {
+			s.unheard[server.GUID] = true
 		}
 	}
-	v.barred = barred(&top)
-	return v
+	return s
 }
 
-func barred(top *routing.Topology) map[routing.GUID]string {
-	all := make(map[routing.GUID]string)
-	for i := range top.Servers {
-		switch s := &top.Servers[i]; {
-		case s.Refusal != "":
-			all[s.GUID] = s.Name + " refuses mail: " + s.Refusal
-		case s.Up && s.Unheard && s.Reason != "":
-			all[s.GUID] = s.Name + " " + s.Reason
+// obstaclesIn finds the servers that refuse mail or take no connections from here, and the connectors that are down at
+// this server. It returns a reason for each of them, which is never empty.
+func obstaclesIn(topology *routing.Topology) map[routing.GUID]string {
+	obstacles := make(map[routing.GUID]string)
+	for i := range topology.Servers {
+		server := &topology.Servers[i]
+		takesNoConnections := server.Up && server.Unheard && server.Reason != ""
+		switch {
+		case server.Refusal != "":
+			obstacles[server.GUID] = server.Name + " refuses mail: " + server.Refusal
+		case takesNoConnections:
+			obstacles[server.GUID] = server.Name + " " + server.Reason
 		}
 	}
-	for i := range top.Connectors {
-		c := &top.Connectors[i]
-		for j := range c.Bridgeheads {
-			// One that flaps is down, too, but still the last resort.
-			if b := &c.Bridgeheads[j]; b.Server == top.Self && !b.Up && !b.Damped {
-				all[c.GUID] = "connector " + c.Name + " is down: " + cmp.Or(b.Reason, "no reason given")
+	for i := range topology.Connectors {
+		connector := &topology.Connectors[i]
+		for j := range connector.Bridgeheads { // The bridgeheads are the servers that send over the connector.
+			bridgehead := &connector.Bridgeheads[j]
+			// A link that flaps is damped. It counts as down too, but remains the last resort and is no obstacle.
+			linkIsDown := !bridgehead.Up && !bridgehead.Damped
+			if bridgehead.Server == topology.Self && linkIsDown {
+				obstacles[connector.GUID] = "connector " + connector.Name + " is down: " + cmp.Or(bridgehead.Reason, "no reason given")
 			}
 		}
 	}
-	return all
+	return obstacles
 }
 
-// Gone says why the host behind a hop is known not to answer, from here at least; ""
-// where nothing is known against it. Link state knows of nodes only.
-func (r *Route) Gone(h mail.Hop) string {
-	if h.Kind != mail.HopNode {
-		return ""
-	}
-	v := r.now.Load()
-	why, gone := v.down[routing.GUID(h.Server)]
-	if gone && why == "" {
-		return "server " + h.Name + " is down"
-	}
-	return cmp.Or(why, v.barred[routing.GUID(h.Server)], v.barred[routing.GUID(h.Connector)])
-}
-
-// Down says whether link state considers a server down.
-func (r *Route) Down(server mail.GUID) bool {
-	_, down := r.now.Load().down[routing.GUID(server)]
+// isDown reports whether link state considers a server down.
+func (s *snapshot) isDown(server routing.GUID) bool {
+	_, down := s.downReasons[server]
 	return down
 }
 
-// Subscribe has f called after each Update, in the goroutine of the one who
-// updates. f does not block.
-func (r *Route) Subscribe(f func()) {
+// isUnavailable reports whether a server is down, refuses mail, or takes no connections from here.
+func (s *snapshot) isUnavailable(server routing.GUID) bool {
+	return s.isDown(server) || s.obstacles[server] != ""
+}
+
+// findConnector returns a connector of the topology, or nil if there is none with this GUID.
+func (s *snapshot) findConnector(guid routing.GUID) *routing.Connector {
+	for i := range s.topology.Connectors {
+		if connector := &s.topology.Connectors[i]; connector.GUID == guid {
+			return connector
+		}
+	}
+	return nil
+}
+
+// Gone says why the node behind a hop is known not to take mail from this server. It returns "" if no reason is known.
+// That is always so for a host outside the cluster, because link state knows only nodes.
+func (r *Route) Gone(hop mail.Hop) string {
+	if hop.Kind != mail.HopNode {
+		return ""
+	}
+	s := r.current.Load()
+	if reason, down := s.downReasons[routing.GUID(hop.Server)]; down {
+		if reason == "" {
+			return "server " + hop.Name + " is down"
+		}
+		return reason
+	}
+	return cmp.Or(s.obstacles[routing.GUID(hop.Server)], s.obstacles[routing.GUID(hop.Connector)])
+}
+
+// Down reports whether link state considers a server down.
+func (r *Route) Down(server mail.GUID) bool { return r.current.Load().isDown(routing.GUID(server)) }
+
+// Subscribe has notify called after each Update, and after each SetHolds that changes something. notify runs in the
+// goroutine of that call, and must not block.
+func (r *Route) Subscribe(notify func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// A new slice: Update reads the old one without the lock.
-	r.subscribers = append(r.subscribers[:len(r.subscribers):len(r.subscribers)], f)
+	// Clip makes append allocate a new slice, because notifySubscribers reads the old slice without the lock.
+	r.subscribers = append(slices.Clip(r.subscribers), notify)
 }
 
-// Version is that of the topology that decides.
-func (r *Route) Version() uint64 { return r.now.Load().table.Version() }
+// Version returns the version of the current routing table.
+func (r *Route) Version() uint64 { return r.current.Load().table.Version() }
 
-// Configuration is the one that decides.
-func (r *Route) Configuration() *directory.Configuration { return r.now.Load().conf }
+// Configuration returns the configuration from which the current routing table was built.
+func (r *Route) Configuration() *directory.Configuration { return r.current.Load().config }
 
-// Hop gives the next hop for a destination, for messages of a class that have
-// been in the visited groups.
+// Hop returns the next hop for mail to a destination. class has the properties of the mail that connectors can restrict,
+// such as its size and priority. visited lists the routing groups that the mail has passed through, which are avoided, and
+// the servers from which a smart host has refused it.
 func (r *Route) Hop(dest mail.Destination, class mail.Class, visited []mail.GUID) mail.Hop {
-	v := r.now.Load()
+	s := r.current.Load()
 	if dest.Place == mail.PlaceLocal {
-		return v.local()
+		return s.toMailboxStore()
 	}
 	if dest.Unresolved() {
-		return v.unresolved(dest.Connector)
+		return s.toUnresolvedHost(dest.Connector) // For such a destination, this field holds a virtual server.
 	}
-	return v.handOver(r.holds.Load(), v.hop(dest, v.decide(dest, class, visited)), visited)
+	hop := s.hopFor(dest, s.decide(dest, class, visited))
+	return s.handOverIfRefused(r.holds.Load(), hop, visited)
 }
 
-func message(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Message {
+// routingMessage converts the properties of mail into the form that package routing takes.
+func routingMessage(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Message {
 	m := routing.Message{
-		Priority: int8(class.Priority), System: class.System, SizeBound: class.Size,
-		Connector: routing.GUID(dest.Connector), Bucket: class.Bucket,
+		Priority:  int8(class.Priority),
+		System:    class.System,
+		SizeBound: class.Size,
+		Connector: routing.GUID(dest.Connector),
+		Bucket:    class.Bucket,
 	}
 	if class.Sender != "" {
 		m.Sender = senderSet(class.Sender)
 	}
-	for _, g := range visited {
-		m.Visited = append(m.Visited, routing.GUID(g))
+	for _, guid := range visited {
+		m.Visited = append(m.Visited, routing.GUID(guid))
 	}
 	return m
 }
 
-// Plain is a message of a class that has been nowhere yet.
+// Plain returns the routing properties of a new message of a class. It has visited no routing group, and no connector
+// has been chosen for it.
 func Plain(class mail.Class) *routing.Message {
-	m := message(mail.Destination{}, class, nil)
+	m := routingMessage(mail.Destination{}, class, nil)
 	return &m
 }
 
-func senderSet(s mail.Sender) routing.SenderSet {
+// senderSet converts the entries of the connectors' sender lists that match a sender into the form of package routing.
+func senderSet(sender mail.Sender) routing.SenderSet {
 	var ids []routing.SenderID
-	for _, id := range s.IDs() {
+	for _, id := range sender.IDs() {
 		ids = append(ids, routing.SenderID(id))
 	}
 	return routing.NewSenderSet(ids...)
 }
 
-// Bucket is the part of its destination's mail that a message belongs to, by its
-// origin, which all nodes know it by; 0 if it makes no difference to the way.
-// Mail without a way belongs to one as well, for it may spread when it has one.
+// Bucket assigns a message to one of the buckets by which a destination's mail is spread over equally good routes. The
+// bucket is a hash of the origin ID, which is the same on all nodes. It is 0 if the route does not depend on it. Mail
+// that has no route now gets a bucket too, because its route may spread once it is back.
 func (r *Route) Bucket(dest mail.Destination, class mail.Class, visited []mail.GUID, origin mail.ID) uint8 {
-	v := r.now.Load()
-	if dest.Place == mail.PlaceLocal || dest.Unresolved() || !v.table.Spreads() {
+	s := r.current.Load()
+	if dest.Place == mail.PlaceLocal || dest.Unresolved() || !s.table.Spreads() {
 		return 0
 	}
-	if d := v.decide(dest, class, visited); !d.Spread && d.Kind != routing.Unreachable {
+	if decision := s.decide(dest, class, visited); !decision.Spread && decision.Kind != routing.Unreachable {
 		return 0
 	}
 	return routing.Bucket(origin[:])
 }
 
-func (v *view) decide(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Decision {
-	m := message(dest, class, visited)
+// decide asks the routing table for the way to a server of the organisation or to an outside address.
+func (s *snapshot) decide(dest mail.Destination, class mail.Class, visited []mail.GUID) routing.Decision {
+	m := routingMessage(dest, class, visited)
 	if dest.Place == mail.PlaceServer {
-		return v.table.ToServer(v.serverFor(dest, &m), &m)
+		return s.table.ToServer(s.destinationServer(dest, &m), &m)
 	}
-	return v.table.ToAddress(dest.Type, dest.Domain, &m)
+	return s.table.ToAddress(dest.Type, dest.Domain, &m)
 }

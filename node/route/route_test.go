@@ -202,7 +202,7 @@ func TestHop(t *testing.T) {
 				visited = append(visited, guid(v))
 			}
 			got := r.Hop(c.dest, c.class, visited)
-			x, explained := r.now.Load().explain(new(Holds), c.dest, c.class, visited)
+			x, explained := r.current.Load().explain(new(Holds), c.dest, c.class, visited)
 			if !reflect.DeepEqual(got, explained) {
 				t.Errorf("explained as another hop: %+v", explained)
 			}
@@ -237,7 +237,7 @@ func TestBeforeTheFirstTable(t *testing.T) {
 	if h := r.Hop(foreign("SMTP", "x.com"), mail.Class{}, nil); h.Kind != mail.HopUnreachable {
 		t.Errorf("address: %+v", h)
 	}
-	if len(r.Map(anyState).Groups) > 0 || r.Version() != 0 || len(r.now.Load().table.Limits()) > 0 {
+	if len(r.Map(anyState).Groups) > 0 || r.Version() != 0 || len(r.current.Load().table.Limits()) > 0 {
 		t.Error("a map of nothing")
 	}
 }
@@ -246,7 +246,7 @@ func TestSubscribe(t *testing.T) {
 	r := New()
 	var seen []uint64
 	r.Subscribe(func() { seen = append(seen, r.Version()) })
-	r.Subscribe(func() { seen = append(seen, uint64(r.now.Load().table.Limits()[0])) })
+	r.Subscribe(func() { seen = append(seen, uint64(r.current.Load().table.Limits()[0])) })
 	r.Update(topology("paris-1"), configuration(t))
 	if !slices.Equal(seen, []uint64{4, 100}) {
 		t.Errorf("subscribers saw %v", seen)
@@ -305,7 +305,7 @@ func TestProbes(t *testing.T) {
 // The server that is asked about comes first, those known to be down last.
 func TestRemotesInOrder(t *testing.T) {
 	a, b, c := routing.GUID{1}, routing.GUID{2}, routing.GUID{3}
-	v := newView(routing.Topology{
+	v := newSnapshot(routing.Topology{
 		Servers:    []routing.Server{{GUID: a}, {GUID: b, Up: true}, {GUID: c, Up: true}},
 		Connectors: []routing.Connector{{GUID: routing.GUID{9}, Remote: []routing.GUID{a, b, c}}},
 	}, new(directory.Configuration))
@@ -317,11 +317,11 @@ func TestRemotesInOrder(t *testing.T) {
 		{c, []routing.GUID{c, b, a}},
 		{a, []routing.GUID{a, b, c}},
 	} {
-		if got := v.remotes(routing.GUID{9}, x.first); !slices.Equal(got, x.want) {
+		if got := v.remoteBridgeheads(routing.GUID{9}, x.first); !slices.Equal(got, x.want) {
 			t.Errorf("first %v: %v, want %v", x.first, got, x.want)
 		}
 	}
-	if got := v.remotes(routing.GUID{8}, a); got != nil {
+	if got := v.remoteBridgeheads(routing.GUID{8}, a); got != nil {
 		t.Errorf("unknown connector: %v", got)
 	}
 }

@@ -1,9 +1,8 @@
 package route
 
 import (
-	"strconv"
-
 	"cmp"
+	"strconv"
 
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/routing"
@@ -11,72 +10,91 @@ import (
 	"github.com/postroad/postroad/store/directory/document"
 )
 
-// Sending says how the servers of a configuration send over each connector, whichever way
-// mail takes.
+// Sending describes the settings with which the servers of a configuration would send over each connector (a configured
+// route for mail). It needs no routing table, and does not say which connector mail would actually take.
 type Sending struct {
-	conf     *directory.Configuration
-	settings func(directory.VirtualServer) []document.Setting
+	config *directory.Configuration
+	// settingsOf lists the settings of a virtual server that concern sending. A virtual server is an SMTP listener, and
+	// also holds the settings with which its server sends.
+	settingsOf func(directory.VirtualServer) []document.Setting
 }
 
-// NewSending reads a configuration.
-func NewSending(conf *directory.Configuration) *Sending {
+// NewSending returns the Sending of a configuration.
+func NewSending(config *directory.Configuration) *Sending {
 	read := document.SenderSettings()
-	return &Sending{conf, func(v directory.VirtualServer) []document.Setting { return read(v.Spec) }}
+	return &Sending{
+		config:     config,
+		settingsOf: func(virtualServer directory.VirtualServer) []document.Setting { return read(virtualServer.Spec) },
+	}
 }
 
-// By gives a function that lists how one server sends over a connector, and over none with
-// the zero GUID: the next hop and its options, then the settings of the virtual server.
+// By returns a function that lists how one server sends over a connector. The zero GUID stands for mail that uses no
+// connector. The list has the next hop and its options, and then the settings of the virtual server. The function caches
+// those settings, and is not safe for concurrent use.
 func (s *Sending) By(server directory.Server) func(connector mail.GUID) []document.Setting {
-	v := &view{conf: s.conf, self: server, senders: senders(s.conf, server.Name), table: routing.Build(routing.Topology{})}
-	known := make(map[mail.GUID][]document.Setting) // by virtual server
+	// This snapshot has just enough to build hops as that server would.
+	asServer := &snapshot{
+		config:   s.config,
+		self:     server,
+		outbound: outboundByConnector(s.config, server.Name),
+		table:    routing.Build(routing.Topology{}),
+	}
+	settingsByVirtualServer := make(map[mail.GUID][]document.Setting)
 	return func(connector mail.GUID) []document.Setting {
-		h := v.sample(connector)
-		if _, ok := known[h.VirtualServer]; !ok {
-			by, _ := s.conf.VirtualServerByGUID(h.VirtualServer)
-			known[h.VirtualServer] = s.settings(by)
+		hop := asServer.sampleHop(connector)
+		if _, cached := settingsByVirtualServer[hop.VirtualServer]; !cached {
+			virtualServer, _ := s.config.VirtualServerByGUID(hop.VirtualServer)
+			settingsByVirtualServer[hop.VirtualServer] = s.settingsOf(virtualServer)
 		}
 		return append([]document.Setting{
-			{Field: "virtualServer", Value: cmp.Or(h.VirtualServerName, "none")},
-			{Field: "nextHop", Value: h.Name},
-			{Field: "tls", Value: tlsWord(h.Options)},
-			{Field: "account", Value: accountWord(h.Options)},
-			{Field: "useHelo", Value: strconv.FormatBool(h.Options.UseHELO)},
-		}, known[h.VirtualServer]...)
+			{Field: "virtualServer", Value: cmp.Or(hop.VirtualServerName, "none")},
+			{Field: "nextHop", Value: hop.Name},
+			{Field: "tls", Value: describeTLS(hop.Options)},
+			{Field: "account", Value: describeAccount(hop.Options)},
+			{Field: "useHelo", Value: strconv.FormatBool(hop.Options.UseHELO)},
+		}, settingsByVirtualServer[hop.VirtualServer]...)
 	}
 }
 
-// sample is the hop of mail over a connector, or over none, to an address that DNS knows.
-func (v *view) sample(connector mail.GUID) mail.Hop {
-	const anywhere = "DNS"
-	dest := mail.Destination{Place: mail.PlaceForeign, Type: directory.TypeSMTP, Domain: anywhere}
+// sampleHop returns a typical hop over a connector, or without a connector for the zero GUID. For a connector between
+// routing groups, the hop has only a name and a virtual server.
+func (s *snapshot) sampleHop(connector mail.GUID) mail.Hop {
+	const placeholderDomain = "DNS" // This word takes the place of the domain in the name of a hop to MX hosts.
+	dest := mail.Destination{Place: mail.PlaceForeign, Type: directory.TypeSMTP, Domain: placeholderDomain}
 	if connector.IsZero() {
-		return v.direct(dest, "")
+		return s.withoutConnector(dest, "")
 	}
-	if _, ok := v.conf.RoutingGroupConnectorByGUID(connector); ok {
-		h := mail.Hop{Name: "the other group"}
-		v.sender(connector).sends(&h)
-		return h
+	if _, ok := s.config.RoutingGroupConnectorByGUID(connector); ok {
+		hop := mail.Hop{Name: "the other group"}
+		s.outboundFor(connector).setVirtualServer(&hop)
+		return hop
 	}
-	return v.over(dest, routing.Decision{Via: routing.GUID(connector)})
+	return s.viaConnector(dest, routing.Decision{Via: routing.GUID(connector)})
 }
 
-// accountWord says how the hop proves its identity.
-func accountWord(o mail.HopOptions) string {
-	word := cmp.Or(o.Account, "none")
-	if o.OAuth != nil {
-		word += ", by OAuth"
+// describeAccount says how this server authenticates on a hop: its account, and any use of OAuth or a client certificate.
+func describeAccount(options mail.HopOptions) string {
+	text := cmp.Or(options.Account, "none")
+	if options.OAuth != nil {
+		text += ", by OAuth"
 	}
-	if c := o.Certificate; c != nil {
-		word += ", with the client certificate " + cmp.Or(c.CertificateFile, c.ACMEName)
+	if certificate := options.Certificate; certificate != nil {
+		text += ", with the client certificate " + cmp.Or(certificate.CertificateFile, certificate.ACMEName)
 	}
-	return word
+	return text
 }
 
-func tlsWord(o mail.HopOptions) string {
-	if o.ImplicitTLS {
-		return tlsWord(mail.HopOptions{TLS: max(o.TLS, mail.TLSRequired)}) + ", implicit"
+// describeTLS names the TLS policy of a hop. Implicit TLS has no fallback to plain text, so it counts at least as required.
+func describeTLS(options mail.HopOptions) string {
+	if options.ImplicitTLS {
+		return describeTLSPolicy(max(options.TLS, mail.TLSRequired)) + ", implicit"
 	}
-	switch o.TLS {
+	return describeTLSPolicy(options.TLS)
+}
+
+// describeTLSPolicy returns the word that the configuration uses for a TLS policy.
+func describeTLSPolicy(policy mail.TLSPolicy) string {
+	switch policy {
 	case mail.TLSNone:
 		return "none"
 	case mail.TLSRequired:

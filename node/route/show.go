@@ -14,30 +14,36 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Map shows the organisation as this node routes by it now, all objects by their names. state
-// says what link state knows of a server, which is more than routing needs.
-func (r *Route) Map(state func(server mail.GUID) string) *topologyv1.ShowResponse {
-	v := r.now.Load()
-	m := &topologyv1.ShowResponse{TableVersion: v.table.Version()}
-	in := make(map[routing.GUID][]*topologyv1.Server)
-	for i := range v.top.Servers {
-		s := &v.top.Servers[i]
-		d, _ := v.conf.ServerByGUID(directory.GUID(s.GUID))
-		in[s.Group] = append(in[s.Group], &topologyv1.Server{
-			Name: s.Name, State: state(mail.GUID(s.GUID)), Drain: drainWord(s.Drain), Refusal: s.Refusal, SmtpAddress: directory.SMTPAddress(d.Spec),
+// Map returns the topology by which this node currently routes, for `postroadctl topology show`. It has the routing groups
+// (sets of servers that reach each other directly) and the connectors (one-way routes out of a group), all by their names.
+// stateOf supplies the state of each server, because link state knows more about it than routing keeps.
+func (r *Route) Map(stateOf func(server mail.GUID) string) *topologyv1.ShowResponse {
+	s := r.current.Load()
+	serversByGroup := make(map[routing.GUID][]*topologyv1.Server)
+	for i := range s.topology.Servers {
+		server := &s.topology.Servers[i]
+		configured, _ := s.config.ServerByGUID(directory.GUID(server.GUID))
+		serversByGroup[server.Group] = append(serversByGroup[server.Group], &topologyv1.Server{
+			Name:        server.Name,
+			State:       stateOf(mail.GUID(server.GUID)),
+			Drain:       describeDrain(server.Drain),
+			Refusal:     server.Refusal,
+			SmtpAddress: directory.SMTPAddress(configured.Spec),
 		})
 	}
-	for _, g := range v.top.Groups {
-		m.Groups = append(m.Groups, &topologyv1.Group{Name: g.Name, Servers: in[g.GUID]})
+	response := &topologyv1.ShowResponse{TableVersion: s.table.Version()}
+	for _, group := range s.topology.Groups {
+		response.Groups = append(response.Groups, &topologyv1.Group{Name: group.Name, Servers: serversByGroup[group.GUID]})
 	}
-	for i := range v.top.Connectors {
-		m.Connectors = append(m.Connectors, v.connectors(&v.top.Connectors[i])...)
+	for i := range s.topology.Connectors {
+		response.Connectors = append(response.Connectors, s.connectorEdges(&s.topology.Connectors[i])...)
 	}
-	return m
+	return response
 }
 
-func drainWord(d routing.Drain) string {
-	switch d {
+// describeDrain returns the API's word for how far mail is kept away from a server or a connector, or "" if it is not.
+func describeDrain(drain routing.Drain) string {
+	switch drain {
 	case routing.DrainSoft:
 		return "soft"
 	case routing.DrainHard:
@@ -46,55 +52,84 @@ func drainWord(d routing.Drain) string {
 	return ""
 }
 
-// connectors has one edge for each group that a connector leads to, or one without a target if
-// the connector leads outside.
-func (v *view) connectors(c *routing.Connector) []*topologyv1.Connector {
-	one := &topologyv1.Connector{
-		Name: c.Name, Kind: c.Kind.String(), SourceGroup: v.groupName(c.Group), Disabled: c.Disabled,
-		Drain: drainWord(c.Drain), Spread: "per-server", Weight: int32(max(c.Weight, 1)), GroupScope: c.Scope == routing.ScopeGroup,
+// connectorEdges returns one entry for each routing group to which a connector leads. The entries differ only in their
+// target and cost. A connector that leads to no routing group has one entry without a target.
+func (s *snapshot) connectorEdges(connector *routing.Connector) []*topologyv1.Connector {
+	described := s.describeConnector(connector)
+	if len(connector.Targets) == 0 {
+		return []*topologyv1.Connector{described}
 	}
-	if c.Spread == routing.PerMessage {
-		one.Spread = "per-message"
-	}
-	one.Up, one.Reason, _ = v.table.ConnectorState(c.GUID)
-	if one.Up && !slices.ContainsFunc(c.Bridgeheads, func(b routing.Bridgehead) bool { return b.Up }) {
-		one.Up, one.Reason = false, "flapping: used only if nothing else is left"
-	}
-	for _, b := range c.Bridgeheads {
-		// What a dead server said of its link last is not worth much.
-		if why, gone := v.down[b.Server]; gone {
-			b = routing.Bridgehead{Server: b.Server, Reason: cmp.Or(why, "server is down")}
+	edges := make([]*topologyv1.Connector, len(connector.Targets))
+	for i, target := range connector.Targets {
+		edge := described
+		if i > 0 {
+			edge = proto.CloneOf(described)
 		}
-		one.Bridgeheads = append(one.Bridgeheads, &topologyv1.Bridgehead{
-			Server: v.serverName(b.Server), VirtualServer: v.sendsOver(c.GUID, b.Server), Up: b.Up, Reason: b.Reason, SinceUnixMs: b.SinceMS,
-		})
+		edge.TargetGroup = s.groupName(target.Group)
+		edge.Cost = int32(target.Cost)
+		edges[i] = edge
 	}
-	for _, g := range c.Remote {
-		one.RemoteBridgeheads = append(one.RemoteBridgeheads, v.serverName(g))
-	}
-	for _, as := range c.AddressSpaces {
-		one.AddressSpaces = append(one.AddressSpaces, strings.ToUpper(as.Type)+":"+as.Pattern+";"+strconv.Itoa(as.Cost))
-	}
-	if s, ok := v.conf.SMTPConnectorByGUID(directory.GUID(c.GUID)); ok {
-		one.SmartHosts, one.Senders = slices.Clone(s.Spec.GetSmartHosts()), slices.Clone(s.Spec.GetSenders())
-	}
-	if len(c.Targets) == 0 {
-		return []*topologyv1.Connector{one}
-	}
-	all := make([]*topologyv1.Connector, len(c.Targets))
-	for i, e := range c.Targets {
-		if all[i] = one; i > 0 {
-			all[i] = proto.CloneOf(one)
-		}
-		all[i].TargetGroup, all[i].Cost = v.groupName(e.Group), int32(e.Cost)
-	}
-	return all
+	return edges
 }
 
-// sendsOver is the virtual server that a connector names for a bridgehead; "": none.
-func (v *view) sendsOver(connector, server routing.GUID) string {
-	if by, named := v.conf.SendsOver(directory.GUID(connector), v.serverName(server)); named {
-		return by.Name
+// describeConnector converts a connector into the form of the API, without a target group and a cost.
+func (s *snapshot) describeConnector(connector *routing.Connector) *topologyv1.Connector {
+	described := &topologyv1.Connector{
+		Name:        connector.Name,
+		Kind:        connector.Kind.String(),
+		SourceGroup: s.groupName(connector.Group),
+		Disabled:    connector.Disabled,
+		Drain:       describeDrain(connector.Drain),
+		Spread:      "per-server",
+		Weight:      int32(max(connector.Weight, 1)),
+		GroupScope:  connector.Scope == routing.ScopeGroup,
+	}
+	if connector.Spread == routing.PerMessage {
+		described.Spread = "per-message"
+	}
+	described.Up, described.Reason, _ = s.table.ConnectorState(connector.GUID)
+	// The table counts a flapping link as usable, because it is the last resort. Administrators see it as down.
+	anyBridgeheadUp := slices.ContainsFunc(connector.Bridgeheads, func(b routing.Bridgehead) bool { return b.Up })
+	if described.Up && !anyBridgeheadUp {
+		described.Up = false
+		described.Reason = "flapping: used only if nothing else is left"
+	}
+	for _, bridgehead := range connector.Bridgeheads {
+		described.Bridgeheads = append(described.Bridgeheads, s.describeBridgehead(connector.GUID, bridgehead))
+	}
+	for _, server := range connector.Remote {
+		described.RemoteBridgeheads = append(described.RemoteBridgeheads, s.serverName(server))
+	}
+	for _, space := range connector.AddressSpaces {
+		described.AddressSpaces = append(described.AddressSpaces, strings.ToUpper(space.Type)+":"+space.Pattern+";"+strconv.Itoa(space.Cost))
+	}
+	if smtp, ok := s.config.SMTPConnectorByGUID(directory.GUID(connector.GUID)); ok {
+		described.SmartHosts = slices.Clone(smtp.Spec.GetSmartHosts())
+		described.Senders = slices.Clone(smtp.Spec.GetSenders())
+	}
+	return described
+}
+
+// describeBridgehead converts a bridgehead, which is a server that sends over a connector, into the form of the API. The
+// last report of a server that is down is out of date, so its link is shown as down for the same reason as the server.
+func (s *snapshot) describeBridgehead(connector routing.GUID, bridgehead routing.Bridgehead) *topologyv1.Bridgehead {
+	if reason, down := s.downReasons[bridgehead.Server]; down {
+		bridgehead = routing.Bridgehead{Server: bridgehead.Server, Reason: cmp.Or(reason, "server is down")}
+	}
+	return &topologyv1.Bridgehead{
+		Server:        s.serverName(bridgehead.Server),
+		VirtualServer: s.namedVirtualServer(connector, bridgehead.Server),
+		Up:            bridgehead.Up,
+		Reason:        bridgehead.Reason,
+		SinceUnixMs:   bridgehead.SinceMS,
+	}
+}
+
+// namedVirtualServer returns the name of the virtual server by whose settings a connector has a server send. It returns ""
+// if the connector names none, so that the server's default settings apply.
+func (s *snapshot) namedVirtualServer(connector, server routing.GUID) string {
+	if virtualServer, named := s.config.SendsOver(directory.GUID(connector), s.serverName(server)); named {
+		return virtualServer.Name
 	}
 	return ""
 }

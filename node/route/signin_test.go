@@ -18,7 +18,7 @@ func TestTokensAndCertificatesRaiseTLS(t *testing.T) {
 		{SmartHosts: hosts, ClientCertificate: certificate}:                                     mail.TLSRequired,
 		{ClientCertificate: certificate}:                                                        mail.TLSOpportunistic,
 	} {
-		h := mail.Hop{Kind: mail.HopSmartHost, Options: new(sender).smtpOptions(s)}
+		h := mail.Hop{Kind: mail.HopSmartHost, Options: new(outboundSettings).optionsFor(s)}
 		plain.Options = h.Options
 		plain.Options.OAuth, plain.Options.Certificate = nil, nil
 		if h.Options.TLS != want || h.Key() == plain.Key() {
@@ -31,7 +31,7 @@ func TestTokensAndCertificatesRaiseTLS(t *testing.T) {
 func TestTokenIgnoresThePolicyOfTheVirtualServer(t *testing.T) {
 	s := &directoryv1.SMTPConnector{SmartHosts: []string{"mx.example.net"}, Credentials: &directoryv1.OutboundCredentials{User: "a", Oauth: &directoryv1.OAuth{}}}
 	for _, policy := range []mail.TLSPolicy{mail.TLSNone, mail.TLSRequired} {
-		if got := (&sender{options: mail.HopOptions{TLS: policy}}).smtpOptions(s).TLS; got != mail.TLSVerified {
+		if got := (&outboundSettings{options: mail.HopOptions{TLS: policy}}).optionsFor(s).TLS; got != mail.TLSVerified {
 			t.Errorf("outbound.tls %d gives the TLS policy %d", policy, got)
 		}
 	}

@@ -2,11 +2,12 @@ package route
 
 import "github.com/postroad/postroad/node/mail"
 
-// Space is the address space that a foreign destination counts for, that of the
-// map which decides now: "SMTP:*.net".
-func (r *Route) Space(d mail.Destination) string {
-	if s := r.now.Load().table.Space(d.Type, d.Domain); s != "" {
-		return s
+// Space returns the address space under which mail for an outside destination is counted, such as "SMTP:*.net". An address
+// space is a connector's pattern for the addresses that it takes, and the most specific pattern of any connector counts.
+// If no pattern matches, the result is the wildcard for the destination's type of address.
+func (r *Route) Space(dest mail.Destination) string {
+	if space := r.current.Load().table.Space(dest.Type, dest.Domain); space != "" {
+		return space
 	}
-	return d.Type + ":*" // what the virtual server sends by itself
+	return dest.Type + ":*"
 }

@@ -7,82 +7,97 @@ import (
 	"github.com/postroad/postroad/routing"
 )
 
-// Supposition is what might happen to a map.
+// Supposition is a set of hypothetical changes to the topology, with which an administrator asks how mail would flow.
+// It names servers and connectors, which are the configured one-way routes for mail.
 type Supposition struct {
-	// Down are connectors, by name, that no bridgehead could send over.
+	// Down names the connectors over which no server could send.
 	Down []string
-	// Costs are by name of the connector, 1 to 100: of each group it leads to and
-	// of each of its address spaces.
+	// Costs gives connectors a new cost from 1 to 100. It applies to each routing group and each address space (pattern
+	// of outside addresses) to which the connector leads.
 	Costs map[string]int
-	// Drains are by name of a server or connector.
+	// Drains says how far mail is kept away from servers and connectors. A name that both have means the server.
 	Drains map[string]routing.Drain
 }
 
-// Apply gives the map as it would be; top is not changed. It fails for names
-// that the map does not have.
-func (s Supposition) Apply(top routing.Topology) (routing.Topology, error) {
-	top.Servers, top.Connectors = slices.Clone(top.Servers), slices.Clone(top.Connectors)
+// Apply returns a copy of a topology with the changes made, and leaves the original as it is. It fails for an unknown name
+// and for a cost that is out of range.
+func (s Supposition) Apply(topology routing.Topology) (routing.Topology, error) {
+	topology.Servers = slices.Clone(topology.Servers)
+	topology.Connectors = slices.Clone(topology.Connectors)
 	for _, name := range s.Down {
-		c := connectorNamed(&top, name)
-		if c == nil {
-			return top, noConnector(name)
+		connector := connectorNamed(&topology, name)
+		if connector == nil {
+			return topology, unknownConnectorError(name)
 		}
-		c.Bridgeheads = slices.Clone(c.Bridgeheads)
-		for i := range c.Bridgeheads {
-			if b := &c.Bridgeheads[i]; b.Up {
-				b.Up, b.Reason, b.SinceMS = false, "supposed to be down", 0
-			}
-		}
+		markDown(connector)
 	}
 	for name, cost := range s.Costs {
-		c := connectorNamed(&top, name)
-		if c == nil {
-			return top, noConnector(name)
+		connector := connectorNamed(&topology, name)
+		if connector == nil {
+			return topology, unknownConnectorError(name)
 		}
 		if cost < 1 || cost > 100 {
-			return top, fmt.Errorf("cost of %s: %d must be 1 to 100", name, cost)
+			return topology, fmt.Errorf("cost of %s: %d must be 1 to 100", name, cost)
 		}
-		reprice(c, cost)
+		setCost(connector, cost)
 	}
-	for name, d := range s.Drains {
-		if !drainNamed(&top, name, d) {
-			return top, fmt.Errorf("drain: no Server and no connector is called %q; `postroadctl topology show` lists them", name)
+	for name, drain := range s.Drains {
+		if !setDrain(&topology, name, drain) {
+			return topology, fmt.Errorf("drain: no Server and no connector is called %q; `postroadctl topology show` lists them", name)
 		}
 	}
-	return top, nil
+	return topology, nil
 }
 
-func noConnector(name string) error {
+// unknownConnectorError returns the error for a name that no connector has.
+func unknownConnectorError(name string) error {
 	return fmt.Errorf("no connector is called %q; `postroadctl topology show` lists them", name)
 }
 
-func connectorNamed(top *routing.Topology, name string) *routing.Connector {
-	i := slices.IndexFunc(top.Connectors, func(c routing.Connector) bool { return c.Name == name })
+// connectorNamed returns a pointer to the topology's connector with this name, or nil.
+func connectorNamed(topology *routing.Topology, name string) *routing.Connector {
+	i := slices.IndexFunc(topology.Connectors, func(c routing.Connector) bool { return c.Name == name })
 	if i < 0 {
 		return nil
 	}
-	return &top.Connectors[i]
+	return &topology.Connectors[i]
 }
 
-func reprice(c *routing.Connector, cost int) {
-	c.Targets, c.AddressSpaces = slices.Clone(c.Targets), slices.Clone(c.AddressSpaces)
-	for i := range c.Targets {
-		c.Targets[i].Cost = cost
-	}
-	for i := range c.AddressSpaces {
-		c.AddressSpaces[i].Cost = cost
+// markDown marks a connector as down at each of its bridgeheads, which are the servers that send over it. A bridgehead
+// that is down already keeps its real reason. The list is copied first, because the original topology shares it.
+func markDown(connector *routing.Connector) {
+	connector.Bridgeheads = slices.Clone(connector.Bridgeheads)
+	for i := range connector.Bridgeheads {
+		if bridgehead := &connector.Bridgeheads[i]; bridgehead.Up {
+			bridgehead.Up = false
+			bridgehead.Reason = "supposed to be down"
+			bridgehead.SinceMS = 0
+		}
 	}
 }
 
-// drainNamed drains servers before connectors of the same name.
-func drainNamed(top *routing.Topology, name string, d routing.Drain) bool {
-	if i := slices.IndexFunc(top.Servers, func(s routing.Server) bool { return s.Name == name }); i >= 0 {
-		top.Servers[i].Drain = d
+// setCost gives one cost to all targets and address spaces of a connector. The lists are copied first, because the
+// original topology shares them.
+func setCost(connector *routing.Connector, cost int) {
+	connector.Targets = slices.Clone(connector.Targets)
+	for i := range connector.Targets {
+		connector.Targets[i].Cost = cost
+	}
+	connector.AddressSpaces = slices.Clone(connector.AddressSpaces)
+	for i := range connector.AddressSpaces {
+		connector.AddressSpaces[i].Cost = cost
+	}
+}
+
+// setDrain sets the drain of the server with this name, or else of the connector. It reports whether it found either.
+func setDrain(topology *routing.Topology, name string, drain routing.Drain) bool {
+	if i := slices.IndexFunc(topology.Servers, func(s routing.Server) bool { return s.Name == name }); i >= 0 {
+		topology.Servers[i].Drain = drain
 		return true
 	}
-	c := connectorNamed(top, name)
-	if c != nil {
-		c.Drain = d
+	if connector := connectorNamed(topology, name); connector != nil {
+		connector.Drain = drain
+		return true
 	}
-	return c != nil
+	return false
 }

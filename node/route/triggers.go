@@ -1,133 +1,145 @@
 package route
 
 import (
+	"cmp"
 	"reflect"
 	"strconv"
-
-	"cmp"
 
 	"github.com/postroad/postroad/routing"
 )
 
-// triggers says what differs between two maps, as an operator would ask: the
-// directory first, then servers, then links.
-func triggers(before, after *view) []string {
-	var l lines
-	if a, b := before.conf.Revision(), after.conf.Revision(); a != b {
-		l.add("directory revision " + strconv.FormatInt(b, 10) + ", was " + strconv.FormatInt(a, 10))
+// triggers lists the differences between the inputs of two routing tables, which tell an administrator why the second
+// table was built. The revision of the configuration comes first. The routing groups (sets of servers), the servers and the
+// connectors (one-way routes for mail) follow. The list is cut after maxLines lines.
+func triggers(before, after *snapshot) []string {
+	var out boundedLines
+	if was, is := before.config.Revision(), after.config.Revision(); was != is {
+		out.add("directory revision " + strconv.FormatInt(is, 10) + ", was " + strconv.FormatInt(was, 10))
 	}
-	differences(&l, "group", before.top.Groups, after.top.Groups, groupKey, func(_, _ *routing.Group) string { return "" })
-	differences(&l, "server", before.top.Servers, after.top.Servers, serverKey, serverChange)
-	differences(&l, "connector", before.top.Connectors, after.top.Connectors, connectorKey, func(a, b *routing.Connector) string {
-		for _, s := range after.bridgeheadChanges(a, b) {
-			l.add("connector " + b.Name + ": " + s)
-		}
-		return connectorChange(a, b)
-	})
-	return l.all()
+	ignoreChange := func(_, _ *routing.Group) string { return "" }
+	addDifferences(&out, "group", before.topology.Groups, after.topology.Groups, identifyGroup, ignoreChange)
+	addDifferences(&out, "server", before.topology.Servers, after.topology.Servers, identifyServer, describeServerChange)
+	addDifferences(&out, "connector", before.topology.Connectors, after.topology.Connectors, identifyConnector,
+		func(was, is *routing.Connector) string {
+			// A connector can have many changes of its bridgeheads, so these are added directly.
+			for _, change := range after.describeBridgeheadChanges(was, is) {
+				out.add("connector " + is.Name + ": " + change)
+			}
+			return describeConnectorChange(was, is)
+		})
+	return out.lines()
 }
 
-func groupKey(g *routing.Group) (routing.GUID, string)         { return g.GUID, g.Name }
-func serverKey(s *routing.Server) (routing.GUID, string)       { return s.GUID, s.Name }
-func connectorKey(c *routing.Connector) (routing.GUID, string) { return c.GUID, c.Name }
+// These functions return the GUID and the name of an object for addDifferences.
 
-// differences reports what was added, removed, or has changed by what changed
-// says of it.
-func differences[T any](l *lines, kind string, before, after []T, key func(*T) (routing.GUID, string), changed func(a, b *T) string) {
-	old := make(map[routing.GUID]*T, len(before))
+func identifyGroup(g *routing.Group) (routing.GUID, string)         { return g.GUID, g.Name }
+func identifyServer(s *routing.Server) (routing.GUID, string)       { return s.GUID, s.Name }
+func identifyConnector(c *routing.Connector) (routing.GUID, string) { return c.GUID, c.Name }
+
+// addDifferences compares two lists of objects of one kind by GUID. It adds a line for each object that is new or gone, and
+// for each remaining object for which describeChange returns a text.
+func addDifferences[T any](out *boundedLines, kind string, before, after []T, identify func(*T) (routing.GUID, string), describeChange func(was, is *T) string) {
+	unmatched := make(map[routing.GUID]*T, len(before))
 	for i := range before {
-		g, _ := key(&before[i])
-		old[g] = &before[i]
+		guid, _ := identify(&before[i])
+		unmatched[guid] = &before[i]
 	}
 	for i := range after {
-		g, name := key(&after[i])
-		a := old[g]
-		delete(old, g)
-		if a == nil {
-			l.add(kind + " " + name + ": new")
-		} else if s := changed(a, &after[i]); s != "" {
-			l.add(kind + " " + name + ": " + s)
+		guid, name := identify(&after[i])
+		was := unmatched[guid]
+		delete(unmatched, guid)
+		if was == nil {
+			out.add(kind + " " + name + ": new")
+		} else if change := describeChange(was, &after[i]); change != "" {
+			out.add(kind + " " + name + ": " + change)
 		}
 	}
 	for i := range before {
-		if g, name := key(&before[i]); old[g] != nil {
-			l.add(kind + " " + name + ": gone")
+		guid, name := identify(&before[i])
+		if unmatched[guid] != nil {
+			out.add(kind + " " + name + ": gone")
 		}
 	}
 }
 
-func serverChange(a, b *routing.Server) string {
+// describeServerChange returns the most important change of a server, or "" if nothing that affects routing has changed.
+// A server is Unheard while nothing shows that it runs. If it then has a Reason, it takes no connections from here.
+func describeServerChange(was, is *routing.Server) string {
 	switch {
-	case a.Up && !b.Up:
-		return cmp.Or(b.Reason, "down")
-	case !a.Up && b.Up:
+	case was.Up && !is.Up:
+		return cmp.Or(is.Reason, "down")
+	case !was.Up && is.Up:
 		return "up"
-	case a.Refusal != b.Refusal && b.Refusal == "":
+	case was.Refusal != is.Refusal && is.Refusal == "":
 		return "takes mail again"
-	case a.Refusal != b.Refusal:
-		return "refuses mail: " + b.Refusal
-	case a.Drain != b.Drain && b.Drain == routing.DrainNone:
+	case was.Refusal != is.Refusal:
+		return "refuses mail: " + is.Refusal
+	case was.Drain != is.Drain && is.Drain == routing.DrainNone:
 		return "no longer drained"
-	case a.Drain != b.Drain:
-		return "drained (" + drainWord(b.Drain) + ")"
-	case a.Group != b.Group:
+	case was.Drain != is.Drain:
+		return "drained (" + describeDrain(is.Drain) + ")"
+	case was.Group != is.Group:
 		return "in another group"
-	case a.Unheard && !b.Unheard && a.Reason != "":
+	case was.Unheard && !is.Unheard && was.Reason != "":
 		return "takes connections again"
-	case a.Unheard && !b.Unheard:
+	case was.Unheard && !is.Unheard:
 		return "heard of for the first time"
-	case !a.Unheard && b.Unheard:
-		return cmp.Or(b.Reason, "no longer heard of")
+	case !was.Unheard && is.Unheard:
+		return cmp.Or(is.Reason, "no longer heard of")
 	}
 	return ""
 }
 
-// connectorChange compares all but the states of the bridgeheads.
-func connectorChange(a, b *routing.Connector) string {
-	x, y := *a, *b
-	x.Bridgeheads, y.Bridgeheads = nil, nil
-	if reflect.DeepEqual(x, y) {
+// describeConnectorChange returns the most important change of a connector's settings, or "" if there is none. It ignores
+// the bridgeheads, which describeBridgeheadChanges covers.
+func describeConnectorChange(was, is *routing.Connector) string {
+	withoutBridgeheads := func(connector routing.Connector) routing.Connector {
+		connector.Bridgeheads = nil
+		return connector
+	}
+	if reflect.DeepEqual(withoutBridgeheads(*was), withoutBridgeheads(*is)) {
 		return ""
 	}
+	hasOneTarget := len(was.Targets) == 1 && len(is.Targets) == 1
 	switch {
-	case !a.Disabled && b.Disabled:
+	case !was.Disabled && is.Disabled:
 		return "disabled"
-	case a.Disabled && !b.Disabled:
+	case was.Disabled && !is.Disabled:
 		return "enabled"
-	case !reflect.DeepEqual(a.Targets, b.Targets) && len(a.Targets) == 1 && len(b.Targets) == 1:
-		return "cost " + strconv.Itoa(b.Targets[0].Cost) + ", was " + strconv.Itoa(a.Targets[0].Cost)
+	case hasOneTarget && was.Targets[0] != is.Targets[0]:
+		return "cost " + strconv.Itoa(is.Targets[0].Cost) + ", was " + strconv.Itoa(was.Targets[0].Cost)
 	}
 	return "configured otherwise"
 }
 
-// bridgeheadChanges tells which bridgeheads came, went or changed their word of
-// the link.
-func (v *view) bridgeheadChanges(a, b *routing.Connector) []string {
-	old := make(map[routing.GUID]*routing.Bridgehead, len(a.Bridgeheads))
-	for i := range a.Bridgeheads {
-		old[a.Bridgeheads[i].Server] = &a.Bridgeheads[i]
+// describeBridgeheadChanges compares the bridgeheads of a connector, which are the servers that send over it. It returns a
+// line for each bridgehead that was added or removed, or that reports another state of its link.
+func (s *snapshot) describeBridgeheadChanges(before, after *routing.Connector) []string {
+	unmatched := make(map[routing.GUID]*routing.Bridgehead, len(before.Bridgeheads))
+	for i := range before.Bridgeheads {
+		unmatched[before.Bridgeheads[i].Server] = &before.Bridgeheads[i]
 	}
-	var out []string
-	for i := range b.Bridgeheads {
-		h := &b.Bridgeheads[i]
-		was := old[h.Server]
-		delete(old, h.Server)
+	var changes []string
+	for i := range after.Bridgeheads {
+		is := &after.Bridgeheads[i]
+		was := unmatched[is.Server]
+		delete(unmatched, is.Server)
 		switch {
 		case was == nil:
-			out = append(out, v.serverName(h.Server)+" became a bridgehead")
-		case was.Up && !h.Up:
-			out = append(out, "down at "+v.serverName(h.Server)+", which cannot send to the next hop: "+cmp.Or(h.Reason, "no reason given"))
-		case !was.Up && h.Up:
-			out = append(out, "up at "+v.serverName(h.Server))
-		case !was.Damped && h.Damped, was.Damped && !h.Damped:
-			// Both are down, but a link that flaps is still tried as a last resort.
-			out = append(out, "down at "+v.serverName(h.Server)+" otherwise: "+cmp.Or(h.Reason, "no reason given"))
+			changes = append(changes, s.serverName(is.Server)+" became a bridgehead")
+		case was.Up && !is.Up:
+			changes = append(changes, "down at "+s.serverName(is.Server)+", which cannot send to the next hop: "+cmp.Or(is.Reason, "no reason given"))
+		case !was.Up && is.Up:
+			changes = append(changes, "up at "+s.serverName(is.Server))
+		case was.Damped != is.Damped:
+			// The link is down in both tables. The change matters because a damped (flapping) link is still a last resort.
+			changes = append(changes, "down at "+s.serverName(is.Server)+" otherwise: "+cmp.Or(is.Reason, "no reason given"))
 		}
 	}
-	for i := range a.Bridgeheads {
-		if s := a.Bridgeheads[i].Server; old[s] != nil {
-			out = append(out, v.serverName(s)+" is no longer a bridgehead")
+	for i := range before.Bridgeheads {
+		if server := before.Bridgeheads[i].Server; unmatched[server] != nil {
+			changes = append(changes, s.serverName(server)+" is no longer a bridgehead")
 		}
 	}
-	return out
+	return changes
 }

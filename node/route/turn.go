@@ -9,49 +9,65 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Turn says which bridgehead of a connector does what only one of them shall do: the
-// first one that lives and says that the connector works; else the first that lives.
-// All nodes that know the same agree. ok is false if there is none, or if the
-// connector is not to be used.
-func (r *Route) Turn(connector mail.GUID) (server mail.GUID, ok bool) {
-	v := r.now.Load()
-	i := slices.IndexFunc(v.top.Connectors, func(c routing.Connector) bool { return c.GUID == routing.GUID(connector) })
-	if i < 0 || v.top.Connectors[i].Disabled || v.top.Connectors[i].Drain == routing.DrainHard {
+// An SMTP connector (a configured route to a smart host) can also fetch mail that a provider has queued for the
+// organisation, with commands such as ETRN and ATRN. Of the connector's bridgeheads, which are the servers that send over
+// it, only one should do that.
+
+// Turn returns the bridgehead whose turn it is to fetch mail for a connector. Only servers that are up and accept mail
+// qualify. The choice is the first of them whose link to the provider works, or else simply the first. Nodes with the same
+// link state therefore agree without asking each other. ok is false if no server qualifies, or if the connector is unknown,
+// disabled or hard-drained.
+func (r *Route) Turn(connectorGUID mail.GUID) (server mail.GUID, ok bool) {
+	s := r.current.Load()
+	connector := s.findConnector(routing.GUID(connectorGUID))
+	if connector == nil || !takesNewMail(connector) {
 		return mail.GUID{}, false
 	}
-	for _, b := range v.top.Connectors[i].Bridgeheads {
-		if _, down := v.down[b.Server]; down || v.withdrawn(b.Server) {
+	var fallback mail.GUID
+	hasFallback := false
+	for _, bridgehead := range connector.Bridgeheads {
+		if s.isDown(bridgehead.Server) || s.refusesMail(bridgehead.Server) {
 			continue
 		}
-		if b.Up {
-			return mail.GUID(b.Server), true
+		if bridgehead.Up {
+			return mail.GUID(bridgehead.Server), true
 		}
-		if !ok {
-			server, ok = mail.GUID(b.Server), true
+		if !hasFallback {
+			fallback = mail.GUID(bridgehead.Server)
+			hasFallback = true
 		}
 	}
-	return server, ok
+	return fallback, hasFallback
 }
 
-// withdrawn says whether a server would refuse the mail that it fetched.
-func (v *view) withdrawn(server routing.GUID) bool {
-	return slices.ContainsFunc(v.top.Servers, func(s routing.Server) bool {
-		return s.GUID == server && (s.Drain == routing.DrainHard || s.Refusal != "")
+// refusesMail reports whether a server would refuse the mail that it fetched, because it is hard-drained or has announced
+// that it takes no mail for now.
+func (s *snapshot) refusesMail(guid routing.GUID) bool {
+	return slices.ContainsFunc(s.topology.Servers, func(server routing.Server) bool {
+		refuses := server.Drain == routing.DrainHard || server.Refusal != ""
+		return server.GUID == guid && refuses
 	})
 }
 
-// Provider is the hop to the host from which a connector fetches mail.
-func (r *Route) Provider(c directory.SMTPConnector, d directory.Dequeuing) mail.Hop {
-	v := r.now.Load()
-	by := v.sender(c.GUID)
-	h := mail.Hop{
-		Kind: mail.HopSmartHost, Name: "provider " + d.Host, Hosts: []string{d.Host},
-		Connector: c.GUID, ConnectorName: c.Name, TableVersion: v.table.Version(), Options: by.smtpOptions(c.Spec),
+// Provider returns the hop to the host from which a connector fetches mail. The hop has the connector's options, and the
+// host and the credentials of its settings for fetching.
+func (r *Route) Provider(connector directory.SMTPConnector, fetching directory.Dequeuing) mail.Hop {
+	s := r.current.Load()
+	outbound := s.outboundFor(connector.GUID)
+	hop := mail.Hop{
+		Kind:          mail.HopSmartHost,
+		Name:          "provider " + fetching.Host,
+		Hosts:         []string{fetching.Host},
+		Connector:     connector.GUID,
+		ConnectorName: connector.Name,
+		TableVersion:  s.table.Version(),
+		Options:       outbound.optionsFor(connector.Spec),
 	}
-	by.sends(&h)
-	signIn(&h.Options, d.Credentials)
-	if c.Spec.GetDequeue().GetHost() != "" || d.Method == directoryv1.DequeueMethod_DEQUEUE_METHOD_ATRN {
-		h.Options.ImplicitTLS = false // it describes the smart hosts' port, and this is another one
+	outbound.setVirtualServer(&hop)
+	setCredentials(&hop.Options, fetching.Credentials)
+	// The connector's implicitTls describes the port of its smart hosts. A separate host and ATRN have ports of their own.
+	if connector.Spec.GetDequeue().GetHost() != "" || fetching.Method == directoryv1.DequeueMethod_DEQUEUE_METHOD_ATRN {
+		hop.Options.ImplicitTLS = false
 	}
-	return h
+	return hop
 }

@@ -9,45 +9,62 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Via is the hop straight to an SMTP host ("host:port") or an LMTP socket ("unix:/path"), as an administrator sends
-// mail around the map. A server of the organisation is met as such: by its
-// certificate, and with what travels between servers, so that it knows where the
-// message has been.
+// Via returns the hop straight to an SMTP host ("host:port") or an LMTP socket ("unix:/path"), for mail that an
+// administrator or a rule redirects past the routing table.
+//
+// If the host is a server of the organisation, the hop is a hop between nodes. That server is then verified by its
+// certificate, and is told where the message has been.
 func (r *Route) Via(host string, class mail.Class) mail.Hop {
-	v := r.now.Load()
-	h := mail.Hop{Reason: "an administrator sent it there", ByHand: true, TableVersion: v.table.Version()}
-	by := v.sender(mail.GUID{})
-	by.sends(&h)
-	if s, ok := v.serverAt(host); ok {
-		h.Kind, h.Name, h.Server, h.Hosts = mail.HopNode, s.Name, s.GUID, []string{host}
-		h.Options.MaxConnections = by.perLink
-	} else if directory.IsSocket(host) {
-		h.Kind, h.Name, h.Hosts = mail.HopLMTP, string(phrase.RedirectedTo)+host, []string{host}
-	} else {
-		h.Kind, h.Name, h.Hosts = mail.HopSmartHost, string(phrase.RedirectedTo)+host, []string{host}
-		h.Options = by.options
+	s := r.current.Load()
+	hop := mail.Hop{
+		Name:         string(phrase.RedirectedTo) + host,
+		Hosts:        []string{host},
+		Reason:       "an administrator sent it there",
+		ByHand:       true, // If the host cannot be found, the mail waits and is not returned.
+		TableVersion: s.table.Version(),
 	}
-	h.Options.RequireTLS = class.RequireTLS
-	return h
+	outbound := s.defaultOutbound()
+	outbound.setVirtualServer(&hop)
+	if server, ok := s.serverAt(host); ok {
+		hop.Kind = mail.HopNode
+		hop.Name = server.Name
+		hop.Server = server.GUID
+		hop.Options.MaxConnections = outbound.maxConnectionsPerLink
+	} else if directory.IsSocket(host) {
+		hop.Kind = mail.HopLMTP
+	} else {
+		hop.Kind = mail.HopSmartHost
+		hop.Options = outbound.options
+	}
+	hop.Options.RequireTLS = class.RequireTLS
+	return hop
 }
 
-// serverAt finds the server whose mail listener has that address.
-func (v *view) serverAt(address string) (directory.Server, bool) {
-	for _, s := range v.conf.Servers() {
-		if strings.EqualFold(directory.SMTPAddress(s.Spec), address) {
-			return s, true
+// serverAt finds the server that receives mail from other nodes at an address ("host:port"). It compares the text without
+// regard to case, and resolves no names.
+func (s *snapshot) serverAt(address string) (directory.Server, bool) {
+	for _, server := range s.config.Servers() {
+		if strings.EqualFold(directory.SMTPAddress(server.Spec), address) {
+			return server, true
 		}
 	}
 	return directory.Server{}, false
 }
 
-// Self says whether mail for a host ("host:port") would come back to this server.
+// Self reports whether mail for an address ("host:port") would come back to this server. It recognises the server's
+// configured SMTP address, and its FQDN with the port of that address.
 func (r *Route) Self(address string) bool {
-	v := r.now.Load()
-	if s, ok := v.serverAt(address); ok {
-		return s.GUID == v.self.GUID
+	s := r.current.Load()
+	if server, ok := s.serverAt(address); ok {
+		return server.GUID == s.self.GUID
 	}
 	host, port, err := net.SplitHostPort(address)
-	_, own, ownErr := net.SplitHostPort(directory.SMTPAddress(v.self.Spec))
-	return err == nil && ownErr == nil && port == own && strings.EqualFold(host, v.self.Spec.GetFqdn())
+	if err != nil {
+		return false
+	}
+	_, ownPort, err := net.SplitHostPort(directory.SMTPAddress(s.self.Spec))
+	if err != nil {
+		return false
+	}
+	return port == ownPort && strings.EqualFold(host, s.self.Spec.GetFqdn())
 }

@@ -16,7 +16,7 @@ func TestVia(t *testing.T) {
 	if h.Kind != mail.HopSmartHost || len(h.Hosts) != 1 || h.Hosts[0] != "mx.example:2525" || !h.Connector.IsZero() || !h.Options.RequireTLS {
 		t.Errorf("a host: %+v", h)
 	}
-	conf := r.now.Load().conf
+	conf := r.current.Load().config
 	for _, s := range conf.Servers() {
 		at := directory.SMTPAddress(s.Spec)
 		if h := r.Via(at, mail.Class{}); h.Kind != mail.HopNode || h.Server != s.GUID || h.Hosts[0] != at {
