@@ -157,38 +157,6 @@ func (q question) quote(answer string) string {
 	return secret.Quote(answer)
 }
 
-// ask repeats a question until the answer is valid.
-func (h *Host) ask(ctx context.Context, terminal *bufio.Scanner, q question) error {
-	hint := ""
-	if q.usual != nil && q.usual() != "" {
-		hint = " [" + q.usual() + "]"
-	} else if q.optional {
-		hint = " [none]"
-	}
-	for {
-		fmt.Fprintf(h.Out, "%s%s: ", q.text, hint)
-		answered := make(chan bool, 1)
-		go func() { answered <- terminal.Scan() }() // a read does not notice Ctrl-C
-		select {
-		case <-ctx.Done():
-			return errors.New("interrupted; nothing was changed")
-		case ok := <-answered:
-			if !ok {
-				return fmt.Errorf("the question got no answer; give --%s", q.flag)
-			}
-		}
-		answer := terminal.Text()
-		if hint == " [none]" && strings.TrimSpace(answer) == "none" {
-			answer = ""
-		}
-		err := q.take(answer)
-		if err == nil {
-			return nil
-		}
-		h.say("  %v", err)
-	}
-}
-
 // agrees refuses a flag that contradicts the answers of an earlier run.
 func (a Answers) agrees(earlier Answers) error {
 	now, before := a.questions(), earlier.questions()

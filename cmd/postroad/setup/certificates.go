@@ -1,11 +1,14 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/postroad/postroad/node/cluster/issuer"
+	"github.com/postroad/postroad/node/cluster/trust"
 )
 
 // place is where the keys and certificates of this host go.
@@ -31,4 +34,25 @@ func (h *Host) handOverCertificates(member bool) error {
 		}
 	}
 	return err
+}
+
+func (h *Host) nodeIdentity() (*trust.Identity, error) {
+	return trust.Open(h.identity("node"), trust.Folder(h.data()))
+}
+
+// checkWithdrawn refuses a host that was removed, because its keys are never accepted again.
+func (h *Host) checkWithdrawn() error {
+	if id, err := h.nodeIdentity(); err == nil && id.OwnWithdrawal() != nil {
+		return fmt.Errorf("this host was removed from its organisation, and its keys are withdrawn. %s", h.anew())
+	}
+	return nil
+}
+
+// certifiedName returns the host's name in DNS as the node's certificate has it, or "".
+func (h *Host) certifiedName() string {
+	id, err := h.nodeIdentity()
+	if err != nil {
+		return ""
+	}
+	return cmp.Or(id.Certificate().Leaf.DNSNames...)
 }

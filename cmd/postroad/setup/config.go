@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/postroad/postroad/store/textfile"
@@ -48,18 +46,6 @@ func (h *Host) writeEtcdFlags(flags ...string) error {
 		return nil
 	}
 	return h.write("etcd.env", etcdEnvironment(flags))
-}
-
-// joinAt tells a member without data where etcd runs, because the node of its host may not know that.
-func (h *Host) joinAt(endpoints []string) error {
-	flags, err := h.etcdFlags()
-	if err != nil || exists(filepath.Join(h.etcdData(), "member")) {
-		return err
-	}
-	if i := slices.Index(flags, "--join"); i >= 0 {
-		flags = slices.Delete(flags, i, min(i+2, len(flags)))
-	}
-	return h.write("etcd.env", etcdEnvironment(append(flags, "--join", strings.Join(endpoints, ","))))
 }
 
 func etcdEnvironment(flags []string) []byte {

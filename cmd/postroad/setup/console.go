@@ -46,12 +46,3 @@ func (h *Host) showConsole(ctx context.Context, address, user string) {
 		h.say("- To make a user who can sign in, run 'postroadctl user password %s --role admin'.", user)
 	}
 }
-
-// certifiedName returns the host's name in DNS as the node's certificate has it, or "".
-func (h *Host) certifiedName() string {
-	id, err := h.nodeIdentity()
-	if err != nil {
-		return ""
-	}
-	return cmp.Or(id.Certificate().Leaf.DNSNames...)
-}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/postroad/postroad/cmd/contexts"
+	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trust"
 )
 
@@ -120,4 +121,13 @@ func asUser(u *user.User, f func() error) error {
 		return err
 	}
 	return f()
+}
+
+// withContext notes in an escrow that a context is saved on the host of a Server.
+func withContext(e *recovery.Escrow, ca *trust.Authority, server string, c contexts.Context) (*recovery.Escrow, error) {
+	holder, cert, err := c.Holder()
+	if err != nil {
+		return nil, err
+	}
+	return e.WithContext(ca, recovery.HostContext{Server: server, Admin: holder.Name, Issued: trust.IssuedAt(cert)})
 }

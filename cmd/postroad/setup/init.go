@@ -248,19 +248,6 @@ func (h *Host) makeKeys(ctx context.Context) ([]*directoryv1.KeyStatus, error) {
 	return list.GetKeys(), err
 }
 
-// resume starts a host that was set up before.
-func (h *Host) resume(ctx context.Context, s services) error {
-	h.say("This host is already set up. Starting its services.")
-	if err := h.startAll(ctx, s); err != nil || h.Foreground {
-		return err
-	}
-	if err := h.awaitNode(ctx, s); err != nil {
-		return err
-	}
-	h.doctor(ctx)
-	return nil
-}
-
 // certify makes the CA, the host authority and the certificates of the node and the member.
 func (h *Host) certify(a Answers) (*trust.Authority, trust.Record, error) {
 	ca, err := h.authority(a.Organization)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/postroad/postroad/node/cluster/issuer"
 	"github.com/postroad/postroad/node/cluster/member"
-	"github.com/postroad/postroad/node/cluster/trust"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 )
 
@@ -167,14 +166,6 @@ func (h *Host) suits(p progress, t *issuerv1.Token) error {
 	return errors.Join(h.checkWithdrawn(), checkPorts(ports))
 }
 
-// checkWithdrawn refuses a host that was removed, because its keys are never accepted again.
-func (h *Host) checkWithdrawn() error {
-	if id, err := h.nodeIdentity(); err == nil && id.OwnWithdrawal() != nil {
-		return fmt.Errorf("this host was removed from its organisation, and its keys are withdrawn. %s", h.anew())
-	}
-	return nil
-}
-
 // trusts reports whether the node of this host knows the CA with that hash.
 func (h *Host) trusts(root []byte) bool {
 	id, err := h.nodeIdentity()
@@ -206,8 +197,4 @@ func (h *Host) awaitMember(ctx context.Context, s services, p progress) error {
 	}
 	h.say("This host's member has joined etcd.")
 	return nil
-}
-
-func (h *Host) nodeIdentity() (*trust.Identity, error) {
-	return trust.Open(h.identity("node"), trust.Folder(h.data()))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -89,4 +90,16 @@ func votes(members []*directoryv1.Member, server string) bool {
 	return slices.ContainsFunc(members, func(m *directoryv1.Member) bool {
 		return m.GetName() == server && m.GetRole() != "" && m.GetRole() != "learner"
 	})
+}
+
+// joinAt tells a member without data where etcd runs, because the node of its host may not know that.
+func (h *Host) joinAt(endpoints []string) error {
+	flags, err := h.etcdFlags()
+	if err != nil || exists(filepath.Join(h.etcdData(), "member")) {
+		return err
+	}
+	if i := slices.Index(flags, "--join"); i >= 0 {
+		flags = slices.Delete(flags, i, min(i+2, len(flags)))
+	}
+	return h.write("etcd.env", etcdEnvironment(append(flags, "--join", strings.Join(endpoints, ","))))
 }

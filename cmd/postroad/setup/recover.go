@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -99,25 +98,6 @@ func (h *Host) openForRecovery(r Recovery) (release func(), err error) {
 	h.Foreground = false
 	h.beside = true
 	return h.open()
-}
-
-// confirm reports whether the command may make the changes that it has shown.
-func (h *Host) confirm(ctx context.Context, r Recovery) (bool, error) {
-	switch {
-	case r.DryRun:
-		h.say("Nothing was changed (dry run).")
-		return false, nil
-	case r.Yes:
-		return true, nil
-	case h.Terminal == nil:
-		return false, errors.New("nothing was changed, because there is no terminal at which to ask; add --yes")
-	}
-	var answer string
-	q := question{flag: "yes", value: &answer, text: "Go on?", usual: func() string { return "no" }, check: yesOrEmpty}
-	if err := h.ask(ctx, bufio.NewScanner(h.Terminal), q); err != nil || answer == "" {
-		return false, cmp.Or(err, errors.New("nothing was changed"))
-	}
-	return true, nil
 }
 
 // prepare checks the flags and the host, and opens the backup.

@@ -5,19 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trust"
 )
-
-// withContext notes in an escrow that a context is saved on the host of a Server.
-func withContext(e *recovery.Escrow, ca *trust.Authority, server string, c contexts.Context) (*recovery.Escrow, error) {
-	holder, cert, err := c.Holder()
-	if err != nil {
-		return nil, err
-	}
-	return e.WithContext(ca, recovery.HostContext{Server: server, Admin: holder.Name, Issued: trust.IssuedAt(cert)})
-}
 
 // findLostAdmins names the administrators whose contexts were on the lost hosts, and are still valid.
 func (r *rescue) findLostAdmins() (names []string) {

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -10,8 +9,6 @@ import (
 	"os"
 	"slices"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/trust"
@@ -44,35 +41,6 @@ func (r *rescue) readKey(ctx context.Context) (key recovery.Key, err error) {
 		return key, fmt.Errorf("%w. %s", err, keyIsLost)
 	}
 	return key, nil
-}
-
-// askSecret reads a line from the terminal without an echo.
-func (h *Host) askSecret(ctx context.Context, prompt string) ([]byte, error) {
-	if f, ok := h.Terminal.(*os.File); ok {
-		was, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
-		if err != nil {
-			return nil, err
-		}
-		silent := *was
-		silent.Lflag &^= unix.ECHO
-		if err := unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, &silent); err != nil {
-			return nil, err
-		}
-		defer func() { _ = unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, was) }() // it has just worked
-	}
-	fmt.Fprint(h.Out, prompt)
-	defer h.say("")
-	typed := make(chan []byte, 1)
-	go func() { // a read does not notice Ctrl-C
-		line, _ := bufio.NewReader(h.Terminal).ReadBytes('\n') // without a line there is no key, which the caller reports
-		typed <- line
-	}()
-	select {
-	case <-ctx.Done():
-		return nil, errors.New("interrupted; nothing was changed")
-	case line := <-typed:
-		return line, nil
-	}
 }
 
 // openBackup opens the newest backup that the key fits. own is nil on a new host.
