@@ -14,7 +14,7 @@ func TestACMENeedsAnExplicitYes(t *testing.T) {
 		var out strings.Builder
 		h := Host{Terminal: strings.NewReader("example.com\n" + typed + "paris\n\n"), Out: &out}
 		a := Answers{Hostname: "mail.example.com", Address: "192.0.2.1", Type: TypeInternet, SmartHost: "192.0.2.2", Admin: "ada"}
-		if err := h.complete(t.Context(), &a); err != nil || !strings.Contains(out.String(), "terms of service of Let's Encrypt") {
+		if err := newPrompter(&h).complete(t.Context(), &a); err != nil || !strings.Contains(out.String(), "terms of service of Let's Encrypt") {
 			t.Fatalf("%q: %v\n%s", typed, err, &out)
 		}
 		text, err := a.organization(organizationFile)
@@ -36,7 +36,7 @@ func TestACMENeedsAnExplicitYes(t *testing.T) {
 		}
 	}
 	a := Answers{Domain: "example.com", Hostname: "mail.example.com", Admin: "ada", ACMEURL: "https://ca.example.com/"}
-	if err := new(Host).complete(t.Context(), &a); err == nil || !strings.Contains(err.Error(), "only with --acme-agree-to-terms") {
+	if err := new(prompter).complete(t.Context(), &a); err == nil || !strings.Contains(err.Error(), "only with --acme-agree-to-terms") {
 		t.Errorf("a URL without the agreement: %v", err)
 	}
 }

@@ -23,21 +23,21 @@ const (
 var errNoContext = errors.New("no administrator's context")
 
 // connect opens the member of this host as an administrator.
-func (h *Host) connect(ctx context.Context, a Answers, admin contexts.Context) (*etcd.Directory, error) {
+func (f *founder) connect(ctx context.Context, a Answers, admin contexts.Context) (*etcd.Directory, error) {
 	id, err := admin.Identity()
 	if err != nil {
 		return nil, err
 	}
-	return etcd.Open(ctx, etcd.Config{Endpoints: []string{"https://" + a.At(portEtcd)}, TLS: id.EtcdTLS(), Organization: a.Organization, Dial: h.dial})
+	return etcd.Open(ctx, etcd.Config{Endpoints: []string{"https://" + a.At(portEtcd)}, TLS: id.EtcdTLS(), Organization: a.Organization, Dial: f.dial})
 }
 
 // openAsAdministrator waits until etcd answers to the stored context.
-func (h *Host) openAsAdministrator(ctx context.Context, a Answers) (store, error) {
+func (f *founder) openAsAdministrator(ctx context.Context, a Answers) (store, error) {
 	admin, err := renewContext(a, time.Now())
 	if admin == nil {
 		return nil, err
 	}
-	d, err := h.connect(ctx, a, *admin)
+	d, err := f.connect(ctx, a, *admin)
 	if err != nil {
 		return nil, err
 	}
@@ -49,10 +49,10 @@ func (h *Host) openAsAdministrator(ctx context.Context, a Answers) (store, error
 }
 
 // keepContext renews the administrator's certificate until ctx ends. Nobody would think of that in a container.
-func (h *Host) keepContext(ctx context.Context, a Answers) {
+func (f *founder) keepContext(ctx context.Context, a Answers) {
 	pace.NowAndEvery(ctx, time.Hour, func() {
-		if _, err := renewContext(a, time.Now()); h.follows() { // without a file, the context may have been moved on purpose
-			h.noteUnapplied("The next change of "+h.File, err, "Put the context and the CA's folder back, or import a renewed context with `postroadctl context import`.")
+		if _, err := renewContext(a, time.Now()); f.follows() { // without a file, the context may have been moved on purpose
+			f.noteUnapplied("The next change of "+f.File, err, "Put the context and the CA's folder back, or import a renewed context with `postroadctl context import`.")
 		}
 	})
 }

@@ -94,11 +94,11 @@ func (a *Answers) questions() []question {
 }
 
 // complete checks the answers that flags gave, and asks for the others. Without a terminal, the usual answers hold.
-func (h *Host) complete(ctx context.Context, a *Answers) error {
+func (p prompter) complete(ctx context.Context, a *Answers) error {
 	var terminal *bufio.Scanner
 	// A script that gives the required flags is not asked for the rest, even at a terminal.
-	if h.Terminal != nil && (a.Domain == "" || a.Hostname == "" || a.Admin == "") {
-		terminal = bufio.NewScanner(h.Terminal)
+	if p.terminal != nil && (a.Domain == "" || a.Hostname == "" || a.Admin == "") {
+		terminal = bufio.NewScanner(p.terminal)
 	}
 	for _, q := range a.questions() {
 		var err error
@@ -106,9 +106,9 @@ func (h *Host) complete(ctx context.Context, a *Answers) error {
 		rare := q.value == &a.RelayNetworks && a.Type != TypeRelay || q.value == &a.ACME && a.Type == TypeRelay
 		if *q.value == "" && terminal != nil && q.text != "" && !rare {
 			if q.value == &a.SmartHost && a.Type == TypeRelay {
-				h.say("For Microsoft 365, Google or Amazon SES, answer none to the next question, and add the provider afterwards.")
+				p.say("For Microsoft 365, Google or Amazon SES, answer none to the next question, and add the provider afterwards.")
 			}
-			err = h.ask(ctx, terminal, q)
+			err = p.ask(ctx, terminal, q)
 		} else if err = q.take(*q.value); err != nil {
 			err = fmt.Errorf("--%s: %w", q.flag, err)
 		}
@@ -116,14 +116,14 @@ func (h *Host) complete(ctx context.Context, a *Answers) error {
 			return err
 		}
 	}
-	if err := h.completeChannel(ctx, terminal, a); err != nil {
+	if err := p.completeChannel(ctx, terminal, a); err != nil {
 		return err
 	}
 	if terminal == nil || a.Address != "" || resolves(ctx, a.Hostname) == nil {
 		return nil
 	}
-	h.say("%s is neither in DNS nor in /etc/hosts. If the name is wrong, press Ctrl-C.", a.Hostname)
-	return h.ask(ctx, terminal, question{flag: "address", value: &a.Address, text: "The IP address of this host", usual: ownAddress, check: checkAddress})
+	p.say("%s is neither in DNS nor in /etc/hosts. If the name is wrong, press Ctrl-C.", a.Hostname)
+	return p.ask(ctx, terminal, question{flag: "address", value: &a.Address, text: "The IP address of this host", usual: ownAddress, check: checkAddress})
 }
 
 // take checks and stores an answer.

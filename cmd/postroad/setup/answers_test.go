@@ -19,7 +19,7 @@ func TestQuestions(t *testing.T) {
 	typed := []string{"", "ada@example.com", " Bücher.Example. \r", "bücher.example", "Relay.example.net", "Relay", "smtp.example.net:587", "10.1.2.3/16 2001:db8::1", "", "Paris", "none"}
 	h := Host{Terminal: strings.NewReader(strings.Join(typed, "\n") + "\n"), Out: &out}
 	a := Answers{Address: "192.0.2.1"}
-	if err := h.complete(t.Context(), &a); err != nil {
+	if err := newPrompter(&h).complete(t.Context(), &a); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
 	}
 	want := Answers{
@@ -41,7 +41,7 @@ func TestQuestions(t *testing.T) {
 	if err := (Answers{Admin: "bob"}).agrees(a); err == nil {
 		t.Error("another administrator agrees")
 	}
-	if err := h.complete(t.Context(), &Answers{}); err == nil || !strings.Contains(err.Error(), "give --domain") {
+	if err := newPrompter(&h).complete(t.Context(), &Answers{}); err == nil || !strings.Contains(err.Error(), "give --domain") {
 		t.Errorf("at the end of the input: %v", err)
 	}
 }
@@ -65,7 +65,7 @@ func TestBadFlags(t *testing.T) {
 	} {
 		a := Answers{Domain: "example.com", Hostname: "mail.example.com", Admin: "ada"}
 		change(&a)
-		if err := new(Host).complete(t.Context(), &a); err == nil || !strings.Contains(err.Error(), want) {
+		if err := new(prompter).complete(t.Context(), &a); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", a, err, want)
 		}
 	}
@@ -80,7 +80,7 @@ func TestOrganizationFile(t *testing.T) {
 		{Domain: "example.com", Hostname: "relay.example.com", Admin: "ada", Type: TypeRelay, SmartHost: "192.0.2.1", RelayNetworks: "10.0.0.0/8,fd00::/8"},
 		{Domain: "example.com", Hostname: "relay.example.com", Admin: "ada", Type: TypeRelay},
 	} {
-		if err := new(Host).complete(t.Context(), &a); err != nil {
+		if err := new(prompter).complete(t.Context(), &a); err != nil {
 			t.Fatal(err)
 		}
 		text, err := a.organization(organizationFile)

@@ -38,7 +38,7 @@ func (a *Answers) checkChannelTo(s string) (string, error) {
 }
 
 // completeChannel gets the address or the URL that the type of the channel needs. terminal may be nil.
-func (h *Host) completeChannel(ctx context.Context, terminal *bufio.Scanner, a *Answers) error {
+func (p prompter) completeChannel(ctx context.Context, terminal *bufio.Scanner, a *Answers) error {
 	switch needsURL := a.Channel != "" && a.Channel != channelMail; {
 	case a.ChannelURLFile != "" && !needsURL:
 		return errors.New("--channel-url-file: also give --channel with slack, teams, ntfy, webhook or heartbeat")
@@ -56,13 +56,13 @@ func (h *Host) completeChannel(ctx context.Context, terminal *bufio.Scanner, a *
 	case needsURL && terminal == nil:
 		return errors.New("--channel-url-file: a file with the channel's URL is required")
 	case needsURL:
-		return h.ask(ctx, terminal, question{flag: "channel-url-file", value: &a.channelURL, text: "The channel's URL", check: checkChannelURL})
+		return p.ask(ctx, terminal, question{flag: "channel-url-file", value: &a.channelURL, text: "The channel's URL", check: checkChannelURL})
 	case a.Channel == "" || a.ChannelTo != "":
 		return nil
 	case terminal == nil:
 		return errors.New("--channel-to: an address is required with --channel mail")
 	}
-	return h.ask(ctx, terminal, question{flag: "channel-to", value: &a.ChannelTo, text: "The address that gets the notices", check: a.checkChannelTo})
+	return p.ask(ctx, terminal, question{flag: "channel-to", value: &a.ChannelTo, text: "The address that gets the notices", check: a.checkChannelTo})
 }
 
 func checkChannelURL(s string) (string, error) {
@@ -73,32 +73,32 @@ func checkChannelURL(s string) (string, error) {
 }
 
 // writeChannel stores the URL before the answers are stored, because a later run does not ask for it again.
-func (h *Host) writeChannel(a Answers, p progress) error {
+func (f *founder) writeChannel(a Answers, p progress) error {
 	if a.channelURL == "" {
 		return nil
 	}
-	if old, err := post.ReadSecret(h.etc(channelFile)); err == nil && old != a.channelURL {
-		return fmt.Errorf("%s has another URL, and nothing is overwritten; delete the file, or name it with --channel-url-file", h.etc(channelFile))
+	if old, err := post.ReadSecret(f.etc(channelFile)); err == nil && old != a.channelURL {
+		return fmt.Errorf("%s has another URL, and nothing is overwritten; delete the file, or name it with --channel-url-file", f.etc(channelFile))
 	}
 	// In a container, a folder with other files than setup.json would be taken for the user's own.
-	if err := h.writeProgress(p); err != nil {
+	if err := f.writeProgress(p); err != nil {
 		return err
 	}
-	return h.write(channelFile, []byte(a.channelURL+"\n"))
+	return f.write(channelFile, []byte(a.channelURL+"\n"))
 }
 
 // tryChannel sends a test message. A failure does not fail the setup, and doctor repeats it with its cure.
-func (h *Host) tryChannel(ctx context.Context, a Answers) {
+func (f *founder) tryChannel(ctx context.Context, a Answers) {
 	switch {
 	case a.Channel == "":
-		h.say("- Nobody is told when something goes wrong. /usr/share/doc/postroad/notices.md shows how to add a channel.")
+		f.say("- Nobody is told when something goes wrong. /usr/share/doc/postroad/notices.md shows how to add a channel.")
 	case a.Channel == channelMail && a.AwaitsProvider():
-		h.say("- When the connector works, run 'postroadctl notify test'. Mail cannot tell you that the provider refuses mail, so add a second channel.")
+		f.say("- When the connector works, run 'postroadctl notify test'. Mail cannot tell you that the provider refuses mail, so add a second channel.")
 	default:
 		if a.Channel != channelMail && a.Channel != "heartbeat" {
-			h.say("- Copy %s, with its owner and mode, to each host that you add.", h.etc(channelFile))
+			f.say("- Copy %s, with its owner and mode, to each host that you add.", f.etc(channelFile))
 		}
-		h.say("\nRunning 'postroadctl notify test':\n")
-		_ = h.postroadctl(ctx, "notify", "test").Run() // the command has printed why it failed
+		f.say("\nRunning 'postroadctl notify test':\n")
+		_ = f.ctl.command(ctx, "notify", "test").Run() // the command has printed why it failed
 	}
 }

@@ -22,7 +22,7 @@ func TestChannelQuestions(t *testing.T) {
 		var out strings.Builder
 		h := Host{root: t.TempDir(), gid: os.Getegid(), Terminal: strings.NewReader("example.com\n" + typed + "\n"), Out: &out}
 		a := Answers{Hostname: "mail.example.com", Address: "192.0.2.1", Type: TypeRelay, SmartHost: "192.0.2.2", RelayNetworks: "10.0.0.1", Admin: "ada", Group: "paris"}
-		if err := h.complete(t.Context(), &a); err != nil {
+		if err := newPrompter(&h).complete(t.Context(), &a); err != nil {
 			t.Fatalf("%v\n%s", err, &out)
 		}
 		text, _ := a.organization(h.etc(organizationFile))
@@ -37,7 +37,7 @@ func TestChannelQuestions(t *testing.T) {
 		if err := os.MkdirAll(h.etc(), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		err = h.writeChannel(a, progress{})
+		err = newFounder(&h).writeChannel(a, progress{})
 		if got, _ := os.ReadFile(h.etc(channelFile)); err != nil || (string(got) == url+"\n") != strings.Contains(typed, url) {
 			t.Errorf("the file has %q, %v", got, err)
 		}
@@ -59,7 +59,7 @@ func TestBadChannelFlags(t *testing.T) {
 		"only used with --channel": {ChannelTo: "ada@example.net"},
 	} {
 		a.Domain, a.Hostname, a.Admin = "example.com", "mail.example.com", "ada"
-		if err := new(Host).complete(t.Context(), &a); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
+		if err := new(prompter).complete(t.Context(), &a); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%+v: %v, want %q", a, err, want)
 		}
 	}

@@ -16,33 +16,33 @@ import (
 
 // showConsole says how to reach the web console from another computer. It asks the node, because a mounted
 // file may have moved the console and another program may have its port. address is empty if the host's name resolves.
-func (h *Host) showConsole(ctx context.Context, address, user string) {
-	if c, err := node.LoadConfig(RunningNodeConfig(h.etc())); err != nil || !c.Console.Enabled {
+func (c *ctlRunner) showConsole(ctx context.Context, address, user string) {
+	if config, err := node.LoadConfig(RunningNodeConfig(c.host.etc())); err != nil || !config.Console.Enabled {
 		return
 	}
 	var said bytes.Buffer
-	cmd := h.postroadctl(ctx, "console", "--output", "json")
+	cmd := c.command(ctx, "console", "--output", "json")
 	cmd.Stdout, cmd.Stderr = nil, &said
 	answer, err := cmd.Output()
 	var link consolev1.CreateLinkResponse
 	err = cmp.Or(err, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(answer, &link))
 	at, badURL := url.Parse(link.GetUrl()) // its path is a secret, which must stay out of a container's log
 	if err = cmp.Or(err, badURL); err != nil {
-		h.say("\nThe web console is not available, which does not affect mail:\n  %s", cmp.Or(strings.TrimSpace(said.String()), err.Error()))
+		c.host.say("\nThe web console is not available, which does not affect mail:\n  %s", cmp.Or(strings.TrimSpace(said.String()), err.Error()))
 		return
 	}
 	switch local := link.GetLoopbackAddress(); {
-	case local != "" && h.inImage:
-		h.say("\nThe web console listens only inside the container. /usr/share/doc/postroad/containers.md says how to open it.")
+	case local != "" && c.host.inImage:
+		c.host.say("\nThe web console listens only inside the container. /usr/share/doc/postroad/containers.md says how to open it.")
 	case local != "":
-		h.say("\nThe web console listens only on %s. To use it from your own computer:", local)
-		h.say("- Run 'ssh -N -L %s:%[1]s %s' there, and leave it running.", local, cmp.Or(address, h.certifiedName(), link.GetNode()))
-		h.say("- Run 'postroadctl console' on this host, and open the link that it prints.")
+		c.host.say("\nThe web console listens only on %s. To use it from your own computer:", local)
+		c.host.say("- Run 'ssh -N -L %s:%[1]s %s' there, and leave it running.", local, cmp.Or(address, c.host.certifiedName(), link.GetNode()))
+		c.host.say("- Run 'postroadctl console' on this host, and open the link that it prints.")
 	default:
-		h.say("\nThe web console is at https://%s/", net.JoinHostPort(cmp.Or(address, at.Hostname()), at.Port()))
+		c.host.say("\nThe web console is at https://%s/", net.JoinHostPort(cmp.Or(address, at.Hostname()), at.Port()))
 		if sum := link.GetCertificateSha256(); sum != "" {
-			h.say("- Your browser will warn of the certificate. Accept it if it has this SHA-256 fingerprint:\n  %s", sum)
+			c.host.say("- Your browser will warn of the certificate. Accept it if it has this SHA-256 fingerprint:\n  %s", sum)
 		}
-		h.say("- To make a user who can sign in, run 'postroadctl user password %s --role admin'.", user)
+		c.host.say("- To make a user who can sign in, run 'postroadctl user password %s --role admin'.", user)
 	}
 }

@@ -91,7 +91,7 @@ func TestLayout(t *testing.T) {
 func TestLayoutOutlivesACutAfterTheChannel(t *testing.T) {
 	h := newContainer(t)
 	h.layout = container.Packaged()
-	noError(t, h.writeChannel(Answers{channelURL: "https://chat.example.com/hook"}, progress{}))
+	noError(t, newFounder(h).writeChannel(Answers{channelURL: "https://chat.example.com/hook"}, progress{}))
 	if got := h.chooseLayout(container.ParseMounts("2 1 8:1 / /etc/postroad rw - ext4 /dev/sda1 rw\n")); got != h.layout {
 		t.Errorf("the next start uses %v", got)
 	}
@@ -101,7 +101,7 @@ func TestInitWarnsOfTheGateway(t *testing.T) {
 	gateways := []netip.Addr{netip.MustParseAddr("172.17.0.1"), netip.MustParseAddr("fd00:1::1")}
 	for networks, want := range map[string]int{"": 0, "10.1.0.0/16": 0, "10.1.0.0/16, 172.16.0.0/12": 1, "172.17.0.1/32, fd00::/8": 2} {
 		var log strings.Builder
-		(&Host{Log: &log}).warnOfGateways(Answers{RelayNetworks: networks}, gateways)
+		newFounder(&Host{Log: &log}).warnOfGateways(Answers{RelayNetworks: networks}, gateways)
 		if got := strings.Count(log.String(), "may relay"); got != want {
 			t.Errorf("%q: got %d warnings, want %d:\n%s", networks, got, want, &log)
 		}
@@ -116,12 +116,12 @@ func TestFirstFile(t *testing.T) {
 		"{kind: VirtualServer, name: mx, spec: {server: mail}}": "the server relay in the routing group office",
 	} {
 		putFile(t, h.File, text)
-		if _, err := h.firstObjects(relayAnswers()); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), h.File) {
+		if _, err := newFounder(h).firstObjects(relayAnswers()); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), h.File) {
 			t.Errorf("%q: got %v, want the file's name and %q", text, err, want)
 		}
 	}
 	putFile(t, h.File, "\ufeffkind: Organization\r\nname: example\r\nspec: {maxMessageSize: 9MiB, postmaster: ada@example.com}")
-	objs, err := h.firstObjects(relayAnswers())
+	objs, err := newFounder(h).firstObjects(relayAnswers())
 	noError(t, err)
 	if o := objs[len(objs)-1].GetOrganization(); o.GetSecurity() != directoryv1.Security_SECURITY_STRICT || o.GetMaxMessageSize() != 9<<20 {
 		t.Errorf("the organisation is %v, want a strict one with the file's limit", o)
@@ -283,7 +283,7 @@ func TestObjectsLeaveTheFile(t *testing.T) {
 	next := newContainer(t)
 	putFile(t, next.File, rule)
 	next.File, next.Foreground = "", true
-	if noError(t, next.chooseFile(saved)); next.follows() {
+	if noError(t, newFounder(next).chooseFile(saved)); next.follows() {
 		t.Errorf("a container without the flag follows %s again", next.File)
 	}
 
@@ -325,7 +325,7 @@ func TestChangedFlags(t *testing.T) {
 	h := f.host
 	h.File = ""
 	restart := func(a Answers) {
-		f.answers = h.takeFlags(a, *f.progress.Init)
+		f.answers = newFounder(h).takeFlags(a, *f.progress.Init)
 		f.run(t.Context())
 		var err error
 		f.progress, err = h.readProgress()
@@ -368,7 +368,7 @@ func TestContextOutlivesItsCertificate(t *testing.T) {
 	t.Setenv(contexts.PathVariable, h.etc("contexts.yaml"))
 	ca, err := trust.OpenAuthority(h.etc("ca"), a.Organization, now)
 	noError(t, err)
-	_, _, err = h.saveContext(ca, a)
+	_, _, err = contextSaver{host: h}.save(ca, a)
 	noError(t, err)
 	const day = 24 * time.Hour
 	for _, days := range []time.Duration{0, 200, 300, 500, 1000} { // the container is off for the last 500
@@ -389,7 +389,7 @@ func TestLeavingTheFileAsksForAMovedContext(t *testing.T) {
 	h, a := newContainer(t), relayAnswers()
 	t.Setenv(contexts.PathVariable, h.etc("contexts.yaml"))
 	f := &follower{host: h, progress: progress{Init: &a, File: h.File}, answers: a,
-		open: func(ctx context.Context) (store, error) { return h.openAsAdministrator(ctx, a) }}
+		open: func(ctx context.Context) (store, error) { return newFounder(h).openAsAdministrator(ctx, a) }}
 	h.File = NoFile
 	f.run(t.Context())
 	reports(t, h, "has no administrator's context")

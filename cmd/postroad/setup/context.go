@@ -25,10 +25,17 @@ func checkContexts() error {
 	return err
 }
 
-// saveContext gives the first administrator a context, and returns it with the path of its file. Under
+// contextSaver stores an administrator's context, which is the certificate and the endpoints that postroadctl uses.
+type contextSaver struct {
+	host *Host
+	// replaces says that a context of the same name and CA is replaced, because it may have expired or been withdrawn.
+	replaces bool
+}
+
+// save gives the first administrator a context, and returns it with the path of its file. Under
 // sudo, both root and the calling user get it: only root can read the CA and the organisation file.
-func (h *Host) saveContext(ca *trust.Authority, a Answers) (contexts.Context, string, error) {
-	roots, err := os.ReadFile(h.etc("ca", trust.AuthorityCert)) // it also has the earlier roots that hosts may still use
+func (s contextSaver) save(ca *trust.Authority, a Answers) (contexts.Context, string, error) {
+	roots, err := os.ReadFile(s.host.etc("ca", trust.AuthorityCert)) // it also has the earlier roots that hosts may still use
 	if err != nil {
 		return contexts.Context{}, "", err
 	}
@@ -37,7 +44,7 @@ func (h *Host) saveContext(ca *trust.Authority, a Answers) (contexts.Context, st
 	if err != nil {
 		return c, "", err
 	}
-	c.Endpoints, c.CADir = []string{"unix:" + h.socket(), a.At(portAdmin)}, h.etc("ca")
+	c.Endpoints, c.CADir = []string{"unix:" + s.host.socket(), a.At(portAdmin)}, s.host.etc("ca")
 	path, err := contexts.Path()
 	if err != nil {
 		return c, "", err
@@ -51,34 +58,34 @@ func (h *Host) saveContext(ca *trust.Authority, a Answers) (contexts.Context, st
 			path = contextsOf(root)
 		}
 	}
-	if c, err = h.addContext(path, c); err != nil {
+	if c, err = s.add(path, c); err != nil {
 		return c, "", err
 	}
-	h.say("Saved the administrator's context %s in %s.", c.Name, path)
+	s.host.say("Saved the administrator's context %s in %s.", c.Name, path)
 	if caller != nil {
 		theirs := c
 		theirs.Endpoints = []string{a.At(portAdmin)} // the socket is closed to that user
 		err := asUser(caller, func() error {
-			_, err := h.addContext(callers, theirs)
+			_, err := s.add(callers, theirs)
 			return err
 		})
 		if err != nil { // as with a home folder that does not exist
-			h.say("The user %s did not get the context, and has to run postroadctl with sudo: %v", caller.Username, err)
+			s.host.say("The user %s did not get the context, and has to run postroadctl with sudo: %v", caller.Username, err)
 		} else {
-			h.say("Saved it for the user %s too, in %s.", caller.Username, callers)
+			s.host.say("Saved it for the user %s too, in %s.", caller.Username, callers)
 		}
 	}
 	return c, path, nil
 }
 
-// addContext makes c the current context. It keeps the context of an earlier run instead, and gives
-// c another name if its name is taken.
-func (h *Host) addContext(path string, c contexts.Context) (contexts.Context, error) {
+// add makes c the current context in the file at path. It keeps the context of an earlier run instead, unless replaces is
+// set. It gives c another name if a context of another CA has its name.
+func (s contextSaver) add(path string, c contexts.Context) (contexts.Context, error) {
 	err := contexts.Update(path, func(f *contexts.File) error {
 		for n, first := 2, c.Name; f.Find(c.Name) != nil && f.Find(c.Name).CA != c.CA; n++ {
 			c.Name = fmt.Sprintf("%s-%d", first, n)
 		}
-		if earlier := f.Find(c.Name); earlier != nil && !h.renewsContext {
+		if earlier := f.Find(c.Name); earlier != nil && !s.replaces {
 			c = *earlier
 		}
 		f.Put(c)

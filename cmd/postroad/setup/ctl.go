@@ -3,21 +3,37 @@ package setup
 import (
 	"context"
 	"os/exec"
+
+	"github.com/postroad/postroad/cmd/contexts"
 )
 
-// postroadctl runs that program at the node of this host.
-func (h *Host) postroadctl(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, h.ctl(), append(args, "--endpoint", "unix:"+h.socket())...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Environ(), h.env...), h.Out, h.Out
+// ctlRunner runs postroadctl against the node of this host.
+type ctlRunner struct {
+	host *Host
+	env  []string // These variables select a context. Without them, postroadctl uses the caller's current context.
+}
+
+// newCtlRunner returns a ctlRunner that uses the caller's current context.
+func newCtlRunner(h *Host) *ctlRunner { return &ctlRunner{host: h} }
+
+// useContext makes later commands use the administrator's context with this name, from the file at path.
+func (c *ctlRunner) useContext(path, name string) {
+	c.env = []string{contexts.PathVariable + "=" + path, "POSTROAD_CONTEXT=" + name}
+}
+
+// command prepares a run of postroadctl whose output goes to the administrator.
+func (c *ctlRunner) command(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, c.host.ctlPath(), append(args, "--endpoint", "unix:"+c.host.socket())...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Environ(), c.env...), c.host.Out, c.host.Out
 	return cmd
 }
 
 // doctor ends a setup. Its findings are no failure of the setup: the DNS records cannot be there yet.
-func (h *Host) doctor(ctx context.Context, args ...string) {
-	h.say("\nRunning 'postroadctl doctor':\n")
-	if err := h.postroadctl(ctx, append([]string{"doctor"}, args...)...).Run(); err != nil {
-		h.say("\nThe host is set up. Cure what doctor has found, and run 'postroadctl doctor' again.")
+func (c *ctlRunner) doctor(ctx context.Context, args ...string) {
+	c.host.say("\nRunning 'postroadctl doctor':\n")
+	if err := c.command(ctx, append([]string{"doctor"}, args...)...).Run(); err != nil {
+		c.host.say("\nThe host is set up. Cure what doctor has found, and run 'postroadctl doctor' again.")
 	} else {
-		h.say("\nThe host is set up.")
+		c.host.say("\nThe host is set up.")
 	}
 }

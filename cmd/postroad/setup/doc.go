@@ -9,4 +9,23 @@
 // A host that has a node's files but no setup.json was set up by hand, and is refused.
 //
 // The node and the member of etcd run as units of systemd, or as child processes in the foreground.
+//
+// # Parts
+//
+// [Host] describes the host: its paths, its users and its files. Each command has a type that embeds the Host and holds
+// the command's steps, so one command cannot call the steps of another:
+//
+//	founder          `postroad init` (init.go)
+//	joiner           `postroad join` (join.go)
+//	rescue           `postroad recover` (recover.go and recover_*.go)
+//	rootReplacement  `postroad recover --new-authority` and `--trust` (new_authority.go)
+//
+// The commands share these parts:
+//
+//	prompter         asks questions at the terminal (prompt.go)
+//	launcher         starts the services and waits for them (services.go)
+//	ctlRunner        runs postroadctl (ctl.go)
+//	contextSaver     stores the administrator's context (context.go)
+//
+// In the foreground, the first host also runs a follower (follow.go), which applies changed flags and a mounted file.
 package setup

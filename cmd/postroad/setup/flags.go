@@ -60,7 +60,7 @@ func changeable(flag string) bool {
 
 // takeFlags returns the earlier answers with the changeable flags of a, and reports the other changes.
 // A container is restarted if it refuses its flags, and would then take no mail at all.
-func (h *Host) takeFlags(a, earlier Answers) Answers {
+func (f *founder) takeFlags(a, earlier Answers) Answers {
 	given, next := a.questions(), earlier.questions()
 	for i, q := range next {
 		if *given[i].value == "" {
@@ -72,21 +72,21 @@ func (h *Host) takeFlags(a, earlier Answers) Answers {
 			err = fmt.Errorf("it is %s, but the first start has set this host up with %q", *q.value, before)
 			*q.value = before
 		}
-		h.noteUnapplied("--"+q.flag, err, "Correct the flag or its variable, or leave it out. Only a new volume starts a new organisation.")
+		f.noteUnapplied("--"+q.flag, err, "Correct the flag or its variable, or leave it out. Only a new volume starts a new organisation.")
 	}
 	if a.ChannelURLFile != "" {
-		h.noteUnapplied("--channel-url-file", h.copyChannelURL(a.ChannelURLFile), "Correct the file, and restart the container.")
+		f.noteUnapplied("--channel-url-file", f.copyChannelURL(a.ChannelURLFile), "Correct the file, and restart the container.")
 	}
 	return earlier
 }
 
 // copyChannelURL follows a mounted secret that has been replaced.
-func (h *Host) copyChannelURL(file string) error {
+func (f *founder) copyChannelURL(file string) error {
 	url, err := post.ReadURL(file)
 	if err != nil {
 		return err
 	}
-	return h.write(channelFile, []byte(url.String()+"\n"))
+	return f.write(channelFile, []byte(url.String()+"\n"))
 }
 
 // applyFlags changes the objects that the changed flags describe. It takes back nobody's change, and leaves the objects of the file alone.
@@ -105,7 +105,7 @@ func (f *follower) applyFlags(ctx context.Context, d store) error {
 		if was == nil || proto.Equal(was, o) {
 			continue
 		}
-		if counterpart(f.host.fileObjects(), o) != nil {
+		if counterpart(f.fileObjects(), o) != nil {
 			return fmt.Errorf("%s comes from %s, so the flags do not change it", directory.KeyOf(o), f.host.File)
 		}
 		if stored, err := find(ctx, d, o); err != nil {

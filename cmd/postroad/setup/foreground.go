@@ -10,29 +10,29 @@ import (
 )
 
 // chooseFile settles which file this run follows. A file that an earlier run has followed is missed if it is gone.
-func (h *Host) chooseFile(p progress) (err error) {
-	if h.File != "" && !h.Foreground {
+func (f *founder) chooseFile(p progress) (err error) {
+	if f.File != "" && !f.Foreground {
 		return errors.New("--file: only a command that keeps running can follow a file; add --foreground, or use 'postroadctl apply'")
 	}
-	if h.File == "" && h.inImage && p.File != NoFile {
-		h.File = h.mountedFile(container.ReadMounts())
+	if f.File == "" && f.inImage && p.File != NoFile {
+		f.File = f.mountedFile(container.ReadMounts())
 	}
-	if h.Foreground {
-		h.File = cmp.Or(h.File, p.File)
+	if f.Foreground {
+		f.File = cmp.Or(f.File, p.File)
 	}
-	if h.follows() {
-		h.File, err = filepath.Abs(h.File)
+	if f.follows() {
+		f.File, err = filepath.Abs(f.File)
 	}
 	return err
 }
 
 // stay starts what a first host in the foreground does beside its services. It ends with them.
-func (h *Host) stay(ctx context.Context, s services, p progress, a Answers) {
-	c, ok := s.(*children)
-	if !ok || !h.inImage && h.File == "" {
+func (f *founder) stay(ctx context.Context, l launcher, p progress, a Answers) {
+	c, ok := l.services.(*children)
+	if !ok || !f.inImage && f.File == "" {
 		return
 	}
-	f := &follower{host: h, progress: p, answers: a, open: func(ctx context.Context) (store, error) { return h.openAsAdministrator(ctx, a) }}
-	c.running.Go(func() { f.run(ctx) })
-	c.running.Go(func() { h.keepContext(ctx, a) })
+	follow := &follower{host: f.Host, progress: p, answers: a, open: func(ctx context.Context) (store, error) { return f.openAsAdministrator(ctx, a) }}
+	c.running.Go(func() { follow.run(ctx) })
+	c.running.Go(func() { f.keepContext(ctx, a) })
 }

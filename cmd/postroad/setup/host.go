@@ -20,7 +20,8 @@ import (
 // serviceUser runs the node on a host with the package.
 const serviceUser = "postroad"
 
-// Host is the machine or the container that is set up.
+// Host is the machine or the container that is set up. Its methods know where the host's files are, who owns them, and
+// how they are read and written. The steps of a command belong to that command's own type, such as founder or joiner.
 type Host struct {
 	// Foreground runs the services as child processes until the context ends.
 	Foreground bool
@@ -33,11 +34,8 @@ type Host struct {
 
 	root       string // empty but in tests
 	executable string
-	env        []string // for postroadctl
 	// beside says that another command runs the services, or that none will be started.
 	beside bool
-	// renewsContext replaces a context of the same name and CA, which may have expired or been withdrawn.
-	renewsContext bool
 	// uid and gid own the node's data and run the node.
 	uid, gid int
 	// member runs the member of etcd. It is the node's user on a host that has no other.
@@ -62,7 +60,7 @@ func (h *Host) etc(name ...string) string {
 func (h *Host) data() string     { return h.root + container.Data }
 func (h *Host) etcdData() string { return h.root + h.paths().Etcd }
 func (h *Host) socket() string   { return h.root + h.paths().Socket }
-func (h *Host) ctl() string      { return filepath.Join(filepath.Dir(h.executable), "postroadctl") }
+func (h *Host) ctlPath() string  { return filepath.Join(filepath.Dir(h.executable), "postroadctl") }
 
 // identity names the files of "node" or "etcd".
 func (h *Host) identity(of string) trust.Files {
@@ -86,8 +84,8 @@ func (h *Host) open() (release func(), err error) {
 	if h.executable, err = os.Executable(); err != nil {
 		return nil, err
 	}
-	if !exists(h.ctl()) {
-		return nil, fmt.Errorf("%s is missing; install postroadctl in the same folder as postroad", h.ctl())
+	if !exists(h.ctlPath()) {
+		return nil, fmt.Errorf("%s is missing; install postroadctl in the same folder as postroad", h.ctlPath())
 	}
 	h.locate()
 	h.uid, h.gid = os.Geteuid(), os.Getegid()

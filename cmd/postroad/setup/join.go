@@ -16,6 +16,13 @@ import (
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 )
 
+// joiner is one run of [Join].
+type joiner struct {
+	*Host
+	// progress is the content of setup.json. It names the organisation and the server once a token has been redeemed.
+	progress progress
+}
+
 // Join makes this host the Server that a token is for. A host that has joined needs no token, and
 // then only starts. A new token for the same Server gives the host a member of etcd, lets a
 // member that has lost its data join again, or gives a renamed host its new name.
@@ -36,7 +43,8 @@ func Join(ctx context.Context, h *Host, token string) error {
 	case token == "" && p.Server == "":
 		return errors.New("a token is required; 'postroadctl node add NAME --group GROUP' prints one")
 	}
-	h.useOwnName(p)
+	j := &joiner{Host: h, progress: p}
+	h.useOwnName(j.progress)
 	redeemed := false
 	var own *issuerv1.Token // a token of this host's own node, which has yet to be started
 	if token != "" {
@@ -44,66 +52,67 @@ func Join(ctx context.Context, h *Host, token string) error {
 		if err != nil {
 			return err
 		}
-		if redeemed = p.Token != tokenSum(t); redeemed && h.Foreground && t.GetIssuer() == p.Server && h.suits(p, t) == nil {
+		if redeemed = j.progress.Token != tokenSum(t); redeemed && h.Foreground && t.GetIssuer() == j.progress.Server && j.suits(t) == nil {
 			own = t
 		} else if redeemed {
-			if err := h.redeem(ctx, &p, t); err != nil {
+			if err := j.redeem(ctx, t); err != nil {
 				return err
 			}
 		}
 	}
-	if p.Done && !redeemed {
-		if err := h.checkRemains(p); err != nil {
+	if j.progress.Done && !redeemed {
+		if err := h.checkRemains(j.progress); err != nil {
 			return err
 		}
 	}
-	return h.run(ctx, func(ctx context.Context, s services) error {
-		if p.Done && !redeemed {
-			return h.resume(ctx, s)
+	return launch(ctx, h, func(ctx context.Context, l launcher) error {
+		if j.progress.Done && !redeemed {
+			return l.resume(ctx)
 		}
-		if err := h.startJoined(ctx, s, &p, own); err != nil {
+		if err := j.startJoined(ctx, l, own); err != nil {
 			return err
 		}
-		if err := h.awaitNode(ctx, s); err != nil {
+		if err := l.awaitNode(ctx); err != nil {
 			return err
 		}
-		h.say("Started the node %s.", p.Server)
-		if err := h.awaitMember(ctx, s, p); err != nil {
+		h.say("Started the node %s.", j.progress.Server)
+		if err := j.awaitMember(ctx, l); err != nil {
 			return err
 		}
-		p.Done = true
-		if err := h.writeProgress(p); err != nil {
+		j.progress.Done = true
+		if err := h.writeProgress(j.progress); err != nil {
 			return err
 		}
-		h.showConsole(ctx, "", "NAME")
-		h.doctor(ctx, "--one")
+		ctl := newCtlRunner(h)
+		ctl.showConsole(ctx, "", "NAME")
+		ctl.doctor(ctx, "--one")
 		return nil
 	})
 }
 
 // startJoined starts the services. A token that the host's own node has issued is redeemed in between.
-func (h *Host) startJoined(ctx context.Context, s services, p *progress, own *issuerv1.Token) error {
+func (j *joiner) startJoined(ctx context.Context, l launcher, own *issuerv1.Token) error {
 	if own == nil {
 		// A host that has its data starts whatever the other members do.
-		needsOthers := !p.Done || exists(h.etc("etcd.env")) && !member.HasData(h.etcdData())
-		if err := h.startAll(ctx, s); err != nil || !needsOthers {
+		needsOthers := !j.progress.Done || exists(j.etc("etcd.env")) && !member.HasData(j.etcdData())
+		if err := l.startAll(ctx); err != nil || !needsOthers {
 			return err
 		}
-		return h.checkEtcd(ctx, *p)
+		return j.checkEtcd(ctx)
 	}
-	if err := h.makeFolders(own.GetMember()); err != nil {
+	if err := j.makeFolders(own.GetMember()); err != nil {
 		return err
 	}
-	if err := s.start(ctx, nodeService); err != nil {
+	if err := l.start(ctx, nodeService); err != nil {
 		return err
 	}
-	if err := h.awaitNode(ctx, s); err != nil {
+	if err := l.awaitNode(ctx); err != nil {
 		return err
 	}
-	if err := h.redeem(ctx, p, own); err != nil || !exists(h.etc("etcd.env")) {
+	if err := j.redeem(ctx, own); err != nil || !exists(j.etc("etcd.env")) {
 		return err
 	}
-	return s.start(ctx, etcdService)
+	return l.start(ctx, etcdService)
 }
 
 func tokenSum(t *issuerv1.Token) string {
@@ -112,63 +121,65 @@ func tokenSum(t *issuerv1.Token) string {
 }
 
 // redeem checks the host, exchanges the token for certificates, and writes the host's files.
-func (h *Host) redeem(ctx context.Context, p *progress, t *issuerv1.Token) error {
-	if err := h.suits(*p, t); err != nil {
+func (j *joiner) redeem(ctx context.Context, t *issuerv1.Token) error {
+	if err := j.suits(t); err != nil {
 		return fmt.Errorf("%w\nThe token was not used", err)
 	}
-	if err := errors.Join(h.makeFolders(t.GetMember()), h.writeProgress(*p)); err != nil {
+	if err := errors.Join(j.makeFolders(t.GetMember()), j.writeProgress(j.progress)); err != nil {
 		return err
 	}
-	j, err := issuer.Join(ctx, t, h.place(t.GetMember()))
+	joined, err := issuer.Join(ctx, t, j.place(t.GetMember()))
 	if err != nil {
 		return explainLoopback(err, t.GetAddress())
 	}
-	if err := errors.Join(h.handOverCertificates(t.GetMember()), h.checkWithdrawn()); err != nil {
+	if err := errors.Join(j.handOverCertificates(t.GetMember()), j.checkWithdrawn()); err != nil {
 		return err
 	}
-	if m := j.GetMember(); m != nil {
-		if err := h.writeEtcdFlags("--name", j.GetServer(), "--client", m.GetClientAddress(), "--peer", m.GetPeerAddress()); err != nil {
+	if m := joined.GetMember(); m != nil {
+		if err := j.writeEtcdFlags("--name", joined.GetServer(), "--client", m.GetClientAddress(), "--peer", m.GetPeerAddress()); err != nil {
 			return err
 		}
-		if err := h.readdress(ctx, m); err != nil {
+		if err := j.readdress(ctx, m); err != nil {
 			return err
 		}
-		if err := h.joinAt(j.GetEtcdEndpoints()); err != nil {
+		if err := j.joinAt(joined.GetEtcdEndpoints()); err != nil {
 			return err
 		}
 	}
-	if err := h.writeNodeConfig(j.GetOrganization(), j.GetServer(), j.GetEtcdEndpoints()); err != nil {
+	if err := j.writeNodeConfig(joined.GetOrganization(), joined.GetServer(), joined.GetEtcdEndpoints()); err != nil {
 		return err
 	}
-	if !p.Done {
-		if err := h.renewEndpoints(ctx, j.GetEtcdEndpoints()); err != nil {
+	if !j.progress.Done {
+		if err := j.renewEndpoints(ctx, joined.GetEtcdEndpoints()); err != nil {
 			return err
 		}
 	}
-	h.say("Joined the organisation %s as %s (%s), and wrote this host's files in %s.", j.GetOrganization(), j.GetServer(), j.GetFqdn(), h.etc())
-	p.Organization, p.Server, p.Token = j.GetOrganization(), j.GetServer(), tokenSum(t)
-	return h.writeProgress(*p)
+	j.say("Joined the organisation %s as %s (%s), and wrote this host's files in %s.", joined.GetOrganization(), joined.GetServer(), joined.GetFqdn(), j.etc())
+	j.progress.Organization = joined.GetOrganization()
+	j.progress.Server = joined.GetServer()
+	j.progress.Token = tokenSum(t)
+	return j.writeProgress(j.progress)
 }
 
 // suits says why this host cannot become what the token is for.
-func (h *Host) suits(p progress, t *issuerv1.Token) error {
+func (j *joiner) suits(t *issuerv1.Token) error {
 	var ports []string
-	if t.GetMember() && !exists(h.etc("etcd.env")) {
+	if t.GetMember() && !exists(j.etc("etcd.env")) {
 		ports = memberPorts()
 	}
 	switch {
-	case p.Server == "":
+	case j.progress.Server == "":
 		return checkPorts(append(nodePorts(), ports...))
-	case !strings.EqualFold(t.GetServer(), p.Server) || !h.trusts(t.GetRootHash()):
+	case !strings.EqualFold(t.GetServer(), j.progress.Server) || !j.trusts(t.GetRootHash()):
 		return fmt.Errorf("this host is already the server %s of the organisation %s, and the token is for another server or organisation. %s",
-			p.Server, p.Organization, h.anew())
+			j.progress.Server, j.progress.Organization, j.anew())
 	}
-	return errors.Join(h.checkWithdrawn(), checkPorts(ports))
+	return errors.Join(j.checkWithdrawn(), checkPorts(ports))
 }
 
 // trusts reports whether the node of this host knows the CA with that hash.
-func (h *Host) trusts(root []byte) bool {
-	id, err := h.nodeIdentity()
+func (j *joiner) trusts(root []byte) bool {
+	id, err := j.nodeIdentity()
 	return err == nil && slices.ContainsFunc(id.Roots(), func(c *x509.Certificate) bool {
 		sum := sha256.Sum256(c.RawSubjectPublicKeyInfo)
 		return bytes.Equal(sum[:], root)
@@ -176,25 +187,25 @@ func (h *Host) trusts(root []byte) bool {
 }
 
 // awaitMember waits until this host's member of etcd, if it has one, votes.
-func (h *Host) awaitMember(ctx context.Context, s services, p progress) error {
-	if !exists(h.etc("etcd.env")) {
+func (j *joiner) awaitMember(ctx context.Context, l launcher) error {
+	if !exists(j.etc("etcd.env")) {
 		return nil
 	}
-	d, err := h.openEtcd(ctx, p)
+	d, err := j.openEtcd(ctx)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
 	err = await(ctx, func(ctx context.Context) error {
-		if !votes(d.Members(ctx), p.Server) {
+		if !votes(d.Members(ctx), j.progress.Server) {
 			return errors.New("this host's member has not joined etcd")
 		}
 		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("%w; the members must resolve each other's names and reach each other on ports %s and %s, and the member's log is %s",
-			err, portEtcd, portEtcdPeers, s.log(etcdService))
+			err, portEtcd, portEtcdPeers, l.log(etcdService))
 	}
-	h.say("This host's member has joined etcd.")
+	j.say("This host's member has joined etcd.")
 	return nil
 }

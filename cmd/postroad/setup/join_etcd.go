@@ -20,21 +20,21 @@ import (
 const obstacleLasts = 15 * time.Second
 
 // openEtcd connects to etcd as the node of this host does.
-func (h *Host) openEtcd(ctx context.Context, p progress) (*etcd.Directory, error) {
-	c, err := node.LoadConfig(h.etc("node.yaml"))
+func (j *joiner) openEtcd(ctx context.Context) (*etcd.Directory, error) {
+	c, err := node.LoadConfig(j.etc("node.yaml"))
 	if err != nil {
 		return nil, err
 	}
-	id, err := h.nodeIdentity()
+	id, err := j.nodeIdentity()
 	if err != nil {
 		return nil, err
 	}
-	return etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(h.data(), c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: p.Organization, Dial: h.dial})
+	return etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(j.data(), c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: j.progress.Organization, Dial: j.dial})
 }
 
 // checkEtcd ends a join early if the other members of etcd keep it from succeeding.
-func (h *Host) checkEtcd(ctx context.Context, p progress) error {
-	d, err := h.openEtcd(ctx, p)
+func (j *joiner) checkEtcd(ctx context.Context) error {
+	d, err := j.openEtcd(ctx)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (h *Host) checkEtcd(ctx context.Context, p progress) error {
 	ctx, cancel := context.WithTimeout(ctx, obstacleLasts)
 	defer cancel()
 	return pace.Retry(ctx, 250*time.Millisecond, nil, func(ctx context.Context) error {
-		return obstacle(d.Members(ctx), p.Server, exists(h.etc("etcd.env")))
+		return obstacle(d.Members(ctx), j.progress.Server, exists(j.etc("etcd.env")))
 	})
 }
 
@@ -93,13 +93,13 @@ func votes(members []*directoryv1.Member, server string) bool {
 }
 
 // joinAt tells a member without data where etcd runs, because the node of its host may not know that.
-func (h *Host) joinAt(endpoints []string) error {
-	flags, err := h.etcdFlags()
-	if err != nil || exists(filepath.Join(h.etcdData(), "member")) {
+func (j *joiner) joinAt(endpoints []string) error {
+	flags, err := j.etcdFlags()
+	if err != nil || exists(filepath.Join(j.etcdData(), "member")) {
 		return err
 	}
 	if i := slices.Index(flags, "--join"); i >= 0 {
 		flags = slices.Delete(flags, i, min(i+2, len(flags)))
 	}
-	return h.write("etcd.env", etcdEnvironment(append(flags, "--join", strings.Join(endpoints, ","))))
+	return j.write("etcd.env", etcdEnvironment(append(flags, "--join", strings.Join(endpoints, ","))))
 }

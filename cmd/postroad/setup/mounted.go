@@ -57,19 +57,19 @@ func decodeMounted(path string, text []byte) ([]*directoryv1.Object, error) {
 }
 
 // firstObjects returns the objects of the answers and of the file, if they make a valid organisation.
-func (h *Host) firstObjects(a Answers) ([]*directoryv1.Object, error) {
-	objs, err := a.objects(h.etc(organizationFile))
+func (f *founder) firstObjects(a Answers) ([]*directoryv1.Object, error) {
+	objs, err := a.objects(f.etc(organizationFile))
 	if err != nil {
 		return nil, err
 	}
-	if !h.follows() {
+	if !f.follows() {
 		return objs, directory.Invalid(directory.Validate(objs))
 	}
-	text, err := readMounted(h.File)
+	text, err := readMounted(f.File)
 	if err != nil {
 		return nil, err
 	}
-	own, err := decodeMounted(h.File, text)
+	own, err := decodeMounted(f.File, text)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (h *Host) firstObjects(a Answers) ([]*directoryv1.Object, error) {
 	}
 	objs = overlay(objs, own)
 	if err := directory.Invalid(directory.Validate(objs)); err != nil {
-		return nil, fmt.Errorf("%s: %w\nThis host is the server %s in the routing group %s", h.File, err, a.Server, a.Group)
+		return nil, fmt.Errorf("%s: %w\nThis host is the server %s in the routing group %s", f.File, err, a.Server, a.Group)
 	}
 	return objs, nil
 }
@@ -167,12 +167,12 @@ func (f *follower) leaveFile(ctx context.Context, d store) error {
 }
 
 // fileObjects returns the objects of the file, or none if the file is bad. watch reports that.
-func (h *Host) fileObjects() []*directoryv1.Object {
-	if !h.follows() {
+func (f *follower) fileObjects() []*directoryv1.Object {
+	if !f.host.follows() {
 		return nil
 	}
-	text, _ := readMounted(h.File)
-	objs, _ := decodeMounted(h.File, text)
+	text, _ := readMounted(f.host.File)
+	objs, _ := decodeMounted(f.host.File, text)
 	return objs
 }
 

@@ -179,15 +179,15 @@ func leadsHere(ctx context.Context, addresses []netip.Addr) bool {
 }
 
 // warnOfGateways says at each start what doctor finds later, because init does not always run doctor.
-func (h *Host) warnOfGateways(a Answers, gateways []netip.Addr) {
+func (f *founder) warnOfGateways(a Answers, gateways []netip.Addr) {
 	for _, gateway := range gateways {
 		holds := func(text string) bool {
 			network, err := netip.ParsePrefix(strings.TrimSpace(text))
 			return err == nil && network.Contains(gateway)
 		}
 		if slices.ContainsFunc(strings.Split(a.RelayNetworks, ","), holds) {
-			f := doctor.GatewayRelays("--relay-networks", gateway)
-			fmt.Fprintf(h.Log, "\nWARNING: %s: %s\nWARNING: %s\n\n", f.Object, f.Text, f.Cure)
+			finding := doctor.GatewayRelays("--relay-networks", gateway)
+			fmt.Fprintf(f.Log, "\nWARNING: %s: %s\nWARNING: %s\n\n", finding.Object, finding.Text, finding.Cure)
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node"
 	"github.com/postroad/postroad/node/cluster/issuer"
@@ -23,25 +22,32 @@ import (
 	"github.com/postroad/postroad/store/safefile"
 )
 
+// rootReplacement is one run of [NewAuthority] or [TrustRoot], on a host whose node has survived the loss of the CA's key.
+type rootReplacement struct {
+	*Host
+	node *trust.Identity // This is the identity that the host's node had when the run began.
+	ctl  *ctlRunner
+}
+
 // NewAuthority gives an organisation that has lost ca.key and its recovery key a new root. No key
 // is left that could vouch for it, so root on each other host does, with [TrustRoot]. The hosts
 // get their new certificates only when all that run trust the root, so mail is not interrupted.
-func NewAuthority(ctx context.Context, h *Host, r Recovery) error {
-	id, err := h.openSurvivor()
+func NewAuthority(ctx context.Context, h *Host, options Recovery) error {
+	r, err := openRootReplacement(h)
 	if err != nil {
 		return err
 	}
-	admin, err := plainName(cmp.Or(r.Admin, os.Getenv("SUDO_USER"), "admin"))
+	admin, err := plainName(cmp.Or(options.Admin, os.Getenv("SUDO_USER"), "admin"))
 	if err != nil {
 		return fmt.Errorf("--admin: %w", err)
 	}
-	d, err := h.openEtcdAs(ctx, id)
+	d, err := r.openEtcd(ctx)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
 	alone := !awaitMajority(ctx, d)
-	if alone && (!r.Force || !member.HasData(h.etcdData())) {
+	if alone && (!options.Force || !member.HasData(h.etcdData())) {
 		return errors.New("etcd has no majority, so a new root cannot be recorded; start its members. If most of them are lost for good, " +
 			"run this command with --force on a host whose member has survived, and that member goes on alone")
 	}
@@ -50,8 +56,8 @@ func NewAuthority(ctx context.Context, h *Host, r Recovery) error {
 		h.say("- make this host's member the only member of etcd")
 	}
 	h.say("- make a new root in %s, unless that folder has a key, and a context for the administrator %s", h.etc("ca"), admin)
-	h.say("- wait until root on each other running host has trusted that root\n- make %s the issuer, which gives all hosts new certificates", id.Name.Name)
-	if yes, err := h.confirm(ctx, r); !yes {
+	h.say("- wait until root on each other running host has trusted that root\n- make %s the issuer, which gives all hosts new certificates", r.node.Name.Name)
+	if yes, err := newPrompter(h).confirm(ctx, options); !yes {
 		return err
 	}
 	if alone {
@@ -61,7 +67,7 @@ func NewAuthority(ctx context.Context, h *Host, r Recovery) error {
 		}
 		h.say("This host's member is the only member of etcd. Its earlier state is kept in %s.", kept)
 	}
-	if err := h.moveToNewRoot(ctx, d, id, admin); err != nil {
+	if err := r.moveToNewRoot(ctx, d, admin); err != nil {
 		return fmt.Errorf("%w\nRun the same command again to continue", err)
 	}
 	h.say("\nWhat to do next:\n- Make a new recovery key with 'sudo postroadctl recovery create --replace'." +
@@ -85,8 +91,8 @@ func awaitMajority(ctx context.Context, d *etcd.Directory) bool {
 }
 
 // TrustRoot makes the node and the member of this host trust the root that [NewAuthority] has printed.
-func TrustRoot(ctx context.Context, h *Host, r Recovery, word string) error {
-	id, err := h.openSurvivor()
+func TrustRoot(ctx context.Context, h *Host, options Recovery, word string) error {
+	r, err := openRootReplacement(h)
 	if err != nil {
 		return err
 	}
@@ -95,24 +101,24 @@ func TrustRoot(ctx context.Context, h *Host, r Recovery, word string) error {
 	switch {
 	case err != nil || root.CheckSignatureFrom(root) != nil:
 		return errors.New("--trust: this is not a root; copy the whole line that 'postroad recover --new-authority' has printed")
-	case !slices.Equal(root.Subject.Organization, []string{id.Name.Organization}):
+	case !slices.Equal(root.Subject.Organization, []string{r.node.Name.Organization}):
 		return fmt.Errorf("--trust: the root is for the organisation %s, and this host belongs to %s",
-			strings.Join(root.Subject.Organization, ", "), id.Name.Organization)
+			strings.Join(root.Subject.Organization, ", "), r.node.Name.Organization)
 	}
 	h.say("This host will trust the root %.12s beside its present one. Whoever has the key of that root controls this host's node.", trust.KeyOf(root))
-	if yes, err := h.confirm(ctx, r); !yes {
+	if yes, err := newPrompter(h).confirm(ctx, options); !yes {
 		return err
 	}
-	if err := h.addRoot(root); err != nil {
+	if err := r.addRoot(root); err != nil {
 		return err
 	}
 	h.say("This host trusts the new root, and gets its new certificates by itself.")
 	return nil
 }
 
-// openSurvivor prepares for work beside the running services, and returns the node's identity.
-func (h *Host) openSurvivor() (*trust.Identity, error) {
-	h.beside, h.renewsContext = true, true
+// openRootReplacement prepares a host for work beside its running services, and reads its node's identity.
+func openRootReplacement(h *Host) (*rootReplacement, error) {
+	h.beside = true
 	if _, err := h.open(); err != nil {
 		return nil, err
 	}
@@ -122,15 +128,16 @@ func (h *Host) openSurvivor() (*trust.Identity, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; run this command as root, on a host that has its node's files", err)
 	}
-	return id, nil
+	return &rootReplacement{Host: h, node: id, ctl: newCtlRunner(h)}, nil
 }
 
-func (h *Host) openEtcdAs(ctx context.Context, id *trust.Identity) (*etcd.Directory, error) {
-	c, err := node.LoadConfig(h.etc("node.yaml"))
+// openEtcd connects to etcd as the node of this host.
+func (r *rootReplacement) openEtcd(ctx context.Context) (*etcd.Directory, error) {
+	c, err := node.LoadConfig(r.etc("node.yaml"))
 	if err != nil {
 		return nil, err
 	}
-	d, err := etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(c.Data, c.Etcd.Endpoints), TLS: id.EtcdTLS(), Organization: c.Organization, Dial: h.dial})
+	d, err := etcd.Open(ctx, etcd.Config{Endpoints: etcd.KnownEndpoints(c.Data, c.Etcd.Endpoints), TLS: r.node.EtcdTLS(), Organization: c.Organization, Dial: r.dial})
 	if err == nil {
 		d.KeepToCluster(c.Data, c.Etcd.Endpoints)
 	}
@@ -138,7 +145,7 @@ func (h *Host) openEtcdAs(ctx context.Context, id *trust.Identity) (*etcd.Direct
 }
 
 // moveToNewRoot takes the steps that an earlier run has left.
-func (h *Host) moveToNewRoot(ctx context.Context, d *etcd.Directory, id *trust.Identity, admin string) error {
+func (r *rootReplacement) moveToNewRoot(ctx context.Context, d *etcd.Directory, admin string) error {
 	addresses := map[string]string{}
 	servers, _, err := d.List(ctx, directory.KindServer)
 	if err != nil {
@@ -146,31 +153,32 @@ func (h *Host) moveToNewRoot(ctx context.Context, d *etcd.Directory, id *trust.I
 	}
 	for _, o := range servers {
 		name, s := o.GetMetadata().GetName(), o.GetServer()
-		if addresses[name] = directory.AdminAddress(s); name == id.Name.Name && (s.GetPerimeter() || s.GetHashedRecipients()) {
+		if addresses[name] = directory.AdminAddress(s); name == r.node.Name.Name && (s.GetPerimeter() || s.GetHashedRecipients()) {
 			return fmt.Errorf("%s is in the perimeter, and must not hold the organisation's keys; choose a host inside", name)
 		}
 	}
-	ca, err := h.newRoot(id)
+	ca, err := r.newRoot()
 	if err != nil {
 		return err
 	}
 	root := ca.Certificate()
-	if err := h.addRoot(root); err != nil {
+	if err := r.addRoot(root); err != nil {
 		return err
 	}
-	h.say("The root %.12s is in %s.", trust.KeyOf(root), h.etc("ca"))
-	saved, path, err := h.saveContext(ca, Answers{Organization: id.Name.Organization, Admin: admin, Hostname: hostIn(addresses[id.Name.Name])})
+	r.say("The root %.12s is in %s.", trust.KeyOf(root), r.etc("ca"))
+	saved, path, err := contextSaver{host: r.Host, replaces: true}.save(ca,
+		Answers{Organization: r.node.Name.Organization, Admin: admin, Hostname: hostIn(addresses[r.node.Name.Name])})
 	if err != nil {
 		return err
 	}
-	h.env = []string{contexts.PathVariable + "=" + path, "POSTROAD_CONTEXT=" + saved.Name}
-	h.say("\nRun this line on each other host, also on one that is switched off now and returns later:\n\n  sudo postroad recover --trust %s\n",
+	r.ctl.useContext(path, saved.Name)
+	r.say("\nRun this line on each other host, also on one that is switched off now and returns later:\n\n  sudo postroad recover --trust %s\n",
 		base64.RawURLEncoding.EncodeToString(root.Raw))
-	addresses[id.Name.Name] = h.reach(addresses[id.Name.Name])
-	if err := h.awaitTrust(ctx, id, root, addresses); err != nil {
+	addresses[r.node.Name.Name] = r.reach(addresses[r.node.Name.Name])
+	if err := r.awaitTrust(ctx, root, addresses); err != nil {
 		return err
 	}
-	return h.becomeIssuer(ctx, root)
+	return r.becomeIssuer(ctx, root)
 }
 
 func hostIn(address string) string {
@@ -179,56 +187,56 @@ func hostIn(address string) string {
 
 // newRoot makes the root, or opens that of an earlier run. Its ca.crt also gets the present roots,
 // so that new contexts accept the hosts that have not renewed yet.
-func (h *Host) newRoot(id *trust.Identity) (*trust.Authority, error) {
-	file := h.etc("ca", trust.AuthorityCert)
-	if exists(file) && !exists(h.etc("ca", "ca.key")) {
+func (r *rootReplacement) newRoot() (*trust.Authority, error) {
+	file := r.etc("ca", trust.AuthorityCert)
+	if exists(file) && !exists(r.etc("ca", "ca.key")) {
 		if err := os.Rename(file, fmt.Sprintf("%s.lost-%d", file, time.Now().Unix())); err != nil {
 			return nil, err
 		}
 	}
-	ca, err := trust.OpenAuthority(h.etc("ca"), id.Name.Organization, time.Now())
+	ca, err := trust.OpenAuthority(r.etc("ca"), r.node.Name.Organization, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	same := func(c *x509.Certificate) bool { return trust.KeyOf(c) == trust.KeyOf(ca.Certificate()) }
-	if slices.ContainsFunc(id.Authorities(), same) && !slices.ContainsFunc(id.Roots(), same) {
-		return nil, fmt.Errorf("%s holds a root that was retired; move that folder away", h.etc("ca"))
+	if slices.ContainsFunc(r.node.Authorities(), same) && !slices.ContainsFunc(r.node.Roots(), same) {
+		return nil, fmt.Errorf("%s holds a root that was retired; move that folder away", r.etc("ca"))
 	}
-	roots := append([]*x509.Certificate{ca.Certificate()}, slices.DeleteFunc(id.Roots(), same)...)
+	roots := append([]*x509.Certificate{ca.Certificate()}, slices.DeleteFunc(r.node.Roots(), same)...)
 	return ca, safefile.Write(file, trust.EncodeCertificates(roots...), 0o644)
 }
 
 // addRoot extends the CA file, which the running node and member follow. Everybody may read the
 // new file, so that there is no moment in which they cannot.
-func (h *Host) addRoot(root *x509.Certificate) error {
-	text, err := os.ReadFile(h.etc("ca.crt"))
+func (r *rootReplacement) addRoot(root *x509.Certificate) error {
+	text, err := os.ReadFile(r.etc("ca.crt"))
 	roots := trust.ParseCertificates(text)
 	if err != nil || slices.ContainsFunc(roots, root.Equal) {
 		return err
 	}
-	if err := safefile.Write(h.etc("ca.crt"), trust.EncodeCertificates(append(roots, root)...), 0o644); err != nil {
+	if err := safefile.Write(r.etc("ca.crt"), trust.EncodeCertificates(append(roots, root)...), 0o644); err != nil {
 		return err
 	}
-	return os.Chmod(h.etc("ca.crt"), 0o644) // whatever the umask is
+	return os.Chmod(r.etc("ca.crt"), 0o644) // whatever the umask is
 }
 
 // awaitTrust returns when every node that answers trusts the root. This host's node must answer.
-func (h *Host) awaitTrust(ctx context.Context, id *trust.Identity, root *x509.Certificate, addresses map[string]string) error {
+func (r *rootReplacement) awaitTrust(ctx context.Context, root *x509.Certificate, addresses map[string]string) error {
 	for said := ""; ; {
-		lacking, silent := issuer.Distrusting(ctx, id, root, addresses)
+		lacking, silent := issuer.Distrusting(ctx, r.node, root, addresses)
 		switch waiting := strings.Join(lacking, ", "); {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case slices.Contains(silent, id.Name.Name):
-			return fmt.Errorf("the node of this host does not answer at %s; start it", addresses[id.Name.Name])
+		case slices.Contains(silent, r.node.Name.Name):
+			return fmt.Errorf("the node of this host does not answer at %s; start it", addresses[r.node.Name.Name])
 		case len(lacking) == 0 && len(silent) > 0:
-			h.say("These hosts do not answer: %s. If one of them returns, its mail waits until root has run the line there.", strings.Join(silent, ", "))
+			r.say("These hosts do not answer: %s. If one of them returns, its mail waits until root has run the line there.", strings.Join(silent, ", "))
 			return nil
 		case len(lacking) == 0:
 			return nil
 		case waiting != said:
 			said = waiting
-			h.say("Waiting for %s.", waiting)
+			r.say("Waiting for %s.", waiting)
 		}
 		pace.Sleep(ctx, time.Second)
 	}
@@ -236,24 +244,24 @@ func (h *Host) awaitTrust(ctx context.Context, id *trust.Identity, root *x509.Ce
 
 // becomeIssuer tries until the node knows a host authority of the root. The first attempts may
 // fail, because the members of etcd restart in turn when their CA file has changed.
-func (h *Host) becomeIssuer(ctx context.Context, root *x509.Certificate) error {
+func (r *rootReplacement) becomeIssuer(ctx context.Context, root *x509.Certificate) error {
 	var said []byte
 	err := await(ctx, func(ctx context.Context) error {
-		id, err := h.nodeIdentity()
+		id, err := r.nodeIdentity()
 		if err != nil {
 			return err
 		}
 		if authority, _ := id.Issuer(); authority != nil && authority.CheckSignatureFrom(root) == nil {
 			return nil
 		}
-		cmd := h.postroadctl(ctx, "ca", "issuer", id.Name.Name)
+		cmd := r.ctl.command(ctx, "ca", "issuer", id.Name.Name)
 		cmd.Stdout, cmd.Stderr = nil, nil
 		said, _ = cmd.CombinedOutput() // it also fails for hosts that do not answer, so the record decides
 		pace.Sleep(ctx, time.Second)
 		return fmt.Errorf("'postroadctl ca issuer %s' has not made this host the issuer: %s", id.Name.Name, strings.TrimSpace(string(said)))
 	})
 	if err == nil && len(said) > 0 {
-		h.say("%s", strings.TrimSpace(string(said)))
+		r.say("%s", strings.TrimSpace(string(said)))
 	}
 	return err
 }

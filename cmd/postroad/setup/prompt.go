@@ -6,14 +6,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
+// prompter asks the administrator questions. It knows nothing else of the host.
+type prompter struct {
+	terminal io.Reader // It is nil if nobody can be asked.
+	out      io.Writer
+}
+
+// newPrompter returns a prompter for the host's terminal.
+func newPrompter(h *Host) prompter { return prompter{terminal: h.Terminal, out: h.Out} }
+
+// say prints a line.
+func (p prompter) say(format string, args ...any) { fmt.Fprintf(p.out, format+"\n", args...) }
+
 // ask repeats a question until the answer is valid.
-func (h *Host) ask(ctx context.Context, terminal *bufio.Scanner, q question) error {
+func (p prompter) ask(ctx context.Context, terminal *bufio.Scanner, q question) error {
 	hint := ""
 	if q.usual != nil && q.usual() != "" {
 		hint = " [" + q.usual() + "]"
@@ -21,7 +34,7 @@ func (h *Host) ask(ctx context.Context, terminal *bufio.Scanner, q question) err
 		hint = " [none]"
 	}
 	for {
-		fmt.Fprintf(h.Out, "%s%s: ", q.text, hint)
+		fmt.Fprintf(p.out, "%s%s: ", q.text, hint)
 		answered := make(chan bool, 1)
 		go func() { answered <- terminal.Scan() }() // a read does not notice Ctrl-C
 		select {
@@ -40,13 +53,13 @@ func (h *Host) ask(ctx context.Context, terminal *bufio.Scanner, q question) err
 		if err == nil {
 			return nil
 		}
-		h.say("  %v", err)
+		p.say("  %v", err)
 	}
 }
 
 // askSecret reads a line from the terminal without an echo.
-func (h *Host) askSecret(ctx context.Context, prompt string) ([]byte, error) {
-	if f, ok := h.Terminal.(*os.File); ok {
+func (p prompter) askSecret(ctx context.Context, prompt string) ([]byte, error) {
+	if f, ok := p.terminal.(*os.File); ok {
 		was, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 		if err != nil {
 			return nil, err
@@ -58,11 +71,11 @@ func (h *Host) askSecret(ctx context.Context, prompt string) ([]byte, error) {
 		}
 		defer func() { _ = unix.IoctlSetTermios(int(f.Fd()), unix.TCSETS, was) }() // it has just worked
 	}
-	fmt.Fprint(h.Out, prompt)
-	defer h.say("")
+	fmt.Fprint(p.out, prompt)
+	defer p.say("")
 	typed := make(chan []byte, 1)
 	go func() { // a read does not notice Ctrl-C
-		line, _ := bufio.NewReader(h.Terminal).ReadBytes('\n') // without a line there is no key, which the caller reports
+		line, _ := bufio.NewReader(p.terminal).ReadBytes('\n') // without a line there is no key, which the caller reports
 		typed <- line
 	}()
 	select {
@@ -74,19 +87,19 @@ func (h *Host) askSecret(ctx context.Context, prompt string) ([]byte, error) {
 }
 
 // confirm reports whether the command may make the changes that it has shown.
-func (h *Host) confirm(ctx context.Context, r Recovery) (bool, error) {
+func (p prompter) confirm(ctx context.Context, r Recovery) (bool, error) {
 	switch {
 	case r.DryRun:
-		h.say("Nothing was changed (dry run).")
+		p.say("Nothing was changed (dry run).")
 		return false, nil
 	case r.Yes:
 		return true, nil
-	case h.Terminal == nil:
+	case p.terminal == nil:
 		return false, errors.New("nothing was changed, because there is no terminal at which to ask; add --yes")
 	}
 	var answer string
 	q := question{flag: "yes", value: &answer, text: "Go on?", usual: func() string { return "no" }, check: yesOrEmpty}
-	if err := h.ask(ctx, bufio.NewScanner(h.Terminal), q); err != nil || answer == "" {
+	if err := p.ask(ctx, bufio.NewScanner(p.terminal), q); err != nil || answer == "" {
 		return false, cmp.Or(err, errors.New("nothing was changed"))
 	}
 	return true, nil

@@ -44,12 +44,12 @@ type rescue struct {
 // Recover finds out what the organisation has lost, says what it will do, and does it. A second run
 // looks again, and so does only what is left.
 func Recover(ctx context.Context, h *Host, options Recovery) error {
-	release, err := h.openForRecovery(options)
+	r := &rescue{Host: h, Recovery: options}
+	release, err := r.openForRecovery()
 	if err != nil {
 		return err
 	}
 	defer release()
-	r := &rescue{Host: h, Recovery: options}
 	if err := r.prepare(ctx); err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func Recover(ctx context.Context, h *Host, options Recovery) error {
 		return err
 	}
 	h.say("%s", r.report())
-	steps, err := r.findings.plan(r.Force)
+	steps, err := r.plan(r.Force)
 	if err != nil {
 		return fmt.Errorf("%w\nNothing was changed", err)
 	}
@@ -68,7 +68,7 @@ func Recover(ctx context.Context, h *Host, options Recovery) error {
 		for _, s := range steps {
 			h.say("- %s", r.describe(s))
 		}
-		if agreed, err := h.confirm(ctx, options); !agreed {
+		if agreed, err := newPrompter(h).confirm(ctx, options); !agreed {
 			return err
 		}
 	}
@@ -79,25 +79,25 @@ func Recover(ctx context.Context, h *Host, options Recovery) error {
 		r.adviseNext(steps)
 		return err
 	}
-	return h.run(ctx, func(ctx context.Context, s services) error { return r.carryOut(ctx, s, steps) })
+	return launch(ctx, h, func(ctx context.Context, l launcher) error { return r.carryOut(ctx, l, steps) })
 }
 
 // openForRecovery is open for a command that may also run beside the one that runs a container's services.
-func (h *Host) openForRecovery(r Recovery) (release func(), err error) {
-	h.locate()
-	setUp := Made(h.etc())
-	h.beside = !h.Foreground && (r.DryRun || setUp && !exists("/run/systemd/system"))
-	release, err = h.open()
-	if !errors.Is(err, errLocked) || !h.Foreground {
+func (r *rescue) openForRecovery() (release func(), err error) {
+	r.locate()
+	setUp := Made(r.etc())
+	r.beside = !r.Foreground && (r.DryRun || setUp && !exists("/run/systemd/system"))
+	release, err = r.open()
+	if !errors.Is(err, errLocked) || !r.Foreground {
 		return release, err
 	}
-	if p, _ := h.readProgress(); !p.Done || p.Recovering { // the other command is still at its own work
+	if p, _ := r.readProgress(); !p.Done || p.Recovering { // the other command is still at its own work
 		return nil, err
 	}
-	h.say("Another command runs the services of this host, so this one works beside it.")
-	h.Foreground = false
-	h.beside = true
-	return h.open()
+	r.say("Another command runs the services of this host, so this one works beside it.")
+	r.Foreground = false
+	r.beside = true
+	return r.open()
 }
 
 // prepare checks the flags and the host, and opens the backup.

@@ -32,7 +32,7 @@ func (r *rescue) readKey(ctx context.Context) (key recovery.Key, err error) {
 	case r.Terminal == nil:
 		return key, errors.New("the recovery key is required; type it at a terminal, or name its file with --key-file. " + keyIsLost)
 	default:
-		text, err = r.askSecret(ctx, "The recovery key (it is not shown): ")
+		text, err = newPrompter(r.Host).askSecret(ctx, "The recovery key (it is not shown): ")
 	}
 	if err != nil {
 		return key, err

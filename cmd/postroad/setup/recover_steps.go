@@ -25,11 +25,11 @@ import (
 )
 
 // carryOut takes the steps. The files come first, so that a new member knows every withdrawal when it starts.
-func (r *rescue) carryOut(ctx context.Context, s services, steps []step) error {
+func (r *rescue) carryOut(ctx context.Context, l launcher, steps []step) error {
 	if err := r.writeFiles(steps); err != nil {
 		return err
 	}
-	if err := r.startAll(ctx, s); err != nil {
+	if err := l.startAll(ctx); err != nil {
 		return err
 	}
 	if slices.Contains(steps, shrinkEtcd) {
@@ -37,15 +37,15 @@ func (r *rescue) carryOut(ctx context.Context, s services, steps []step) error {
 		defer cancel()
 		kept, err := member.ForceNewCluster(shrinking, r.etcdData())
 		if err != nil {
-			return fmt.Errorf("this host's member did not go on alone: %w; its log is %s", err, s.log(etcdService))
+			return fmt.Errorf("this host's member did not go on alone: %w; its log is %s", err, l.log(etcdService))
 		}
 		r.say("This host's member is the only member of etcd. Its earlier data is kept in %s.", kept)
 	}
 	if len(steps) > 0 {
-		if err := r.writeEtcd(ctx, s, steps); err != nil {
+		if err := r.writeEtcd(ctx, l, steps); err != nil {
 			return err
 		}
-		if err := r.awaitNodes(ctx, s, steps); err != nil {
+		if err := r.awaitNodes(ctx, l, steps); err != nil {
 			return err
 		}
 	}
@@ -137,8 +137,7 @@ func (r *rescue) writeAuthority() error {
 		return err
 	}
 	r.say("Wrote the certificate authority and its list of users to %s.", r.etc("ca"))
-	r.renewsContext = true
-	_, _, err = r.saveContext(ca, r.answers())
+	_, _, err = contextSaver{host: r.Host, replaces: true}.save(ca, r.answers())
 	return err
 }
 
@@ -182,7 +181,7 @@ func (r *rescue) becomeIssuer(rebuild bool) error {
 }
 
 // writeEtcd gives etcd the trust record, and then the configuration if it has none.
-func (r *rescue) writeEtcd(ctx context.Context, s services, steps []step) error {
+func (r *rescue) writeEtcd(ctx context.Context, l launcher, steps []step) error {
 	ctx = context.WithValue(ctx, directory.AuthorKey{}, directory.Author{Who: r.Admin, Command: "postroad recover"})
 	if slices.Contains(steps, shrinkEtcd) {
 		r.endpoints = []string{r.ownEndpoint()}
@@ -209,7 +208,7 @@ func (r *rescue) writeEtcd(ctx context.Context, s services, steps []step) error 
 		}
 		return trustsync.Add(ctx, d, record)
 	}); err != nil {
-		return fmt.Errorf("etcd takes no change at %s: %w; the log of this host's member is %s", strings.Join(r.endpoints, ", "), err, s.log(etcdService))
+		return fmt.Errorf("etcd takes no change at %s: %w; the log of this host's member is %s", strings.Join(r.endpoints, ", "), err, l.log(etcdService))
 	}
 	if !restore {
 		return nil
@@ -228,8 +227,8 @@ func (r *rescue) writeEtcd(ctx context.Context, s services, steps []step) error 
 }
 
 // awaitNodes tells the nodes where etcd is, and waits until this host's node works with it.
-func (r *rescue) awaitNodes(ctx context.Context, s services, steps []step) error {
-	if err := r.awaitNode(ctx, s); err != nil {
+func (r *rescue) awaitNodes(ctx context.Context, l launcher, steps []step) error {
+	if err := l.awaitNode(ctx); err != nil {
 		return err
 	}
 	redirect := func(ctx context.Context, conn *grpc.ClientConn) error {
@@ -252,7 +251,7 @@ func (r *rescue) awaitNodes(ctx context.Context, s services, steps []step) error
 			n, err := nodev1.NewNodeServiceClient(conn).Status(ctx, &nodev1.StatusRequest{})
 			return cmp.Or(err, atWork(n, name))
 		}); err != nil {
-			return fmt.Errorf("%w; the log is %s", err, s.log(nodeService))
+			return fmt.Errorf("%w; the log is %s", err, l.log(nodeService))
 		}
 		if slices.Contains(steps, moveIssuer) {
 			r.awaitRenewals(ctx, conn, authority)

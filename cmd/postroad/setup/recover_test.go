@@ -131,7 +131,7 @@ func TestLostSinceTheBackup(t *testing.T) {
 func TestRecoveryAsks(t *testing.T) {
 	for typed, want := range map[string]bool{"yes\n": true, "\n": false, "no\n": false, "": false} {
 		h := &Host{Terminal: strings.NewReader(typed), Out: new(bytes.Buffer)}
-		if agreed, err := h.confirm(t.Context(), Recovery{}); agreed != want || (err == nil) != want {
+		if agreed, err := newPrompter(h).confirm(t.Context(), Recovery{}); agreed != want || (err == nil) != want {
 			t.Errorf("%q: %v, %v", typed, agreed, err)
 		}
 	}

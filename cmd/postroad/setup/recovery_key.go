@@ -19,19 +19,19 @@ const firstBackupWithin = 20 * time.Second
 
 // startBackups makes the recovery key and hands it over. It replaces the key of an interrupted
 // run, which nobody may have seen.
-func (h *Host) startBackups(ctx context.Context, a Answers, ca *trust.Authority, admin contexts.Context) error {
+func (f *founder) startBackups(ctx context.Context, a Answers, ca *trust.Authority, admin contexts.Context) error {
 	key, err := recovery.NewKey()
 	if err != nil {
 		return err
 	}
-	e, err := recovery.NewEscrow(key, ca, h.etc("ca"), time.Now())
+	e, err := recovery.NewEscrow(key, ca, f.etc("ca"), time.Now())
 	if err != nil {
 		return err
 	}
 	if e, err = withContext(e, ca, a.Server, admin); err != nil {
 		return err
 	}
-	d, err := h.connect(ctx, a, admin)
+	d, err := f.connect(ctx, a, admin)
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (h *Host) startBackups(ctx context.Context, a Answers, ca *trust.Authority,
 	if err := await(ctx, func(ctx context.Context) error { return d.PutEscrow(ctx, e.Encode()) }); err != nil {
 		return fmt.Errorf("the recovery key could not be recorded in etcd: %w", err)
 	}
-	if err := e.Save(h.etc("ca")); err != nil {
+	if err := e.Save(f.etc("ca")); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, firstBackupWithin)
@@ -50,18 +50,18 @@ func (h *Host) startBackups(ctx context.Context, a Answers, ca *trust.Authority,
 		}
 		return nil
 	})
-	return h.handOverKey(key)
+	return f.handOverKey(key)
 }
 
 // handOverKey prints the key only for a person at a terminal. The output of a container, even with
 // a terminal, and that of a script end up in logs.
-func (h *Host) handOverKey(key recovery.Key) error {
-	h.say("\nBackups are made by themselves in %s. Only the recovery key opens them.", recovery.Folder(h.etcdData()))
-	path := h.etc(recovery.KeyFile)
-	if !h.Foreground && recovery.IsTerminal(h.Out) {
-		h.say("\n%s", key.Notice())
+func (f *founder) handOverKey(key recovery.Key) error {
+	f.say("\nBackups are made by themselves in %s. Only the recovery key opens them.", recovery.Folder(f.etcdData()))
+	path := f.etc(recovery.KeyFile)
+	if !f.Foreground && recovery.IsTerminal(f.Out) {
+		f.say("\n%s", key.Notice())
 		return os.RemoveAll(path) // an interrupted run may have left a key that opens nothing
 	}
-	h.say("The recovery key is in %s. 'postroadctl recovery show' shows it once, and deletes that file.", path)
+	f.say("The recovery key is in %s. 'postroadctl recovery show' shows it once, and deletes that file.", path)
 	return safefile.Write(path, []byte(key.Secret()+"\n"), 0o600)
 }

@@ -34,7 +34,7 @@ func TestKeyIsShownOnlyAtATerminalOutsideContainers(t *testing.T) {
 		check(os.MkdirAll(h.etc(), 0o700))
 		key, err := recovery.NewKey()
 		check(err)
-		check(h.handOverKey(key))
+		check(newFounder(h).handOverKey(key))
 		h.say("\x00")
 		said, err := bufio.NewReader(screen).ReadString(0)
 		check(err)

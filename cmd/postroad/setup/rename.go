@@ -7,15 +7,14 @@ import (
 	"slices"
 	"strings"
 
-	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
-
 	"github.com/postroad/postroad/internal/lazyregexp"
+	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 )
 
 // readdress gives the host's member the addresses for which it has just got a certificate. They
 // differ from those in etcd.env after the host was renamed.
-func (h *Host) readdress(ctx context.Context, to *issuerv1.MemberAddresses) error {
-	flags, err := h.etcdFlags()
+func (j *joiner) readdress(ctx context.Context, to *issuerv1.MemberAddresses) error {
+	flags, err := j.etcdFlags()
 	if err != nil {
 		return err
 	}
@@ -27,20 +26,20 @@ func (h *Host) readdress(ctx context.Context, to *issuerv1.MemberAddresses) erro
 	if old == to.GetClientAddress() && flags[peer] == to.GetPeerAddress() {
 		return nil
 	}
-	config, err := os.ReadFile(h.etc("node.yaml"))
+	config, err := os.ReadFile(j.etc("node.yaml"))
 	if err != nil {
 		return err
 	}
 	// etcd.env is written last, so that a repeated run still finds the old address there.
-	if err := h.write("node.yaml", bytes.ReplaceAll(config, []byte("//"+old), []byte("//"+to.GetClientAddress()))); err != nil {
+	if err := j.write("node.yaml", bytes.ReplaceAll(config, []byte("//"+old), []byte("//"+to.GetClientAddress()))); err != nil {
 		return err
 	}
 	flags[client], flags[peer] = to.GetClientAddress(), to.GetPeerAddress()
-	if err := h.write("etcd.env", etcdEnvironment(flags)); err != nil {
+	if err := j.write("etcd.env", etcdEnvironment(flags)); err != nil {
 		return err
 	}
-	h.say("The member of etcd moves from %s to %s.", old, to.GetClientAddress())
-	if h.Foreground {
+	j.say("The member of etcd moves from %s to %s.", old, to.GetClientAddress())
+	if j.Foreground {
 		return nil // it has not been started yet
 	}
 	return systemctl(ctx, "try-restart", etcdService)
@@ -50,13 +49,13 @@ func (h *Host) readdress(ctx context.Context, to *issuerv1.MemberAddresses) erro
 var endpointsLine = lazyregexp.New(`(?m)^  endpoints: \[".*"\]$`)
 
 // renewEndpoints replaces the members that an unfinished join was told of. Their names may be why it failed.
-func (h *Host) renewEndpoints(ctx context.Context, endpoints []string) error {
-	old, err := os.ReadFile(h.etc("node.yaml"))
+func (j *joiner) renewEndpoints(ctx context.Context, endpoints []string) error {
+	old, err := os.ReadFile(j.etc("node.yaml"))
 	config := endpointsLine().ReplaceAllLiteral(old, []byte(`  endpoints: ["`+strings.Join(endpoints, `", "`)+`"]`))
 	if err != nil || bytes.Equal(config, old) {
 		return err
 	}
-	if err := h.write("node.yaml", config); err != nil || h.Foreground {
+	if err := j.write("node.yaml", config); err != nil || j.Foreground {
 		return err
 	}
 	// The services of the failed join still run, and wait for the old names.

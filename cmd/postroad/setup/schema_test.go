@@ -32,7 +32,7 @@ func TestOrganizationFileFitsTheSchema(t *testing.T) {
 		{Domain: "example.com", Hostname: "mail.example.com", Admin: "ada"},
 		{Domain: "example.com", Hostname: "relay.example.com", Admin: "ada", Type: TypeRelay, SmartHost: "192.0.2.1", RelayNetworks: "10.0.0.0/8"},
 	} {
-		must(new(Host).complete(t.Context(), &a))
+		must(new(prompter).complete(t.Context(), &a))
 		file, err := a.organization(organizationFile)
 		must(err)
 		for _, file := range [][]byte{file, regexp.MustCompile(`(?m)^  #([a-z])`).ReplaceAll(file, []byte("  $1"))} {

@@ -37,8 +37,15 @@ func (supervised) start(context.Context, string) error { return nil }
 func (supervised) log(string) string                   { return "with the command that runs the services" }
 func (supervised) wait() error                         { return nil }
 
-// run has work start the services. In the foreground it stays until ctx or the node ends.
-func (h *Host) run(ctx context.Context, work func(context.Context, services) error) error {
+// launcher starts the services of a host, and waits until they work.
+type launcher struct {
+	services
+	host *Host
+}
+
+// launch calls work with a launcher, with which work starts the services. In the foreground it then stays until ctx or the
+// node ends.
+func launch(ctx context.Context, h *Host, work func(context.Context, launcher) error) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	var s services = units{}
@@ -50,7 +57,7 @@ func (h *Host) run(ctx context.Context, work func(context.Context, services) err
 	if err := h.shareLeftovers(); err != nil {
 		fmt.Fprintln(h.Log, "not all files of the node could be given to its user:", err)
 	}
-	if err := work(ctx, s); err != nil {
+	if err := work(ctx, launcher{services: s, host: h}); err != nil {
 		err = fmt.Errorf("%w\nWhen the cause is cured, run the same command again to continue", err)
 		stop(err)
 		return cmp.Or(s.wait(), err)
@@ -59,17 +66,17 @@ func (h *Host) run(ctx context.Context, work func(context.Context, services) err
 }
 
 // startAll starts the services of a host whose files are complete.
-func (h *Host) startAll(ctx context.Context, s services) error {
-	member := exists(h.etc("etcd.env"))
-	if err := h.makeFolders(member); err != nil {
+func (l launcher) startAll(ctx context.Context) error {
+	member := exists(l.host.etc("etcd.env"))
+	if err := l.host.makeFolders(member); err != nil {
 		return err
 	}
 	if member {
-		if err := s.start(ctx, etcdService); err != nil {
+		if err := l.start(ctx, etcdService); err != nil {
 			return err
 		}
 	}
-	return s.start(ctx, nodeService)
+	return l.start(ctx, nodeService)
 }
 
 // await repeats try until it succeeds, and returns its last error after startWithin.
@@ -80,26 +87,26 @@ func await(ctx context.Context, try func(context.Context) error) error {
 }
 
 // awaitNode waits until the node accepts mail.
-func (h *Host) awaitNode(ctx context.Context, s services) error {
-	c, err := node.LoadConfig(RunningNodeConfig(h.etc()))
+func (l launcher) awaitNode(ctx context.Context) error {
+	c, err := node.LoadConfig(RunningNodeConfig(l.host.etc()))
 	if err != nil || c.Metrics == "off" {
 		return err
 	}
 	if err := await(ctx, func(ctx context.Context) error { return supervise.Ready(ctx, c.Metrics) }); err != nil {
-		return fmt.Errorf("the node did not become ready: %w; 'postroad doctor' looks for the cause, and the log is %s", err, s.log(nodeService))
+		return fmt.Errorf("the node did not become ready: %w; 'postroad doctor' looks for the cause, and the log is %s", err, l.log(nodeService))
 	}
 	return nil
 }
 
 // resume starts a host that was set up before.
-func (h *Host) resume(ctx context.Context, s services) error {
-	h.say("This host is already set up. Starting its services.")
-	if err := h.startAll(ctx, s); err != nil || h.Foreground {
+func (l launcher) resume(ctx context.Context) error {
+	l.host.say("This host is already set up. Starting its services.")
+	if err := l.startAll(ctx); err != nil || l.host.Foreground {
 		return err
 	}
-	if err := h.awaitNode(ctx, s); err != nil {
+	if err := l.awaitNode(ctx); err != nil {
 		return err
 	}
-	h.doctor(ctx)
+	newCtlRunner(l.host).doctor(ctx)
 	return nil
 }
