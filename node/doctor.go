@@ -19,6 +19,7 @@ import (
 	"github.com/postroad/postroad/node/admin/examine"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/observe/pressure"
+	"github.com/postroad/postroad/node/observe/runs"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
@@ -32,11 +33,12 @@ import (
 func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prometheus.Registerer) *examine.Node {
 	e := &examine.Node{Host: n.cfg.host(), Stages: v.stages, Operator: v.Operator, Status: v.Status, Imports: sources.Status}
 	e.Host.Record = n.record
+	e.Started = time.Now()
 	if w := n.web.Load(); w != nil {
 		e.ConsolePort, e.CheckSignIn = w.unbound, w.sessions.CheckMember
 	}
 	w := examine.NewWatcher(n.cfg.Name, e.Exams, metrics, n.log.Named("doctor"))
-	w.Found = func(found []*doctorv1.Finding) { n.deps.Manager.Failure(doctor.FirstFailure(found)) }
+	w.Found = func(found []*doctorv1.Finding) { n.herald.setFinding(doctor.FirstFailure(found)) }
 	p.run("doctor", w.Run)
 	return e
 }
@@ -51,8 +53,8 @@ func (c Config) host() examine.Host {
 
 // Diagnose runs the checks of the host for a node that need not be running, as the user of this
 // process. It reads the configuration from etcd, because opening the catalog would lock and change
-// it. runs says that the node is running after all.
-func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse, runs bool) {
+// it. running says that the node is running after all.
+func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse, running bool) {
 	resp = &doctorv1.ExamineResponse{BeganUnixMs: time.Now().UnixMilli()}
 	c, err := LoadConfig(path)
 	if err == nil && len(c.Etcd.Endpoints) == 0 {
@@ -63,22 +65,26 @@ func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse,
 	} else {
 		h := c.host()
 		conf, ofEtcd := c.readDirectory(ctx)
-		exams := append(h.Exams(conf), h.SocketFolder(c.AdminSocket), h.FreePorts(c.ports(conf)), h.Disk(c.judgeDisk(conf)))
+		exams := append(h.Exams(conf), h.SocketFolder(c.AdminSocket), h.Disk(c.judgeDisk(conf)))
+		exams = append(exams, examine.With(conf, h.FreePorts(c.ports(conf)))...)
+		exams = append(exams, examine.Exam{Codes: []string{doctor.NodeKilled}, Run: func(context.Context) []doctor.Finding {
+			return doctor.Killed(c.Name, runs.Read(c.Data).Recent(time.Now(), noticeSpeed()))
+		}})
 		resp.Findings = doctor.Fold(slices.Concat(examine.Run(ctx, c.Name, exams, examine.Only(nil)),
 			doctor.Complete([]string{doctor.ConfigInvalid, doctor.EtcdUnreachable, doctor.ServerUnknown}, ofEtcd, c.Name)))
-		resp.Node, resp.Examined, runs = c.Name, []string{c.Name}, h.Runs()
+		resp.Node, resp.Examined, running = c.Name, []string{c.Name}, h.Runs()
 	}
 	resp.EndedUnixMs = time.Now().UnixMilli()
-	return resp, runs
+	return resp, running
 }
 
 // readDirectory returns the configuration if etcd answers and knows this server. Otherwise the
 // findings say why not.
 func (c Config) readDirectory(ctx context.Context) (*directory.Configuration, []doctor.Finding) {
-	unknown := doctor.Skipped(doctor.ServerUnknown, "The configuration in etcd is not known.")
+	unknown := doctor.Undecided(doctor.ServerUnknown, "The configuration in etcd is not known.")
 	n, err := New(c, Deps{Logger: zap.NewNop()})
 	if err != nil { // the exam of the certificates says why
-		return nil, []doctor.Finding{doctor.Skipped(doctor.EtcdUnreachable, "The node has no usable certificate to show to etcd."), unknown}
+		return nil, []doctor.Finding{doctor.Undecided(doctor.EtcdUnreachable, "The node has no usable certificate to show to etcd."), unknown}
 	}
 	// A node with a catalog starts without etcd, and keeps its configuration if etcd has lost it.
 	result := doctor.Fail

@@ -288,7 +288,7 @@ func (f fakeTracking) Search(_ context.Context, r *trackingv1.SearchRequest) (*t
 	all := events()
 	refused := &trackingv1.Event{
 		TimeUnixUs: all[0].GetTimeUnixUs(), Node: "paris-1", Kind: trackingv1.EventKind_EVENT_KIND_REFUSE, Peer: "[192.0.2.7]",
-		Command: "CONNECT", VirtualServer: "mx", Status: "5.7.1", Detail: "554 5.7.1 Access denied",
+		Command: "CONNECT", VirtualServer: "mx", Status: "5.7.1", Detail: "554 5.7.1 Access denied", Setting: "connectionControl",
 	}
 	switch {
 	case r.GetRefused():
@@ -390,7 +390,7 @@ func (f fakeNodes) Nodes(context.Context, *nodev1.NodesRequest) (*nodev1.NodesRe
 // Ledger balances on the asked node alone; with all nodes asked there is one that
 // lost a message.
 func (f fakeNodes) Status(context.Context, *nodev1.StatusRequest) (*nodev1.StatusResponse, error) {
-	return &nodev1.StatusResponse{Name: f.name}, nil
+	return &nodev1.StatusResponse{Name: f.name, DirectoryConnected: true, DirectoryRevision: 1 << 40}, nil
 }
 
 func (f fakeNodes) AcceptLoss(_ context.Context, r *nodev1.AcceptLossRequest) (*nodev1.AcceptLossResponse, error) {

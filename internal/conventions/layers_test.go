@@ -66,23 +66,22 @@ var rules = []rule{
 	{pkg: "node/categorize", imports: []string{"node/mail", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/route", imports: []string{"node/mail", "proto/", "routing", "store/directory", "store/directory/document"}},
 	{pkg: "node/route/live", imports: []string{"linkstate", "node/cluster/gossip", "node/cluster/history", "node/cluster/mailports", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/catalog", "store/directory"}},
-	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
+	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
-	{pkg: "node/queue/schedule", imports: []string{"filter", "node/mail"}, not: impure},
+	{pkg: "node/queue/schedule", imports: []string{"filter", "node/mail", "node/mail/codes"}, not: impure},
 	{pkg: "node/secondcopy", imports: []string{"node/cluster/intake", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"node/border/dane", "node/mail", "store/directory"}},
-	{pkg: "node/outbound/deliver", imports: []string{"node/border/dane", "node/border/mtasts", "node/border/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
+	{pkg: "node/outbound/deliver", imports: []string{"node/border/dane", "node/border/mtasts", "node/border/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
 	{pkg: "node/outbound/departure", imports: []string{"node/mail", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/deliver", "store/catalog", "store/directory"}},
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
 	{pkg: "node/outbound/callout", imports: []string{"node/mail"}},
-	{pkg: "node/outbound/sizes", imports: []string{"node/mail", "node/outbound/dsn/codes", "store/counts"}},
+	{pkg: "node/outbound/sizes", imports: []string{"node/mail", "node/mail/codes", "store/counts"}},
 	{pkg: "node/outbound/local", imports: []string{"node/mail", "proto/", "store/directory", "store/maildir"}},
 	{pkg: "node/outbound/hostusers", imports: []string{"node/mail"}},
 	{pkg: "node/outbound/report", imports: []string{"node/border/authenticate", "node/mail", "node/mail/codec", "node/mail/header", "node/outbound/badmail", "node/outbound/dsn", "store/counts", "store/directory", "store/spool"}},
-	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/outbound/dsn/codes"}, not: impure},
-	{pkg: "node/outbound/dsn/codes", imports: []string{"node/mail"}, not: impure},
+	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/mail/codes"}, not: impure},
 	{pkg: "node/outbound/failed", imports: []string{"node/mail", "node/mail/codec", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
 	{pkg: "node/outbound/badmail", imports: []string{"node/mail", "store/safefile"}},
 
@@ -90,8 +89,9 @@ var rules = []rule{
 	{pkg: "node/observe/livelog"},
 	{pkg: "node/observe/pressure"},
 	{pkg: "node/observe/probe", imports: []string{"node/mail", "proto/", "store/directory"}},
+	{pkg: "node/observe/runs", imports: []string{"store/safefile"}},
 	{pkg: "node/observe/top", imports: []string{"node/mail", "proto/", "store/safefile"}},
-	{pkg: "node/observe/webhook", imports: []string{"filter", "node/border/post", "node/mail", "proto/", "store/directory", "store/spool"}},
+	{pkg: "node/observe/webhook", imports: []string{"filter", "node/border/post", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},
 
 	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/border/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
@@ -113,7 +113,7 @@ var rules = []rule{
 	{pkg: "node/border/post", imports: []string{"store/textfile"}},
 	{pkg: "node/border/vouch", imports: []string{"node/border/authenticate", "node/border/dkim", "node/mail", "node/mail/header", "node/mail/srs", "store/directory"}},
 	{pkg: "node/border/winauth"},
-	{pkg: "node/border/signin", imports: []string{"internal/clientauth", "node/mail", "store/textfile"}},
+	{pkg: "node/border/signin", imports: []string{"internal/clientauth", "node/mail", "node/mail/codes", "store/textfile"}},
 
 	// cluster knows the other nodes. mailsim is only a test: it puts the real map and the real
 	// routing on top of linkstate/sim, which must not know routing.
@@ -145,6 +145,7 @@ var rules = []rule{
 	{pkg: "node/mail"},
 	{pkg: "node/mail/access", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/codec", imports: []string{"node/mail", "proto/"}},
+	{pkg: "node/mail/codes", imports: []string{"node/mail"}, not: impure},
 	{pkg: "node/mail/dialog"},
 	{pkg: "node/mail/draft", imports: []string{"node/mail/header"}},
 	{pkg: "node/mail/header", imports: []string{"filter", "node/mail"}, not: impure},
@@ -158,14 +159,14 @@ var rules = []rule{
 	// admin serves the API. client, view, draw and verify are for every front end.
 	{pkg: "node/admin", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/grants", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/admin/client", imports: []string{"node/cluster/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "internal/syntax"}},
-	{pkg: "node/admin/console", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/grants", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
+	{pkg: "node/admin/console", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/grants", "node/cluster/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/doctor", imports: []string{"node/admin/verify", "node/mail", "proto/", "store/directory", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/takeaway", imports: []string{"node/categorize", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/directory", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/draw", imports: []string{"proto/", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/operator", imports: []string{"filter", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/verify", imports: []string{"node/border/mtasts", "node/cluster/topo", "node/mail", "proto/", "routing", "internal/syntax"}, not: impure},
-	{pkg: "node/admin/view", imports: []string{"filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/export", "internal/syntax"}, not: impure},
+	{pkg: "node/admin/view", imports: []string{"filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/export", "internal/syntax"}, not: impure},
 
 	// pipeline connects the stages, and node starts and stops everything.
 	{pkg: "node/pipeline", imports: []string{"filter", "linkstate", "node/border/", "node/categorize", "node/cluster/", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
@@ -217,7 +218,7 @@ var rules = []rule{
 	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/cluster/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
 	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/border/post", "node/cluster/changes", "node/cluster/grants", "node/cluster/identity", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
-	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/takeaway", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/outbound/dsn/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/takeaway", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests
 	// import the packages that those pages describe. The harness reads an organisation's file to make it strict.

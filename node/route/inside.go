@@ -40,7 +40,7 @@ func (s *snapshot) destinationServer(dest mail.Destination, m *routing.Message) 
 // These are the conditions of a server as a target for mail, from best to worst.
 const (
 	conditionGood        = iota
-	conditionAvoided     // The server is drained, as for maintenance, or has not been heard of yet.
+	conditionAvoided     // The server is drained, as for maintenance, has a slow disk, or has not been heard of yet.
 	conditionUnavailable // The server is down, refuses mail or takes no connections.
 	conditionUnreachable // No path leads to the server now.
 	conditionNoRoute     // The configuration allows no path for this mail.
@@ -56,8 +56,13 @@ func (s *snapshot) conditionOf(server directory.Server, routeKind routing.Kind) 
 		return conditionUnreachable
 	case s.isUnavailable(guid):
 		return conditionUnavailable
-	case server.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED || s.unheard[guid]:
+	case server.Spec.GetDrain() != directoryv1.DrainMode_DRAIN_MODE_UNSPECIFIED || s.unheard[guid] || s.hasSlowDisk(guid):
 		return conditionAvoided
 	}
 	return conditionGood
+}
+
+// hasSlowDisk reports whether a server has announced that its disk is slow.
+func (s *snapshot) hasSlowDisk(guid routing.GUID) bool {
+	return slices.ContainsFunc(s.topology.Servers, func(server routing.Server) bool { return server.GUID == guid && server.SlowDisk })
 }

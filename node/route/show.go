@@ -28,6 +28,7 @@ func (r *Route) Map(stateOf func(server mail.GUID) string) *topologyv1.ShowRespo
 			State:       stateOf(mail.GUID(server.GUID)),
 			Drain:       describeDrain(server.Drain),
 			Refusal:     server.Refusal,
+			SlowDisk:    server.SlowDisk,
 			SmtpAddress: directory.SMTPAddress(configured.Spec),
 		})
 	}

@@ -78,6 +78,10 @@ func describeServerChange(was, is *routing.Server) string {
 		return "no longer drained"
 	case was.Drain != is.Drain:
 		return "drained (" + describeDrain(is.Drain) + ")"
+	case !was.SlowDisk && is.SlowDisk:
+		return "its disk is slow"
+	case was.SlowDisk && !is.SlowDisk:
+		return "its disk is no longer slow"
 	case was.Group != is.Group:
 		return "in another group"
 	case was.Unheard && !is.Unheard && was.Reason != "":

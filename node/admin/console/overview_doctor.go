@@ -1,13 +1,11 @@
 package console
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/view"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
@@ -31,11 +29,16 @@ type diagnosis struct {
 	Age      string
 	Asking   bool
 	Absence  string
+	// Unknown gives the reason for the first check that could not be made.
+	Unknown string
 	// NoChannel says that doctor has left out its warning because the organisation looks like a demo.
 	NoChannel bool
 
 	failures, warnings int64 // count causes, not their effects
 	faults             []*doctorv1.Finding
+	unknown            int64
+	// failed says that the last question got an error, and outdated that link state or the configuration has changed since.
+	failed, outdated bool
 }
 
 type doctorFinding struct {
@@ -44,6 +47,8 @@ type doctorFinding struct {
 	Silenced     string
 	Frozen       bool // the finding is about the frozen mail of one queue
 	Effects      []doctorFinding
+	Consequences string
+	BeginsAdvice bool // the finding is the first that is standing advice
 }
 
 // examination is an answer of doctor, with the situation in which it was asked.
@@ -71,7 +76,11 @@ func latestDiagnosis(r *request, m *topologyv1.ShowResponse) func() diagnosis {
 		} else if doctor.Failed(last.Value.GetFindings()) != nil {
 			latest(r, "doctor", doctorWhenFailing, ask)
 		}
-		return newDiagnosis(last, last.Value.links != links, r.now)
+		moved := last.Value.links != links
+		d := newDiagnosis(last, moved, r.now)
+		d.failed = last.Err != nil
+		d.outdated = moved || last.Value.revision != m.GetDirectoryRevision()
+		return d
 	}
 }
 
@@ -84,40 +93,46 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 	}
 	m := last.Value
 	if !moved {
-		d.Summary = fmt.Sprintf("Checked %s: %s.", syntax.Count(len(m.GetExamined()), "node"), view.Results(m.GetFindings()))
+		d.Summary = view.Checked(m.ExamineResponse)
+		d.Unknown = view.FirstUnknown(m.GetFindings())
+		d.unknown = int64(doctor.CountUnknown(m.GetFindings()))
 	}
 	if d.Age = "just now"; now.Sub(last.At) >= 2*time.Minute {
 		d.Age = view.RoughSpan(now.Sub(last.At)) + " ago"
 	}
 	ofLinks := []string{doctor.NetworkPartition, doctor.NodeSilent,
 		doctor.NodeRefusesMail, doctor.Drained, doctor.LinkDown, doctor.ServerDown, doctor.GroupCutOff, doctor.NoWayOut}
-	listed := false // whether the last cause is on the page
-	for _, f := range m.GetFindings() {
-		d.NoChannel = d.NoChannel || f.GetCode() == doctor.NoChannel && f.GetText() == doctor.NoChannelInDemo
-		if (f.GetResult() == doctor.Fail || f.GetResult() == doctor.Warn) && !(moved && slices.Contains(ofLinks, cmp.Or(f.GetCausedBy(), f.GetCode()))) {
-			d.faults = append(d.faults, f)
-		}
-		if f.GetCausedBy() != "" {
-			if n := len(d.Findings) - 1; listed && len(d.Findings[n].Effects) < findingsShown {
-				d.Findings[n].Effects = append(d.Findings[n].Effects, newDoctorFinding(f))
-			}
-			continue
-		}
-		if listed = false; f.GetResult() < doctor.Warn || moved && slices.Contains(ofLinks, f.GetCode()) {
-			continue
-		}
-		if f.GetResult() == doctor.Fail {
-			d.failures++
-		} else {
-			d.warnings++
-		}
-		if listed = len(d.Findings) < findingsShown; listed {
-			d.Findings = append(d.Findings, newDoctorFinding(f))
-		} else {
-			d.More++
+	d.NoChannel = slices.ContainsFunc(m.GetFindings(), func(f *doctorv1.Finding) bool {
+		return f.GetCode() == doctor.NoChannel && f.GetText() == doctor.NoChannelInDemo
+	})
+	for _, g := range doctor.Groups(m.GetFindings()) {
+		outdated := moved && slices.Contains(ofLinks, g.Cause.GetCode())
+		if g.Cause.GetResult() >= doctor.Warn && !outdated {
+			d.add(g)
 		}
 	}
 	return d
+}
+
+// add counts a cause, and lists it if the page has room.
+func (d *diagnosis) add(g doctor.Group) {
+	d.faults = append(d.faults, g.Findings()...)
+	if g.Cause.GetResult() == doctor.Fail {
+		d.failures++
+	} else {
+		d.warnings++
+	}
+	if len(d.Findings) == findingsShown {
+		d.More++
+		return
+	}
+	f := newDoctorFinding(g.Cause)
+	f.Consequences = g.Consequences()
+	for _, effect := range g.Effects[:min(len(g.Effects), findingsShown)] {
+		f.Effects = append(f.Effects, newDoctorFinding(effect))
+	}
+	f.BeginsAdvice = g.Impact() == doctor.Advice && !slices.ContainsFunc(d.Findings, func(f doctorFinding) bool { return f.BeginsAdvice })
+	d.Findings = append(d.Findings, f)
 }
 
 func newDoctorFinding(f *doctorv1.Finding) doctorFinding {

@@ -29,6 +29,8 @@ type ClusterFacts struct {
 	Members []*directoryv1.Member
 	// Beside has, for each node that is silent or cut off, the members that run on its host.
 	Beside map[string][]*directoryv1.Member
+	// HostOf names, for each member that did not answer, the node that runs on the same host, if one is known.
+	HostOf map[*directoryv1.Member]string
 	// Majority says that etcd has just confirmed a read with a majority of its members.
 	Majority bool
 	Map      *topologyv1.ShowResponse
@@ -47,23 +49,33 @@ type ClusterFacts struct {
 func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	var names []string
 	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.network(), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.backups(now), c.validated(),
-		c.singlePoints(), c.renamed(), c.ignoredFilters())
+		c.singlePoints(), c.renamed(), c.ignoredFilters(), c.slowDisks())
 	for _, s := range c.Nodes {
 		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
-	codes := []string{ClockWrong, CertExpired, CertExpiring, EtcdDown, EtcdForeignMember, EtcdMemberDown, EtcdNoSpareVote,
-		NetworkPartition, PathMTU, NodeSilent, NodeUnchecked, NoIssuer, NotStrict, StrictIgnored, ValidateOther, SingleExit, SingleHub}
-	codes = append(codes, NoRecoveryKey, BackupOverdue, BackupsOnOneDisk, BackupCopyFails, RenameLeft, FilterIgnored)
-	for _, v := range validations {
-		codes = append(codes, v.code)
-	}
-	all := Complete(slices.DeleteFunc(union(codes, StatusCodes()), func(code string) bool { return code == "" }), found)
+	codes := clusterCodes()
+	all := Complete(codes, WithGaps(codes, found, c.gaps()...))
 	for _, f := range all {
 		if f.GetResult() == Pass {
 			f.Nodes = names
 		}
 	}
 	return all
+}
+
+// clusterCodes returns the codes of the checks that [ClusterFacts.Judge] decides.
+func clusterCodes() (codes []string) {
+	for _, c := range Checks() {
+		if c.OfCluster {
+			codes = append(codes, c.Code)
+		}
+	}
+	for _, v := range validations {
+		if v.code != "" {
+			codes = append(codes, v.code)
+		}
+	}
+	return union(codes, StatusCodes())
 }
 
 // validation says what becomes of a failed check of `linkstate validate`.

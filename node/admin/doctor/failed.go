@@ -11,7 +11,7 @@ import (
 // Codes of the checks about mail that has failed.
 const (
 	MailFailed        = "mail-failed"
-	FailedMailNotKept = "failed-mail-not-kept"
+	FailedMailNotKept = directory.CodeFailedMailNotKept
 	Badmail           = "badmail"
 )
 
@@ -21,20 +21,23 @@ const BadmailAge = 7 * 24 * time.Hour
 // The checks are not Cheap, or every mistyped address would raise an alert for a week.
 var failedChecks = []Check{
 	{Code: MailFailed, Area: Cluster, Limit: LongestLimit, Passed: "No failed mail is kept.",
+		Impact: Endangers, Title: "failed mail waits to be sent again",
 		Explanation: "Mail has failed or expired, and the node keeps it so that `postroadctl message resend` can send it again. The warning " +
 			"ends when the mail is sent again, is deleted, or reaches `failedMail.maxAge`. The check also warns if the disk had no room for failed mail."},
 	{Code: FailedMailNotKept, Area: Cluster, Limit: localLimit, Passed: "Mail that fails is kept, so it can be sent again.",
+		Impact: Advice, Title: "failed mail is not kept",
 		Explanation: "The Organization does not set `failedMail.keep`, so the content of a bounced message is gone. Printers and programs " +
 			"read no bounces, and their mail is then lost unnoticed. Set it to false to silence this check."},
 	{Code: Badmail, Area: Cluster, Limit: LongestLimit, Passed: "No badmail has arrived in the last seven days.",
+		Impact: Endangers, Title: "mail could be neither delivered nor bounced",
 		Explanation: "In the last seven days, the node has put mail into a badmail folder, because it could neither deliver nor bounce it. " +
 			"Most badmail is a bounce that was refused, so a sender does not know that a message has failed."},
 }
 
 // FailedMail is what a node knows of the mail that has failed on it.
 type FailedMail struct {
-	Node, Organization string
-	Settings           directory.FailedMail
+	Node     string
+	Settings directory.FailedMail
 	// Demo says that the node listens on a loopback address.
 	Demo     bool
 	Messages int
@@ -47,19 +50,14 @@ type FailedMail struct {
 	Unreadable string
 }
 
-// Judge names the mail that is kept, and offers to keep it to an organisation that has not decided.
+// Judge names the mail that is kept. [Configured] warns an organisation that has not decided whether to keep it.
 func (f FailedMail) Judge() (found []Finding) {
-	switch org := "Organization/" + f.Organization; {
+	switch {
 	case f.Settings.Keep:
 	case f.Settings.Decided:
 		found = append(found, Skipped(FailedMailNotKept, "The organisation has chosen not to keep failed mail."))
 	case f.Demo:
 		found = append(found, Skipped(FailedMailNotKept, "The node listens on a loopback address, as in a demo."))
-	default:
-		found = append(found, Finding{Code: FailedMailNotKept, Result: Warn, Object: org,
-			Text:  "Mail that fails or expires is not kept, so it cannot be sent again. A printer or a program does not read the bounce.",
-			Cure:  "Servers can keep it for seven days, in at most a tenth of their disk. Upgrade all nodes first. " + addToSpec(org),
-			Paste: "failedMail: {keep: true}"})
 	}
 	if f.Unreadable != "" {
 		return append(found,

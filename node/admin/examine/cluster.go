@@ -25,6 +25,7 @@ func (n *Node) ownExams() []Exam {
 		known(func() []doctor.Finding {
 			return doctor.Resources(n.Host.Data, n.Status().GetPressure(), n.Stages.Spool.Full())
 		}, doctor.DiskFull, doctor.Overloaded),
+		known(n.slowDisk, doctor.DiskSlow),
 		known(n.bindings, doctor.PortTaken),
 		known(n.acme, doctor.ACMEFailing),
 		known(n.clientUsage, doctor.CertNotForClients),
@@ -65,6 +66,13 @@ func (n *Node) bindings() (found []doctor.Finding) {
 	return append(found, n.ConsolePort...)
 }
 
+func (n *Node) slowDisk() []doctor.Finding {
+	if !n.Stages.Spool.DiskSlow() {
+		return nil
+	}
+	return []doctor.Finding{doctor.SlowDisk(n.Host.Name)}
+}
+
 func (n *Node) etcd() []doctor.Finding {
 	if n.Stages.HearsDirectory() {
 		return nil
@@ -81,7 +89,7 @@ func (n *Node) holds() []doctor.Finding {
 	for _, a := range n.Stages.Queues.Alarms() {
 		h := doctor.Hold{
 			Connector: a.Connector, Text: a.Text, Cure: a.Cure, Reply: a.Reply, All: a.All, Messages: a.Messages, HandedTo: a.HandedTo,
-			Sender: n.refusedSender(a),
+			Sender: n.refusedSender(a), Bounced: a.Bounced,
 		}
 		for _, e := range n.Stages.Table.Exits() {
 			if a.Connector == "" && e.Object.Kind == directory.KindVirtualServer {
@@ -100,13 +108,21 @@ func (n *Node) ports(ctx context.Context, m *topologyv1.ShowResponse) (found []d
 	try := func(node, address string, smtp bool) {
 		dialling.Go(func() {
 			conn, err := n.Stages.Dial(ctx, address)
-			if err == nil {
-				hangUp(conn, smtp)
+			var f doctor.Finding
+			switch {
+			case err != nil:
+				f = doctor.CannotConnect(node, address, smtp, err.Error())
+			case !smtp:
+				conn.Close()
 				return
+			case greets(conn):
+				return
+			default:
+				f = doctor.NoGreeting(node, address)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			found = append(found, doctor.CannotConnect(node, address, smtp, err.Error()))
+			found = append(found, f)
 		})
 	}
 	conf := n.Stages.Catalog.Config()
@@ -137,15 +153,19 @@ func (n *Node) remoteBridgeheads(conf *directory.Configuration, m *topologyv1.Sh
 	return names
 }
 
-// hangUp ends an SMTP session properly, so that the other node logs no broken connection.
-func hangUp(conn net.Conn, smtp bool) {
+// greetWithin is how long another node may take to greet.
+const greetWithin = 2 * time.Second
+
+// greets waits for a greeting, because the kernel also accepts connections for a node that hangs. It ends the
+// session properly, so that the other node logs no broken connection.
+func greets(conn net.Conn) bool {
 	defer conn.Close()
-	if !smtp {
-		return
+	_ = conn.SetDeadline(time.Now().Add(greetWithin))
+	if _, err := conn.Read(make([]byte, 512)); err != nil {
+		return false
 	}
 	_ = conn.SetDeadline(time.Now().Add(grace / 2))
-	if _, err := conn.Read(make([]byte, 512)); err == nil {
-		_, _ = io.WriteString(conn, "QUIT\r\n")
-		_, _ = io.Copy(io.Discard, conn)
-	}
+	_, _ = io.WriteString(conn, "QUIT\r\n")
+	_, _ = io.Copy(io.Discard, conn)
+	return true
 }

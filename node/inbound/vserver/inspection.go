@@ -40,20 +40,23 @@ type inspection struct {
 	dryParts partSearch // for dry runs, which must not use up the time of the others
 
 	// The actions for the whole message wait for its content.
-	fields   []header.RawField
-	hold     string
-	discard  string
-	redirect mail.Address
-	copies   []mail.Address
+	fields      []header.RawField
+	hold        string
+	discard     string
+	discardedBy string // the name of the check
+	redirect    mail.Address
+	copies      []mail.Address
 }
 
 // beginInspection leaves out the clients that pass on mail which was checked before, or whose
 // refusal would lose it: nodes, scanners, and providers from which mail is fetched.
-func (s *session) beginInspection(r *rules, size int64) {
+func (s *session) beginInspection(r *rules) error {
 	if len(r.restrictions) > 0 && !s.client.node && !s.env.Scanned && !s.conn.Turned() {
-		s.inspection = &inspection{Message: mailrule.Message{Envelope: s.env}, s: s, restrictions: r.restrictions, instance: newID(), size: size}
+		s.inspection = &inspection{Message: mailrule.Message{Envelope: s.env}, s: s, restrictions: r.restrictions, instance: newID(), size: s.mail.options.Size}
+		s.inspection.Directory = s.v.deps.Directory
 		s.inspection.mx = sync.OnceValue(s.inspection.senderMX)
 	}
+	return nil
 }
 
 // Text implements filter.Record.
@@ -79,6 +82,10 @@ func (in *inspection) Text(f filter.Field) ([]string, bool) {
 		return in.mx(), true
 	case filter.Recipient:
 		return []string{in.Recipient.String()}, true
+	case filter.Addressee:
+		if in.Recipient.IsZero() {
+			return nil, true
+		}
 	}
 	return in.Message.Text(f)
 }
@@ -92,7 +99,6 @@ func (in *inspection) run(stage directoryv1.CheckStage, to mail.Address) error {
 	if d == nil {
 		return nil
 	}
-	in.s.refusedBy = d.check
 	return d
 }
 
@@ -114,6 +120,7 @@ func (in *inspection) refusal(stage directoryv1.CheckStage, to mail.Address) *de
 			continue
 		}
 		for _, f := range in.findings(r) {
+			in.s.v.supposed.met(r, f)
 			switch {
 			case r.dry && !slices.Contains([]access.Verb{access.OK, access.Prepend, access.Warn}, f.Verb):
 				in.wouldRefuse(r, f)
@@ -144,17 +151,31 @@ type finding struct {
 
 func (f finding) denial(r *restriction) *denial {
 	d := deny(f.reason, f.Code, f.Status, "%s", f.Text)
-	d.cause, d.check = f.cause, r.name
+	d.cause = f.cause
+	d.check = r.name
+	bySetting(r.name, d)
 	return d
 }
 
 // findings are the results of one check. A defect that refuses is the last of them.
 func (in *inspection) findings(r *restriction) (found []finding) {
 	if r.match != nil {
+		in.LookupErr = nil
 		switch r.match.Judge(in) {
 		case filter.No:
 			return nil
 		case filter.Unknown:
+			if in.LookupErr != nil {
+				f := refusing(reasonDirectory, 451, mail.StatusDirectory, "Directory lookup failed, try again later")
+				f.cause = in.LookupErr
+				return []finding{f}
+			}
+			if supposed := in.s.v.supposed; supposed != nil {
+				if !supposed.matches(r) {
+					return nil
+				}
+				break
+			}
 			if f, undecided := in.partsOf(r).failure(); r.readsParts && undecided {
 				return []finding{f}
 			}
@@ -234,6 +255,7 @@ func (in *inspection) note(r *restriction, a access.Action) {
 		in.hold = why()
 	case access.Discard:
 		in.discard = "dropped by " + why()
+		in.discardedBy = r.name
 	case access.Redirect:
 		in.redirect = a.To
 	case access.BCC:
@@ -249,17 +271,15 @@ func (in *inspection) note(r *restriction, a access.Action) {
 	}
 }
 
-// CheckData implements smtpd.DataChecker.
-func (s *session) CheckData() error {
+// checkData makes the checks of the stage data, unless the message has passed them.
+func (s *session) checkData(*rules) error {
 	in := s.inspection
 	if in == nil || in.dataPassed {
 		return nil
 	}
-	if err := in.run(stageData, mail.Address{}); err != nil {
-		return s.refuseMessage(err)
-	}
-	in.dataPassed = true
-	return nil
+	err := in.run(stageData, mail.Address{})
+	in.dataPassed = err == nil
+	return err
 }
 
 // needsContent says whether the message has to be held until it is complete.
@@ -284,7 +304,7 @@ func (in *inspection) content(sub *mail.Submission, d *draft.Draft) error {
 		if err := s.v.deps.NoteDiscarded(e, e.Recipients, in.discard, nil); err != nil {
 			return notNoted(err)
 		}
-		s.trackDropped(in.discard + "; the client was told 250")
+		s.trackDropped(in.discardedBy, in.discard+"; the client was told 250")
 		return errDiscarded
 	}
 	d.Header = slices.Insert(d.Header, sub.Above, in.fields...)

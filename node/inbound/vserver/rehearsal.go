@@ -14,8 +14,8 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Rehearsal is a virtual server for clients that do not exist, for `postroadctl replay`. The real
-// engine and the real session answer them. It listens nowhere, takes no content, and has one
+// Rehearsal is a virtual server for clients that do not exist, for `postroadctl replay` and [Inquire].
+// The real engine and the real session answer them. It listens nowhere, takes no content, and has one
 // client at a time.
 type Rehearsal struct {
 	v        *virtual
@@ -28,6 +28,11 @@ type Rehearsal struct {
 // clock. Without a resolver, so are block lists and the checks that need DNS. Policy services are never
 // asked, because they remember what they are asked.
 func Rehearse(e directory.VirtualServer, deps Deps) *Rehearsal {
+	return newRehearsal(e, deps, func(r *rules) { r.restrictions = rehearsable(r.restrictions, deps.Resolver != nil) })
+}
+
+// newRehearsal lets adapt change the rules before they hold.
+func newRehearsal(e directory.VirtualServer, deps Deps, adapt func(*rules)) *Rehearsal {
 	e.Spec = proto.CloneOf(e.Spec)
 	e.Spec.RateLimits = nil
 	if deps.Resolver == nil {
@@ -36,7 +41,7 @@ func Rehearse(e directory.VirtualServer, deps Deps) *Rehearsal {
 	v := newVirtual(deps.withDefaults(), newMetrics(nil, nil), nil, e.Name)
 	r := newRules(e, deps.Directory.Config())
 	r.recipient.tarpit, r.reverse = 0, false
-	r.restrictions = rehearsable(r.restrictions, deps.Resolver != nil)
+	adapt(r)
 	v.rules.Store(r)
 	engine := r.engine(e.Spec)
 	engine.Old = oldDialogue(r.old)
@@ -71,6 +76,9 @@ type Refusal struct {
 	// Reason is the word of the log and of postroad_smtp_refused_total. It is empty if the protocol
 	// engine has refused, as it does for syntax and sizes.
 	Reason string
+	// Setting names the setting that has refused, as users write it: "relay", "checks[2]" or
+	// "MailRule NAME". It is empty if no setting has, as for bad syntax.
+	Setting string
 }
 
 // Answer is how an attempt ends.
@@ -99,7 +107,7 @@ func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 	dialogue := &h.dialogue
 	refused := h.v.engine.Rehearse(ctx, dialogue, netip.AddrPortFrom(a.Client, 0), local, known, a.Hello)
 	if refused != nil {
-		return Answer{Refused: refusalOf(refused)}
+		return Answer{Refused: h.refusalOf(refused)}
 	}
 	s := sessionOf(dialogue.Conn())
 	if a.TLS || s.rules().implicitTLS {
@@ -115,14 +123,14 @@ func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 		utf8 = utf8 || !mail.IsASCII(to)
 	}
 	if refused = dialogue.Mail(a.Sender, a.Size, utf8); refused != nil {
-		return Answer{Refused: refusalOf(refused)}
+		return Answer{Refused: h.refusalOf(refused)}
 	}
 	answer := Answer{Envelope: s.env, Recipients: make([]*Refusal, len(a.Recipients))}
 	for i, to := range a.Recipients {
-		answer.Recipients[i] = refusalOf(dialogue.Rcpt(to))
+		answer.Recipients[i] = h.refusalOf(dialogue.Rcpt(to))
 	}
 	if s.filter != nil { // it would take the content first
-		dropped := Refusal{mail.Reply{Code: 250, Lines: []string{"dropped by message filter " + s.filter.name}}, reasonFilter}
+		dropped := Refusal{mail.Reply{Code: 250, Lines: []string{"dropped by message filter " + s.filter.name}}, reasonFilter, s.filter.setting()}
 		if s.filter.verdict() != nil {
 			dropped.Reply = mail.Reply{Code: 554, Lines: []string{"refused by message filter " + s.filter.name}}
 		}
@@ -178,14 +186,14 @@ func (h *Rehearsal) signIn(s *session, mechanism, name string) *Refusal {
 }
 
 func failedSignIn(reason, text string) *Refusal {
-	return &Refusal{mail.Reply{Code: 535, Status: mail.Status{Class: 5, Subject: 7, Detail: 8}, Lines: []string{text}}, reason}
+	return &Refusal{Reply: mail.Reply{Code: 535, Status: mail.Status{Class: 5, Subject: 7, Detail: 8}, Lines: []string{text}}, Reason: reason}
 }
 
-func refusalOf(r *smtpd.Refusal) *Refusal {
+func (h *Rehearsal) refusalOf(r *smtpd.Refusal) *Refusal {
 	if r == nil {
 		return nil
 	}
-	out := &Refusal{Reply: r.Reply}
+	out := &Refusal{Reply: r.Reply, Setting: h.v.settingOf(h.dialogue.Conn(), r.Err, r.Limit)}
 	if d, ok := errors.AsType[*denial](r.Err); ok {
 		out.Reason = d.reason
 	}

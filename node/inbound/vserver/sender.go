@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -73,6 +74,7 @@ type filters struct {
 	list []messageFilter
 	// unfiltered are the bindings at which none applies.
 	unfiltered map[string]bool
+	supposed   *suppositions // nil except in [Inquire]
 }
 
 func newFilters(u *directoryv1.FilterUse, conf *directory.Configuration) filters {
@@ -104,6 +106,9 @@ func (f *filters) match(dir Directory, sender mail.Address, binding string) (*me
 	if len(f.list) == 0 || f.unfiltered[binding] {
 		return nil, nil
 	}
+	if f.supposed.lacks(filter.Sender) {
+		return f.supposed.catching(f.list), nil
+	}
 	key, err := untagged(dir, sender)
 	if err != nil {
 		return nil, err
@@ -126,15 +131,18 @@ func untagged(dir Directory, a mail.Address) (string, error) {
 	return a.Key(), nil
 }
 
+// setting is the filter's name as a refusal gives it.
+func (m *messageFilter) setting() string { return "MessageFilter " + m.name }
+
 // verdict is what the client is told; nil lets it believe that all is well.
 func (m *messageFilter) verdict() error {
 	switch m.action {
 	case directoryv1.FilterAction_FILTER_ACTION_SILENT:
 		return nil
 	case directoryv1.FilterAction_FILTER_ACTION_DISCONNECT:
-		return senderDenied(true)
+		return senderDenied(m, true)
 	}
-	return senderDenied(false)
+	return senderDenied(m, false)
 }
 
 // takes says whether the message is taken to its end first.
@@ -148,6 +156,8 @@ type senderRules struct {
 	anyone    bool // accounts without sendAs have every address
 	nullMX    bool // strangers from domains that take no mail
 	primary   bool // other addresses of a mailbox become its primary one
+
+	supposed *suppositions // nil except in [Inquire]
 }
 
 func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
@@ -166,7 +176,11 @@ func (r *rules) forged(conf *directory.Configuration, c client, sender mail.Addr
 	if !r.sender.refuseOwn || sender.IsZero() {
 		return false
 	}
-	if ours, shared := conf.Domain(sender.Domain); !ours || shared {
+	ours, shared := conf.Domain(sender.Domain)
+	if c.supposed.lacks(filter.Sender) {
+		ours = c.supposed.suppose("own domain", FactSender)
+	}
+	if !ours || shared {
 		return false // in a shared domain the other system's users are outside
 	}
 	if listed, _ := r.sender.ownFrom.has(c); listed {
@@ -194,6 +208,11 @@ func (r *rules) unreachable(ctx context.Context, dns Resolver, c client, sender 
 // maySendAs says whether a user may use an address as sender. Reports, which
 // have none, are always allowed. An error means that nobody knows now.
 func (r *rules) maySendAs(dir Directory, u user, a mail.Address) (bool, error) {
+	may, err := r.allowsSender(dir, u, a)
+	return may || r.sender.supposed.excusesSender(), err
+}
+
+func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error) {
 	if a.IsZero() {
 		return true, nil
 	}
@@ -214,6 +233,17 @@ func (r *rules) maySendAs(dir Directory, u user, a mail.Address) (bool, error) {
 		return r.strict && u.recipient == "" && strings.Contains(u.name, "@") && directory.AddressKey(u.name) == a.Key(), nil
 	}
 	return u.owns(o), nil
+}
+
+// sendAsSetting names the setting by which maySendAs refuses an address to a user.
+func (r *rules) sendAsSetting(u user) string {
+	switch {
+	case len(u.sendAs) > 0:
+		return "sendAs"
+	case r.sender.ownOnly:
+		return "senderPolicy.ownAddressesOnly"
+	}
+	return "security"
 }
 
 // SendAsCovers says whether a sendAs list allows an address. An error means that nobody knows now.
