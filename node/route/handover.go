@@ -11,7 +11,8 @@ import (
 
 // An SMTP connector is a route to smart hosts, and its bridgeheads are the servers that send over it. A smart host may
 // refuse one bridgehead and accept another, for example by IP address. Mail that it refuses for such a reason is held
-// instead of being returned. The held message is handed over to each other bridgehead once, and stays at the last.
+// instead of being returned. In one round, the held message is handed over to each other bridgehead once, and stays at the
+// last. The queue starts new rounds when the message is a day old, because the cause may have been removed at one bridgehead.
 //
 // The bridgeheads from which a message was refused are recorded in its visited list, which otherwise has the routing groups
 // that it has passed through. That list is part of a queue's name and travels with the message, and older versions ignore
@@ -22,9 +23,9 @@ type Hold uint8
 
 // These are the kinds of hold, the mildest first.
 const (
-	HoldAccount Hold = iota + 1 // The smart hosts refuse mail that they would refuse from any bridgehead.
-	HoldSome                    // They refuse some mail, which they may accept from another bridgehead.
-	HoldAll                     // They refuse all mail, which they may accept from another bridgehead.
+	HoldAccount Hold = iota + 1 // The cause, such as a quota, lies with the account that all bridgeheads share.
+	HoldSome                    // The smart hosts refuse some mail, which they may accept from another bridgehead.
+	HoldAll                     // The smart hosts refuse all mail, as after a failed login. Another bridgehead may succeed.
 )
 
 // Holds has the facts on which a handover depends, apart from the routing table.
@@ -36,6 +37,7 @@ type Holds struct {
 }
 
 // SetHolds replaces the holds, and notifies all subscribers if they differ. The caller must not change the maps afterwards.
+// The pipeline calls SetHolds regularly with the holds of this server's queues.
 func (r *Route) SetHolds(holds Holds) {
 	old := r.holds.Swap(&holds)
 	if !maps.Equal(old.Connectors, holds.Connectors) || !maps.Equal(old.Takers, holds.Takers) {
@@ -45,7 +47,8 @@ func (r *Route) SetHolds(holds Holds) {
 
 // Refused returns the visited list for a message that a connector's smart host has just refused, which is the old list
 // with this server added. With newRound, the earlier refusals are removed, so that the other bridgeheads try once more.
-// ok is false if the connector has no other bridgehead.
+// The queue sets newRound for a message that is at least a day old, until the message has made too many hops.
+// ok is false if the connector has no other bridgehead, or if this server is not one of its bridgeheads.
 func (r *Route) Refused(connector mail.GUID, visited []mail.GUID, newRound bool) (newVisited []mail.GUID, ok bool) {
 	s := r.current.Load()
 	newVisited = slices.Clone(visited)
@@ -84,6 +87,7 @@ func (s *snapshot) isDrained(guid routing.GUID) bool {
 }
 
 // nextTaker returns the first of the other bridgeheads that works, is not drained, can take held mail and is not in skip.
+// A bridgehead works if its link to the smart host is up and the server itself takes mail from this server.
 func (s *snapshot) nextTaker(holds *Holds, connector mail.GUID, skip []mail.GUID) (routing.GUID, bool) {
 	for _, bridgehead := range s.otherBridgeheads(connector) {
 		server := bridgehead.Server
@@ -98,7 +102,10 @@ func (s *snapshot) nextTaker(holds *Holds, connector mail.GUID, skip []mail.GUID
 // handOverIfRefused replaces a hop to a connector's smart host with a hop to another bridgehead, if the smart host has
 // refused this message or refuses all mail from this server. A drained server also hands over any mail that was held
 // before, and all mail of a connector that has a hold. In every other case, and if no bridgehead can take the mail, the hop
-// still leads to the smart host. Connectors that lead to other routing groups have no handover.
+// still leads to the smart host. Connectors that lead to other routing groups (Options.Joins) have no handover.
+//
+// The function also sets HeldBefore, which makes the queue hold a refused message at once if a bridgehead has held it
+// before. Otherwise each new bridgehead would bounce some messages before it starts a hold of its own.
 func (s *snapshot) handOverIfRefused(holds *Holds, hop mail.Hop, visited []mail.GUID) mail.Hop {
 	toSmartHostOfConnector := hop.Kind == mail.HopSmartHost && !hop.Connector.IsZero()
 	if !toSmartHostOfConnector || hop.Options.Joins {
@@ -137,8 +144,8 @@ func (s *snapshot) handOverIfRefused(holds *Holds, hop mail.Hop, visited []mail.
 // use the same connector.
 func (s *snapshot) handOverTo(taker routing.GUID, replaced mail.Hop, reason string) mail.Hop {
 	hop := s.toNode(routing.Decision{Next: taker, Connector: routing.GUID(replaced.Connector), Reason: reason})
-	hop.RefusedFrom = mail.GUID(s.topology.Self)
-	hop.ConnectorName = replaced.ConnectorName // An administrator's actions on the connector's mail, such as a freeze, still apply.
-	hop.Exit = replaced.Exit
+	hop.RefusedFrom = mail.GUID(s.topology.Self) // This server is added to the visited list when the message is sent.
+	hop.ConnectorName = replaced.ConnectorName   // An administrator's actions on the connector's mail, such as a freeze, still apply.
+	hop.Exit = replaced.Exit                     // The mail still leaves the organisation by the same connector.
 	return hop
 }

@@ -31,7 +31,8 @@ var (
 )
 
 // hopFor translates a decision for a destination into a hop. The hop's Exit names the connector by which the mail is to
-// leave the organisation, even if the mail cannot move now.
+// leave the organisation, even if the mail cannot move now. If the decision has no Connector, then its Exit names
+// the connector that the mail would take if nothing were in the way.
 func (s *snapshot) hopFor(dest mail.Destination, decision routing.Decision) mail.Hop {
 	var hop mail.Hop
 	switch decision.Kind {
@@ -47,7 +48,7 @@ func (s *snapshot) hopFor(dest mail.Destination, decision routing.Decision) mail
 		hop = s.noRoute(decision)
 	default:
 		hop = s.unreachable(decision.Reason)
-		hop.ConnectorName = s.connectorName(decision.Waits)
+		hop.ConnectorName = s.connectorName(decision.Waits) // The mail waits for this connector, if one can be named.
 		if decision.Unjoined {
 			// No connectors lead there at all. The mail waits, because an administrator may still add them, and it is
 			// returned with this status when it expires.
@@ -109,6 +110,7 @@ func (s *snapshot) toNode(decision routing.Decision) mail.Hop {
 	hop.Options.MaxConnections = outbound.maxConnectionsPerLink
 	if connector, ok := s.config.RoutingGroupConnectorByGUID(directory.GUID(decision.Via)); ok {
 		hop.ConnectorName = connector.Name
+		// A glitch retry repeats a failed connection before the link counts as failed.
 		setGlitchRetries(&hop.Options, connector.Spec.GetDetection())
 	}
 	return hop
@@ -143,6 +145,7 @@ func (s *snapshot) viaSMTPConnector(hop mail.Hop, dest mail.Destination, connect
 	smartHosts := connector.Spec.GetSmartHosts()
 	entersGroup := !nextGroup.IsZero()
 	smartHostMayBeNode := len(smartHosts) > 0 && len(connector.Spec.GetConnectedGroups()) > 0
+	// Joins tells delivery that the host may be a node of this organisation. A host that proves this is treated as a node.
 	hop.Options.Joins = entersGroup || smartHostMayBeNode
 	if smartHostMayBeNode && !entersGroup {
 		// The chosen connector ends with this hop. If the smart host is a node, it must choose another connector.
@@ -192,7 +195,8 @@ func (s *snapshot) withoutConnector(dest mail.Destination, reason string) mail.H
 
 // viaVirtualServer completes a hop to the virtual server's smart host, or to the destination's MX hosts if there is no
 // smart host. With the setting directFirst, the MX hosts are tried first and the smart host is the fallback. The virtual
-// server's credentials are meant for its smart host, so a hop without that host does not get them.
+// server's credentials are meant for its smart host, so a hop without that host does not get them. With directFirst,
+// delivery presents them only to the hosts in Options.Smart, and never to the MX hosts.
 func (s *snapshot) viaVirtualServer(hop mail.Hop, dest mail.Destination, outbound *outboundSettings) mail.Hop {
 	smartHosts := directory.SmartHosts(outbound.smartHost)
 	if len(smartHosts) == 0 {
@@ -252,7 +256,7 @@ func (s *snapshot) toGroupByDNS(hop mail.Hop, dest mail.Destination, group routi
 	hop.Kind = mail.HopMX
 	hop.Name = names[0] + string(phrase.ByMX)
 	hop.Domain = names[0]
-	hop.ByHand = true // If DNS lacks the name, the mail waits and is not returned.
+	hop.ByHand = true // The name comes from the configuration, so the mail waits and is not returned if DNS lacks it.
 	if len(names) > 1 {
 		hop.Options.Smart = names[1:] // These hosts are tried when the first does not answer.
 	}
@@ -276,7 +280,7 @@ func describeHosts(hosts []string, shares []int) string {
 }
 
 // smartHostShares returns the weight of each smart host of a connector that spreads its mail over them. The default weight
-// is 1. The result is nil if the hosts are tried in the order in which they are written.
+// is 1, and no weight is lower. The result is nil if the hosts are tried in the order in which they are written.
 func smartHostShares(connector *directoryv1.SMTPConnector) []int {
 	if connector.GetSmartHostOrder() != directoryv1.SmartHostOrder_SMART_HOST_ORDER_EVEN {
 		return nil
@@ -294,7 +298,8 @@ func smartHostShares(connector *directoryv1.SMTPConnector) []int {
 }
 
 // Node returns the hop to a server without asking the routing table. The hop crosses the given connector, which is zero
-// within a routing group. ok is false if there is no such server, or if it is down.
+// within a routing group. ok is false if there is no such server, or if it is down. Callers use the hop to probe a
+// node's mail port or to send a notice straight to the server of a mailbox, or they use ok alone to see if a server is up.
 func (r *Route) Node(server, connector mail.GUID) (hop mail.Hop, ok bool) {
 	s := r.current.Load()
 	hop = s.toNode(routing.Decision{Next: routing.GUID(server), Via: routing.GUID(connector)})
@@ -306,6 +311,8 @@ func (r *Route) Node(server, connector mail.GUID) (hop mail.Hop, ok bool) {
 // For a routing group connector, the hops lead to its remote bridgeheads, which are the servers that receive its mail in
 // the other group. preferred comes first if it is one of them. Any other connector has one hop to its smart hosts or its
 // LMTP gateway. There is no hop if the connector has no fixed host, as with delivery by DNS or a drop directory.
+//
+// preferred is the server that link state asks to have probed. It is zero unless the connector has a single remote bridgehead.
 func (r *Route) Probes(connector, preferred mail.GUID) []mail.Hop {
 	s := r.current.Load()
 	via := routing.GUID(connector)

@@ -9,8 +9,9 @@ import (
 )
 
 // triggers lists the differences between the inputs of two routing tables, which tell an administrator why the second
-// table was built. The revision of the configuration comes first. The routing groups (sets of servers), the servers and the
-// connectors (one-way routes for mail) follow. The list is cut after maxLines lines.
+// table was built. The revision of the directory (the cluster's configuration) comes first. The routing groups (sets of
+// servers), the servers and the connectors (one-way routes for mail) follow. The list is cut after maxLines lines.
+// [History.Note] calls triggers for each table except the first.
 func triggers(before, after *snapshot) []string {
 	var out boundedLines
 	if was, is := before.config.Revision(), after.config.Revision(); was != is {
@@ -63,7 +64,9 @@ func addDifferences[T any](out *boundedLines, kind string, before, after []T, id
 }
 
 // describeServerChange returns the most important change of a server, or "" if nothing that affects routing has changed.
-// A server is Unheard while nothing shows that it runs. If it then has a Reason, it takes no connections from here.
+//
+// A server is Up until it is declared down, so an Up server can also be Unheard. Unheard without a Reason means that the
+// server has not reported to the cluster yet. Unheard with a Reason means that this server cannot connect to its mail port.
 func describeServerChange(was, is *routing.Server) string {
 	switch {
 	case was.Up && !is.Up:
@@ -95,7 +98,8 @@ func describeServerChange(was, is *routing.Server) string {
 }
 
 // describeConnectorChange returns the most important change of a connector's settings, or "" if there is none. It ignores
-// the bridgeheads, which describeBridgeheadChanges covers.
+// the bridgeheads, which describeBridgeheadChanges covers. A target is a routing group to which the connector leads, with
+// a cost. Any change of a single target is reported as a change of cost, even if only the routing group differs.
 func describeConnectorChange(was, is *routing.Connector) string {
 	withoutBridgeheads := func(connector routing.Connector) routing.Connector {
 		connector.Bridgeheads = nil
@@ -117,7 +121,8 @@ func describeConnectorChange(was, is *routing.Connector) string {
 }
 
 // describeBridgeheadChanges compares the bridgeheads of a connector, which are the servers that send over it. It returns a
-// line for each bridgehead that was added or removed, or that reports another state of its link.
+// line for each bridgehead that was added or removed, or that reports another state of its link. s supplies the names
+// of the servers, so a server that has left the configuration appears as its GUID.
 func (s *snapshot) describeBridgeheadChanges(before, after *routing.Connector) []string {
 	unmatched := make(map[routing.GUID]*routing.Bridgehead, len(before.Bridgeheads))
 	for i := range before.Bridgeheads {
@@ -136,7 +141,8 @@ func (s *snapshot) describeBridgeheadChanges(before, after *routing.Connector) [
 		case !was.Up && is.Up:
 			changes = append(changes, "up at "+s.serverName(is.Server))
 		case was.Damped != is.Damped:
-			// The link is down in both tables. The change matters because a damped (flapping) link is still a last resort.
+			// Only a link that is down can be damped (kept down because it flaps), so this link is down in both tables.
+			// The change matters because routing still uses a damped link as a last resort.
 			changes = append(changes, "down at "+s.serverName(is.Server)+" otherwise: "+cmp.Or(is.Reason, "no reason given"))
 		}
 	}
