@@ -26,7 +26,7 @@ const (
 	stampISO                            // 2026-12-06T05:58:04+01:00
 	stampDateTime                       // 2026-12-06 05:58:04
 	stampUnixSeconds                    // 1796536684
-	stampUnixMicro                      // 1796536684123456
+	stampUnixMicro                      // 1796536684123456, only in the journal's own fields (see journal.go)
 )
 
 // cutWord splits s at its first run of spaces.
@@ -65,7 +65,7 @@ func beginsWithClock(s string) bool {
 }
 
 // parseSyslog reads a line of a syslog file, of Postfix's maillog_file, or of journalctl's short formats. ok is false
-// if the line does not begin with a time. A line that has a time but no tag gives a record without a tag and a text.
+// if the line does not begin with a time. If the line has a time but no tag, the record's tag and text are both empty.
 func parseSyslog(line string) (rec record, ok bool) {
 	if strings.HasPrefix(line, "<") { // A line that was captured from the network begins with its priority.
 		_, line, _ = strings.Cut(line, ">")
@@ -130,18 +130,19 @@ func (rec *record) cutStamp(line string) (rest string, ok bool) {
 	}
 	second, afterSecond := cutWord(afterFirst)
 	third, afterThird := cutWord(afterSecond)
-	// A month or a weekday may be in any language. A word with a colon, however, has a prefix such as grep's file name.
-	firstMayBeName := !strings.Contains(first, ":")
+	// A month or a weekday may be in any language, so any word without a colon passes for one. A word such as
+	// "mail.log:Dec" is rejected, so that parseWrapped removes grep's file name and tries again.
+	mayBeMonthOrWeekday := !strings.Contains(first, ":")
 	secondIsDay := len(second) <= 2 && isDigits(second)
 	seconds, fraction, _ := strings.Cut(first, ".")
 	switch {
-	case firstMayBeName && secondIsDay && beginsWithClock(third): // Dec  6 05:58:04
+	case mayBeMonthOrWeekday && secondIsDay && beginsWithClock(third): // Dec  6 05:58:04
 		rec.setStamp(line[:len(line)-len(afterThird)], stampClassic)
 		return afterThird, true
 	case beginsWithDate(first) && beginsWithClock(second): // 2026-12-06 05:58:04
 		rec.setStamp(line[:len(line)-len(afterSecond)], stampDateTime)
 		return afterSecond, true
-	case firstMayBeName && beginsWithDate(second) && beginsWithClock(third): // Sun 2026-12-06 05:58:04 CET
+	case mayBeMonthOrWeekday && beginsWithDate(second) && beginsWithClock(third): // Sun 2026-12-06 05:58:04 CET
 		rec.setStamp(afterFirst[:len(afterFirst)-len(afterThird)], stampDateTime)
 		_, afterZone := cutWord(afterThird)
 		return afterZone, true
@@ -176,8 +177,9 @@ func parseRFC5424(s string) (rec record, ok bool) {
 	return rec, beginsWithDate(rec.stamp)
 }
 
-// time parses the record's stamp. It returns zero if that fails, as with a month in another language. A time without a
-// zone is local. modified is the file's modification time, which supplies a missing year.
+// time parses the record's stamp. It returns zero if that fails, as with a month in another language or a stampISO
+// without a zone. A stampClassic or a stampDateTime is read as local time. modified is the file's modification time, which
+// supplies a missing year.
 func (rec *record) time(modified time.Time) time.Time {
 	stamp := strings.TrimSpace(rec.stamp)
 	switch rec.stampFormat {
@@ -200,7 +202,8 @@ func (rec *record) time(modified time.Time) time.Time {
 }
 
 // parseClassicStamp reads a time such as "Dec  6 05:58:04", or returns zero. It chooses the latest year in which the
-// time is not after the file's modification time, with some slack for time zones.
+// time is not after the file's modification time, with some slack for time zones. If that year is no leap year,
+// February 29 becomes March 1.
 func parseClassicStamp(stamp string, modified time.Time) (t time.Time) {
 	const slack = 48 * time.Hour
 	day, err := time.Parse(time.Stamp, stamp)
