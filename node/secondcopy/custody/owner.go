@@ -14,6 +14,9 @@ import (
 //
 // The Owner lives in memory only. Each keeper begins its stream (connection) with a list of its copies and takeovers,
 // from which [Owner.Holds] and [Owner.Relinquished] rebuild the state after a restart or a broken stream.
+//
+// Each copy carries a [Mark], which is a position in the write history of this node's spool. When a keeper lists a copy
+// whose message is gone, the mark tells a finished message from a message that was lost with the disk.
 type Owner struct {
 	messages  map[mail.ID]*message
 	partners  []*partner // These are the records of the keepers. The wanted keepers are in order of preference.
@@ -48,7 +51,8 @@ type message struct {
 }
 
 // needsCopy reports whether the message should be sent to a keeper: it is readable, and it has no copy on a keeper that
-// still counts. It is false for a nil message.
+// still counts. A keeper counts while the settings name it (wanted) and it has not been away for [Grace]. The result is
+// false for a nil message.
 func (m *message) needsCopy() bool {
 	if m == nil || m.damaged {
 		return false
@@ -105,6 +109,7 @@ func (o *Owner) Add(id mail.ID, source Source) {
 }
 
 // Unclaimed reports whether a message found at startup is still unaccounted for, so that a keeper may have taken it over.
+// While that is so, the caller delays delivery for a short time for keepers that may still be starting.
 func (o *Owner) Unclaimed() bool { return o.unclaimed > 0 }
 
 // makeOrdinary ends the special treatment of a message that a client awaited or that was found at startup.
@@ -141,7 +146,8 @@ func (o *Owner) Damaged(id mail.ID) {
 	o.releaseParent(id)
 }
 
-// Readable undoes [Owner.Damaged], and queues the message for copying if it needs a copy.
+// Readable undoes [Owner.Damaged], and queues the message for copying if it needs a copy. [Owner.News] skips a request
+// for a takeover that is still queued. A parent that Damaged has released does not wait for the message again.
 func (o *Owner) Readable(id mail.ID) {
 	m := o.messages[id]
 	if m == nil {
@@ -292,8 +298,9 @@ func (o *Owner) NotKept(keeper mail.GUID, id mail.ID) {
 // Holds records a copy in a keeper's list. digest is the hash of the progress that the keeper has.
 //
 // markPassed says whether the owner's spool contains all writes up to the copy's [Mark], which proves that the spool once
-// had the message. If the message is gone, it was then finished, and the copy is dropped. Without that proof the message
-// was lost, and the keeper is told to take it over.
+// had the message. A message that is gone despite that proof was finished, and its copy is dropped. A message that is gone
+// without that proof was lost, and the keeper is told to take it over. If the message is present without that proof, as
+// after a rollback of the disk, the copy stays and is updated so that it gets a valid mark.
 func (o *Owner) Holds(keeper mail.GUID, id mail.ID, digest uint64, markPassed bool) {
 	p := o.partner(keeper)
 	if !markPassed {
@@ -325,6 +332,7 @@ func (o *Owner) recordCopy(p *partner, id mail.ID, digest uint64) {
 		// A drop is queued for p if another keeper's list took the message away between two pages of p's list.
 		p.drop.remove(id)
 	}
+	// A known change goes into changed. A mere doubt about the keeper's progress goes into maybeStale, which is sent later.
 	if m.needsUpdate {
 		p.changed.add(id)
 	} else if m.keeperDigest != digest || m.source.foundAtStartup() {
@@ -340,8 +348,9 @@ func (o *Owner) recordCopy(p *partner, id mail.ID, digest uint64) {
 	o.releaseParent(id)
 }
 
-// staysWithOtherKeeper decides between two copies of the message. It reports whether the message has a connected keeper
-// other than candidate that is at least as good, which makes the candidate's copy superfluous.
+// staysWithOtherKeeper decides between two copies of the message. It reports whether the message has a keeper other than
+// candidate that is connected, has sent its whole list and is at least as good, which makes the candidate's copy
+// superfluous. A keeper is good if the settings name it and it is not stalled (silent for [Stall] while a response is due).
 func (m *message) staysWithOtherKeeper(candidate *partner) bool {
 	current := m.keeper
 	if current == nil || current == candidate || !current.listComplete {
@@ -359,7 +368,8 @@ func (o *Owner) Relinquished(keeper mail.GUID, id mail.ID) {
 }
 
 // KeeperOf returns the keeper of a message's copy, and whether the message should have a copy. The keeper is zero if there
-// is no copy, or if its keeper has been away for Grace or longer.
+// is no copy, or if its keeper has been away for Grace or longer. Callers use the results to decide whether an SMTP client
+// must still wait for the copy, and whether the children of the message need copies too.
 func (o *Owner) KeeperOf(id mail.ID) (keeper mail.GUID, wanted bool) {
 	m := o.messages[id]
 	if m != nil && m.keeper != nil && !m.keeper.graceExpired {
