@@ -3,6 +3,7 @@ package setup
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,7 +18,10 @@ import (
 	"github.com/postroad/postroad/deploy/e2e/wan"
 )
 
-var powerCuts = flag.Bool("power-cuts", false, "cut the power of real file systems, also at the first writes of etcd and the node, and during recover")
+var (
+	powerCuts = flag.Bool("power-cuts", false, "cut the power of real file systems, also at the first writes of etcd and the node, and during recover")
+	cutShare  = flag.Int("cut-share", 100, "cut at this percentage of the writes, which are drawn at random")
+)
 
 // cutter ends all processes of a host at the first write at which it has not done so before.
 type cutter struct {
@@ -27,8 +31,9 @@ type cutter struct {
 
 	mu    sync.Mutex
 	armed bool
-	// cuts are the writes that have had their cut, and last is the latest of them.
-	cuts map[string]bool
+	// seen has the writes that have had their turn. Of those, cuts have had a cut, and last is the latest.
+	seen map[string]bool
+	cuts int
 	last string
 	// previous is the command's latest write in this run, and repeats counts the writes of the services in it.
 	previous string
@@ -36,7 +41,7 @@ type cutter struct {
 }
 
 func newCutter(h *host) *cutter {
-	c := &cutter{host: h, cuts: map[string]bool{}, disks: map[string]*harness.Disk{}}
+	c := &cutter{host: h, seen: map[string]bool{}, disks: map[string]*harness.Disk{}}
 	if *powerCuts { // on one file system, the sync of any file would save all earlier changes
 		for _, folder := range []string{"/etc/postroad", "/var/lib"} {
 			c.disks[folder] = harness.NewDisk(h.t, 4<<30)
@@ -75,8 +80,12 @@ func (c *cutter) before(w wan.Write) {
 	default:
 		return
 	}
-	if !c.cuts[point] {
-		c.cuts[point] = true
+	if c.seen[point] {
+		return
+	}
+	c.seen[point] = true
+	if rand.IntN(100) < *cutShare {
+		c.cuts++
 		c.last = point
 		c.armed = false
 		c.kill()
@@ -133,7 +142,7 @@ func (c *cutter) finishes(line, text string) *process {
 		if !strings.Contains(p.out.String(), text) && !strings.Contains(p.out.String(), alreadySetUp) {
 			c.t.Fatalf("%s does not finish after a cut before %s", line, earlier)
 		}
-		c.t.Logf("%s has finished after %d cuts", strings.Fields(line)[2], len(c.cuts))
+		c.t.Logf("%s has finished after %d cuts", strings.Fields(line)[2], c.cuts)
 		return p
 	}
 }
