@@ -178,11 +178,19 @@ func (c Compare) text(values []string) bool {
 		if c.limit != nil && !c.limit.spend(len(c.Text)+(c.Steps()+1)*len(v)) {
 			break
 		}
-		if c.Op == Like && Glob(c.Text, v) || c.Op != Like && strings.EqualFold(c.Text, v) || c.domain(v) || c.network(v) {
+		if c.fitsText(v) || c.domain(v) || c.network(v) {
 			return c.Op != NotEqual
 		}
 	}
 	return c.Op == NotEqual
+}
+
+// fitsText says whether a value matches the text as a glob for Like, or equals it in any letter case for the other operators.
+func (c Compare) fitsText(v string) bool {
+	if c.Op == Like {
+		return Glob(c.Text, v)
+	}
+	return strings.EqualFold(c.Text, v)
 }
 
 // domain says whether the filter names the domain of an address: "@shop.example" or

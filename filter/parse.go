@@ -180,10 +180,11 @@ func (p *parser) comparison() (Expr, error) {
 		f, known, variant = plain, true, redacted
 	}
 	op, found, err := p.operator(known && f.Numeric())
+	noOperand := !quoted && (name == "" || keyword(name))
 	switch {
 	case err != nil:
 		return nil, err
-	case name == "" && !quoted || !quoted && keyword(name):
+	case noOperand:
 		return nil, p.missing(start, name)
 	case !found:
 		return nil, p.alone(start, name)
@@ -220,10 +221,19 @@ func (p *parser) comparison() (Expr, error) {
 // strayIn finds what a word processor or a web page has put into a value: with it, "sender !="
 // would mean every message. Free text may have it, within quotes.
 func strayIn(f Field, value string, quoted bool) string {
-	if quoted && (f == Error || f == Reason || f == Header || f == MIMEHeader || f == BodyLine || f.spec().recipients && f != Address) {
+	if quoted && isFreeText(f) {
 		return ""
 	}
 	return syntax.Stray(value)
+}
+
+// isFreeText says whether the values of a field may hold any character.
+func isFreeText(f Field) bool {
+	switch f {
+	case Error, Reason, Header, MIMEHeader, BodyLine:
+		return true
+	}
+	return f.spec().recipients && f != Address
 }
 
 // operand takes what should be a field's name.

@@ -45,7 +45,8 @@ func redactedExpr(e Expr) Expr {
 		return Not{redactedExpr(e.Of)}
 	case Compare:
 		// Without a pattern, authentication can be compared only with results such as spf=pass.
-		if mayQuoteHeader(e.Field) && e.Text != "" && (e.Field != Authentication || e.Op.pattern()) {
+		onlyResults := e.Field == Authentication && !e.Op.pattern()
+		if mayQuoteHeader(e.Field) && e.Text != "" && !onlyResults {
 			e.Name = redacted
 		}
 		return e

@@ -35,8 +35,7 @@ func Diff(base, record *Record) (*Patch, bool) {
 
 func diff(from, to *row) (*Patch, bool) {
 	base, record := from.record, to.record
-	if base.Server != record.Server || base.Version != record.Version || base.Refusal != record.Refusal || !slices.Equal(base.Holds, record.Holds) ||
-		base.SlowDisk != record.SlowDisk || string(base.Unknown) != string(record.Unknown) || len(base.Connectors) != len(record.Connectors) {
+	if !patchable(base, record) {
 		return nil, false
 	}
 	p := &Patch{
@@ -54,6 +53,17 @@ func diff(from, to *row) (*Patch, bool) {
 		}
 	}
 	return p, true
+}
+
+// patchable says whether two records agree in the fields that a patch does not carry, and in their number of connectors.
+func patchable(base, record *Record) bool {
+	return base.Server == record.Server &&
+		base.Version == record.Version &&
+		base.Refusal == record.Refusal &&
+		slices.Equal(base.Holds, record.Holds) &&
+		base.SlowDisk == record.SlowDisk &&
+		string(base.Unknown) == string(record.Unknown) &&
+		len(base.Connectors) == len(record.Connectors)
 }
 
 // Apply returns the patched record. It returns false if the patch is for another base, or if the result

@@ -156,8 +156,9 @@ func (m *Machine) noteStatus(before, after *Record, now time.Time) {
 	if p == nil {
 		return
 	}
+	alreadySuspect := before != nil && before.Status == Suspect && before.Incarnation == after.Incarnation
 	switch {
-	case after.Status == Suspect && (before == nil || before.Status != Suspect || before.Incarnation != after.Incarnation):
+	case after.Status == Suspect && !alreadySuspect:
 		p.suspectSince = now
 	case after.Status == Alive && !p.connected && before != nil && after.Incarnation > before.Incarnation:
 		// Another server has heard from the peer, so it is alive although this server cannot reach it.

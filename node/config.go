@@ -335,9 +335,18 @@ func (c *Config) checkAddresses() error {
 		}
 	}
 	for _, e := range c.Etcd.Endpoints {
-		if u, err := url.Parse(e); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
+		if !isHTTPURL(e) {
 			errs = append(errs, fmt.Errorf("etcd.endpoints %s: must be https://host:port", secret.Quote(e)))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// isHTTPURL reports whether a text is an HTTP or HTTPS URL with a host.
+func isHTTPURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" {
+		return false
+	}
+	return u.Scheme == "https" || u.Scheme == "http"
 }

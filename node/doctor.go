@@ -72,7 +72,9 @@ func Diagnose(ctx context.Context, path string) (resp *doctorv1.ExamineResponse,
 		}})
 		resp.Findings = doctor.Fold(slices.Concat(examine.Run(ctx, c.Name, exams, examine.Only(nil)),
 			doctor.Complete([]string{doctor.ConfigInvalid, doctor.EtcdUnreachable, doctor.ServerUnknown}, ofEtcd, c.Name)))
-		resp.Node, resp.Examined, running = c.Name, []string{c.Name}, h.Runs()
+		resp.Node = c.Name
+		resp.Examined = []string{c.Name}
+		running = h.Runs()
 	}
 	resp.EndedUnixMs = time.Now().UnixMilli()
 	return resp, running

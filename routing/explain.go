@@ -248,6 +248,7 @@ func (r *recorder) rank(list []Ranked, chosen GUID, self bool, of [][]GUID) {
 			live++
 		}
 	}
+	spreads := of != nil && !self && live > 1
 	for _, b := range list {
 		switch b.Chosen = b.Up && b.Server == chosen; {
 		case b.Chosen && b.damped:
@@ -256,7 +257,7 @@ func (r *recorder) rank(list []Ranked, chosen GUID, self bool, of [][]GUID) {
 			b.Reason = "its disk is slow, but nothing better is left"
 		case b.Chosen && self:
 			b.Reason = "this server"
-		case of != nil && !self && live > 1 && b.Up && !b.Drained:
+		case spreads && b.Up && !b.Drained:
 			b.Reason = r.shareText(b.Server, of)
 		case b.Chosen:
 			b.Reason = "highest weight for this server"
@@ -349,7 +350,9 @@ func (r *recorder) ways(q *question, group int32) {
 			c.Reason = "no way from group " + t.top.Groups[e.to].Name + " to group " + t.top.Groups[group].Name
 		default:
 			d := tree.dist[e.to].plus(e.step)
-			s.price, s.hops, s.open = d.price(), d.hops(), true
+			s.price = d.price()
+			s.hops = d.hops()
+			s.open = true
 			c.Cost = d.cost()
 			c.Path = append([]GUID{t.top.Groups[t.group].GUID}, r.onward(tree, &back, e.to)...)
 			if reached && i == way.first[group] {

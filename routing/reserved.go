@@ -53,7 +53,14 @@ func (c *cursor) next() *level {
 	var best *level
 	for i := range c.sender.Len() {
 		own := c.within.bySender[c.sender.ID(i)]
-		if own != nil && (c.last == nil || c.last.before(own.reservation)) && (best == nil || own.reservation.before(best.reservation)) {
+		if own == nil {
+			continue
+		}
+		untried := c.last == nil || c.last.before(own.reservation)
+		if !untried {
+			continue
+		}
+		if best == nil || own.reservation.before(best.reservation) {
 			best = own
 		}
 	}
@@ -84,7 +91,8 @@ func (q *question) confines(l *level) barrier {
 	}
 	for _, s := range l.spaces {
 		bar := q.barredIn(l, s.conn)
-		if (bar == barSize || bar == barPriority) && !q.t.conns[s.conn].falls && q.t.top.Connectors[s.conn].takes(q.m) {
+		chosenBySender := bar == barSize || bar == barPriority
+		if chosenBySender && !q.t.conns[s.conn].falls && q.t.top.Connectors[s.conn].takes(q.m) {
 			return bar
 		}
 	}

@@ -92,7 +92,8 @@ func (q *question) pick(l *level) (best *space, price metric, open, fallback boo
 		s := &l.spaces[i]
 		if bar := q.barredIn(l, s.conn); bar != barNone {
 			q.seen.add(bar)
-			if q.missed.IsZero() && (bar == barDisabled || bar == barDrained || bar == barSize) {
+			countsAsMissed := bar == barDisabled || bar == barDrained || bar == barSize
+			if q.missed.IsZero() && countsAsMissed {
 				q.missed = t.top.Connectors[s.conn].GUID
 			}
 			if q.rec != nil {
@@ -115,7 +116,8 @@ func (q *question) pick(l *level) (best *space, price metric, open, fallback boo
 		case p == price:
 			tied, spread = true, spread || spreads
 		}
-		if best == nil || p < price || p == price && t.ahead(s.conn, best.conn, q.m.Bucket) {
+		cheapest := best == nil || p < price
+		if cheapest || p == price && t.ahead(s.conn, best.conn, q.m.Bucket) {
 			best, price = s, p
 		}
 	}

@@ -32,6 +32,8 @@ func (t *Table) seenBy(server GUID) *Table {
 	}
 	v.anywhere = v.serveAnywhere()
 	v.classes.spreads = v.edgesSpread()
-	v.paths, v.trees, v.spreads = make([]atomic.Pointer[spf], v.classes.number()), new(trees), v.anySpread()
+	v.paths = make([]atomic.Pointer[spf], v.classes.number())
+	v.trees = new(trees)
+	v.spreads = v.anySpread()
 	return &v
 }

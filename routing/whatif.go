@@ -134,7 +134,12 @@ func speakers(x, y fits) (a, b GUID) {
 	var both GUID
 	best := 0
 	for s, n := range x {
-		if k := y[s]; k > 0 && (n+k > best || n+k == best && less(s, both)) {
+		k := y[s]
+		if k <= 0 {
+			continue
+		}
+		winsTie := n+k == best && less(s, both)
+		if n+k > best || winsTie {
 			both, best = s, n+k
 		}
 	}

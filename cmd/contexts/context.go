@@ -120,7 +120,10 @@ func CheckEndpoints(endpoints []string) error {
 			continue
 		}
 		host, port, err := net.SplitHostPort(endpoint)
-		if n, _ := strconv.ParseUint(port, 10, 32); err != nil || n == 0 || n > 65535 || host == "" || strings.ContainsAny(host, "/ ") {
+		n, _ := strconv.ParseUint(port, 10, 32)
+		validPort := n > 0 && n <= 65535
+		validHost := host != "" && !strings.ContainsAny(host, "/ ")
+		if err != nil || !validPort || !validHost {
 			return fmt.Errorf("endpoint %s must be HOST:PORT or the absolute path of a socket, such as mail.example.com:6910", secret.Quote(endpoint))
 		}
 	}

@@ -44,7 +44,10 @@ A process that dies is restarted. A process that you stop with SIGTERM stays sto
 			if len(o.Files) > 0 {
 				o.Files = append(o.Files, more...)
 			}
-			o.Executable, o.Stdin, o.Stdout, o.Stderr = exe, cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+			o.Executable = exe
+			o.Stdin = cmd.InOrStdin()
+			o.Stdout = cmd.OutOrStdout()
+			o.Stderr = cmd.ErrOrStderr()
 			ctx := cmd.Context()
 			if !signal.Ignored(syscall.SIGHUP) { // under nohup; its processes must inherit that
 				ctx = onHangup(ctx, func() {}) // its nodes follow their files by themselves

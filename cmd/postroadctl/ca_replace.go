@@ -200,7 +200,9 @@ accepts a backup that is forged with that root.`,
 				return c.answerText(&trustv1.AddResponse{}, "no replaced authority is still trusted\n")
 			}
 			ofRoot := slices.ContainsFunc(targets, func(t *trustv1.Withdrawal) bool { return t.GetRole() == verify.RoleRoot })
-			if _, err := certificatesIn(c.caFolder()); ofRoot && !w.force && (c.caFolder() == "" || err != nil) {
+			_, unreadable := certificatesIn(c.caFolder())
+			lacksFolder := c.caFolder() == "" || unreadable != nil
+			if ofRoot && !w.force && lacksFolder {
 				return errors.New(
 					"only the CA's folder tells which people still depend on the earlier root; name the new root's folder with --ca-dir, or give --force")
 			}

@@ -146,7 +146,8 @@ func (c *cli) withdraw(whole context.Context, w withdrawing, targets []*trustv1.
 	if len(resp.GetMissing()) == 0 {
 		summary += "; all nodes refuse it"
 	}
-	if t := withdrawnTable(resp); w.yes {
+	if w.yes {
+		t := withdrawnTable(resp)
 		t.Notes = append(t.Notes, summary)
 		err = c.answerTable(resp, t)
 	} else {

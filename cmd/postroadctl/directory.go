@@ -172,7 +172,8 @@ func kindAndName(args []string) []string {
 // kindNamed forgives letter case and a plural.
 func kindNamed(s string) (string, error) {
 	for _, k := range directory.Kinds() {
-		if strings.EqualFold(s, k) || strings.EqualFold(s, k+"s") || k == directory.KindRecipientPolicy && strings.EqualFold(s, "recipientpolicies") {
+		irregularPlural := k == directory.KindRecipientPolicy && strings.EqualFold(s, "recipientpolicies")
+		if strings.EqualFold(s, k) || strings.EqualFold(s, k+"s") || irregularPlural {
 			return k, nil
 		}
 	}

@@ -105,7 +105,9 @@ func (d *drill) aim(name string) error {
 	case d.c.node != "" && !strings.EqualFold(d.c.node, name):
 		return fmt.Errorf("--node %s: the drill is of %s; leave the flag out", d.c.node, name)
 	}
-	d.node, d.socket, d.c.node = f.Nodes[i], f.DrillSocket, name
+	d.node = f.Nodes[i]
+	d.socket = f.DrillSocket
+	d.c.node = name
 	return nil
 }
 

@@ -263,7 +263,9 @@ func (d *drill) takenOver(ctx context.Context) error {
 	m, err := nodev1.NewNodeServiceClient(d.c.conn).Nodes(ctx, &nodev1.NodesRequest{})
 	for _, n := range m.GetNodes() {
 		for _, o := range n.GetSecondCopy().GetOwners() {
-			if o.GetNode() == d.node.Name && (o.GetDue() > 0 || !o.GetConnected() && o.GetCopies() > 0) {
+			orphaned := !o.GetConnected() && o.GetCopies() > 0
+			awaitsTakeover := o.GetDue() > 0 || orphaned
+			if o.GetNode() == d.node.Name && awaitsTakeover {
 				return fmt.Errorf("%s does not take over its copies; see 'postroadctl node list'", n.GetName())
 			}
 		}

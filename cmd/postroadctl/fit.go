@@ -84,7 +84,9 @@ func narrowed(head []string, natural []int, room int) []int {
 			if i == len(head)-1 {
 				least = leastLastCell
 			}
-			if widths[i] > least && !strings.HasSuffix(head[i], "ID") && (widest == 0 || widths[i] > widths[widest]) {
+			canGive := widths[i] > least && !strings.HasSuffix(head[i], "ID")
+			widestSoFar := widest == 0 || widths[i] > widths[widest]
+			if canGive && widestSoFar {
 				widest = i
 			}
 		}

@@ -84,7 +84,9 @@ layout of tables may change between versions. Use -o json or -o yaml in scripts.
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
-			c.cmd, c.out, c.stderr = cmd, cmd.OutOrStdout(), cmd.ErrOrStderr()
+			c.cmd = cmd
+			c.out = cmd.OutOrStdout()
+			c.stderr = cmd.ErrOrStderr()
 			c.columns = terminalColumns(c.out)
 			c.node, c.format = directory.TrimKind(directory.KindServer, c.node), strings.ToLower(c.format)
 			return strays(cmd, args)

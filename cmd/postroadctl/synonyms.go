@@ -131,11 +131,19 @@ func unknownFlag(cmd *cobra.Command, err error) error {
 	}
 	typed := unknown.GetSpecifiedName()
 	field := map[string]string{"from": "sender", "sender": "sender", "to": "recipient", "recipient": "recipient"}[typed]
-	if field != "" && cmd.Flag("filter") != nil && (cmd.Flag("queue") != nil || cmd.Parent().Name() == "message" || cmd.Name() == "delete") {
+	if field != "" && filtersMessages(cmd) {
 		return fmt.Errorf(`%w; did you mean --filter '%s = ADDRESS'?`, err, field)
 	}
 	typed = cmp.Or(map[string]string{"A": "all-nodes", "y": "yes", "n": "node", "file": "filename"}[typed], typed)
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
 	return fmt.Errorf("%w%s", err, didYouMean(document.Similar(names, typed)))
+}
+
+// filtersMessages says whether a command has a flag --filter that selects messages.
+func filtersMessages(cmd *cobra.Command) bool {
+	if cmd.Flag("filter") == nil {
+		return false
+	}
+	return cmd.Flag("queue") != nil || cmd.Parent().Name() == "message" || cmd.Name() == "delete"
 }

@@ -212,8 +212,10 @@ a certificate, at a node's socket, the role is "local".`,
 			}
 			me, expires := caller{User: fmt.Sprintf("uid %d", os.Getuid()), Role: "local", Node: node.GetName()}, ""
 			if c.me != nil {
-				me.User, me.Role, me.Organization, me.ExpiresUnixMs = c.me.Name.Name, string(c.me.Name.Role),
-					c.me.Name.Organization, c.me.NotAfter().UnixMilli()
+				me.User = c.me.Name.Name
+				me.Role = string(c.me.Name.Role)
+				me.Organization = c.me.Name.Organization
+				me.ExpiresUnixMs = c.me.NotAfter().UnixMilli()
 				expires = c.me.NotAfter().Local().Format(time.DateOnly)
 			}
 			if c.context != nil {

@@ -93,14 +93,17 @@ func whatIfRequest(down, costs, drains []string) (*topologyv1.WhatIfRequest, err
 	for _, s := range costs {
 		name, number, ok := strings.Cut(s, "=")
 		n, err := strconv.ParseInt(number, 10, 32)
-		if !ok || name == "" || err != nil || n < 1 || n > 100 {
+		validCost := err == nil && n >= 1 && n <= 100
+		if !ok || name == "" || !validCost {
 			return nil, fmt.Errorf("--cost %s: must be CONNECTOR=N, N from 1 to 100", s)
 		}
 		req.Costs = append(req.Costs, &topologyv1.NewCost{Connector: name, Cost: int32(n)})
 	}
 	for _, s := range drains {
 		name, mode, given := strings.Cut(s, "=")
-		if mode = strings.ToLower(mode); name == "" || given && mode != "soft" && mode != "hard" {
+		mode = strings.ToLower(mode)
+		unknownMode := given && mode != "soft" && mode != "hard"
+		if name == "" || unknownMode {
 			return nil, fmt.Errorf("--drain %s: must be NAME, NAME=soft or NAME=hard", s)
 		}
 		req.Drains = append(req.Drains, &topologyv1.NewDrain{Name: name, Mode: mode})

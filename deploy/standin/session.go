@@ -120,7 +120,9 @@ func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
 	defer p.mu.Unlock()
 	known := p.ListedAddress && (p.owns(s.from) || p.google && p.owns(s.conn.Hostname()))
 	reply := p.ordered(AtRcpt, s.from, to)
-	if s.user == "" && !known && !p.owns(s.certificate()) && (p.google || !p.owns(to)) {
+	stranger := s.user == "" && !known && !p.owns(s.certificate())
+	needsRelay := p.google || !p.owns(to)
+	if stranger && needsRelay {
 		reply = cmp.Or(reply, p.noRelay)
 	}
 	if slices.Contains(p.Unknown, to) {

@@ -67,7 +67,8 @@ func Retry(ctx context.Context, pause time.Duration, temporary func(error) bool,
 		if err == nil || last == nil || ctx.Err() == nil {
 			last = err
 		}
-		if err == nil || temporary != nil && !temporary(err) || !Sleep(ctx, pause) {
+		permanent := err != nil && temporary != nil && !temporary(err)
+		if err == nil || permanent || !Sleep(ctx, pause) {
 			return last
 		}
 	}

@@ -55,10 +55,11 @@ func (w *World) agree(part []*node, n *node) error {
 		if r != nil && !heard[m.Server] {
 			return fmt.Errorf("%s still has a record of %s, of which nothing can be heard", label(n.server), label(m.Server))
 		}
+		believedDown := r != nil && r.Status == linkstate.Down
 		switch here := slices.ContainsFunc(part, func(o *node) bool { return o.server == m.Server }); {
 		case here && (r == nil || r.Status != linkstate.Alive):
 			return fmt.Errorf("%s does not believe that %s lives: %+v", label(n.server), label(m.Server), r)
-		case !here && w.watchedBy(part, m) && (r == nil || r.Status != linkstate.Down):
+		case !here && w.watchedBy(part, m) && !believedDown:
 			return fmt.Errorf("%s does not believe that %s is down: %+v", label(n.server), label(m.Server), r)
 		case here:
 			if err := w.linksTrue(r); err != nil {

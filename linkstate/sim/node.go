@@ -235,7 +235,8 @@ func (n *node) checkWaiting(before, now *linkstate.Record) {
 			since = n.thawed // the results of its probes came with that
 		}
 		was, known := before.Connector(c.Connector)
-		if waits && known && c.Down && !was.Down && n.w.now.Sub(since) > probeTime && n.w.conf.Detection.IdleProbe == 0 {
+		wentDown := known && c.Down && !was.Down
+		if waits && wentDown && n.w.now.Sub(since) > probeTime && n.w.conf.Detection.IdleProbe == 0 {
 			n.broken("%s says that %s is down, which nobody used: it waits", label(n.server), label(c.Connector))
 		}
 	}

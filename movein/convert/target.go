@@ -196,7 +196,8 @@ func (r *Result) noteRivals() {
 func (r *Result) noteLeftovers() {
 	for _, old := range r.place.earlier {
 		kind, name := directory.KindOf(old), old.GetMetadata().GetName()
-		if (old.GetVirtualServer() != nil || old.GetSmtpConnector() != nil || old.GetMailRule() != nil) && !r.taken(kind, name) {
+		hasServer := old.GetVirtualServer() != nil || old.GetSmtpConnector() != nil || old.GetMailRule() != nil
+		if hasServer && !r.taken(kind, name) {
 			r.NotPossible("The removal of "+kind+"/"+name,
 				"It comes from an earlier conversion, and the source no longer has it. It stays in force when this file is applied.",
 				"Remove it with `postroadctl delete KIND NAME`.")

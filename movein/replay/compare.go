@@ -76,8 +76,10 @@ func goesOn(f maillog.Fate) bool {
 
 func (c *comparison) pair(o, n *outcome) verdict {
 	is := func(kind Kind, code string) verdict { return verdict{kind, code, o, n} }
+	onlyNowByName := n.reason == reasonName && o.reason != reasonName
+	onlyOldByName := o.reason == reasonName && n.reason != reasonName
 	switch {
-	case n.reason == reasonName && o.reason != reasonName && o.Fate != maillog.Refused || o.reason == reasonName && n.reason != reasonName:
+	case onlyNowByName && o.Fate != maillog.Refused, onlyOldByName:
 		return is(NotJudged, reasonName)
 	case !goesOn(o.Fate) && o.Fate == n.Fate, o.Fate == maillog.Bounced && n.Fate == maillog.Refused:
 		return verdict{}

@@ -125,7 +125,9 @@ func (s *server) fareWithTicket(ctx context.Context, m *maillog.Message, to []st
 		env.EnvelopeID = envelopeID
 		scanticket.Redeem(s.cluster.conf, env)
 	}
-	t.trusted, env.Size, env.SentSize = env.Trusted, m.Size, m.Size
+	t.trusted = env.Trusted
+	env.Size = m.Size
+	env.SentSize = m.Size
 	var accepted []int
 	for i, r := range answer.Recipients {
 		if r == nil {

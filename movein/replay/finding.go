@@ -101,7 +101,9 @@ func (f *finding) key() causeKey {
 	case f.kind == Elsewhere:
 		k.first, k.second = f.oldWay(), way(f.now)
 	case f.kind == LetThrough:
-		k.fate, k.first, k.second = f.old.Fate, f.virtualServer(), f.old.rule
+		k.fate = f.old.Fate
+		k.first = f.virtualServer()
+		k.second = f.old.rule
 	case f.now.rule != "":
 		k.fate, k.first = f.now.Fate, f.now.rule
 	case f.code == reasonNoPort || f.code == reasonNoClient:
@@ -116,7 +118,11 @@ func (f *finding) key() causeKey {
 // cause of its own for each domain of the Internet. It only sorts differences, and makes none.
 func (f *finding) oldWay() string {
 	o := f.old
-	if !o.simulated && o.Fate == maillog.Sent && !o.ByMX && (o.Port == 0 || o.Port == 25) && o.Addr.IsGlobalUnicast() && !o.Addr.IsPrivate() && !f.now.ByMX {
+	loggedAsSent := !o.simulated && o.Fate == maillog.Sent
+	publicHost := o.Addr.IsGlobalUnicast() && !o.Addr.IsPrivate()
+	onSMTPPort := o.Port == 0 || o.Port == 25
+	looksLikeMX := !o.ByMX && onSMTPPort && publicHost
+	if loggedAsSent && looksLikeMX && !f.now.ByMX {
 		return ""
 	}
 	return way(o)

@@ -128,7 +128,9 @@ func (s *server) rerouted(to mailrule.Route, dest mail.Destination, class mail.C
 	}
 	dest.Connector = to.Connector
 	hop := s.routes.Hop(dest, class, visited)
-	if !to.Connector.IsZero() && (dest.Place != mail.PlaceForeign || hop.Connector != to.Connector && hop.Travel != to.Connector) {
+	overConnector := hop.Connector == to.Connector || hop.Travel == to.Connector
+	taken := dest.Place == mail.PlaceForeign && overConnector
+	if !to.Connector.IsZero() && !taken {
 		return hop, errors.New("the connector does not take the message")
 	}
 	return hop, nil

@@ -85,7 +85,9 @@ func (t *trial) wayBack(n *outcome) (door netip.AddrPort, scanner netip.Addr, ok
 // noteFilter counts the mail that would no longer be scanned. That is no difference, but the report names it.
 func (y *tally) noteFilter(t *trial, old [][]outcome) {
 	for i, now := range t.outcomes {
-		if len(old[i]) > 0 && old[i][0].Filter != "" && len(now) > 0 && now[0].Filter == "" && goesOn(now[0].Fate) && !now[0].isRedirectToHost() {
+		wasFiltered := len(old[i]) > 0 && old[i][0].Filter != ""
+		goesOnUnfiltered := len(now) > 0 && now[0].Filter == "" && goesOn(now[0].Fate)
+		if wasFiltered && goesOnUnfiltered && !now[0].isRedirectToHost() {
 			y.unfiltered, y.filter = y.unfiltered+1, old[i][0].Filter
 		}
 	}

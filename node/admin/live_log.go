@@ -100,7 +100,9 @@ func (l *logService) ListLevels(ctx context.Context, req *logv1.ListLevelsReques
 // SetLevel changes this node first, so that a wrong request reaches no other node.
 func (l *logService) SetLevel(ctx context.Context, req *logv1.SetLevelRequest) (*logv1.SetLevelResponse, error) {
 	one := proto.CloneOf(req)
-	one.Node, one.AllNodes, one.By = "", false, l.s.who(ctx, req.GetBy())
+	one.Node = ""
+	one.AllNodes = false
+	one.By = l.s.who(ctx, req.GetBy())
 	ask := asking(logv1.NewLogServiceClient, logv1.LogServiceClient.SetLevel, one)
 	if resp, done, err := forward(ctx, l.s, "node", req.GetNode(), l.s.peers.timeout, ask); done {
 		return resp, err

@@ -43,8 +43,11 @@ func (q *queueService) Messages(ctx context.Context, req *queuev1.MessagesReques
 	pages := pages{}
 	if unread == nil {
 		pages.add(here)
-	} else if unread = queueError(unread, req.GetQueue()); !req.GetAllNodes() {
-		return nil, unread
+	} else {
+		unread = queueError(unread, req.GetQueue())
+		if !req.GetAllNodes() {
+			return nil, unread
+		}
 	}
 	var missing map[string]string
 	if req.GetAllNodes() {

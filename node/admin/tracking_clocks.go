@@ -68,8 +68,9 @@ func aheadAt(came *trackingv1.Event, sent, events []*trackingv1.Event, known map
 		first := int64(0)
 		for _, e := range events {
 			k := e.GetKind()
-			if e.GetNode() == s.GetNode() && e.GetQueueId() == s.GetQueueId() && e.GetTimeUnixUs() <= s.GetTimeUnixUs() &&
-				(k == trackingv1.EventKind_EVENT_KIND_RECEIVE || k == trackingv1.EventKind_EVENT_KIND_ROUTE) {
+			sameMessage := e.GetNode() == s.GetNode() && e.GetQueueId() == s.GetQueueId()
+			receivedOrRouted := k == trackingv1.EventKind_EVENT_KIND_RECEIVE || k == trackingv1.EventKind_EVENT_KIND_ROUTE
+			if sameMessage && receivedOrRouted && e.GetTimeUnixUs() <= s.GetTimeUnixUs() {
 				first = max(first, e.GetTimeUnixUs())
 			}
 		}

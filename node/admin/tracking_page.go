@@ -50,7 +50,9 @@ func (q *inquiry) page(req *trackingv1.SearchRequest) (*trackingv1.SearchRespons
 	limited, wholeFrom := false, int64(math.MinInt64)
 	for _, a := range append(sortedByName(answers), own) {
 		_, full := a.GetIncomplete()[client.NoRoom]
-		if found := a.GetEvents(); len(found) > 0 && (full || a.GetLimited() || len(found) >= int(each.GetLimit())) {
+		found := a.GetEvents()
+		cutShort := full || a.GetLimited() || len(found) >= int(each.GetLimit())
+		if len(found) > 0 && cutShort {
 			limited, wholeFrom = true, max(wholeFrom, found[0].GetTimeUnixUs())
 		}
 		delete(a.GetIncomplete(), client.NoRoom)

@@ -79,8 +79,10 @@ func eventSearches(req *trackingv1.SearchRequest) (searches []*trackingv1.Search
 	if !req.GetRefused() && (anyState || len(states) > 0) {
 		searches = append(searches, accepted)
 	}
+	asksForRefusals := req.GetRefused() || len(states) < len(req.GetStates())
 	// Without a condition on people or hosts, the refusals of spam would crowd the mail out.
-	if req.GetRefused() || len(states) < len(req.GetStates()) || anyState && req.GetSender()+ofOneStep != "" {
+	narrowedInAnyState := anyState && req.GetSender()+ofOneStep != ""
+	if asksForRefusals || narrowedInAnyState {
 		searches = append(searches, refused)
 	}
 	return searches

@@ -124,7 +124,7 @@ func (t *trustService) requested(ctx context.Context, req *trustv1.AddRequest) (
 			return r, status.Errorf(codes.InvalidArgument, "reason: has %d bytes, and there is room for %d", len(w.GetReason()), maxReason)
 		case w.GetKey() != "" && (err != nil || len(key) != 16):
 			return r, status.Errorf(codes.InvalidArgument, "key %q: must be 32 hexadecimal digits, as `postroadctl ca list -o wide` shows them", w.GetKey())
-		case w.GetKey() == "" && (!role.IsHost() && !role.IsPerson() || !directory.ValidName(w.GetName())):
+		case w.GetKey() == "" && !validHolder(role, w.GetName()):
 			return r, status.Errorf(codes.InvalidArgument, "holder %q: must be ROLE/NAME, where ROLE is server, member, admin, operator or viewer",
 				w.GetRole()+"/"+w.GetName())
 		}
@@ -133,6 +133,11 @@ func (t *trustService) requested(ctx context.Context, req *trustv1.AddRequest) (
 		})
 	}
 	return r, nil
+}
+
+// validHolder reports whether a role and a name can be those of a host or a person.
+func validHolder(role trust.Role, name string) bool {
+	return (role.IsHost() || role.IsPerson()) && directory.ValidName(name)
 }
 
 // learnWithin is how long Add waits for the other nodes, and askAgainAfter how often it asks them.

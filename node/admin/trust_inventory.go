@@ -64,7 +64,14 @@ func (v *inventory) collect(others []*x509.Certificate) {
 		e, ok := v.entryOf(c)
 		e.shown = shown
 		key := [3]string{e.role, e.name, string(e.key)}
-		if have, known := byKey[key]; ok && (!known || shown || !have.shown && c.NotBefore.After(have.cert.NotBefore)) {
+		if !ok {
+			return
+		}
+		have, known := byKey[key]
+		firstOrInUse := !known || shown
+		if firstOrInUse {
+			byKey[key] = e
+		} else if !have.shown && c.NotBefore.After(have.cert.NotBefore) {
 			byKey[key] = e
 		}
 	}

@@ -48,7 +48,8 @@ func HostRecipient(dir Directory, server string, a mail.Address) mail.Address {
 	}
 	if origin := self.Spec.GetSendmailDomain(); origin != "" {
 		_, found, err := conf.Find(a, dir.Lookup)
-		if !found && err == nil && !conf.PassesOn(a.Domain) || a.Domain == "localhost" { // sendmail writes that for a bare name
+		noRecipient := !found && err == nil && !conf.PassesOn(a.Domain)
+		if noRecipient || a.Domain == "localhost" { // sendmail writes that for a bare name
 			a.Domain = origin
 		}
 		return a

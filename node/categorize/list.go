@@ -23,7 +23,12 @@ type list struct {
 // postpone notes a group for later if it is a list. Mail without a sender stays without one, or a
 // report could cause the next; and a copy makes no copies.
 func (r *run) postpone(name string, g *directoryv1.DistributionGroup, a mail.Address) (bool, error) {
-	if !g.GetReportToOwner() || r.glance || r.env.Null() && !r.anybody || !r.env.Author.IsZero() {
+	if !g.GetReportToOwner() || r.glance {
+		return false, nil
+	}
+	nullSender := r.env.Null() && !r.anybody
+	isCopy := !r.env.Author.IsZero()
+	if nullSender || isCopy {
 		return false, nil
 	}
 	o, _, err := r.c.dir.RecipientByName(g.GetOwner())
@@ -118,7 +123,10 @@ func (r *run) copyLists() error {
 // the sender asked to hear goes on (RFC 3461 section 5.2.7.1).
 func copyOf(env *mail.Envelope, owner mail.Address, to []mail.Recipient) *mail.Envelope {
 	e := *env
-	e.From, e.Author, e.Recipients, e.Resolved = owner, env.From, to, true
+	e.From = owner
+	e.Author = env.From
+	e.Recipients = to
+	e.Resolved = true
 	e.Return, e.EnvelopeID, e.DeliverBy, e.Notified = "", "", mail.DeliverBy{}, false
 	e.Entry = env.Source()
 	e.FromNode, e.ClientHost, e.ClientName = mail.GUID{}, "", ""

@@ -45,8 +45,12 @@ func (r *run) relay(o *directoryv1.Object, a mail.Address) error {
 		r.tell("%s has its mailbox on %s: it is routed by the address space of that name", a, c.GetMailHost())
 	}
 	r.toForeign(a.Key(), mail.Target{Address: a}, onward(c, a))
+	if len(c.GetCopyTo()) == 0 {
+		return nil
+	}
 	// The node that resolved the message has made the copies. Relay recipients may copy to each other.
-	if len(c.GetCopyTo()) == 0 || r.env.Resolved && len(r.path) == 1 || r.copied[name] {
+	copiedWhenResolved := r.env.Resolved && len(r.path) == 1
+	if copiedWhenResolved || r.copied[name] {
 		return nil
 	}
 	if r.copied == nil {

@@ -41,10 +41,11 @@ func (r *run) refuses(o *directory.Object, a mail.Address) (bool, error) {
 func (r *run) objection(rules *directoryv1.RecipientRestrictions, group bool) (_ mail.Status, why string, _ error) {
 	env := r.env
 	addressed := !group && len(r.path) == 0
+	handedOn := !env.FromNode.IsZero() || env.Scanned
 	switch most := rules.GetMaxReceiveSize(); {
-	case addressed && env.Resolved && (!env.FromNode.IsZero() || env.Scanned):
+	case addressed && env.Resolved && handedOn:
 		return mail.Status{}, "", nil // the node before has judged
-	case env.System && (env.Local || !group && !r.inGroup()):
+	case env.System && env.Local, env.System && !group && !r.inGroup():
 		// A report reaches a person always. To a group it is no more than the mail that it is
 		// about: anybody can write under the address of a closed one.
 		return mail.Status{}, "", nil

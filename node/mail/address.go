@@ -188,7 +188,13 @@ func checkLiteral(d string) error {
 // isTag says whether s is an Ldh-str that begins with a letter; "2001" is not meant as one.
 func isTag(s string) bool {
 	for i := range len(s) {
-		if c := s[i]; c != '-' && !isAlnum(c) || i == 0 && (c == '-' || '0' <= c && c <= '9') {
+		c := s[i]
+		if c != '-' && !isAlnum(c) {
+			return false
+		}
+		isDigit := '0' <= c && c <= '9'
+		isLetter := c != '-' && !isDigit
+		if i == 0 && !isLetter {
 			return false
 		}
 	}

@@ -96,7 +96,11 @@ func (g GUID) String() string {
 func ParseGUID(s string) (GUID, error) {
 	var g GUID
 	bad := fmt.Errorf("GUID %q: must look like 01234567-89ab-cdef-0123-456789abcdef", s)
-	if len(s) != 36 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
+	if len(s) != 36 {
+		return g, bad
+	}
+	dashed := s[8] == '-' && s[13] == '-' && s[18] == '-' && s[23] == '-'
+	if !dashed {
 		return g, bad
 	}
 	if n, err := hex.Decode(g[:], []byte(strings.ReplaceAll(s, "-", ""))); err != nil || n != len(g) {

@@ -44,7 +44,9 @@ var errNotify = errors.New("must be NEVER alone, or SUCCESS, FAILURE, DELAY, eac
 func ParseNotify(s string) (n Notify, err error) {
 	for word := range strings.SplitSeq(s, ",") {
 		bit := notifyBit(word)
-		if bit == 0 || n&(bit|NotifyNever) != 0 || n != 0 && bit == NotifyNever {
+		repeatedOrAfterNever := n&(bit|NotifyNever) != 0
+		neverAfterOthers := n != 0 && bit == NotifyNever
+		if bit == 0 || repeatedOrAfterNever || neverAfterOthers {
 			return 0, errNotify
 		}
 		n |= bit

@@ -19,10 +19,13 @@ func OriginalRecipient(typ, address string) string {
 	b.WriteByte(';')
 	for i := range len(address) {
 		c := address[i]
+		alwaysEscaped := c <= ' ' || c == 0x7f || c == '+' || c == '='
+		escapedInUnitext := alwaysEscaped || c == '\\'
+		escapedInXtext := alwaysEscaped || c > 0x7f
 		switch {
-		case unitext && (c <= ' ' || c == 0x7f || c == '+' || c == '=' || c == '\\'):
+		case unitext && escapedInUnitext:
 			fmt.Fprintf(&b, `\x{%02X}`, c)
-		case !unitext && (c <= ' ' || c >= 0x7f || c == '+' || c == '='):
+		case !unitext && escapedInXtext:
 			fmt.Fprintf(&b, "+%02X", c)
 		default:
 			b.WriteByte(c)

@@ -71,7 +71,8 @@ func ParseStatus(text string) (Status, bool) {
 	var n [3]uint16
 	for i, p := range parts {
 		v, err := strconv.ParseUint(p, 10, 16)
-		if err != nil || v > 999 || len(p) > 1 && p[0] == '0' || p[0] == '+' {
+		leadingZero := len(p) > 1 && p[0] == '0'
+		if err != nil || v > 999 || leadingZero || p[0] == '+' {
 			return Status{}, false
 		}
 		n[i] = uint16(v)

@@ -23,7 +23,7 @@ func Visible(text []byte) []byte {
 		switch {
 		case r == utf8.RuneError && size == 1:
 			dst = fmt.Appendf(dst, `\x%02x`, text[0])
-		case !acts(r) || joins(r) && beyondLatin(last) && beyondLatin(next):
+		case !acts(r) || joinsBeyondLatin(last, r, next):
 			dst = append(dst, text[:size]...)
 		case r > 0xffff:
 			dst = fmt.Appendf(dst, `\u%04x\u%04x`, 0xd800+(r-0x10000)>>10, 0xdc00+(r-0x10000)&0x3ff)
@@ -33,6 +33,11 @@ func Visible(text []byte) []byte {
 		last, text = r, text[size:]
 	}
 	return dst
+}
+
+// joinsBeyondLatin reports whether r is a joiner or non-joiner between two characters of scripts other than Latin.
+func joinsBeyondLatin(last, r, next rune) bool {
+	return joins(r) && beyondLatin(last) && beyondLatin(next)
 }
 
 // plainASCII spares nearly every line of the log the search rune by rune.

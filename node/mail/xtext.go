@@ -44,7 +44,7 @@ const hexDigits = "0123456789ABCDEF"
 // type comes back in upper case, the address decoded.
 func ParseOriginal(s string) (typ, address string, err error) {
 	typ, text, found := strings.Cut(s, ";")
-	if !found || text == "" || typ == "" || strings.Trim(typ, addressTypeOctets) != "" || typ[0] == '-' {
+	if !found || text == "" || !isAddressType(typ) {
 		return "", "", errOriginal
 	}
 	typ = strings.ToUpper(typ)
@@ -61,6 +61,11 @@ func ParseOriginal(s string) (typ, address string, err error) {
 		}
 	}
 	return typ, address, nil
+}
+
+// isAddressType reports whether typ is well formed as the address type of ORCPT.
+func isAddressType(typ string) bool {
+	return typ != "" && strings.Trim(typ, addressTypeOctets) == "" && typ[0] != '-'
 }
 
 const addressTypeOctets = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-"
@@ -82,7 +87,9 @@ func decodeUnitext(s string) (string, error) {
 		}
 		body, rest, found := strings.Cut(s[i:], "}")
 		digits, opened := strings.CutPrefix(body, `\x{`)
-		if !found || !opened || len(digits) < 2 || len(digits) > 6 || len(digits) > 2 && digits[0] == '0' {
+		wrongLength := len(digits) < 2 || len(digits) > 6
+		padded := len(digits) > 2 && digits[0] == '0'
+		if !found || !opened || wrongLength || padded {
 			return "", errOriginal
 		}
 		if strings.Trim(digits, hexDigits) != "" {

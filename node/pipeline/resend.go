@@ -38,7 +38,10 @@ func (p *Pipeline) Resend(m *failed.Message, why string) error {
 		Sender: old.From.String(), Recipients: m.Recipients(), Size: old.Size, Linked: e.ID, Detail: "sent again as " + e.ID.String() + " " + why,
 	}
 	p.events.record(event)
-	event.Kind, event.ID, event.Linked, event.Detail = mail.EventReceive, e.ID, old.ID, "failed message "+old.ID.String()+" sent again "+why+remark
+	event.Kind = mail.EventReceive
+	event.ID = e.ID
+	event.Linked = old.ID
+	event.Detail = "failed message " + old.ID.String() + " sent again " + why + remark
 	event.Sender, event.Recipients, event.Size = e.From.String(), addresses(e.Recipients), e.Size
 	p.events.record(event)
 	p.Queues.Enqueue(e.ID, e)

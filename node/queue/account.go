@@ -22,7 +22,10 @@ func (f *connection) admit(d *delivery) bool {
 				continue
 			}
 			d.Targets = append(d.Targets, targets[p.from:p.from+n]...)
-			p.plan, p.later, p.from, p.to = p.plan[:n], p.plan[n:], len(d.Targets)-n, len(d.Targets)
+			p.later = p.plan[n:]
+			p.plan = p.plan[:n]
+			p.from = len(d.Targets) - n
+			p.to = len(d.Targets)
 			d.parts = append(d.parts, p)
 		}
 	})

@@ -167,7 +167,7 @@ func (se *settler) perform(e schedule.Effect) {
 		se.quarantine.unreadable([]schedule.Taken{{Queue: e.Queue, Ref: e.Ref}}, nil, err)
 		o.settled(Result{Err: err})
 		return
-	case len(w.mine) == 0 || o.idle(w.key) || o.class != nil && o.class(w.msg.env.Size) == w.key.Class.Size:
+	case len(w.mine) == 0 || o.idle(w.key) || w.keepsClass(o):
 		se.unchanged(e.Queue, w.ref)
 		o.settled(Result{Void: true})
 		return
@@ -196,6 +196,11 @@ func (se *settler) perform(e schedule.Effect) {
 			o.Report && unreported(w.msg.env, w.targets, s.commit.Reports)})
 	}
 	se.committer.submit([]*settled{s})
+}
+
+// keepsClass reports whether o sorts mail by size and would leave the entry in its present size class.
+func (w *opened) keepsClass(o *Action) bool {
+	return o.class != nil && o.class(w.msg.env.Size) == w.key.Class.Size
 }
 
 // unchanged puts back an entry that an action did not change.
@@ -243,7 +248,8 @@ func (se *settler) open(e schedule.Effect, o *Action) (*opened, error) {
 	it.details = &details{c: se.c, id: e.Ref.ID}
 	for n, i := range all {
 		it.Target, it.LastErr = w.msg.targets[i], it.Errors[n]
-		if (o.only == nil || o.only(i)) && (o.Match == nil || o.Match(it)) {
+		selected := o.only == nil || o.only(i)
+		if selected && (o.Match == nil || o.Match(it)) {
 			w.mine = append(w.mine, i)
 			w.targets = append(w.targets, it.Target)
 		} else {

@@ -148,7 +148,7 @@ func (cm *committer) commitBatch(ctx context.Context, batch []*settled) bool {
 		case err == nil:
 			cm.committed(batch, finished)
 			return true
-		case (errors.Is(err, spool.ErrInvalid) || errors.Is(err, spool.ErrUnreadable) || damaged(err)) && len(batch) > 1:
+		case blamesOneResult(err) && len(batch) > 1:
 			// One result is at fault, so each is committed separately.
 			for i := range batch {
 				if !cm.commitBatch(ctx, batch[i:i+1]) {
@@ -173,6 +173,11 @@ func (cm *committer) commitBatch(ctx context.Context, batch []*settled) bool {
 		}
 		// The outcomes are facts, so they are written unchanged, whatever an administrator has asked for meanwhile.
 	}
+}
+
+// blamesOneResult reports whether a commit failed because of one result in the batch, and not because of the spool as a whole.
+func blamesOneResult(err error) bool {
+	return errors.Is(err, spool.ErrInvalid) || errors.Is(err, spool.ErrUnreadable) || damaged(err)
 }
 
 // lost quarantines an entry whose message the spool cannot read.

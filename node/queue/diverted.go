@@ -93,7 +93,9 @@ func (d *diversion) event(env *mail.Envelope, now time.Time) mail.Event {
 	if to := d.action.Address; to.IsZero() {
 		e.Status, e.Detail = mail.StatusNoPermission.String(), d.action.words("discarded")
 	} else {
-		e.Kind, e.Linked, e.Detail = mail.EventRedirect, d.copy, d.action.words("to "+to.String())
+		e.Kind = mail.EventRedirect
+		e.Linked = d.copy
+		e.Detail = d.action.words("to " + to.String())
 	}
 	return e
 }

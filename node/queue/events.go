@@ -34,9 +34,12 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		}
 		status := o.Status.String()
 		// Consecutive recipients with the same outcome share an event.
-		if n := len(list); n > 0 && list[n-1].Kind == kind && list[n-1].Status == status && list[n-1].Peer == peer && list[n-1].Detail == o.Text {
-			list[n-1].Recipients = append(list[n-1].Recipients, addressOf(d.Targets[i]))
-			continue
+		if len(list) > 0 {
+			last := &list[len(list)-1]
+			if last.Kind == kind && last.Status == status && last.Peer == peer && last.Detail == o.Text {
+				last.Recipients = append(last.Recipients, addressOf(d.Targets[i]))
+				continue
+			}
 		}
 		e := eventOf(d.Envelope, kind, "QUEUE", o.At)
 		e.Recipients = []string{addressOf(d.Targets[i])}

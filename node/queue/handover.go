@@ -18,7 +18,11 @@ const (
 // handOver moves an entry that a smart host has refused to a queue whose key records the refusal. Routing sends that queue
 // to another bridgehead whenever one is available. The result is nil if the entry was quarantined instead.
 func (se *settler) handOver(s *settled, d *delivery, p part, hop mail.Hop, now time.Time) *settled {
-	if s == nil || p.held.Why == "" || s.next == nil || s.to != "" || len(p.later) > 0 || se.c.Refused == nil {
+	if s == nil || p.held.Why == "" || se.c.Refused == nil {
+		return s
+	}
+	staysWhole := s.next != nil && s.to == "" && len(p.later) == 0
+	if !staysWhole {
 		return s
 	}
 	key, err := schedule.ParseName(p.queue)

@@ -43,7 +43,8 @@ func (r *Runner) Inherit(env *mail.Envelope, content io.Reader, progress []byte,
 	} else if len(progress) == 0 {
 		all = orders.stage(env)
 	}
-	if !p.Planned && all == nil && (orders.stopQueues() || len(from.Rules) > 0) {
+	needsTargets := !p.Planned && all == nil
+	if needsTargets && (orders.stopQueues() || len(from.Rules) > 0) {
 		if err := r.predictTargets(env, p, from.Keeper); err != nil {
 			all = &schedule.Note{Reason: "it is not known whether it stood still before the takeover: " + err.Error()}
 		}

@@ -97,7 +97,9 @@ func (rd *reader) intakeInfo(now time.Time) []schedule.Info {
 	}
 	for _, m := range rd.quarantine.Quarantined() {
 		if m.Queue == schedule.IDPoison {
-			poison.State, poison.Messages, poison.OldestAge = schedule.Frozen, poison.Messages+1, max(poison.OldestAge, now.Sub(m.Created))
+			poison.State = schedule.Frozen
+			poison.Messages++
+			poison.OldestAge = max(poison.OldestAge, now.Sub(m.Created))
 			poison.WaitingFor = "an administrator: what processes these messages crashed on them twice; postroadctl queue retry poison"
 		}
 	}

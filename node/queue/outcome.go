@@ -241,8 +241,7 @@ func (se *settler) report(d *delivery, outcomes []mail.Outcome, hop mail.Hop) ([
 			switch {
 			case o.Result == mail.Failed && !o.Discarded:
 				failed.add(d.Targets[i], o)
-			case o.Result == mail.Delivered && d.Targets[i].Notify.WantsSuccess() && (o.Relayed || final(hop)),
-				o.Result == mail.Delivered && o.Traced && d.Targets[i].Notify&mail.NotifyNever == 0:
+			case o.Result == mail.Delivered && successReportDue(&d.Targets[i], &o, hop):
 				done.add(d.Targets[i], o)
 			}
 		}
@@ -264,6 +263,14 @@ func (se *settler) report(d *delivery, outcomes []mail.Outcome, hop mail.Hop) ([
 		reports = append(reports, list...)
 	}
 	return reports, nil
+}
+
+// successReportDue reports whether this server has to tell the sender that a target was delivered or relayed.
+func successReportDue(t *mail.Target, o *mail.Outcome, hop mail.Hop) bool {
+	if t.Notify.WantsSuccess() && (o.Relayed || final(hop)) {
+		return true
+	}
+	return o.Traced && t.Notify&mail.NotifyNever == 0
 }
 
 // final reports whether a delivery over the hop is the last one, so that success is reported here (RFC 3461 section 5.2.1).

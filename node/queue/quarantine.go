@@ -270,7 +270,9 @@ func (q *quarantine) info(now time.Time) schedule.Info {
 		if m.Queue != schedule.IDQuarantine {
 			continue
 		}
-		info.State, info.Messages, info.OldestAge = schedule.Frozen, info.Messages+1, max(info.OldestAge, now.Sub(m.Created))
+		info.State = schedule.Frozen
+		info.Messages++
+		info.OldestAge = max(info.OldestAge, now.Sub(m.Created))
 		info.WaitingFor = "an administrator: they cannot be read; postroadctl queue quarantine release or delete"
 	}
 	return info

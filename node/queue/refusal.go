@@ -18,7 +18,8 @@ func (f *connection) smartHost() bool { return f.hop.Kind == mail.HopSmartHost &
 // refusal returns the meaning of an outcome if it is a smart host's refusal of our account.
 // The same words from a recipient's own mail host say nothing about an account of ours.
 func (f *connection) refusal(o *mail.Outcome) (r schedule.Refusal, ok bool) {
-	if o.Result == mail.Delivered || o.Reply == nil || o.Quarantine || !f.smartHost() || f.c.Refusal == nil {
+	refused := o.Result != mail.Delivered && o.Reply != nil && !o.Quarantine
+	if !refused || !f.smartHost() || f.c.Refusal == nil {
 		return r, false
 	}
 	return f.c.Refusal(*o.Reply)

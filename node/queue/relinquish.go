@@ -80,7 +80,8 @@ func (r *Runner) relinquish(ctx context.Context, id mail.ID, to string, queued f
 			tell = sync.OnceFunc(func() { e.At = r.c.Now(); r.c.Events(e) })
 		}
 		_, notAside := r.c.Store.AsideNote(spool.ID(id))
-		if len(st.Entries) == 0 || round > 0 && notAside == nil || round == relinquishRounds {
+		setAsideMeanwhile := round > 0 && notAside == nil
+		if len(st.Entries) == 0 || setAsideMeanwhile || round == relinquishRounds {
 			if err = r.relinquishWhole(id, st.Entries); err == nil {
 				tell()
 			}

@@ -225,7 +225,9 @@ func (r *record) describe() Message {
 	m := envelopeMessage(r.env, r.at.ID)
 	m.ID, m.Created = r.id, r.created()
 	m.Size = max(m.Size, r.st.BodySize)
-	m.Recipients, m.State, m.Priority = r.recipients(), r.state(), r.env.Priority
+	m.Recipients = r.recipients()
+	m.State = r.state()
+	m.Priority = r.env.Priority
 	m.Kind, m.NextHop, m.Connector, m.Destination = r.at.Kind, r.at.NextHop, r.at.Connector, r.at.destination
 	m.VirtualServer = r.at.VirtualServer
 	m.Attempts, m.LastError = r.attempts()

@@ -58,7 +58,10 @@ func (r *Runner) reclass(ctx context.Context, limits []int64, least int64) error
 			continue
 		}
 		k, err := schedule.ParseName(q.Name)
-		if err == nil && k.Destination.Place != mail.PlaceLocal && (k.Class.Size == 0 || k.Class.Size > least) {
+		if err != nil || k.Destination.Place == mail.PlaceLocal {
+			continue
+		}
+		if k.Class.Size == 0 || k.Class.Size > least {
 			ids = append(ids, q.ID)
 		}
 	}

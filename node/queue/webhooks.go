@@ -121,7 +121,9 @@ func (c *Config) planNotes(env *mail.Envelope, p *Plan, targets []mail.Target, g
 // actionNotes returns the notes for an action that ends or holds targets. Mail that is redirected goes on, and gives none.
 func (c *Config) actionNotes(env *mail.Envelope, o *Action, targets []mail.Target) []spool.Note {
 	switch {
-	case !c.heard(env) || o.ceded || o.Diverts && !o.Address.IsZero():
+	case !c.heard(env) || o.ceded:
+		return nil
+	case o.Diverts && !o.Address.IsZero():
 		return nil
 	case o.Diverts:
 		return c.notes(mail.DeliveryBounced, env, mail.Delete(mail.StatusNoPermission, "discarded by a rule"), 0, targets...)

@@ -196,7 +196,8 @@ func (o *owner) checkPeers() (paused bool) {
 		if stoodStill {
 			p.hangUp(errStoodStill)
 		}
-		if stoodStill || p.alive && !was && !o.core.KeeperState(g).Listed {
+		cameBack := p.alive && !was
+		if stoodStill || cameBack && !o.core.KeeperState(g).Listed {
 			p.mustRelist = true
 			pace.Wake(p.redial)
 		}

@@ -86,7 +86,8 @@ func (r *requester) send() (more bool, err error) {
 	if r.released && state.Unanswered == 0 {
 		return false, errDrained
 	}
-	if r.released || state.Unanswered >= fullWindow || state.Unanswered >= window && r.octets < pieceSize {
+	windowFull := state.Unanswered >= fullWindow || state.Unanswered >= window && r.octets < pieceSize
+	if r.released || windowFull {
 		return false, nil
 	}
 	r.req, r.content, r.marked, r.octets, r.unmarked = &secondcopyv1.KeepRequest{}, r.content[:0], r.marked[:0], 0, false

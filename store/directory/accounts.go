@@ -71,7 +71,8 @@ func usableKeys(k *directoryv1.ScramKeys) bool {
 func fixedSalt() []byte { return make([]byte, saltSize) }
 
 func (c *checker) account(a *directoryv1.Account) {
-	if a.GetPassword() == "" && a.GetKeys() == nil && len(a.GetPrincipals()) == 0 && !a.GetDovecot() && !c.offline {
+	canSignIn := a.GetPassword() != "" || a.GetKeys() != nil || len(a.GetPrincipals()) > 0 || a.GetDovecot()
+	if !canSignIn && !c.offline {
 		c.failf("password", "is missing; write one, it is stored as SCRAM keys only")
 	}
 	if a.GetDovecot() && (a.GetPassword() != "" || a.GetKeys() != nil) {

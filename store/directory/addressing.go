@@ -186,7 +186,9 @@ func (a *Addressing) serves(o *Object) bool {
 
 // give changes a recipient's addresses. take says whether one is free, which it is no longer then.
 func (a *Addressing) give(o *Object, take func(addressKey string) bool) {
-	r, meta, p := o.GetRecipient(), o.Metadata, a.policyOf(o)
+	r := o.GetRecipient()
+	meta := o.Metadata
+	p := a.policyOf(o)
 	due := make([]string, len(p.templates))
 	for i, t := range p.templates {
 		due[i] = a.addressBy(t, o, take)

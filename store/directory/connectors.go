@@ -274,7 +274,11 @@ func (c *checker) isOwnHost(h, server string) bool {
 	}
 	for _, o := range c.byKind[KindVirtualServer] {
 		v := o.GetVirtualServer()
-		if v.GetServer() == server && (slices.Contains(v.GetBindings(), target) || (v.GetFqdn() != "" && DomainKey(host) == DomainKey(v.GetFqdn()))) {
+		if v.GetServer() != server {
+			continue
+		}
+		sameName := v.GetFqdn() != "" && DomainKey(host) == DomainKey(v.GetFqdn())
+		if slices.Contains(v.GetBindings(), target) || sameName {
 			return true
 		}
 	}

@@ -243,7 +243,8 @@ func IsSiteAddress(ip netip.Addr) bool {
 // DeviceName proposes a name for a device: the first label of its host name, or else its address.
 func DeviceName(host string, ip netip.Addr) string {
 	label, _, _ := strings.Cut(strings.ToLower(host), ".")
-	if ValidName(label) && len(label) < 64 && strings.ContainsFunc(label, unicode.IsLetter) && label != "localhost" && label != "unknown" {
+	placeholder := label == "localhost" || label == "unknown"
+	if ValidName(label) && len(label) < 64 && strings.ContainsFunc(label, unicode.IsLetter) && !placeholder {
 		return label
 	}
 	return "device-" + strings.Trim(strings.NewReplacer(".", "-", ":", "-").Replace(ip.WithZone("").String()), "-")

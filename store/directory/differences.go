@@ -158,7 +158,9 @@ func entryName(fd protoreflect.FieldDescriptor, v protoreflect.Value) string {
 		return entry.Get(address).String()
 	}
 	for i := range fields.Len() {
-		if id := fields.Get(i); entry.Has(id) && !id.IsList() && (id.Kind() == protoreflect.StringKind || id.Enum() != nil) {
+		id := fields.Get(i)
+		isText := id.Kind() == protoreflect.StringKind || id.Enum() != nil
+		if entry.Has(id) && !id.IsList() && isText {
 			return entryName(id, entry.Get(id))
 		}
 	}

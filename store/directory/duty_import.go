@@ -64,7 +64,10 @@ func foreignField(ch Change) (first string) {
 	for edit, value := range editable(ch.After) {
 		path, _, _ := strings.Cut(edit, "=")
 		covers := func(f string) bool { return f == path || strings.HasSuffix(f, ".") && strings.HasPrefix(path, f) }
-		if was[edit] != value && !slices.ContainsFunc(sourceFields, covers) && (first == "" || path < first) {
+		if was[edit] == value || slices.ContainsFunc(sourceFields, covers) {
+			continue
+		}
+		if first == "" || path < first {
 			first = path
 		}
 	}

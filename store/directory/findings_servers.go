@@ -71,7 +71,8 @@ func wideNetworks(networks []string, right string) string {
 // isWideNetwork also catches a slip such as 172.16.0.0/8, which reaches beyond the private range.
 func isWideNetwork(text string) bool {
 	p, err := netip.ParsePrefix(text)
-	if err != nil || p.Bits() >= 32 || p.Addr().Is4() && p.Bits() >= 16 {
+	narrow := p.Bits() >= 32 || p.Addr().Is4() && p.Bits() >= 16
+	if err != nil || narrow {
 		return false
 	}
 	return !slices.ContainsFunc([]string{"10.0.0.0/8", "127.0.0.0/8", "172.16.0.0/12", "100.64.0.0/10", "fc00::/7", "fe80::/10"}, func(s string) bool {

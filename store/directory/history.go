@@ -215,8 +215,11 @@ func (h History) Conflicts(ch Change, seen int64) (conflicts []*directoryv1.Conf
 	last := h.lastEdits()
 	for _, d := range differences(ch.Before, ch.After) {
 		e := last(d.field, d.was)
+		if e.GetRevision() <= seen || len(conflicts) > maxConflicts {
+			continue
+		}
 		// A file that never had the object cannot miss a field that went with an earlier deletion.
-		if e.GetRevision() <= seen || e.Scope == scopeDeleted && seen == 0 || len(conflicts) > maxConflicts {
+		if e.Scope == scopeDeleted && seen == 0 {
 			continue
 		}
 		switch {

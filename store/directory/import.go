@@ -270,7 +270,9 @@ func (im *importer) build() {
 
 // update keeps of a stored recipient what a person has set and what the source does not speak of.
 func (im *importer) update(r *importRow) {
-	meta, was, adopted := r.next.Metadata, r.current.GetMetadata().GetSource(), !im.owns(r.current)
+	meta := r.next.Metadata
+	was := r.current.GetMetadata().GetSource()
+	adopted := !im.owns(r.current)
 	meta.Source.Edited = slices.Clone(was.GetEdited())
 	if !adopted {
 		meta.Label = r.current.Metadata.Label
@@ -303,8 +305,9 @@ func (im *importer) unfit(o *Object) string {
 		return "has no address, and no RecipientPolicy makes one; give it one"
 	}
 	// Every aliases file has "postmaster: root".
-	if named := im.conf.Organization().Spec.GetPostmaster(); named != "" && !HasAddress(r, named) && strings.HasPrefix(PrimaryKey(r), "postmaster@") &&
-		r.GetContact() != nil && im.addressing.ours(PrimaryKey(r)) {
+	named := im.conf.Organization().Spec.GetPostmaster()
+	otherPostmaster := named != "" && !HasAddress(r, named) && strings.HasPrefix(PrimaryKey(r), "postmaster@")
+	if otherPostmaster && r.GetContact() != nil && im.addressing.ours(PrimaryKey(r)) {
 		return fmt.Sprintf("would take the mail of %s, the Organization's postmaster; leave it out, or change that one", named)
 	}
 	// It would swallow our mail to somebody's private address.

@@ -74,7 +74,10 @@ func (im *importer) routeOutside(r *importRow) {
 	e := r.entry.GetElsewhere()
 	target := printable(e.GetTargetAddress())
 	atItsHost := domainOf(target) == DomainKey(r.spec.GetMailbox().GetHomeServer())
-	if r.spec.GetMailbox() != nil && target != "" && !atItsHost && !im.addressing.ours(target) && slices.ContainsFunc(r.spec.Addresses, im.addressing.ours) {
+	if r.spec.GetMailbox() == nil || target == "" || atItsHost {
+		return
+	}
+	if !im.addressing.ours(target) && slices.ContainsFunc(r.spec.Addresses, im.addressing.ours) {
 		r.spec.Type = &directoryv1.Recipient_Contact{Contact: &directoryv1.Contact{TargetAddress: target}}
 	}
 }

@@ -78,7 +78,9 @@ func (m matcher) add(o *Object) {
 func (m matcher) unmoved(r *importRow) (list []*Object) {
 	dn, primary := r.entry.GetDn(), PrimaryKey(r.entry.GetRecipient())
 	for _, o := range m.byAddress.get(primary) {
-		if dn != "" && strings.EqualFold(o.Metadata.Source.GetDn(), dn) || dn == "" && r.lost[primary] && m.held[PrimaryKey(r.spec)] == o.Metadata.Name {
+		sameDN := dn != "" && strings.EqualFold(o.Metadata.Source.GetDn(), dn)
+		hasSecondAddress := dn == "" && r.lost[primary] && m.held[PrimaryKey(r.spec)] == o.Metadata.Name
+		if sameDN || hasSecondAddress {
 			list = append(list, o)
 		}
 	}
@@ -151,10 +153,12 @@ func sameGivenName(a, b *directoryv1.Recipient) bool {
 func (im *importer) mayBe(r *importRow, o *Object) bool {
 	source, id := o.GetMetadata().GetSource(), printable(r.entry.GetId())
 	sameDN := source.GetDn() != "" && strings.EqualFold(r.entry.GetDn(), source.GetDn())
+	aliasOfOne := r.spec.GetContact() != nil && !im.req.GetPrune() && !sameDN
+	isAlias := r.spec.GetGroup() != nil || aliasOfOne
 	switch {
 	case im.owns(o) && id != "" && id == source.GetId():
 		return true
-	case (r.spec.GetGroup() != nil || r.spec.GetContact() != nil && !im.req.GetPrune() && !sameDN) && o.GetRecipient().GetMailbox() != nil:
+	case isAlias && o.GetRecipient().GetMailbox() != nil:
 		return false // the alias "ada: ada, bob" is not to replace ada
 	case !im.owns(o):
 		return im.req.GetAdopt() && im.config[Key{KindDirectorySource, source.GetName()}] == nil

@@ -56,7 +56,9 @@ func (im *importer) outsiders() (contacts []*directoryv1.ImportEntry) {
 			known[AddressKey(a)] = true
 			shared, ours := im.check.domains[domainOf(a)]
 			o := im.stored[im.held[AddressKey(a)]]
-			if ours && !shared || o != nil && (!im.req.GetPrune() || !im.owns(o)) {
+			authoritative := ours && !shared
+			staysStored := o != nil && (!im.req.GetPrune() || !im.owns(o))
+			if authoritative || staysStored {
 				continue
 			}
 			contacts = append(contacts, &directoryv1.ImportEntry{Place: cmp.Or(e.GetPlace(), e.GetDn()), Recipient: &directoryv1.Recipient{
@@ -183,7 +185,8 @@ func (r *importRow) found(field string, find func(string) string, references ...
 
 func (r *importRow) resolve(find func(string) string) {
 	next := r.next.GetRecipient()
-	if g, said := next.GetGroup(), r.spec.GetGroup(); g != nil {
+	if g := next.GetGroup(); g != nil {
+		said := r.spec.GetGroup()
 		g.Members = append(g.Members, r.found("group.members", find, said.GetMembers()...)...)
 		for _, name := range r.found("group.owner", find, said.GetOwner()) {
 			g.Owner = cmp.Or(g.Owner, name)
@@ -200,7 +203,8 @@ func (r *importRow) resolve(find func(string) string) {
 		}
 		return name
 	}
-	if x, said := next.GetRestrictions(), r.spec.GetRestrictions(); said != nil {
+	if said := r.spec.GetRestrictions(); said != nil {
+		x := next.GetRestrictions()
 		x.RejectFrom = append(x.RejectFrom, r.found("restrictions.rejectFrom", sender, said.RejectFrom...)...)
 		x.AcceptFrom = append(x.AcceptFrom, r.found("restrictions.acceptFrom", sender, said.AcceptFrom...)...)
 		if len(x.AcceptFrom) == 0 && len(said.AcceptFrom) > 0 {

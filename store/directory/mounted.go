@@ -56,7 +56,9 @@ func (h History) KeepEmergencies(ch Change) (_ Change, warnings []Problem) {
 	}
 	last, before, after := h.lastEdits(), specOf(ch.Before), specOf(ch.After)
 	for _, fd := range emergencyFields(before) {
-		if e := last(fd.JSONName(), false); before.Has(fd) && !after.Has(fd) && e != nil && !e.Mounted && e.Scope != scopeDeleted {
+		e := last(fd.JSONName(), false)
+		setByPerson := e != nil && !e.Mounted && e.Scope != scopeDeleted
+		if before.Has(fd) && !after.Has(fd) && setByPerson {
 			after.Set(fd, before.Get(fd))
 			if fd.Message() == nil {
 				warnings = append(warnings, NewProblem(ch.Key(), fd.JSONName(), "was set with a command, and stays until a command takes it back"))

@@ -15,7 +15,7 @@ import (
 )
 
 func (c *checker) policy(p *directoryv1.RecipientPolicy) {
-	if s := p.GetTagSeparator(); s != "" && s != noSeparator && (len(s) != 1 || !strings.Contains("+-=_#", s)) {
+	if s := p.GetTagSeparator(); s != "" && s != noSeparator && !isTagSeparator(s) {
 		c.failf("tagSeparator", `is %q, must be one of + - = _ # or none; leave it out for "+"`, s)
 	}
 	c.templates(p)
@@ -31,6 +31,9 @@ func (c *checker) policy(p *directoryv1.RecipientPolicy) {
 		c.mailDomain(at, d.GetDomain())
 	}
 }
+
+// isTagSeparator reports whether s is one of the characters that may separate a tag from the local part.
+func isTagSeparator(s string) bool { return len(s) == 1 && strings.Contains("+-=_#", s) }
 
 func (c *checker) mailDomain(field, domain string) {
 	c.hostname(field, domain)
@@ -137,7 +140,8 @@ func HostPort(text string) (string, error) {
 		host, port = strings.Trim(text, "[]"), "25"
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
-	if err != nil || n == 0 || net.ParseIP(host) == nil && mail.CheckDomain(host) != nil {
+	isHost := net.ParseIP(host) != nil || mail.CheckDomain(host) == nil
+	if err != nil || n == 0 || !isHost {
 		return "", fmt.Errorf("%q must be connector:NAME, or a host name or address with or without a port", shown(text))
 	}
 	return net.JoinHostPort(strings.ToLower(host), port), nil

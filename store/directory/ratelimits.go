@@ -6,6 +6,8 @@ import (
 	"time"
 	"unicode"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"github.com/postroad/postroad/internal/syntax"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
@@ -38,12 +40,17 @@ func (c *checker) rateLimits(v *directoryv1.VirtualServer) {
 			l.GetAction() == directoryv1.RateLimitAction_RATE_LIMIT_ACTION_HOLD) {
 			c.failf(at+".connections", "needs per: client and the action defer, because a new connection has no account and no mail; write a limit of its own")
 		}
-		if p := l.GetPeriod(); p != nil && (p.CheckValid() != nil || p.AsDuration() < time.Second || p.AsDuration() > MaxRatePeriod) {
+		if p := l.GetPeriod(); p != nil && !durationBetween(p, time.Second, MaxRatePeriod) {
 			c.failf(at+".period", "is %s, must be 1s to 168h; leave it out for 1h", syntax.FormatTime(p.AsDuration()))
 		}
 		c.clientsOrAccounts(at+".only", l.GetOnly())
 		c.clientsOrAccounts(at+".except", l.GetExcept())
 	}
+}
+
+// durationBetween reports whether d is valid and lies between least and most, inclusive.
+func durationBetween(d *durationpb.Duration, least, most time.Duration) bool {
+	return d.CheckValid() == nil && d.AsDuration() >= least && d.AsDuration() <= most
 }
 
 // clientsOrAccounts checks a list of networks and account names. The accounts need not exist, because
@@ -56,7 +63,8 @@ func (c *checker) clientsOrAccounts(field string, list []string) {
 		first, _, _ := strings.Cut(entry, "-")
 		_, notRange := netip.ParseAddr(first)
 		dotted := strings.Contains(entry, ".") && strings.Trim(entry, "0123456789.") == ""
-		if entry == "" || notRange == nil || dotted || strings.ContainsAny(entry, `/:*,\`) || strings.ContainsFunc(entry, unicode.IsControl) {
+		mistypedNetwork := notRange == nil || dotted || strings.ContainsAny(entry, `/:*,\`)
+		if entry == "" || mistypedNetwork || strings.ContainsFunc(entry, unicode.IsControl) {
 			c.failf(item(field, i), "is %q, must be an IP address, a network or the name of an account; write it like 192.0.2.0/24 or newsletter", entry)
 		}
 	}

@@ -150,7 +150,9 @@ func (c *checker) ownDomain(r *directoryv1.Recipient) {
 		typ, rest := AddressType(a)
 		parsed, err := mail.ParseAddress(rest)
 		key := DomainKey(parsed.Domain)
-		if _, ours := c.domains[key]; typ == TypeSMTP && err == nil && !ours && !c.foreignDomains[key] && !c.namesHost(r.GetMailbox().GetHomeServer(), key) {
+		_, ours := c.domains[key]
+		foreign := typ == TypeSMTP && err == nil && !ours
+		if foreign && !c.foreignDomains[key] && !c.namesHost(r.GetMailbox().GetHomeServer(), key) {
 			c.foreignDomains[key] = true
 			c.warnf(item("addresses", i), "the domain %s is in no RecipientPolicy, yet mail for this address stays here and never reaches that domain; "+
 				"add the domain to one, or remove the address", parsed.Domain)

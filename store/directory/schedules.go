@@ -53,7 +53,8 @@ func (w *Week) add(s string) bool {
 	a, b, ok := strings.Cut(times, "-")
 	from, ok1 := quarterOf(a)
 	to, ok2 := quarterOf(b)
-	if !ok || !ok1 || !ok2 || from == to || from == 24*4 {
+	parsed := ok && ok1 && ok2
+	if !parsed || from == to || from == 24*4 {
 		return false
 	}
 	if to < from {

@@ -62,7 +62,9 @@ func (c *checker) oauth(field string, cr *directoryv1.OutboundCredentials) {
 	c.secretFile(field+".secretFile", o.GetSecretFile())
 	c.secretFile(field+".serviceAccountFile", o.GetServiceAccountFile())
 	c.keyPair(field, o.GetCertificateFile(), o.GetKeyFile())
-	if u, err := url.Parse(o.GetTokenUrl()); o.GetTokenUrl() != "" && (err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil) {
+	u, err := url.Parse(o.GetTokenUrl())
+	validURL := err == nil && u.Scheme == "https" && u.Host != "" && u.User == nil
+	if o.GetTokenUrl() != "" && !validURL {
 		c.failf(field+".tokenUrl", "must be an https URL without a user or password; write it like https://login.example.com/token")
 	}
 	bySecret, byCertificate := o.GetSecretFile() != "", o.GetCertificateFile()+o.GetKeyFile() != ""

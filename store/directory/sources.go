@@ -45,7 +45,7 @@ func bracketed(filter string) string {
 // SourceAddress gives the "host:port" of an LDAP URL, and whether TLS begins at once.
 func SourceAddress(text string) (address string, ldaps bool, err error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "ldap" && u.Scheme != "ldaps" || !validHost(u.Hostname()) || u.Port() != "" && !validPort(u.Port()) {
+	if err != nil || !namesLDAPServer(u) {
 		return "", false, errors.New("must be ldaps://HOST or ldap://HOST, with a port if need be; write it like ldaps://dc1.corp.example")
 	}
 	if u.User != nil || strings.TrimPrefix(u.Path, "/")+u.RawQuery+u.Fragment != "" {
@@ -56,6 +56,13 @@ func SourceAddress(text string) (address string, ldaps bool, err error) {
 		port = ldap.DefaultLdapsPort
 	}
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port)), ldaps, nil
+}
+
+// namesLDAPServer reports whether a URL has an LDAP scheme, a valid host, and either no port or a valid one.
+func namesLDAPServer(u *url.URL) bool {
+	isLDAP := u.Scheme == "ldap" || u.Scheme == "ldaps"
+	portFits := u.Port() == "" || validPort(u.Port())
+	return isLDAP && validHost(u.Hostname()) && portFits
 }
 
 // ParseFingerprint reads the SHA-256 fingerprint of a certificate, also as openssl prints it:

@@ -27,7 +27,11 @@ func (c *Configuration) ReverseSRS(a mail.Address, now time.Time) (to mail.Addre
 	}
 	ours, shared := c.Domain(a.Domain)
 	to, invalid = srs.Reverse(c.srs.GetSecrets(), a.Local, now)
-	if !ours || invalid != nil && (shared || DomainKey(a.Domain) != DomainKey(c.srs.GetDomain())) {
+	if !ours {
+		return mail.Address{}, false, nil
+	}
+	madeElsewhere := invalid != nil && (shared || DomainKey(a.Domain) != DomainKey(c.srs.GetDomain()))
+	if madeElsewhere {
 		return mail.Address{}, false, nil
 	}
 	return to, true, invalid

@@ -135,7 +135,9 @@ var ligatures = strings.NewReplacer("ä", "ae", "ö", "oe", "ü", "ue", "ß", "s
 // transliterate gives a name in characters that every mail system takes; others vanish.
 func transliterate(name string) string {
 	return strings.Map(func(r rune) rune {
-		if 'a' <= r && r <= 'z' || '0' <= r && r <= '9' || strings.ContainsRune(".-_", r) {
+		letter := 'a' <= r && r <= 'z'
+		digit := '0' <= r && r <= '9'
+		if letter || digit || strings.ContainsRune(".-_", r) {
 			return r
 		}
 		return -1

@@ -227,7 +227,7 @@ func (c *checker) clientWait(field string, period *durationpb.Duration) {
 
 func (c *checker) recipientFilter(f *directoryv1.RecipientFilter) {
 	c.addressesOrDomains("recipientFilter.refused", f.GetRefused())
-	if d := f.GetTarpit(); d != nil && (d.CheckValid() != nil || d.AsDuration() < 0 || d.AsDuration() > maxTarpit) {
+	if d := f.GetTarpit(); d != nil && !durationBetween(d, 0, maxTarpit) {
 		c.failf("recipientFilter.tarpit", "must be 0s to %s: clients give up; shorten it", syntax.FormatTime(maxTarpit))
 	}
 }
@@ -355,8 +355,8 @@ func (c *checker) relay(v *directoryv1.VirtualServer) {
 	})
 	c.networks("relay.networks", r.GetNetworks())
 	c.clientDomains("relay.domains", r.GetDomains())
-	if r.GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED && !RelaysForClients(v) &&
-		(r.GetAllExcept() || len(r.GetNetworks())+len(r.GetDomains()) == 0) {
+	listsClients := !r.GetAllExcept() && len(r.GetNetworks())+len(r.GetDomains()) > 0
+	if r.GetScanner() != directoryv1.Scanner_SCANNER_UNSPECIFIED && !RelaysForClients(v) && !listsClients {
 		c.warnf("relay.scanner", "needs the addresses of the scanners; write them in relay.networks, without allExcept")
 	}
 	if r.GetForce() {

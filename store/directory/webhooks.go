@@ -78,9 +78,14 @@ func (c *checker) webhookURL(w *directoryv1.Webhook) {
 	case (w.GetUrl() == "") == (w.GetUrlFile() == ""):
 		c.failf("url", "must be set, or else urlFile; write exactly one of them")
 	case w.GetUrl() == "":
-	case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "":
+	case err != nil || !namesWebServer(u):
 		c.failf("url", "is no HTTP or HTTPS URL; write it like https://shop.example.com/hooks/mail")
 	case u.User != nil || u.RawQuery != "":
 		c.failf("url", "has a user or a query, which may be a secret; write the URL into a file, and name that in urlFile")
 	}
+}
+
+// namesWebServer reports whether a URL is an HTTP or HTTPS URL with a host.
+func namesWebServer(u *url.URL) bool {
+	return (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != ""
 }

@@ -151,7 +151,8 @@ func remaining(u *directoryv1.Unconfirmed, now time.Time, starting bool, late ti
 	within := time.Duration(u.GetWithinS()) * time.Second
 	until, err := time.Parse(time.RFC3339, u.GetUntil())
 	left := until.Sub(now)
-	if err != nil || left > within || !starting && left < within-late-time.Second {
+	wrongClock := left > within || !starting && left < within-late-time.Second
+	if err != nil || wrongClock {
 		return within
 	}
 	return max(left, 0)

@@ -78,7 +78,8 @@ func (d *Directory) findConflicts(ctx context.Context, p *plan, ask *directoryv1
 	}
 	for i, ch := range p.changes {
 		// An older console creates objects with a request that looks like one from standard input.
-		if p.file(i) == nil || ch.Before == ch.After || ch.Before == nil && len(ask.GetFiles()) == 0 && ask.GetFilesId() == "" {
+		createdWithoutFile := ch.Before == nil && len(ask.GetFiles()) == 0 && ask.GetFilesId() == ""
+		if p.file(i) == nil || ch.Before == ch.After || createdWithoutFile {
 			continue
 		}
 		if err := d.catchUp(ctx, p, ch); err != nil {
@@ -139,7 +140,8 @@ func (c *conflictCheck) check(ch directory.Change, h *history, file *directoryv1
 		c.unrecorded = append(c.unrecorded, h.Unrecorded(ch, seen)...)
 	}
 	c.refuse = c.refuse || len(ch.Conflicts) > 0 && (c.protected || outdated)
-	if outdated && (seen == 0 || seen < h.Since) && c.unknown == nil {
+	beforeHistory := seen == 0 || seen < h.Since
+	if outdated && beforeHistory && c.unknown == nil {
 		c.unknown = fmt.Errorf("%s: %w (revision %d was read, %d is current), or use --overwrite", ch.Key(), directory.ErrConflict, read, has)
 	}
 	return ch

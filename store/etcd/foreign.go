@@ -121,7 +121,10 @@ func (d *Directory) avoidForeign(ctx context.Context) (found bool) {
 	gone := !slices.ContainsFunc(candidates, own)
 	d.own.avoided = nil
 	for _, e := range candidates {
-		if wasForeign := slices.Contains(before, e); !gone && !own(e) && (wasForeign || answers[e].err == nil) {
+		if gone || own(e) {
+			continue
+		}
+		if wasForeign := slices.Contains(before, e); wasForeign || answers[e].err == nil {
 			d.own.avoided = append(d.own.avoided, e)
 			if !wasForeign {
 				found = true

@@ -94,7 +94,9 @@ func (p *plan) history(ch directory.Change) *history {
 func (d *Directory) catchUp(ctx context.Context, p *plan, ch directory.Change) error {
 	h := p.history(ch)
 	revision := ch.Before.GetMetadata().GetRevision()
-	if h.complete || ch.Before == nil && h.IsDeleted() || ch.Before != nil && revision <= h.revision {
+	knowsDeletion := ch.Before == nil && h.IsDeleted()
+	knowsRevision := ch.Before != nil && revision <= h.revision
+	if h.complete || knowsDeletion || knowsRevision {
 		return nil
 	}
 	h.complete = true

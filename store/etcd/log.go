@@ -120,7 +120,9 @@ func (d *Directory) describe(ctx context.Context, r *record, p *plan) error {
 	if err != nil {
 		return err
 	}
-	r.entry, r.undo, p.record = string(b), string(undo), r
+	r.entry = string(b)
+	r.undo = string(undo)
+	p.record = r
 	if p.entries >= logEntries+logSlack || len(undo) > smallUndo {
 		r.forget, err = d.oldest(ctx, int64(len(undo)))
 	}

@@ -18,7 +18,8 @@ const manyOps = 1000
 func (d *Directory) sendPatiently(ctx context.Context, t *transaction) (int64, error) {
 	resp, err := d.send(ctx, t)
 	copies := 1
-	for ; errors.Is(err, directory.ErrUnavailable) && ctx.Err() == nil && len(t.thens) > manyOps && t.record != nil && copies < patience; copies++ {
+	resendable := len(t.thens) > manyOps && t.record != nil
+	for ; errors.Is(err, directory.ErrUnavailable) && ctx.Err() == nil && resendable && copies < patience; copies++ {
 		resp, err = d.send(ctx, t)
 	}
 	var revision int64

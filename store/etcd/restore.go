@@ -68,7 +68,8 @@ func (d *Directory) Restore(ctx context.Context, origin *directoryv1.BackupOrigi
 			}
 			changes = p.changes
 		}
-		if dryRun || len(p.changes) == 0 && len(earlier) == 0 && len(shut) == 0 {
+		nothingToWrite := len(p.changes) == 0 && len(earlier) == 0 && len(shut) == 0
+		if dryRun || nothingToWrite {
 			return changes, p.revision, nil
 		}
 		revision, err := d.logged(ctx, r, p, func() (int64, error) { return d.commitRestore(ctx, p, earlier, shut) })

@@ -92,7 +92,11 @@ func findHeader(text string, headers *people.Headers) (best header) {
 				continue
 			}
 			known := headers.Known(r.cells)
-			if known > best.known || known > 0 && known == best.known && (r.line == best.line && len(r.cells) > len(best.cells) || best.comment && !r.comment) {
+			tied := known > 0 && known == best.known
+			splitsFiner := r.line == best.line && len(r.cells) > len(best.cells)
+			replacesComment := best.comment && !r.comment
+			winsTie := tied && (splitsFiner || replacesComment)
+			if known > best.known || winsTie {
 				best = header{r, separator, known}
 			}
 		}

@@ -106,11 +106,12 @@ func recognise(text string, head header) string {
 			break
 		}
 	}
+	tabbedHeader := head.known != 0 && !head.comment && head.separator == '\t'
 	switch {
 	case head.known > 1 && !head.comment:
 	case 2*aliases > lines:
 		return Aliases
-	case 2*virtual > lines && (head.known == 0 || head.comment || head.separator != '\t'):
+	case 2*virtual > lines && !tabbedHeader:
 		return Virtual
 	}
 	return CSV

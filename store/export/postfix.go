@@ -90,7 +90,9 @@ func (f *File) readPostfix(text, domain string) error {
 	}
 	for _, a := range list {
 		// "example.com anything" says that a domain is virtual.
-		if f.Format == Virtual && !hasAddress(a.name) && (domains[strings.ToLower(a.name)] || slices.Equal(a.targets, []string{"anything"})) {
+		bareName := f.Format == Virtual && !hasAddress(a.name)
+		declaresDomain := bareName && (domains[strings.ToLower(a.name)] || slices.Equal(a.targets, []string{"anything"}))
+		if declaresDomain {
 			continue
 		}
 		e := a.entry(f.Format, qualify)
@@ -129,9 +131,10 @@ func (a alias) entry(format string, qualify func(string) string) *directoryv1.Im
 	own := qualify(a.name)
 	to := &directoryv1.Recipient{Addresses: []string{own}}
 	e.Recipient = to
+	mustBeMailbox := format == Aliases || a.name[0] == '*'
 	switch others, itself := a.destinations(e, own, qualify); {
 	case e.Problem != "":
-	case itself && len(others) > 1 && (format == Aliases || a.name[0] == '*'):
+	case itself && len(others) > 1 && mustBeMailbox:
 		e.Problem = "keeps a copy and forwards to several, and a mailbox forwards to one; make an alias of the others"
 	case itself:
 		to.Type = &directoryv1.Recipient_Mailbox{Mailbox: &directoryv1.Mailbox{ForwardTo: strings.Join(others, ", "), DeliverAndForward: len(others) > 0}}

@@ -67,8 +67,12 @@ func (r *Root) Take(who Recipient) (string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	name, his, err := r.find(who)
-	if err != nil || his && (who.Name == "" || who.Name == r.owner[name].Name) {
+	if err != nil {
 		return name, err
+	}
+	noted := his && (who.Name == "" || who.Name == r.owner[name].Name)
+	if noted {
+		return name, nil
 	}
 	return name, r.note(name, who)
 }

@@ -63,7 +63,9 @@ func unescape(v string) string {
 
 // unbraced reads PowerShell's "{a, b}" and the ["a","b"] of Entra.
 func unbraced(cell string) string {
-	if strings.HasPrefix(cell, "{") && strings.HasSuffix(cell, "}") || strings.HasPrefix(cell, `["`) && strings.HasSuffix(cell, `"]`) || cell == "[]" {
+	braced := strings.HasPrefix(cell, "{") && strings.HasSuffix(cell, "}")
+	bracketed := strings.HasPrefix(cell, `["`) && strings.HasSuffix(cell, `"]`)
+	if braced || bracketed || cell == "[]" {
 		return strings.ReplaceAll(cell[1:len(cell)-1], `"`, "")
 	}
 	return cell

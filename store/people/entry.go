@@ -41,7 +41,8 @@ func (r *reading) read() *directoryv1.ImportEntry {
 		to.Alias = "" // it is among the addresses
 	}
 	class, target := r.class(), r.target(to.Addresses)
-	if class == machine || !r.listed && len(to.Addresses) == 0 && to.Alias+r.text(targetAddress) == "" {
+	hasNoMail := !r.listed && len(to.Addresses) == 0 && to.Alias+r.text(targetAddress) == ""
+	if class == machine || hasNoMail {
 		return nil
 	}
 	switch list := r.references(members); {

@@ -103,7 +103,8 @@ func (t *table) assign(h *Headers, header []string) error {
 	for f := range fieldCount {
 		for i, word := range h.usual[f] {
 			for _, c := range t.all {
-				if c.word == word && h.chosen[f] == nil && !taken[c.index] && slices.Index(h.usual[f], word) == i && t.plausible(f, c) {
+				unassigned := h.chosen[f] == nil && !taken[c.index]
+				if c.word == word && unassigned && slices.Index(h.usual[f], word) == i && t.plausible(f, c) {
 					t.columns[f] = append(t.columns[f], c)
 				}
 			}

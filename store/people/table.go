@@ -113,13 +113,14 @@ func (t *table) reading(row Row) (r *reading, problem string) {
 			if strings.Contains(c.name, ";") && strings.HasPrefix(strings.ToLower(c.name), key+";range=") {
 				key = strings.ToLower(c.name)
 			}
+			isSize := f == maxSendSize || f == maxReceiveSize
 			switch {
 			case v == "":
 			case typeName().MatchString(v):
 				problem = unjoined(c.name) + ", or do without it by --column " + meanings[f].name + "="
 			case strings.HasSuffix(v, "...}"):
 				problem = c.name + " was cut short by PowerShell; export it with -join ';'"
-			case (f == maxSendSize || f == maxReceiveSize) && isNumber(v) && !strings.HasSuffix(c.word, "contlength"):
+			case isSize && isNumber(v) && !strings.HasSuffix(c.word, "contlength"):
 				problem = fmt.Sprintf("%s is %s, which may be bytes, KB or MB; write the unit, as in 10MiB", c.name, v)
 			default:
 				r.Values[key] = values(f, v, t.csvde)
@@ -150,7 +151,8 @@ func (t *table) recipients() (entries []*directoryv1.ImportEntry) {
 		}
 		to, given, family := e.Recipient, r.text(givenName), r.text(surname)
 		// A policy would make a mailbox of the "Total" below a table.
-		if len(to.Addresses) == 0 && to.Alias == "" && (family == "" || addressed && given == "") {
+		lacksName := family == "" || addressed && given == ""
+		if len(to.Addresses) == 0 && to.Alias == "" && lacksName {
 			r.fail("has no address, nor an alias or a whole name to make one of; give it one")
 		}
 		if !t.reads(displayName) {

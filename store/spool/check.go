@@ -143,10 +143,13 @@ func (c *checker) run(r pebble.Reader, low []byte, begin, next func(*pebble.Iter
 
 // owner returns the message ID in a key, or zero if the key has none.
 func owner(k []byte) (id ID) {
-	switch {
-	case len(k) > len(id) && (k[0] == tagMessage || k[0] == tagSubmitted || k[0] == tagQuarantine):
+	if len(k) <= len(id) {
+		return id
+	}
+	switch k[0] {
+	case tagMessage, tagSubmitted, tagQuarantine:
 		copy(id[:], k[1:])
-	case len(k) > len(id) && (k[0] == tagQueue || k[0] == tagReference):
+	case tagQueue, tagReference:
 		copy(id[:], k[len(k)-len(id):])
 	}
 	return id
@@ -240,7 +243,10 @@ func (c *checker) file(id ID, body stored, b *checkedBody) {
 	if err != nil && !errors.Is(err, ErrNotFound) { // ErrNotFound means that the message was finished meanwhile
 		c.say(id, "its body cannot be read: %v", err)
 	}
-	b.size, b.chunks, b.last = body.size, body.chunks, body.chunks-1 // prevents a second report of the same problem
+	// These values prevent a second report of the same problem.
+	b.size = body.size
+	b.chunks = body.chunks
+	b.last = body.chunks - 1
 }
 
 // orphans counts the files that no envelope refers to. It does so only in a read-only spool, because a
@@ -370,7 +376,8 @@ func (c *checker) judgeMessage(id ID, m *checkedMessage) {
 	if b == nil {
 		b = &checkedBody{}
 	}
-	if b.size != m.body.size || b.chunks != m.body.chunks || b.chunks > 0 && b.last != b.chunks-1 {
+	misnumbered := b.chunks > 0 && b.last != b.chunks-1
+	if b.size != m.body.size || b.chunks != m.body.chunks || misnumbered {
 		c.say(id, "its body has %d octets in %d chunks and must have %d in %d", b.size, b.chunks, m.body.size, m.body.chunks)
 	}
 	if m.body.shared == (b.references == 0) {

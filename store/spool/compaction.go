@@ -305,7 +305,10 @@ func (t *tidier) tidy(tables int64) {
 	defer t.mu.Unlock()
 	now, n := time.Now(), t.bodies.begun.Load()
 	mail := t.inTables()
-	if n != t.seen || t.store.readOnly || !t.counts.complete.Load() || t.compactor.stalled.Load() > 0 || tables < tidyAbove+2*mail {
+	idle := n == t.seen
+	mostlyFinished := tables >= tidyAbove+2*mail
+	mayCompact := !t.store.readOnly && t.counts.complete.Load() && t.compactor.stalled.Load() <= 0
+	if !idle || !mayCompact || !mostlyFinished {
 		t.seen, t.since = n, now
 		return
 	}

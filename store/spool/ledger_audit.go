@@ -136,7 +136,8 @@ func (w *mailCounter) end() {
 		w.held.Messages++
 		if w.recipients != nil {
 			n, err := w.recipients(w.envelope, w.plan, w.tags)
-			if err != nil || w.envelope == nil || w.plan == nil && len(w.tags) > 0 {
+			planMissing := w.plan == nil && len(w.tags) > 0
+			if err != nil || w.envelope == nil || planMissing {
 				w.unread++
 			} else {
 				w.held.Recipients += int64(n)

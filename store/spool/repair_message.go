@@ -100,12 +100,20 @@ func (r *reconciler) alive(id ID, m *foundKeys) (bool, error) {
 
 // sureOf reports whether a key outside the lost ranges proves that the message exists.
 func (r *reconciler) sureOf(id ID, m *foundKeys) bool {
-	if m.submitted && !r.in(appendSubmittedKey(nil, id)) || m.quarantined != nil && !r.in(appendQuarantineKey(nil, id)) ||
-		m.plan && !r.in(appendMessageKey(nil, id, kindPlan)) {
+	if m.submitted && !r.in(appendSubmittedKey(nil, id)) {
+		return true
+	}
+	if m.quarantined != nil && !r.in(appendQuarantineKey(nil, id)) {
+		return true
+	}
+	if m.plan && !r.in(appendMessageKey(nil, id, kindPlan)) {
 		return true
 	}
 	for _, p := range m.pairs {
-		if p.own && !r.in(appendEntryKey(nil, id, p.entryKey)) || p.queued && !r.in(appendQueueKey(nil, p.queue, p.due, id)) {
+		if p.own && !r.in(appendEntryKey(nil, id, p.entryKey)) {
+			return true
+		}
+		if p.queued && !r.in(appendQueueKey(nil, p.queue, p.due, id)) {
 			return true
 		}
 	}
@@ -177,7 +185,9 @@ func (r *reconciler) dropIfLost(found bool, key []byte) error {
 func (r *reconciler) stage(id ID, m *foundKeys) error {
 	submitted, plan := appendSubmittedKey(nil, id), appendMessageKey(nil, id, kindPlan)
 	quarantined := m.quarantined != nil && m.quarantined.submitted
-	if m.submitted && !r.in(submitted) || quarantined && !r.in(appendQuarantineKey(nil, id)) {
+	surelySubmitted := m.submitted && !r.in(submitted)
+	surelyQuarantined := quarantined && !r.in(appendQuarantineKey(nil, id))
+	if surelySubmitted || surelyQuarantined {
 		// Certainly submitted, so never planned: a plan is never taken back.
 		err := r.dropIfLost(m.plan, plan)
 		for _, t := range m.outcomes {
@@ -245,10 +255,11 @@ func (r *reconciler) stage(id ID, m *foundKeys) error {
 func (r *reconciler) entry(id ID, m *foundKeys, p *pair) (there bool, err error) {
 	own, queue := appendEntryKey(nil, id, p.entryKey), appendQueueKey(nil, p.queue, p.due, id)
 	ownLost, queueLost, recordLost := r.in(own), r.in(queue), r.in(appendQuarantineKey(nil, id))
+	hasAllKeys := p.own && p.queued && p.quarantined
 	switch {
-	case p.own && p.queued && p.quarantined && recordLost && !queueLost:
+	case hasAllKeys && recordLost && !queueLost:
 		p.quarantined = false // it was released
-	case p.own && p.queued && p.quarantined && queueLost:
+	case hasAllKeys && queueLost:
 		p.queued = false
 		return true, r.batch.Delete(queue, nil)
 	case p.own && (p.queued || p.quarantined):
@@ -264,7 +275,9 @@ func (r *reconciler) entry(id ID, m *foundKeys, p *pair) (there bool, err error)
 		p.quarantined = p.quarantined && !recordLost
 		return p.quarantined || p.queued && !queueLost, r.dropIfLost(p.queued, queue)
 	default:
-		if (!p.queued || queueLost) && (!p.quarantined || recordLost) {
+		surelyQueued := p.queued && !queueLost
+		surelyQuarantined := p.quarantined && !recordLost
+		if !surelyQueued && !surelyQuarantined {
 			r.doubtful[id] = struct{}{}
 		}
 		if p.queued {

@@ -97,7 +97,8 @@ func (a *Answers) questions() []question {
 func (p prompter) complete(ctx context.Context, a *Answers) error {
 	var terminal *bufio.Scanner
 	// A script that gives the required flags is not asked for the rest, even at a terminal.
-	if p.terminal != nil && (a.Domain == "" || a.Hostname == "" || a.Admin == "") {
+	lacksRequired := a.Domain == "" || a.Hostname == "" || a.Admin == ""
+	if p.terminal != nil && lacksRequired {
 		terminal = bufio.NewScanner(p.terminal)
 	}
 	for _, q := range a.questions() {
@@ -151,7 +152,9 @@ func (q question) take(answer string) (err error) {
 
 // quote returns a refused answer as an error may repeat it. In a container, that error goes into the log.
 func (q question) quote(answer string) string {
-	if q.flag == "smart-host" && directory.MayHoldPassword(answer) || q.flag == "channel" && strings.Contains(answer, "/") {
+	mayHoldPassword := q.flag == "smart-host" && directory.MayHoldPassword(answer)
+	mayHoldToken := q.flag == "channel" && strings.Contains(answer, "/")
+	if mayHoldPassword || mayHoldToken {
 		return secret.Withheld
 	}
 	return secret.Quote(answer)

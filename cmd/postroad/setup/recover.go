@@ -72,7 +72,9 @@ func Recover(ctx context.Context, h *Host, options Recovery) error {
 			return err
 		}
 	}
-	if r.DryRun || len(steps) == 0 && !h.Foreground || r.fresh && !slices.Contains(steps, foundEtcd) {
+	nothingToDo := len(steps) == 0 && !h.Foreground
+	staysWithoutNode := r.fresh && !slices.Contains(steps, foundEtcd)
+	if r.DryRun || nothingToDo || staysWithoutNode {
 		if !r.DryRun && slices.Contains(steps, restoreACME) {
 			err = r.writeACME()
 		}
@@ -118,7 +120,10 @@ func (r *rescue) prepare(ctx context.Context) (err error) {
 			return fmt.Errorf("--address: %w", err)
 		}
 	}
-	if !r.fresh && (r.As != "" && r.As != r.server || r.Address != "" && !r.interrupted && r.Address != r.progress.Address) {
+	otherServer := r.As != "" && r.As != r.server
+	otherAddress := r.Address != "" && !r.interrupted && r.Address != r.progress.Address
+	changesPlace := otherServer || otherAddress
+	if !r.fresh && changesPlace {
 		return fmt.Errorf("this host is already the server %s; --as and --address are for a new host", r.server)
 	}
 	r.Address = cmp.Or(r.Address, r.progress.Address)

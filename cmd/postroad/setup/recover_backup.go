@@ -96,7 +96,8 @@ func (r *rescue) findBackups(ctx context.Context, own *trust.Identity) (found []
 	for _, path := range paths {
 		found = append(found, candidate{path, func() ([]byte, error) { return os.ReadFile(path) }})
 	}
-	if err != nil || len(found) > 0 || r.Backup != "" || own == nil || len(r.endpoints) == 0 {
+	mayAskEtcd := r.Backup == "" && own != nil && len(r.endpoints) > 0
+	if err != nil || len(found) > 0 || !mayAskEtcd {
 		return found, err
 	}
 	d, err := etcd.Open(ctx, etcd.Config{Endpoints: r.endpoints, TLS: own.EtcdTLS(), Organization: own.Name.Organization, Dial: r.dial})

@@ -99,11 +99,19 @@ func (r *rescue) takePlace(ctx context.Context) error {
 		r.progress.OwnName = hostOf(s)
 		return nil
 	}
-	if found, _ := lookup(ctx, hostOf(s)); r.fresh && (len(found) == 0 || !leadsHere(ctx, found) || net.ParseIP(hostOf(s)) != nil && !isHere(ctx, hostOf(s))) {
+	if found, _ := lookup(ctx, hostOf(s)); r.fresh && leadsElsewhere(ctx, hostOf(s), found) {
 		return fmt.Errorf("other nodes reach %s at %s, which does not lead to this host; correct DNS, or give this host's IP address with --address",
 			s.Name, hostOf(s))
 	}
 	return nil
+}
+
+// leadsElsewhere says whether a name or an IP address, which resolves to found, fails to lead to this host.
+func leadsElsewhere(ctx context.Context, host string, found []netip.Addr) bool {
+	if len(found) == 0 || !leadsHere(ctx, found) {
+		return true
+	}
+	return net.ParseIP(host) != nil && !isHere(ctx, host)
 }
 
 // readdress gives this host's Server the address of the new host, and keeps its ports.
@@ -114,7 +122,9 @@ func (r *rescue) readdress() error {
 	}
 	for _, o := range r.objects {
 		if s := o.GetServer(); s != nil && o.GetMetadata().GetName() == r.server {
-			s.SmtpAddress, s.GossipAddress, s.AdminAddress = at(directory.SMTPAddress(s)), at(directory.GossipAddress(s)), at(directory.AdminAddress(s))
+			s.SmtpAddress = at(directory.SMTPAddress(s))
+			s.GossipAddress = at(directory.GossipAddress(s))
+			s.AdminAddress = at(directory.AdminAddress(s))
 		}
 	}
 	return r.use(r.origin, r.objects)
@@ -240,7 +250,11 @@ func (r *rescue) openEtcd(ctx context.Context, endpoints []string) (*etcd.Direct
 func (r *rescue) serverOf(m *directoryv1.Member) string {
 	host, _, _ := net.SplitHostPort(m.GetAddress())
 	for _, s := range r.config.Servers() {
-		if s.Name == m.GetName() || m.GetName() == "" && (host == hostOf(s) || host == s.Spec.GetFqdn()) {
+		if s.Name == m.GetName() {
+			return s.Name
+		}
+		sameHost := host == hostOf(s) || host == s.Spec.GetFqdn()
+		if m.GetName() == "" && sameHost {
 			return s.Name
 		}
 	}

@@ -228,7 +228,9 @@ func (r *rescue) readKept(ctx context.Context, name string) error {
 		_, err = r.visitor.Learn(trust.Record{Authorities: record.Authorities})
 	}
 	id, old := origin.GetIdentity(), r.backup.Origin
-	if err != nil || id == "" || slices.Contains(old.GetSucceeds(), id) || id == old.GetIdentity() && origin.GetRevision() <= old.GetRevision() {
+	superseded := slices.Contains(old.GetSucceeds(), id)
+	notNewer := id == old.GetIdentity() && origin.GetRevision() <= old.GetRevision()
+	if err != nil || id == "" || superseded || notNewer {
 		return err
 	}
 	r.origin = proto.CloneOf(old)

@@ -243,10 +243,12 @@ func (c *cluster) startNodes(ctx, stopping context.Context) error {
 		}
 		return nil
 	}
-	if err := inTurns(len(c.org.servers), start, await); ctx.Err() != nil {
+	failure := inTurns(len(c.org.servers), start, await)
+	if ctx.Err() != nil {
 		return nil // Ctrl-C while starting is no failure
-	} else if err != nil {
-		return err
+	}
+	if failure != nil {
+		return failure
 	}
 	if err := c.serveDrills(stopping); err != nil {
 		c.say("no drills: %v", err)

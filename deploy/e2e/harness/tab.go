@@ -64,7 +64,8 @@ func (tab *Tab) event(m devtoolsMessage) {
 		Entry struct{ Level string }
 	}
 	_ = json.Unmarshal(m.Params, &p) // other events have other forms
-	if m.Method == "Runtime.exceptionThrown" || m.Method == "Runtime.consoleAPICalled" && p.Type == "error" || p.Entry.Level == "error" {
+	consoleError := m.Method == "Runtime.consoleAPICalled" && p.Type == "error"
+	if m.Method == "Runtime.exceptionThrown" || consoleError || p.Entry.Level == "error" {
 		tab.mu.Lock()
 		defer tab.mu.Unlock()
 		tab.errors = append(tab.errors, string(m.Params))

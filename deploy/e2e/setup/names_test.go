@@ -22,7 +22,8 @@ func (h *host) resolveBy(records map[string]string) {
 		m.RecursionAvailable = true
 		if address, known := records[strings.TrimSuffix(q.Name, ".example.test.")]; !known {
 			m.Rcode = dns.RcodeNameError
-		} else if rr, _ := dns.NewRR(q.Name + " 1 A " + address); q.Qtype == dns.TypeA {
+		} else if q.Qtype == dns.TypeA {
+			rr, _ := dns.NewRR(q.Name + " 1 A " + address)
 			m.Answer = []dns.RR{rr}
 		}
 		_ = w.WriteMsg(m)

@@ -175,7 +175,11 @@ func (n *Network) pass(from, to *Host, p packet) {
 	if !ok && from.Site != to.Site {
 		path = paths[way{from.Site, to.Site}]
 	}
-	if path.Cut || from.Unplugged.Load() || to.Unplugged.Load() || !path.admits(p) || path.Loss > 0 && rand.Float64() < path.Loss {
+	disconnected := path.Cut || from.Unplugged.Load() || to.Unplugged.Load()
+	if disconnected || !path.admits(p) {
+		return
+	}
+	if path.Loss > 0 && rand.Float64() < path.Loss {
 		return
 	}
 	n.line(from, to).send(p, path.Delay)

@@ -140,7 +140,9 @@ func (c *conversion) relayTo(o *object, p domainPattern, routes []route, relays 
 		relay := relays[r.name]
 		if relay == nil {
 			relay = proto.CloneOf(r.connector)
-			relay.AllowRelay, relay.AddressSpaces, relays[r.name] = true, p.addTo(nil, r.cost), relay
+			relay.AllowRelay = true
+			relay.AddressSpaces = p.addTo(nil, r.cost)
+			relays[r.name] = relay
 			c.Add(r.from.text("Name")+" for accepted domains",
 				"Any client may send to these accepted domains. Their mail goes the same way as that of "+r.name+".", relay)
 		}

@@ -74,11 +74,16 @@ func (k accessKey) overlaps(o accessKey) bool {
 	switch {
 	case k.field != o.field:
 		return true
-	case k.local != "" && o.local != "" && k.local != o.local && !strings.HasPrefix(k.local, o.local+"+") && !strings.HasPrefix(o.local, k.local+"+"):
+	case k.local != "" && o.local != "" && !localPartsOverlap(k.local, o.local):
 		return false
 	}
 	return k.domain == "" || o.domain == "" || k.domain == o.domain ||
 		k.children && strings.HasSuffix(o.domain, "."+k.domain) || o.children && strings.HasSuffix(k.domain, "."+o.domain)
+}
+
+// localPartsOverlap says whether two local parts are equal, or one of them is the other with a tag.
+func localPartsOverlap(a, b string) bool {
+	return a == b || strings.HasPrefix(a, b+"+") || strings.HasPrefix(b, a+"+")
 }
 
 // rank orders keys as Postfix tries them: the address, its domain, the parent domains, and the local part.
@@ -338,6 +343,7 @@ func (r *restrictionReader) networkEntries(t *table) (entries []networkEntry, do
 		if octets := strings.Count(key, ".") + 1; !ok && t.form == indexed && octets < 4 {
 			network, ok = parseNetwork(key + strings.Repeat(".0", 4-octets) + []string{"/8", "/16", "/24"}[octets-1])
 		}
+		cidrSyntax := negated || strings.ContainsAny(key, "/[")
 		switch {
 		case t.form == patterns && e.pattern.matchesAll() && len(e.within) == 0:
 			entries = append(entries, networkEntry{e, netip.MustParsePrefix("0.0.0.0/0"), false}, networkEntry{e, netip.MustParsePrefix("::/0"), false})
@@ -346,7 +352,7 @@ func (r *restrictionReader) networkEntries(t *table) (entries []networkEntry, do
 			doubtful = doubtful || !isOK(e.value)
 			r.skip(e, "The converter cannot select clients by a pattern, so the entry has no effect.",
 				"Write addresses or host names in a texthash table and convert again, or add a check whose match has client-name =~ PATTERN.")
-		case network != network.Masked() || t.form == indexed && (negated || strings.ContainsAny(key, "/[")):
+		case network != network.Masked(), t.form == indexed && cidrSyntax:
 			r.NotNeeded(e.where, "Postfix never matched this key. Only a cidr table can hold networks, and they must not have host bits.")
 		default:
 			entries = append(entries, networkEntry{e, network, negated})

@@ -192,7 +192,10 @@ func readForward(name string, uid, room int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if owner := int(info.Sys().(*syscall.Stat_t).Uid); !info.Mode().IsRegular() || owner != 0 && owner != uid || info.Mode()&0o002 != 0 {
+	owner := int(info.Sys().(*syscall.Stat_t).Uid)
+	trustedOwner := owner == 0 || owner == uid
+	worldWritable := info.Mode()&0o002 != 0
+	if !info.Mode().IsRegular() || !trustedOwner || worldWritable {
 		return nil, nil
 	}
 	file, err := io.ReadAll(io.LimitReader(f, int64(room)+1))

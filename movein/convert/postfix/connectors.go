@@ -132,9 +132,11 @@ func (r *routes) reportPasswords() {
 	for _, name := range slices.Sorted(maps.Keys(r.router.clients)) {
 		for _, t := range r.router.clients[name].passwords {
 			for _, e := range t.entries {
+				forSender := r.router.clients[name].bySender && strings.Contains(e.key, "@")
+				mayFitMXHost := t.form != indexed || isDomain(e.key) || forSender
 				switch {
 				case r.router.used[e] || r.unconverted[e]:
-				case r.router.asksMX && (t.form != indexed || isDomain(e.key) || r.router.clients[name].bySender && strings.Contains(e.key, "@")):
+				case r.router.asksMX && mayFitMXHost:
 					r.skip(e, "The password may be for a host that Postfix found in an MX record. No connector uses it.",
 						"If that host needs it, add a connector with smartHosts and credentials.")
 				default:

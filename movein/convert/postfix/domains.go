@@ -133,7 +133,7 @@ func (c *converter) domainsIn(name string, it item) (domains []string, complete 
 	for _, e := range t.entries {
 		switch {
 		case mixed != "" && t.form == indexed && !isDomainEntry(e, used):
-		case mixed != "" && t.form != indexed && (t.form != patterns || len(e.within) > 0 || !e.pattern.takesDomains()):
+		case mixed != "" && t.form != indexed && !isDomainPattern(t, e):
 		case t.form == indexed:
 			domains = append(domains, e.key)
 		case e.pattern.domain() != "" && len(e.within) == 0:
@@ -148,6 +148,11 @@ func (c *converter) domainsIn(name string, it item) (domains []string, complete 
 		}
 	}
 	return domains, complete
+}
+
+// isDomainPattern says whether an entry of a table of addresses is an unconditional pattern that also matches domains.
+func isDomainPattern(t *table, e *entry) bool {
+	return t.form == patterns && len(e.within) == 0 && e.pattern.takesDomains()
 }
 
 // isDomainEntry tells "example.com anything" from "john.doe john". Postfix takes such a key for both.

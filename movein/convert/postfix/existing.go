@@ -74,7 +74,7 @@ func (r *recipients) compareDomains() {
 			domain := strings.ToLower(d.GetDomain())
 			setting, own := "The domain "+domain+" of the existing RecipientPolicy "+name, r.classes.of(domain) != foreign
 			switch {
-			case !d.GetShared() && (!own || r.acceptsAll(domain) && r.classes.of(domain) == relayed):
+			case !d.GetShared() && r.passesOnAll(domain):
 				r.NotPossible(setting, "Postfix passed on all mail for this domain, but the organisation refuses unknown recipients in it.",
 					"Mark the domain as shared if another system has mailboxes in it.")
 			case !d.GetShared() || own && r.acceptsAll(domain):
@@ -89,4 +89,12 @@ func (r *recipients) compareDomains() {
 			}
 		}
 	}
+}
+
+// passesOnAll says whether Postfix sent the mail for every address of a domain to another host.
+func (r *recipients) passesOnAll(domain string) bool {
+	if r.classes.of(domain) == foreign {
+		return true
+	}
+	return r.acceptsAll(domain) && r.classes.of(domain) == relayed
 }

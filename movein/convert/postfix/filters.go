@@ -156,7 +156,9 @@ func (e entrance) filterAddress() (host, port string) {
 		s.used = true
 	}
 	// Amavis takes SMTP on the port on which it takes LMTP.
-	if s == nil || s.command != "smtp" && (s.command != "lmtp" || !strings.Contains(transport, "amavis")) {
+	amavisByLMTP := s != nil && s.command == "lmtp" && strings.Contains(transport, "amavis")
+	takesSMTP := s != nil && (s.command == "smtp" || amavisByLMTP)
+	if !takesSMTP {
 		e.notPossible(name, "Postroad hands mail to a filter only by SMTP or through a pipe, so this filter sees no mail.",
 			"Use the filter's milter, such as spamass-milter for SpamAssassin. docs/scanners.md shows how.")
 		return "", ""
@@ -179,8 +181,9 @@ func (e entrance) filterAddress() (host, port string) {
 // convertFilterTransport accounts for the options of the SMTP client that feeds a filter.
 func (v view) convertFilterTransport(host string) {
 	side := v.service.command
-	if network, ok := parseNetwork(host); (!ok || !network.Addr().IsLoopback()) && side == "smtp" &&
-		!slices.Contains([]string{"", "none", "may"}, v.level("smtp_tls_security_level")) {
+	network, ok := parseNetwork(host)
+	onLoopback := ok && network.Addr().IsLoopback()
+	if !onLoopback && side == "smtp" && !slices.Contains([]string{"", "none", "may"}, v.level("smtp_tls_security_level")) {
 		v.NotPossible(v.label("smtp_tls_security_level")+", for the content filter", "The filter gets mail over TLS only if it offers that.",
 			"Add a connector with smartHosts and tls for the filter, and redirect the mail to that connector.")
 	}

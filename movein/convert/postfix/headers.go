@@ -348,10 +348,11 @@ func (c *headerChecks) edit(h headerCheck, action, text string) bool {
 	var edits []*directoryv1.HeaderEdit
 	for _, field := range h.names {
 		name, value, ok := h.newLine(text, field)
+		lacksPattern := h.pattern == "" && strings.Contains(value, "${")
 		switch {
 		case action != "REPLACE":
 			edits = append(edits, &directoryv1.HeaderEdit{Remove: field, Pattern: h.pattern})
-		case ok && strings.EqualFold(name, field) && (h.pattern != "" || !strings.Contains(value, "${")):
+		case ok && strings.EqualFold(name, field) && !lacksPattern:
 			edits = append(edits, &directoryv1.HeaderEdit{Replace: name, Pattern: h.pattern, Value: value})
 		default:
 			return false

@@ -30,12 +30,19 @@ func (v view) directorySource(name, spec string) *directoryv1.DirectorySource {
 	}
 	o := v.options(spec)
 	source := v.ldapSearch(o, map[string]class{"relay_recipient_maps": relayed, "virtual_mailbox_maps": virtualMailbox, "local_recipient_maps": local}[name])
-	if source == nil || o["search_base"] == "" || strings.Contains(source.Filter+o["search_base"], "%") || cmp.Or(o["scope"], "sub") != "sub" ||
-		o["bind"] == "sasl" || strings.Contains(o["server_host"], "ldapi:") ||
-		o["tls_cert"]+o["special_result_attribute"]+o["terminal_result_attribute"]+o["leaf_result_attribute"] != "" {
+	if source == nil {
 		return nil
 	}
-	source.Bases, source.CaFile, source.Servers = []string{o["search_base"]}, o["tls_ca_cert_file"], []string{v.Server()}
+	fixedSearch := o["search_base"] != "" && !strings.Contains(source.Filter+o["search_base"], "%")
+	wholeSubtree := cmp.Or(o["scope"], "sub") == "sub"
+	specialAccess := o["bind"] == "sasl" || strings.Contains(o["server_host"], "ldapi:") || o["tls_cert"] != ""
+	expandsGroups := o["special_result_attribute"]+o["terminal_result_attribute"]+o["leaf_result_attribute"] != ""
+	if !fixedSearch || !wholeSubtree || specialAccess || expandsGroups {
+		return nil
+	}
+	source.Bases = []string{o["search_base"]}
+	source.CaFile = o["tls_ca_cert_file"]
+	source.Servers = []string{v.Server()}
 	for field := range strings.FieldsSeq(unreadFields) {
 		source.Attributes = append(source.Attributes, field+"=")
 	}

@@ -183,7 +183,7 @@ func (l *listener) convertTLS() {
 	}
 	tls := &directoryv1.ServerTLS{Implicit: l.yes("smtpd_tls_wrappermode")}
 	tls.Required = !tls.Implicit && (level == "encrypt" || level == "" && l.yes("smtpd_enforce_tls"))
-	if !tls.Implicit && !tls.Required && level != "may" && (level != "" || !l.yes("smtpd_use_tls")) {
+	if !tls.Implicit && !tls.Required && !l.offersOptionalTLS(level) {
 		if l.servers > 1 {
 			l.NotNeeded(l.label("smtpd_tls_security_level"),
 				"Postfix offered no STARTTLS. Postroad offers it, because other nodes need it. Try your devices before the switch.")
@@ -203,6 +203,14 @@ func (l *listener) convertTLS() {
 	}
 	l.convertVersions(tls)
 	l.spec.Tls = orNil(tls)
+}
+
+// offersOptionalTLS says whether STARTTLS is on offer without being required. Without a level, the older smtpd_use_tls decides.
+func (l *listener) offersOptionalTLS(level string) bool {
+	if level == "" {
+		return l.yes("smtpd_use_tls")
+	}
+	return level == "may"
 }
 
 // certificatesByName reads the certificates among which a client chooses by the name that it asks for (SNI).

@@ -18,8 +18,12 @@ func (c *converter) fallback() (way, string) {
 	}
 	transport, next, _ := strings.Cut(c.main.get(by), ":")
 	s := c.source.service(transport, "unix")
-	if s == nil || c.main.get("local_recipient_maps") != "" || by == "fallback_transport" && !c.source.collected ||
-		!slices.Contains(list("smtp lmtp pipe"), s.command) || s.command == "smtp" && next == "" {
+	if s == nil || c.main.get("local_recipient_maps") != "" {
+		return way{fate: unknown}, ""
+	}
+	usersUnknown := by == "fallback_transport" && !c.source.collected
+	lacksNextHop := s.command == "smtp" && next == ""
+	if usersUnknown || !slices.Contains(list("smtp lmtp pipe"), s.command) || lacksNextHop {
 		return way{fate: unknown}, ""
 	}
 	if s.command == "pipe" && next == "" {
@@ -47,8 +51,12 @@ func (c *converter) adoptLocalDomains() {
 	for _, t := range c.router.transports {
 		for _, e := range t.entries {
 			domain, of := e.key, c.classes.of(e.key)
-			if t.form != indexed || !isDomain(domain) || of != foreign && (of != relayed || c.main.get("relay_recipient_maps") != "") ||
-				slices.Contains(c.classes.ownNames(), domain) || !c.leadsToLocal(domain) {
+			if t.form != indexed || !isDomain(domain) {
+				continue
+			}
+			relayedUnchecked := of == relayed && c.main.get("relay_recipient_maps") == ""
+			adoptable := of == foreign || relayedUnchecked
+			if !adoptable || slices.Contains(c.classes.ownNames(), domain) || !c.leadsToLocal(domain) {
 				continue
 			}
 			if _, listed := c.classes.class[domain]; !listed {

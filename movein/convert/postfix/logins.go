@@ -105,7 +105,8 @@ func (r *restrictionReader) loginMismatch(word string, s step) {
 			sender = r.keyCondition(accessKey{field: filter.Sender, local: localPart(key), domain: domainOf(key)})
 		}
 		// sendAs cannot take an address out of a domain that somebody else owns, so a rule does that.
-		if known || users && key[0] != '@' && owners["@"+domainOf(key)] != nil {
+		exceptedFromDomain := users && key[0] != '@' && owners["@"+domainOf(key)] != nil
+		if known || exceptedFromDomain {
 			others = and(signedIn, not(r.signedInAs(owners, key)))
 		}
 		if word != "reject_authenticated_sender_login_mismatch" {
@@ -167,7 +168,8 @@ func (r *restrictionReader) ownersByPattern(word string, s step, v verdict) {
 				continue
 			}
 			domain, ok := e.pattern.key()
-			if !ok || domain[0] != '@' || template(e.value) != "${1}" || !r.source.collected || word == "reject_known_sender_login_mismatch" {
+			ownedByLocalPart := ok && domain[0] == '@' && template(e.value) == "${1}"
+			if !ownedByLocalPart || !r.source.collected || word == "reject_known_sender_login_mismatch" {
 				r.skip(e, "The converter cannot list the senders that a pattern matches, so no user owns them.", "Add them to sendAs of the Accounts.")
 				continue
 			}

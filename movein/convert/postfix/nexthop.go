@@ -161,7 +161,7 @@ func (c *converter) wayOver(h hop, d destination, sender string) (w way, by stri
 		return way{fate: stopped, verdict: verdict{action: actionRefuse, reason: reason(h.next)}}, h.by
 	case command == "discard":
 		return way{fate: stopped, verdict: verdict{action: actionDiscard}}, h.by
-	case d.class == local || d.class == virtualMailbox || command == "local" && d.single:
+	case d.class == local, d.class == virtualMailbox, command == "local" && d.single:
 		if command == "lmtp" || command == "pipe" {
 			c.NotPossible(c.main.label(h.by)+", transport "+h.transport, "The mail goes into Postroad's own maildirs instead.",
 				"Set localDelivery of the Server to the LMTP address of your mail store.")
@@ -262,7 +262,10 @@ func (c *converter) logIn(w *way, client *smtpClient, h hop, sender string) {
 			e, login = client.passwords.find(key)
 		}
 	}
-	if e == nil || inside && e.key == "" && e.pattern.matchesAll() {
+	if e == nil {
+		return
+	}
+	if inside && e.key == "" && e.pattern.matchesAll() {
 		return
 	}
 	c.router.used[e] = true
@@ -336,7 +339,8 @@ func (v view) findHosts(hosts []string) {
 			"Add a connector with smartHosts for each domain whose MX hosts must not get the mail.")
 	}
 	for i, host := range hosts {
-		if bare, port, hasPort := strings.Cut(host, ":"); disabled && host[0] != '[' {
+		if disabled && host[0] != '[' {
+			bare, port, hasPort := strings.Cut(host, ":")
 			if hosts[i] = "[" + bare + "]"; hasPort {
 				hosts[i] += ":" + port
 			}

@@ -66,10 +66,16 @@ func (e entrance) unchecked() bool { return e.overrides("no_header_body_checks")
 func (c *converter) convertOverrides() {
 	const unmapped = "no_address_mappings"
 	mappedLater := c.returning() != never && c.entering(func(e entrance) bool { return e.returns && e.overrides(unmapped) }) == never
+	neverMapped := func(e entrance) bool {
+		if !e.overrides(unmapped) || e.returns {
+			return false
+		}
+		return !mappedLater || e.get("content_filter") == ""
+	}
 	for _, e := range c.entrances() {
 		switch {
 		case e.get(overrideOptions) == "":
-		case e.overrides(unmapped) && !e.returns && (!mappedLater || e.get("content_filter") == "") && c.mapsAddresses():
+		case neverMapped(e) && c.mapsAddresses():
 			e.notPossible(overrideOptions, "Aliases, rewriting and Bcc copies apply to the mail of this service too.",
 				"Exclude its virtual server in match of the rewrite and journal rules.")
 		default:
@@ -95,7 +101,9 @@ func (l *listener) convertUnlisted() {
 			emptied = append(emptied, maps)
 		}
 	}
-	if !l.overrides("no_unknown_recipient_checks") && (asked || l.yes(name)) && (!l.returns() || emptied == nil) {
+	checksRecipients := !l.overrides("no_unknown_recipient_checks") && (asked || l.yes(name))
+	returnsUnchecked := l.returns() && emptied != nil
+	if checksRecipients && !returnsUnchecked {
 		if l.changed(name) {
 			l.notPossible(name, "Unknown recipients in your domains are refused for all clients, and not only where reject_unlisted_recipient stood.",
 				"Set recipientFilter.acceptUnknown for a virtual server whose clients want a bounce instead.")

@@ -168,7 +168,9 @@ func (v view) withoutEffect(s *setting) string {
 	}
 	a, isTime := parseTime(value, 1)
 	b, _ := parseTime(otherwise, 1)
-	if slices.EqualFunc(list(value), list(otherwise), strings.EqualFold) || isTime && a == b && otherwise != "" && strings.Contains("0123456789", otherwise[:1]) {
+	startsWithDigit := otherwise != "" && strings.Contains("0123456789", otherwise[:1])
+	sameTime := isTime && a == b && startsWithDigit
+	if slices.EqualFunc(list(value), list(otherwise), strings.EqualFold) || sameTime {
 		return usualValue
 	}
 	namesTables := strings.HasSuffix(s.name, "_maps") || strings.HasSuffix(s.name, "_checks") || s.name == "relay_clientcerts" || s.name == "smtp_tls_per_site"

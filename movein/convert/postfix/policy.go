@@ -24,7 +24,10 @@ func (r *recipients) addPolicy() {
 	for _, domain := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.classes.patterns,
 		slices.Collect(maps.Keys(inUse)), slices.Collect(maps.Keys(r.shared)))))) {
 		of := r.classes.of(domain)
-		if !r.canHavePolicy(domain) || domain[0] == '*' || of == relayed && r.main.get("relay_recipient_maps") == "" && !inUse[domain] {
+		if !r.canHavePolicy(domain) || domain[0] == '*' {
+			continue
+		}
+		if of == relayed && r.main.get("relay_recipient_maps") == "" && !inUse[domain] {
 			continue
 		}
 		policy.Domains = append(policy.Domains, &directoryv1.PolicyDomain{Domain: domain, Shared: r.acceptsAll(domain)})
@@ -69,9 +72,12 @@ func (r *recipients) refuseUnknown() {
 			hostNames = append(hostNames, p)
 		case p[0] == '*':
 			known := map[string]condition{}
-			for _, domain := range slices.Concat(r.classes.patterns, slices.Collect(maps.Keys(r.shared)), slices.Collect(maps.Keys(r.byAddress))) {
-				if listed, domain := strings.Contains(domain, "@"), domainOf(domain); domain != p && strings.HasSuffix(domain, p[1:]) &&
-					(listed || r.shared[domain] || r.classes.of(domain) != relayed) {
+			for _, key := range slices.Concat(r.classes.patterns, slices.Collect(maps.Keys(r.shared)), slices.Collect(maps.Keys(r.byAddress))) {
+				listed, domain := strings.Contains(key, "@"), domainOf(key)
+				if domain == p || !strings.HasSuffix(domain, p[1:]) {
+					continue
+				}
+				if listed || r.shared[domain] || r.classes.of(domain) != relayed {
 					known[domain] = inDomain(filter.Recipient, domain)
 				}
 			}

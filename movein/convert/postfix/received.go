@@ -27,9 +27,10 @@ func (v view) withoutFolding(e *entry) *entry {
 func (c *converter) hideClientSessions() {
 	const name = "smtpd_hide_client_session"
 	match := never
+	unsupported := c.source.collected && !c.source.knows(name)
 	for _, l := range c.listeners {
 		switch {
-		case l.service == nil || c.source.collected && !c.source.knows(name) || !l.yes(name):
+		case l.service == nil || unsupported || !l.yes(name):
 		case l.get("content_filter") != "":
 			l.notPossible(name, "The Received field of mail that passes the content filter still names the client.",
 				"Write a rewrite rule with the stage departure, whose pattern selects the fields with ESMTPSA.")

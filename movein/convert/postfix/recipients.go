@@ -201,7 +201,8 @@ func (r *recipients) rewriteVirtual(ts tables) {
 	}
 	var kept []*directoryv1.AddressRewrite
 	for _, address := range slices.Sorted(maps.Keys(r.byAddress)) {
-		if !strings.HasPrefix(address, "*@") && (domains[domainOf(address)] || anywhere) && !strings.Contains(address, "$") {
+		mayBeRewritten := domains[domainOf(address)] || anywhere
+		if !strings.HasPrefix(address, "*@") && mayBeRewritten && !strings.Contains(address, "$") {
 			kept = append(kept, &directoryv1.AddressRewrite{Address: address, To: address})
 		}
 	}
@@ -311,8 +312,9 @@ func (r *recipients) relayPostmasters() {
 	imported := slices.ContainsFunc(r.main.list(name), func(spec string) bool { return r.main.directorySource(name, spec) != nil })
 	for _, domain := range r.classes.patterns {
 		address := "postmaster@" + domain
+		isRelayDomain := r.classes.class[domain] == relayed && domain[0] != '*'
 		switch {
-		case r.classes.class[domain] != relayed || domain[0] == '*' || !r.canHavePolicy(domain) || r.acceptsAll(domain) || r.isDelivered(address):
+		case !isRelayDomain || !r.canHavePolicy(domain) || r.acceptsAll(domain) || r.isDelivered(address):
 		case r.existingHolders[address] != nil:
 			r.Step("Mail for " + address + " goes to the existing Recipient " + r.existingHolders[address].name + ". Remove the address there to relay that mail.")
 		case imported:
@@ -368,7 +370,8 @@ func (r *recipients) build(a *alias) {
 	}) && slices.ContainsFunc(r.listeners, func(l *listener) bool {
 		return !l.all.minus(loopback()).empty()
 	})
-	if self == "" && (len(others) > 1 || reachable || owner != nil) {
+	needsGroup := len(others) > 1 || reachable || owner != nil
+	if self == "" && needsGroup {
 		if r.buildGroup(a, spec, others); owner != nil {
 			r.build(owner)
 			spec.GetGroup().Owner, spec.GetGroup().ReportToOwner = owner.name, true

@@ -194,7 +194,8 @@ func (s step) narrowed(to clients) step {
 
 // unknown reports a restriction that Postroad cannot apply.
 func (r *restrictionReader) unknown(word, argument string, s step) {
-	if strings.HasPrefix(argument, "/") || strings.Contains(argument, ":") && !strings.Contains(argument, "{") || isDomain(argument) {
+	namesTable := strings.Contains(argument, ":") && !strings.Contains(argument, "{")
+	if strings.HasPrefix(argument, "/") || namesTable || isDomain(argument) {
 		argument = " " + argument
 	} else {
 		argument = ""

@@ -94,7 +94,8 @@ func (r *routes) listKeys() {
 	}
 	for _, t := range bySender {
 		for _, key := range r.literalKeys(t, true) {
-			if key == "<>" || isAddress(key) || isAddress(anybody+key) && key[0] == '@' {
+			wholeDomain := strings.HasPrefix(key, "@") && isAddress(anybody+key)
+			if key == "<>" || isAddress(key) || wholeDomain {
 				senders[key] = true
 			} else if !strings.Contains(key, ".") && isAddress(key+"@"+r.origin) {
 				for _, domain := range r.classes.ownNames() {
@@ -200,8 +201,9 @@ func (r *routes) fillColumns() {
 			d.class == local && r.isHostName(pattern) && col.ways["*"].fate == sent && r.main.get("local_recipient_maps") == ""
 		// A recipient policy wants a connector that names its domain, and so does mail for a server's own name.
 		ownName := pattern == r.host && col.ways["*"].hosts+col.ways["*"].lmtp != ""
-		if _, parent := r.inherited(pattern); parent.open == col.open && maps.Equal(parent.ways, col.ways) &&
-			(d.class == foreign && !ownName || strings.HasPrefix(pattern, "*")) {
+		needsOwnConnector := d.class != foreign || ownName
+		mayInherit := !needsOwnConnector || strings.HasPrefix(pattern, "*")
+		if _, parent := r.inherited(pattern); parent.open == col.open && maps.Equal(parent.ways, col.ways) && mayInherit {
 			return true
 		}
 		r.columns[pattern] = col
@@ -301,7 +303,8 @@ func (r *routes) stop(pattern, sender string, col column) {
 	case stopped:
 		others := slices.Clone(r.exceptionsTo(pattern))
 		for _, s := range slices.Sorted(maps.Keys(col.ways)) {
-			if s != sender && (sender == "*" || sender == "@"+domainOf(s)) && s != "*" {
+			covered := sender == "*" || sender == "@"+domainOf(s)
+			if s != sender && covered && s != "*" {
 				others = append(others, senderCondition(s))
 			}
 		}
@@ -374,9 +377,10 @@ func (r *routes) singleAddresses() {
 	for _, address := range r.addresses {
 		col, usual := r.columnFor(r.destinationOf(address)), r.columns[r.patternOf(address)]
 		w := col.ways["*"]
+		sentByMX := w.fate == sent && w.hosts+w.lmtp == ""
 		switch {
 		case maps.Equal(col.ways, usual.ways) && w.fate != stopped, w.fate == delivered:
-		case len(col.ways) > 1 || w.fate == unknown || w.fate == sent && w.hosts+w.lmtp == "":
+		case len(col.ways) > 1 || w.fate == unknown || sentByMX:
 			r.NotPossible(r.main.label("transport_maps")+", "+address,
 				"The converter cannot build this way for a single recipient, so the mail takes the way of its domain.",
 				"Write a MailRule with the action redirect.")

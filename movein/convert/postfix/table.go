@@ -39,7 +39,8 @@ func parseTable(spec string, aliases bool, open func(path string) ([]byte, error
 	kind, name, _ := strings.Cut(strings.TrimPrefix(spec, "proxy:"), ":")
 	t := &table{name: kind + ":" + name, index: map[string]*entry{}}
 	inline := strings.HasPrefix(name, "{")
-	if inline || kind == "static" || kind == "inline" || strings.HasSuffix(kind, "map") && kind != "socketmap" {
+	listsMembers := strings.HasSuffix(kind, "map") && kind != "socketmap"
+	if inline || kind == "static" || kind == "inline" || listsMembers {
 		t.name = kind + " table"
 	}
 	switch kind {

@@ -45,10 +45,12 @@ func (r *recipients) readAliases() {
 		return
 	}
 	known := r.main.get("local_recipient_maps")
+	acceptedAsUser := func(name string) bool { return r.isUser(name) && strings.Contains(known, "passwd.byname") }
 	for i, t := range r.main.lookupTables("alias_maps") {
 		listed := known == "" || strings.Contains(known, r.main.list("alias_maps")[i])
 		for _, e := range t.entries {
-			if !listed && e.key != "postmaster" && e.key != "mailer-daemon" && (!r.isUser(e.key) || !strings.Contains(known, "passwd.byname")) {
+			alwaysAccepted := e.key == "postmaster" || e.key == "mailer-daemon"
+			if !listed && !alwaysAccepted && !acceptedAsUser(e.key) {
 				r.main.notPossible("local_recipient_maps", "It lacks "+t.name+", so Postfix may have refused those aliases to SMTP clients. Postroad accepts them.",
 					"Refuse the private aliases with a MailRule. If none is private, add $alias_maps in your copy of main.cf.")
 			}
@@ -58,7 +60,8 @@ func (r *recipients) readAliases() {
 			} else if r.aliases[e.key] == nil {
 				var commands map[string]string
 				owner := r.aliasUser(t)
-				if owner != "" && (e.key == "root" || !r.isUser(e.key)) && r.runsCommands("alias") {
+				ordinaryUser := e.key != "root" && r.isUser(e.key)
+				if owner != "" && !ordinaryUser && r.runsCommands("alias") {
 					commands = r.aliasCommands
 				}
 				if r.aliases[e.key] = r.localTargets(r.included(e), addresses, commands); r.aliases[e.key] != nil {
@@ -75,7 +78,9 @@ func (r *recipients) readAliases() {
 // aliasUser is the user who runs the commands of a table of aliases, or empty if that is unknown. Postfix takes the table's owner.
 func (r *recipients) aliasUser(t *table) string {
 	uid, known := r.source.host.Owners[t.name]
-	if uid == 0 && (known || path.Base(t.name) == "aliases" && strings.Contains(t.name, ":/etc/")) {
+	systemAliases := path.Base(t.name) == "aliases" && strings.Contains(t.name, ":/etc/")
+	ownedByRoot := uid == 0 && (known || systemAliases)
+	if ownedByRoot {
 		return r.main.peek("default_privs")
 	}
 	if i := slices.IndexFunc(r.source.host.Users, func(u user) bool { return u.UID == uid }); known && i >= 0 {
@@ -177,7 +182,9 @@ func (r *recipients) shadowed(from *alias, target string) string {
 		return target
 	}
 	own := name + "@" + domain
-	if r.classes.class[domain] = local; !r.isLocal(own) || r.main.get("mailbox_transport") != "" || !r.isUser(name) && name != "root" && r.aliases[name] == nil {
+	r.classes.class[domain] = local
+	knownName := r.isUser(name) || name == "root" || r.aliases[name] != nil
+	if !r.isLocal(own) || r.main.get("mailbox_transport") != "" || !knownName {
 		r.NotPossible(from.origin+", "+from.addresses[0], "Postfix applied no virtual alias to its local target "+name+", but Postroad does.",
 			"Write the final address into your copy of the alias.")
 		return target
@@ -254,7 +261,8 @@ func (r *recipients) readForward(u user) {
 func (r *recipients) throughLocal(a *alias) (targets []string) {
 	for _, to := range a.targets {
 		name, next := localPart(to), []string{to}
-		if r.find(to) != a || r.aliases[name] == nil && r.forwards[name] == nil || !r.isLocal(to) {
+		redirected := r.aliases[name] != nil || r.forwards[name] != nil
+		if r.find(to) != a || !redirected || !r.isLocal(to) {
 			targets = append(targets, to)
 			continue
 		}

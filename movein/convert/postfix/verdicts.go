@@ -122,8 +122,9 @@ func (w *walk) selection(s step) (guard condition, alternatives []condition) {
 	guard, alternatives = w.scope, []condition{s.when}
 	if s.clients != nil {
 		met := w.left.meeting(s)
-		if guard = w.describe(met); s.when == always && (!w.signIn || met.anonymous.equal(met.signedIn)) &&
-			!strings.HasPrefix(guard.text, "not ") && guard != always {
+		guard = w.describe(met)
+		byAddressAlone := s.when == always && (!w.signIn || met.anonymous.equal(met.signedIn))
+		if byAddressAlone && !strings.HasPrefix(guard.text, "not ") && guard != always {
 			guard, alternatives = always, met.anonymous.alternatives() // a long list can be spread over several rules
 		}
 	}
@@ -144,7 +145,10 @@ func (w *walk) draft(s step) bool {
 		return true
 	}
 	whole := and(guard, s.when).text
-	if _, err := filter.Parse(filter.Messages, whole); err != nil && whole != "" || len(exceptions) > 0 && len(whole) > readableLength {
+	_, err := filter.Parse(filter.Messages, whole)
+	inexpressible := err != nil && whole != ""
+	hardToRead := len(exceptions) > 0 && len(whole) > readableLength
+	if inexpressible || hardToRead {
 		return false
 	}
 	for _, when := range alternatives {
@@ -209,10 +213,15 @@ func (w *walk) blockList(s step) bool {
 	asked := met.anonymous.minus(w.relaying)
 	exempt := w.all.minus(w.relaying).minus(asked).networks()
 	lists := cmp.Or(w.spec.BlockLists, &directoryv1.BlockLists{ExemptNetworks: exempt})
-	if !slices.Equal(s.check.Refuse, []directoryv1.Defect{directoryv1.Defect_DEFECT_LISTED_CLIENT}) || s.check.Code != 0 || asked.empty() ||
-		slices.ContainsFunc(s.check.Answers, func(a string) bool { return strings.Contains(a, "[") }) ||
-		s.conditional() || len(w.earlier) > 0 || w.skippable || !met.minus(w.checked).equal(met) || !slices.Equal(exempt, lists.ExemptNetworks) ||
-		slices.ContainsFunc(lists.Lists, func(b *directoryv1.BlockList) bool { return strings.EqualFold(b.Zone, s.check.Zone) }) {
+	plainList := slices.Equal(s.check.Refuse, []directoryv1.Defect{directoryv1.Defect_DEFECT_LISTED_CLIENT}) && s.check.Code == 0
+	answersByPattern := slices.ContainsFunc(s.check.Answers, func(a string) bool { return strings.Contains(a, "[") })
+	if !plainList || asked.empty() || answersByPattern {
+		return false
+	}
+	needsOrder := len(w.earlier) > 0 || w.skippable || !met.minus(w.checked).equal(met)
+	needsExceptions := s.conditional() || !slices.Equal(exempt, lists.ExemptNetworks)
+	zoneTaken := slices.ContainsFunc(lists.Lists, func(b *directoryv1.BlockList) bool { return strings.EqualFold(b.Zone, s.check.Zone) })
+	if needsOrder || needsExceptions || zoneTaken {
 		return false
 	}
 	lists.Lists = append(lists.Lists, &directoryv1.BlockList{Zone: s.check.Zone, Codes: s.check.Answers, Reply: s.check.Reply, DryRun: s.trial})

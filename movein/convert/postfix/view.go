@@ -170,8 +170,9 @@ func (v view) lookupTables(name string) (ts tables) {
 
 // table reads one table of a parameter, and reports the parts that it cannot read.
 func (v view) table(name, spec string) *table {
-	if isPostsrsd(name, spec) || name == "smtp_tls_policy_maps" && mtaSTSResolver().MatchString(spec) ||
-		name == "relay_recipient_maps" && v.directorySource(name, spec) != nil {
+	resolvesMTASTS := name == "smtp_tls_policy_maps" && mtaSTSResolver().MatchString(spec)
+	importedFromLDAP := name == "relay_recipient_maps" && v.directorySource(name, spec) != nil
+	if isPostsrsd(name, spec) || resolvesMTASTS || importedFromLDAP {
 		return &table{name: spec} // it becomes an object of its own
 	}
 	aliases := name == "alias_maps"

@@ -22,9 +22,7 @@ func Effects(ctx context.Context, conn grpc.ClientConnInterface, changes []*dire
 	var newest int64
 	for _, ch := range changes {
 		newest = max(newest, ch.GetBefore().GetMetadata().GetRevision())
-		// Recipients, accounts, devices and mail rules have no part in the map, and secrets are not shown.
-		if o := routed(ch); o != nil && o.GetRecipient() == nil && o.GetAccount() == nil && o.GetDevice() == nil &&
-			o.GetMailRule() == nil && ch.GetAction() != directoryv1.Action_ACTION_UNCHANGED {
+		if o := routed(ch); o != nil && shapesMap(o) && ch.GetAction() != directoryv1.Action_ACTION_UNCHANGED {
 			o = proto.CloneOf(o)
 			o.GetMetadata().Revision = 0
 			req.Objects = append(req.Objects, o)
@@ -42,6 +40,12 @@ func Effects(ctx context.Context, conn grpc.ClientConnInterface, changes []*dire
 		return nil, err
 	}
 	return topologyv1.NewTopologyServiceClient(conn).WhatIf(ctx, req)
+}
+
+// shapesMap says whether an object may affect routing. Recipients, accounts, devices and mail rules
+// have no part in the map, and secrets are not shown.
+func shapesMap(o *directoryv1.Object) bool {
+	return o.GetRecipient() == nil && o.GetAccount() == nil && o.GetDevice() == nil && o.GetMailRule() == nil
 }
 
 // catchUpWithin is how long a node may take to learn of a change that was made just before.

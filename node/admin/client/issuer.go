@@ -86,7 +86,8 @@ func AwaitRenewals(ctx context.Context, conn grpc.ClientConnInterface, authority
 			allHeard = time.Now()
 		}
 		settled := len(r.Pending) == 0 && (!restarting || time.Since(allHeard) > restartWithin)
-		if err == nil && settled || time.Now().After(end) || !pace.Sleep(ctx, 250*time.Millisecond) {
+		renewed := err == nil && settled
+		if renewed || time.Now().After(end) || !pace.Sleep(ctx, 250*time.Millisecond) {
 			return r, err
 		}
 	}

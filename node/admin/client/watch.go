@@ -102,7 +102,9 @@ func (w *watcher) news(m *linkstatev1.WatchResponse) []*linkstatev1.LinkChange {
 		if m.GetSnapshot() && knew {
 			k.Was = was
 		}
-		if !m.GetSnapshot() || !knew && (w.begun || w.all) || knew && was != k.GetNow() {
+		appeared := !knew && (w.begun || w.all)
+		changed := knew && was != k.GetNow()
+		if !m.GetSnapshot() || appeared || changed {
 			out = append(out, k)
 		}
 		w.known[s] = k.GetNow()

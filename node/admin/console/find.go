@@ -88,7 +88,9 @@ func unknownOthers(m *trackingv1.MessageSummary) []fate {
 func findPage(r *request) (*content, error) {
 	f := &findings{Since: cmp.Or(r.FormValue("since"), "1d"), States: searchStates(), NoSubjects: recordsNoSubjects(r)}
 	f.Subjects = !f.NoSubjects && r.who.Role.Includes(trust.RoleAdmin) // only administrators may see subjects
-	f.Periods, f.Zone, f.Download = searchPeriods(f.Since), r.now.Format("MST"), address("/find.csv", r.URL.Query(), []string{"before", ""})
+	f.Periods = searchPeriods(f.Since)
+	f.Zone = r.now.Format("MST")
+	f.Download = address("/find.csv", r.URL.Query(), []string{"before", ""})
 	c := &content{title: "Find a message", template: "find", data: f}
 	var m *trackingv1.SearchResponse
 	req, err := searchOf(withAddresses(r), r.now)
@@ -97,7 +99,7 @@ func findPage(r *request) (*content, error) {
 		f.People = peopleNamed(r)
 	}
 	// A device or an account may have a person's name, so the name leads on only if the records have nothing under it.
-	if to := onlyPerson(f.People); to != "" && err == nil && len(m.GetMessages()) == 0 && !m.GetLimited() && r.FormValue("before") == "" {
+	if to := onlyPerson(f.People); to != "" && err == nil && foundNothing(r, m) {
 		return &content{redirect: to}, nil
 	}
 	if status.Code(err) == codes.InvalidArgument {

@@ -46,7 +46,8 @@ func peopleNamed(r *request) []namedPerson {
 
 // onlyPerson returns the link to the mail of the one person who has exactly the name, or nothing.
 func onlyPerson(people []namedPerson) string {
-	if len(people) == 0 || !people[0].exact || len(people) > 1 && people[1].exact {
+	ambiguous := len(people) > 1 && people[1].exact
+	if len(people) == 0 || !people[0].exact || ambiguous {
 		return ""
 	}
 	return people[0].Link

@@ -136,7 +136,7 @@ func searchedPeriod(get func(string) string, now time.Time) (from, to int64, err
 func findMessages(r *request, req *trackingv1.SearchRequest, limit int32) (*trackingv1.SearchResponse, error) {
 	req.Limit = limit
 	m, err := client.Search(r.Context(), r.conn, req)
-	if err == nil && len(m.GetMessages()) == 0 && !m.GetLimited() && mayBeID(req.GetText()) && r.FormValue("before") == "" {
+	if err == nil && mayBeID(req.GetText()) && foundNothing(r, m) {
 		req.Message, req.Text, req.SinceUnixUs, req.UntilUnixUs = req.GetText(), "", 0, 0 // an ID is found however old it is
 		var old *trackingv1.SearchResponse
 		if old, err = client.Search(r.Context(), r.conn, req); len(old.GetMessages()) > 0 {
@@ -145,6 +145,11 @@ func findMessages(r *request, req *trackingv1.SearchRequest, limit int32) (*trac
 	}
 	slices.Reverse(m.GetMessages())
 	return m, err
+}
+
+// foundNothing says whether a search ran to its end, and even its first page is empty.
+func foundNothing(r *request, m *trackingv1.SearchResponse) bool {
+	return len(m.GetMessages()) == 0 && !m.GetLimited() && r.FormValue("before") == ""
 }
 
 // mayBeID is true of addresses too, because a Message-ID looks like one.

@@ -232,7 +232,9 @@ func (s *story) addHops(events, waiting []*trackingv1.Event, ahead map[string]in
 		if slices.ContainsFunc(waiting, sameStay(last)) {
 			to, hop.Level, hop.End = end, warning, "Still here"
 		}
-		hop.X, hop.Width, hop.Took = percent(from-start), percent(to-from), view.Elapsed(to-from)
+		hop.X = percent(from - start)
+		hop.Width = percent(to - from)
+		hop.Took = view.Elapsed(to - from)
 		for _, e := range stay[max(0, len(stay)-maxStoryFates):] {
 			hop.Marks = append(hop.Marks, storyMark{percent(at(e) - start), stepLevel(e), view.Step(e) + " after " + view.Elapsed(at(e)-start)})
 		}

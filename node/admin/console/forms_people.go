@@ -124,7 +124,8 @@ func changeGroup(f *form) error {
 	if len(add)+len(remove) > maxMemberChanges {
 		f.fail("add", "One change takes at most %d names. Divide the list, or use postroadctl.", maxMemberChanges)
 	}
-	if typed == "" || f.Faulty() || isNew && !f.sent {
+	newAndUnsent := isNew && !f.sent
+	if typed == "" || f.Faulty() || newAndUnsent {
 		return f.listGroups()
 	}
 	o, err := f.openGroup(typed, isNew)
@@ -257,8 +258,11 @@ func (f *form) recipient(at, typed string) (*directoryv1.Object, error) {
 	// Most recipients are named after their address, which spares the search through all of them.
 	local, _, isAddress := strings.Cut(typed, "@")
 	o, _, err := f.find(directory.Key{Kind: directory.KindRecipient, Name: local})
-	if err != nil || o != nil && (!isAddress || directory.HasAddress(o.GetRecipient(), typed)) {
+	if err != nil {
 		return o, err
+	}
+	if o != nil && (!isAddress || directory.HasAddress(o.GetRecipient(), typed)) {
+		return o, nil
 	}
 	found, err := f.search(directory.KindRecipient, typed, largestObjectPage)
 	if err != nil {

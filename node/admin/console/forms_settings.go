@@ -116,7 +116,8 @@ func changeCost(f *form) error {
 	typed := f.ask(field{Name: "cost", Label: "New cost", Path: "cost", Required: true, Help: "From 1 to 100. Mail takes the route with the lowest total cost."})
 	both := f.ask(field{Name: "both", Label: "Also change the opposite direction between the two routing groups", Check: true}) != ""
 	n, err := strconv.ParseInt(typed, 10, 32)
-	if f.ready() && (err != nil || n < 1 || n > 100) {
+	validCost := err == nil && n >= 1 && n <= 100
+	if f.ready() && !validCost {
 		f.fail("cost", "“%s” is not a cost. Write a whole number from 1 to 100.", typed)
 	}
 	if !f.ready() {
@@ -126,7 +127,8 @@ func changeCost(f *form) error {
 	there := first.object.GetRoutingGroupConnector()
 	for _, c := range all {
 		back := c.object.GetRoutingGroupConnector()
-		if c.Value != chosen && !(both && there != nil && back.GetSourceGroup() == there.GetTargetGroup() && back.GetTargetGroup() == there.GetSourceGroup()) {
+		opposite := there != nil && back.GetSourceGroup() == there.GetTargetGroup() && back.GetTargetGroup() == there.GetSourceGroup()
+		if c.Value != chosen && !(both && opposite) {
 			continue
 		}
 		// The listed object is the one to change, because the index of its address space belongs to that revision.

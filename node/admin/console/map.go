@@ -64,7 +64,9 @@ func loadMap(r *request) (*content, error) {
 		d.Picture.Summary = withDeferred(d.Picture.Summary, waiting)
 	}
 	p, m := d.Picture, d.Picture.shown
-	d.Node, d.ServerNames, d.LinkChoices = m.GetNode(), serverNames(m), p.linkChoices()
+	d.Node = m.GetNode()
+	d.ServerNames = serverNames(m)
+	d.LinkChoices = p.linkChoices()
 	d.History, err = loadRoutingHistory(r, m.GetTableVersion(), version != 0)
 	d.failed("The routing history cannot be read", err)
 

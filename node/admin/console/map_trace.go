@@ -153,9 +153,10 @@ func (p *picture) follow(path []string, connector, emphasis string) {
 	var own []*lane
 	for l := range p.lanes {
 		i := slices.Index(path, l.From)
+		isWayOut := len(path) == 0 || l.To == "" && i == len(steps)
 		if i >= 0 && i < len(steps) && path[i+1] == l.To {
 			steps[i] = append(steps[i], l)
-		} else if l.Connector == connector && (len(path) == 0 || l.To == "" && i == len(steps)) {
+		} else if l.Connector == connector && isWayOut {
 			own = append(own, l)
 		}
 	}

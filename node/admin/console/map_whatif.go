@@ -161,7 +161,8 @@ func (p *picture) takeOut(req *topologyv1.WhatIfRequest) {
 				out = append(out, s.GetName())
 			}
 		}
-		if s := p.site(g.GetName()); len(out) > 0 {
+		if len(out) > 0 {
+			s := p.site(g.GetName())
 			s.Servers, s.State, s.Emphasis = serverRows(g, out...), state{warning, fmt.Sprintf("%d out", len(out))}, kept
 		}
 	}

@@ -50,7 +50,9 @@ func loadOverview(r *request) (*content, error) {
 	queues, hour, day := readQueues(), readHour(), readDay()
 	verify.CopyPartition(links, p.Map.shown)
 	p.Map.markFailing(queues.Value.Failing)
-	p.Doctor, p.Waiting, p.WaitingUnknown = readDoctor(), queues.Value, queues.absence()
+	p.Doctor = readDoctor()
+	p.Waiting = queues.Value
+	p.WaitingUnknown = queues.absence()
 	all := view.Overview{Links: view.LinkHealthOf(links), Waiting: queues.Value.Waiting, QueuesFailed: queues.Err != nil, Hour: hour.Value,
 		Findings: p.Doctor.faults, Failures: p.Doctor.failures, Warnings: p.Doctor.warnings, Unknown: p.Doctor.unknown, DoctorFailed: p.Doctor.failed,
 		DoctorName: "the health checks"}

@@ -197,7 +197,9 @@ func (l *queueList) sort(r *request, queues []*queuev1.Queue) []*queuev1.Queue {
 	key, descending := strings.CutPrefix(cmp.Or(r.FormValue("sort"), "-messages"), "-")
 	for _, o := range queueOrders() {
 		head, next := column{Column: view.Column{Name: o.column}}, o.key
-		if o.key == key && !descending || o.key != key && o.number != nil {
+		sortedAscending := o.key == key && !descending
+		unsortedNumbers := o.key != key && o.number != nil
+		if sortedAscending || unsortedNumbers {
 			next = "-" + next
 		}
 		head.Link = address(r.URL.Path, r.URL.Query(), []string{"sort", next, "page", ""})

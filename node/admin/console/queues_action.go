@@ -159,7 +159,9 @@ func (a *queueAction) run(r *request, c *content, dry bool) (*content, error) {
 		return nil, err
 	}
 	m, err := actOnAll(r, requests)
-	if code := status.Code(err); dry && a.To != "" && (code == codes.InvalidArgument || code == codes.PermissionDenied) {
+	code := status.Code(err)
+	refused := code == codes.InvalidArgument || code == codes.PermissionDenied
+	if dry && a.To != "" && refused {
 		a.Problem, c.status = status.Convert(err).Message(), problem(err).status
 		return c, nil
 	} else if err != nil {
@@ -210,7 +212,9 @@ func acted(req *queuev1.ActRequest, m *queuev1.ActResponse) string {
 func (a *queueAction) requests(common *queuev1.ActRequest) ([]*queuev1.ActRequest, error) {
 	if a.Whole {
 		req := proto.CloneOf(common)
-		req.Filter, req.Node, req.AllNodes = a.Filter, a.Node, a.Node == ""
+		req.Filter = a.Filter
+		req.Node = a.Node
+		req.AllNodes = a.Node == ""
 		if a.Queue != "" {
 			req.Queues = []string{a.Queue}
 		} else if a.Filter == "" && req.GetOnMessages() {

@@ -40,7 +40,8 @@ func (c *Console) Serve(ctx context.Context, l net.Listener) error {
 	}
 	intake.Guard(s)
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
-	if err := s.Serve(l); ctx.Err() == nil {
+	err = s.Serve(l)
+	if ctx.Err() == nil {
 		return err
 	}
 	return nil

@@ -42,7 +42,7 @@ func share[T any](r *request, key string, age time.Duration, ask func(*request) 
 	key = string(r.who.Role) + " " + key
 	s.mu.Lock()
 	a := s.answers[key]
-	if a == nil || age == 0 || !a.at.IsZero() && (a.err != nil || time.Since(a.at) > age) {
+	if a == nil || age == 0 || a.unusable(age) {
 		a = &answer{done: make(chan struct{}), keep: max(age, live)}
 		maps.DeleteFunc(s.answers, func(_ string, old *answer) bool { return !old.at.IsZero() && time.Since(old.at) > old.keep })
 		if len(s.answers) < maxAnswers {
@@ -66,6 +66,14 @@ func share[T any](r *request, key string, age time.Duration, ask func(*request) 
 	case <-r.Context().Done():
 		return value, r.Context().Err()
 	}
+}
+
+// unusable says whether an answer has arrived, and is an error or older than age. The caller holds the lock of the shared answers.
+func (a *answer) unusable(age time.Duration) bool {
+	if a.at.IsZero() {
+		return false
+	}
+	return a.err != nil || time.Since(a.at) > age
 }
 
 // survive turns a panic into an error. net/http does that only for its own goroutines, and a fault

@@ -85,7 +85,8 @@ func loadTraffic(r *request) (*content, error) {
 		return nil, top.Err
 	}
 	p.Chart = newFlowChart("Mail in and out", top)
-	if t := top.Value.GetTotals(); top.Value != nil {
+	if top.Value != nil {
+		t := top.Value.GetTotals()
 		errors := link("/traffic", "since", r.Form.Get("since"), "table", "errors")
 		p.Figures = []keyFigure{
 			{Name: "Accepted", Value: view.Thousands(t.GetMessages()), Detail: "messages, " + syntax.RoundSize(t.GetBytes())},

@@ -62,7 +62,8 @@ func Checks() []Check {
 // QuickCodes returns the codes of the cheap checks, and of those that ask only nodes and etcd.
 func QuickCodes() (codes []string) {
 	for _, c := range Checks() {
-		if c.Cheap || c.Code == ClockWrong || c.Area == Cluster && c.Code != NameUnresolved {
+		asksOnlyCluster := c.Area == Cluster && c.Code != NameUnresolved
+		if c.Cheap || c.Code == ClockWrong || asksOnlyCluster {
 			codes = append(codes, c.Code)
 		}
 	}

@@ -133,7 +133,8 @@ func (c ClusterFacts) validated() (found []Finding) {
 				"postroadctl linkstate validate"}
 		}
 		details := slices.Concat(check.Failures, check.Warnings)
-		if v.code == "" || len(details) == 0 || v.code == SecondCopy && len(told) > 0 {
+		alreadyTold := v.code == SecondCopy && len(told) > 0
+		if v.code == "" || len(details) == 0 || alreadyTold {
 			continue
 		}
 		if v.code == NodesDisagree {

@@ -34,7 +34,8 @@ type SignInAnswer struct {
 // JudgeConsoleEntry judges the check ConsoleSignIn. Its findings are warnings, because mail does not depend on the console.
 // Only a way in that lets a disabled account stay is a failure.
 func JudgeConsoleEntry(e ConsoleEntry) (found []Finding) {
-	switch f := (Finding{Code: ConsoleSignIn, Result: Warn, Object: server(e.Server)}); {
+	f := Finding{Code: ConsoleSignIn, Result: Warn, Object: server(e.Server)}
+	switch {
 	case !e.Enabled:
 		f.Text = "The server has signIn, but its web console is off."
 		f.Cure = "Add `console: {enabled: true}` to its node.yaml and restart the node, or remove signIn from the Server."

@@ -49,8 +49,10 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 		// A host that is dead or cut off silences both. One that refuses the connection has a fault of etcd's own.
 		explained := m.GetRole() != ""
 		for node, members := range c.Beside {
+			silencedWithNode := fault != phrase.FaultRefused && !fault.OfCertificate() && slices.Contains(members, m)
 			// A member that answers has lost its leader, which may be on any host that is cut off.
-			if fault != phrase.FaultRefused && !fault.OfCertificate() && slices.Contains(members, m) || m.GetRole() != "" && c.Paths[node].OfNetwork() {
+			leaderCutOff := m.GetRole() != "" && c.Paths[node].OfNetwork()
+			if silencedWithNode || leaderCutOff {
 				f.DependsOn, hosts, explained = append(f.DependsOn, server(node)), append(hosts, server(node)), true
 			}
 		}

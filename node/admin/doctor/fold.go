@@ -66,7 +66,9 @@ func merge(findings []*doctorv1.Finding) (all []*doctorv1.Finding) {
 	same := make(map[key]*doctorv1.Finding)
 	for _, f := range findings {
 		idle := f.GetResult() == Skip && f.GetObject() == "" && !Unknown(f)
-		if f.GetResult() == Pass && doubted[f.GetCode()] || idle && ran[f.GetCode()] {
+		doubtedElsewhere := f.GetResult() == Pass && doubted[f.GetCode()]
+		ranElsewhere := idle && ran[f.GetCode()]
+		if doubtedElsewhere || ranElsewhere {
 			continue
 		}
 		k := key{f.GetResult(), f.GetCode(), f.GetObject(), f.GetText(), f.GetCure(), f.GetPaste()}

@@ -91,7 +91,9 @@ func (l layout) onlyExit(host string, whole map[way]bool) (groups []string, exit
 		var usable string
 		for _, k := range l.connectors {
 			inScope := group == k.GetSourceGroup() || !k.GetGroupScope() && whole[way{group, k.GetSourceGroup()}]
-			if inScope && !k.GetDisabled() && len(k.GetSenders()) == 0 && len(k.GetBridgeheads()) > 0 && slices.ContainsFunc(k.GetAddressSpaces(), isAll) {
+			inService := !k.GetDisabled() && len(k.GetBridgeheads()) > 0
+			takesAllMail := len(k.GetSenders()) == 0 && slices.ContainsFunc(k.GetAddressSpaces(), isAll)
+			if inScope && inService && takesAllMail {
 				senders, usable = union(senders, verify.BridgeheadNames(k)), cmp.Or(usable, connector(k))
 			}
 		}

@@ -133,6 +133,7 @@ func JudgeDKIMKeys(conf *directory.Configuration, self directory.Server, now tim
 	holder := func(fails bool, text, cure string) {
 		found = append(found, Finding{Code: DKIMKeyHolder, Result: failIf(fails), Object: directory.KindServer + "/" + self.Name, Text: text, Cure: cure})
 	}
+	inPerimeter := self.Spec.GetPerimeter() || self.Spec.GetHashedRecipients()
 	switch gets := conf.GetsDKIMKeys(self.Name); {
 	case gets && lacks:
 		holder(true, "The server sends mail to outside hosts but lacks private DKIM keys, so that mail waits.",
@@ -140,7 +141,7 @@ func JudgeDKIMKeys(conf *directory.Configuration, self directory.Server, now tim
 	case !gets && has:
 		holder(false, "The server does not sign, but etcd gives it the private DKIM keys.",
 			"Run this version of `postroad etcd` on all members. Another etcd cannot withhold the keys.")
-	case has && (self.Spec.GetPerimeter() || self.Spec.GetHashedRecipients()) && !conf.NamedToSign(self):
+	case has && inPerimeter && !conf.NamedToSign(self):
 		holder(false, "The server is in the perimeter, and has the private DKIM keys because it may send mail to outside hosts without a connector.",
 			`Add an SMTPConnector for the address space "*" whose localBridgeheads are the servers that should send and sign.`)
 	}

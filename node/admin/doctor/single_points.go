@@ -150,7 +150,10 @@ func (l layout) wayRound(host string, whole map[way]bool) (cure, paste string) {
 	}
 	var connectors []string
 	for _, k := range l.connectors {
-		if !k.GetDisabled() && k.GetTargetGroup() != "" && (only(host, verify.BridgeheadNames(k)) || only(host, k.GetRemoteBridgeheads())) {
+		if k.GetDisabled() || k.GetTargetGroup() == "" {
+			continue
+		}
+		if only(host, verify.BridgeheadNames(k)) || only(host, k.GetRemoteBridgeheads()) {
 			connectors = append(connectors, connector(k))
 		}
 	}

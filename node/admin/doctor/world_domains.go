@@ -87,7 +87,9 @@ func JudgeDomains(faces Faces, domains []Domain, leftOut int) (found []Finding) 
 	skipped := map[string]string{}
 	if len(faces.Receivers()) == 0 {
 		const why = "The node is not known to accept mail from the Internet on port 25."
-		skipped[MX], skipped[MTASTS], found = why, why, unserved(faces, domains)
+		skipped[MX] = why
+		skipped[MTASTS] = why
+		found = unserved(faces, domains)
 	}
 	if len(faces.Senders()) == 0 {
 		skipped[SPFRecord], skipped[SPFAddress] = faces.whyNoSender(), faces.whyNoSender()
@@ -145,13 +147,17 @@ func (d Domain) judge(faces Faces, codes []string) (found []Finding) {
 		}
 	default:
 		mx, spf := d.judgeMX(faces), d.judgeSPF(faces)
-		if len(mx) > 0 && len(spf) > 0 && mx[0].Result >= Warn && spf[0].Code == SPFAddress && d.spfNeedsMX() {
+		mxFaulty := len(mx) > 0 && mx[0].Result >= Warn
+		spfAboutAddress := len(spf) > 0 && spf[0].Code == SPFAddress
+		if mxFaulty && spfAboutAddress && d.spfNeedsMX() {
 			mx[0].Result = max(mx[0].Result, spf[0].Result) // A cause is as serious as its effect.
 		}
 		found = slices.Concat(mx, spf, d.judgeDKIM(faces), d.judgeDMARC(), d.judgePolicy())
 	}
+	presumedInside := d.View == UnknownView && !faces.OnInternet()
+	publicZoneHidden := d.View == InsideView || presumedInside
 	for i, f := range found {
-		if f.Result >= Warn && (d.View == InsideView || d.View == UnknownView && !faces.OnInternet()) {
+		if f.Result >= Warn && publicZoneHidden {
 			found[i] = Finding{Code: f.Code, Result: Skip, Object: f.Object, Undecided: d.ViewInDoubt,
 				Text: "The name server does not show the public zone of " + d.Name + ", so the record cannot be checked from here."}
 		}
@@ -190,7 +196,8 @@ func mxRecord(domain string, faces Faces) string {
 }
 
 func (d Domain) judgeMX(faces Faces) []Finding {
-	if len(faces.Receivers()) == 0 || d.Shared || d.Implicit || d.NullMX && !d.Main {
+	meantToTakeNoMail := d.NullMX && !d.Main
+	if len(faces.Receivers()) == 0 || d.Shared || d.Implicit || meantToTakeNoMail {
 		return nil
 	}
 	var names, dead []string
@@ -290,7 +297,8 @@ func FirstDMARC(domain string) string { return "v=DMARC1; p=none; rua=mailto:pos
 // sendsFromMX says whether each sender is an MX host, or is the host that doctor proposes as the first one.
 func (d Domain) sendsFromMX(faces Faces) bool {
 	return !slices.ContainsFunc(d.SPF, func(r SPFResult) bool {
-		if len(d.Hosts) == 0 && len(faces.Receivers()) > 0 && !d.Shared && !d.NullMX && !d.Implicit {
+		needsFirstMX := len(d.Hosts) == 0 && !d.Shared && !d.NullMX && !d.Implicit
+		if needsFirstMX && len(faces.Receivers()) > 0 {
 			return r.Face.Name != faces.Receivers()[0].Name
 		}
 		return !slices.ContainsFunc(d.Hosts, func(h MailHost) bool { return h.Name == r.Face.Name })

@@ -168,7 +168,9 @@ func JudgeFaces(all Faces) (found []Finding) {
 	var judged []string
 	for _, f := range slices.Concat(all.Senders(), all.Receivers()) {
 		// Behind NAT, only IPv6 addresses can be compared, and only those that send must be published.
-		if !slices.Contains(judged, f.Name) && (f.Exposed() || f.Sends && slices.ContainsFunc(f.Local, Public)) {
+		sendsFromPublic := f.Sends && slices.ContainsFunc(f.Local, Public)
+		canCompare := f.Exposed() || sendsFromPublic
+		if !slices.Contains(judged, f.Name) && canCompare {
 			judged, found = append(judged, f.Name), append(found, f.judgeAddress()...)
 		}
 		for _, r := range f.Reverse {

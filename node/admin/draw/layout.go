@@ -42,7 +42,8 @@ func (c *chart) arrange() []point {
 		}
 		k, s := c.crossings(at), stress(at, want)
 		// Mirror images are equally good: a later one must be better, not luckier.
-		if best == nil || k < bestCrossings || k == bestCrossings && s < bestStress*0.999 {
+		winsByStress := k == bestCrossings && s < bestStress*0.999
+		if best == nil || k < bestCrossings || winsByStress {
 			best, bestCrossings, bestStress = at, k, s
 		}
 	}

@@ -267,7 +267,9 @@ func (p *picture) link(edges []int, compact bool) Link {
 	}
 	l := Link{X: int(label.mid.x), Y: int(label.mid.y)}
 	for _, i := range edges {
-		e, lane, length := p.edges[i], k, max(k.c.minus(k.a).length(), 1)
+		e := p.edges[i]
+		lane := k
+		length := max(k.c.minus(k.a).length(), 1)
 		if len(edges) == 2 {
 			lane = k.beside(apart)
 		}

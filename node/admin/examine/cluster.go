@@ -145,8 +145,12 @@ func (n *Node) ports(ctx context.Context, m *topologyv1.ShowResponse) (found []d
 func (n *Node) remoteBridgeheads(conf *directory.Configuration, m *topologyv1.ShowResponse) (names []string) {
 	for _, c := range m.GetConnectors() {
 		k, ok := conf.RoutingGroupConnector(c.GetName())
-		if ok && doctor.IsBridgehead(c, n.Host.Name) && !c.GetDisabled() && c.GetDrain() != "hard" &&
-			cmp.Or(k.Spec.GetSchedule(), directory.ScheduleAlways) == directory.ScheduleAlways {
+		if !ok || !doctor.IsBridgehead(c, n.Host.Name) {
+			continue
+		}
+		inService := !c.GetDisabled() && c.GetDrain() != "hard"
+		alwaysOpen := cmp.Or(k.Spec.GetSchedule(), directory.ScheduleAlways) == directory.ScheduleAlways
+		if inService && alwaysOpen {
 			names = append(names, c.GetRemoteBridgeheads()...)
 		}
 	}

@@ -158,7 +158,9 @@ func (h Host) identity(conf *directory.Configuration) []doctor.Certificate {
 	if want := (trust.Name{Organization: h.Organization, Role: trust.RoleServer, Name: h.Name}); id.Name != want {
 		c.WrongName, c.WantedName = id.Name.String(), want.String()
 	}
-	c.File, c.Ends, c.Renewal = id.InUse().Files.Cert, id.NotAfter(), issuer.Standing(id)
+	c.File = id.InUse().Files.Cert
+	c.Ends = id.NotAfter()
+	c.Renewal = issuer.Standing(id)
 	c.Begins = id.Certificate().Leaf.NotBefore
 	if id.SignedBy() != nil {
 		c.Issue = "" // the issuer renews it

@@ -19,9 +19,13 @@ func (n *Node) withdrawals() Exam {
 		var roots []trust.KeyID
 		succeeded, hostAuthorities := false, 0
 		for _, c := range n.Stages.Identity.Anchors() {
-			if name, _ := trust.NameOf(c); name.Role == trust.RoleIssuer {
+			name, _ := trust.NameOf(c)
+			if name.Role == trust.RoleIssuer {
 				hostAuthorities++
-			} else if succeeded = succeeded || name.Role == trust.RoleAuthority; !slices.Contains(roots, trust.KeyOf(c)) {
+				continue
+			}
+			succeeded = succeeded || name.Role == trust.RoleAuthority
+			if !slices.Contains(roots, trust.KeyOf(c)) {
 				roots = append(roots, trust.KeyOf(c))
 			}
 		}

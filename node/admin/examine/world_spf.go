@@ -34,7 +34,9 @@ type presumedView struct {
 }
 
 func (v *presumedView) Records(ctx context.Context, name string, kind uint16) ([]string, bool, error) {
-	if kind == dns.TypeA && v.address.Is4() || kind == dns.TypeAAAA && v.address.Is6() {
+	asksForOwnIPv4 := kind == dns.TypeA && v.address.Is4()
+	asksForOwnIPv6 := kind == dns.TypeAAAA && v.address.Is6()
+	if asksForOwnIPv4 || asksForOwnIPv6 {
 		host := strings.ToLower(strings.TrimSuffix(name, "."))
 		list, _ := v.Addrs(ctx, host) // The question below has any failure.
 		if slices.ContainsFunc(list, netip.Addr.IsLoopback) || host == v.own && doctor.InsideAnswer(list) {

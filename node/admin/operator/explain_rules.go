@@ -130,8 +130,10 @@ func (w *ruleWatch) later(env *mail.Envelope, t mail.Target, way *topologyv1.Rou
 	it.Recipients = []string{it.Recipient()}
 	for i := range w.all {
 		rule := &w.all[i]
-		if (rule.Effect == mailrule.Journal) != journals || rule.Refuses || rule.Spent(env, t.Address) || rule.Over(time.Now()) ||
-			!w.onTheWay(conf, rule.Servers, way) {
+		if (rule.Effect == mailrule.Journal) != journals || rule.Refuses {
+			continue
+		}
+		if rule.Spent(env, t.Address) || rule.Over(time.Now()) || !w.onTheWay(conf, rule.Servers, way) {
 			continue
 		}
 		if rule.Obstacle != nil {

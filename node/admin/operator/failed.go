@@ -44,7 +44,9 @@ func (fm failedMail) page(s queue.Search) (*queuev1.MessagesResponse, error) {
 		if at.Compare(s.After) <= 0 {
 			continue
 		}
-		if len(resp.Messages) == cmp.Or(s.Limit, 100) || recipients > pageRecipients || resp.LookedAt > 0 && time.Since(began) > s.Budget {
+		pageFull := len(resp.Messages) == cmp.Or(s.Limit, 100) || recipients > pageRecipients
+		outOfTime := resp.LookedAt > 0 && time.Since(began) > s.Budget
+		if pageFull || outOfTime {
 			resp.NextPageToken = last.String()
 			break
 		}
@@ -155,7 +157,9 @@ func (fm failedMail) actOn(m *kept.Message, req *queuev1.ActRequest, who string,
 			return nil, err
 		}
 	}
-	res.Messages, res.Recipients, res.Bytes = res.Messages+1, res.Recipients+int64(len(m.Targets)), res.Bytes+m.Size()
+	res.Messages++
+	res.Recipients += int64(len(m.Targets))
+	res.Bytes += m.Size()
 	if len(res.Sample) < sampled {
 		res.Sample = append(res.Sample, m.Envelope.ID.String())
 	}

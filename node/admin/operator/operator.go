@@ -188,7 +188,9 @@ func (qs *mailQueues) ruleStatus(name string) []*nodev1.ObjectStatus {
 		all = append(all, s)
 	}
 	for _, hold := range slices.Sorted(maps.Keys(held)) { // rules of a server whose mail was taken over
-		if rule := schedule.RuleOf(hold); rule != "" && (name == "" || rule == name) && held[hold] > 0 {
+		rule := schedule.RuleOf(hold)
+		askedFor := name == "" || rule == name
+		if rule != "" && askedFor && held[hold] > 0 {
 			all = append(all, &nodev1.ObjectStatus{Node: qs.node, Kind: directory.KindMailRule, Name: rule, State: fmt.Sprintf("holds %d", held[hold])})
 		}
 	}

@@ -32,7 +32,7 @@ func (qs *mailQueues) Act(ctx context.Context, req *queuev1.ActRequest, who stri
 		return nil, err
 	}
 	like := patternOf(req.GetLike())
-	if o.Verb != queue.VerbRetry && len(req.GetQueues()) == 0 && len(req.GetMessages()) == 0 && req.GetFilter() == "" && like == (schedule.QueuePattern{}) {
+	if o.Verb != queue.VerbRetry && !namesMail(req) && like == (schedule.QueuePattern{}) {
 		return nil, fmt.Errorf("nothing is named: give queues, messages or a filter")
 	}
 	res := &queuev1.ActResult{Node: qs.node}
@@ -65,6 +65,11 @@ func (qs *mailQueues) Act(ctx context.Context, req *queuev1.ActRequest, who stri
 			zap.Int64("links", res.GetLinks()), zap.String("error", res.GetError()))
 	}
 	return res, nil
+}
+
+// namesMail says whether a request names queues or messages, or has a filter.
+func namesMail(req *queuev1.ActRequest) bool {
+	return len(req.GetQueues()) > 0 || len(req.GetMessages()) > 0 || req.GetFilter() != ""
 }
 
 // orderOf reads the order of a request, and checks it.
@@ -394,11 +399,11 @@ func (qs *mailQueues) force(req *queuev1.ActRequest, like schedule.QueuePattern,
 	switch err := error(nil); {
 	case req.GetOnMessages():
 		return errors.New("retry: a connection is forced for queues; name queues")
-	case like != (schedule.QueuePattern{}) && (len(req.GetQueues()) > 0 || len(req.GetMessages()) > 0 || req.GetFilter() != ""):
+	case like != (schedule.QueuePattern{}) && namesMail(req):
 		return errors.New("like: name no queues, messages or filter beside")
 	case like != (schedule.QueuePattern{}):
 		meant = qs.runner.Matching(like)
-	case len(req.GetQueues()) == 0 && req.GetFilter() == "" && len(req.GetMessages()) == 0:
+	case !namesMail(req):
 		f := qs.runner.Retry(nil, req.GetDryRun())
 		probed := qs.probeDown(func(string) bool { return true }, req.GetDryRun())
 		res.Links, res.Queues, res.Messages = int64(f.Links+len(probed)), int64(f.Queues), f.Messages

@@ -85,7 +85,9 @@ func (sc *secondCopies) nextTakeover(owner mail.GUID, silent time.Duration) (nex
 	all := conf.SecondCopies(s)
 	some := slices.ContainsFunc(all, directory.SecondCopy.Wanted) // else copies are left from before
 	for _, set := range all {
-		if d := set.TakeOverAfter; set.Wanted() == some && d >= silent && (next == 0 || d < next) {
+		d := set.TakeOverAfter
+		shortestSoFar := next == 0 || d < next
+		if set.Wanted() == some && d >= silent && shortestSoFar {
 			next = d
 		}
 	}

@@ -22,7 +22,9 @@ import (
 func (tp *topology) Topology() *topologyv1.ShowResponse {
 	table := tp.links.Table()
 	out := tp.table.Map(func(server mail.GUID) string { return topo.ServerState(table, server) })
-	out.Node, out.DirectoryRevision, out.CatalogAgeMs = tp.node, tp.catalog.Revision(), tp.CatalogAge()
+	out.Node = tp.node
+	out.DirectoryRevision = tp.catalog.Revision()
+	out.CatalogAgeMs = tp.CatalogAge()
 	return out
 }
 

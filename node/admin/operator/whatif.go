@@ -83,7 +83,9 @@ func (tp *topology) WhatIf(req *topologyv1.WhatIfRequest, of []*topologyv1.Traff
 			out.AsConfigured = m
 		}
 	}
-	out.Node, out.TableVersion, out.Sending = tp.node, tp.table.Version(), sending[:min(len(sending), limit)]
+	out.Node = tp.node
+	out.TableVersion = tp.table.Version()
+	out.Sending = sending[:min(len(sending), limit)]
 	return out, nil
 }
 
@@ -192,7 +194,9 @@ func effects(e routing.Effects, n names, load offered, limit int) *topologyv1.Wh
 			Connector: n[x.Connector], Remote: x.Remote, Before: n.of(x.Before), After: n.of(x.After),
 		})
 	}
-	out.Messages, out.Bytes, out.Loads = load.moved.messages, load.moved.bytes, load.changes()
+	out.Messages = load.moved.messages
+	out.Bytes = load.moved.bytes
+	out.Loads = load.changes()
 	return out
 }
 

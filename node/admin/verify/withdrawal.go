@@ -56,6 +56,7 @@ const (
 func (w Withdrawal) Refusal(force bool) error {
 	isRoot := func(c *trustv1.Certificate) bool { return c.GetRole() == RoleRoot }
 	signs := slices.ContainsFunc(w.Lost, IsAuthority)
+	overridden := force && w.Node == ""
 	switch {
 	case slices.ContainsFunc(w.Lost, isRoot) && !slices.ContainsFunc(w.Kept, isRoot):
 		return errors.New("this is the only root, and without it no certificate is valid; " + newRootFirst)
@@ -63,7 +64,7 @@ func (w Withdrawal) Refusal(force bool) error {
 		return errors.New("this withdraws the host authority that issues the certificates of all hosts; " + newIssuerFirst)
 	case w.Caller:
 		return errors.New("this withdraws the certificate that you are using; run the command with another administrator's context (`--context`)")
-	case signs && (w.Node != "" || !force) && len(w.dependants()) > 0:
+	case signs && !overridden && len(w.dependants()) > 0:
 		return fmt.Errorf(
 			"these holders still depend on the authority: %s; hosts get new certificates from the issuer, and people with `postroadctl user renew`; "+
 				"when `postroadctl ca list` shows that, run the command again%s", strings.Join(w.dependants(), ", "), w.orForce())

@@ -34,6 +34,7 @@ func Targets(list *trustv1.ListResponse, text string) ([]*trustv1.Withdrawal, er
 	}
 	for _, c := range list.GetCertificates() {
 		named := strings.EqualFold(c.GetName(), name)
+		roleFits := !qualified || role == c.GetRole()
 		switch {
 		case len(text) >= shortestKey && strings.HasPrefix(c.GetKey(), strings.ToLower(text)):
 			add(&keys, ByKey(c))
@@ -41,7 +42,7 @@ func Targets(list *trustv1.ListResponse, text string) ([]*trustv1.Withdrawal, er
 			add(&hostAuthorities, ByKey(c))
 		case named && !qualified && c.GetRole() == "member":
 			add(&holders, &trustv1.Withdrawal{Role: "server", Name: c.GetName()})
-		case named && !IsAuthority(c) && (!qualified || role == c.GetRole()):
+		case named && !IsAuthority(c) && roleFits:
 			add(&holders, &trustv1.Withdrawal{Role: c.GetRole(), Name: c.GetName()})
 		}
 	}

@@ -93,10 +93,15 @@ func (h *hostName) step(ctx context.Context, s *directoryv1.ACME) time.Duration 
 	if ctx.Err() != nil {
 		return 0
 	}
-	if before := h.trouble.Swap(t); t != nil && (before == nil || before.Text != t.Text || !before.next.Equal(t.next)) {
+	if before := h.trouble.Swap(t); t != nil && !t.repeats(before) {
 		h.log.Warn("acme_failed", zap.String("cause", t.Cause), zap.Error(t.Problem))
 	}
 	return pause
+}
+
+// repeats reports whether the trouble has the same text and the same next attempt as an earlier one, which may be nil.
+func (t *trouble) repeats(before *trouble) bool {
+	return before != nil && before.Text == t.Text && before.next.Equal(t.next)
 }
 
 func (h *hostName) round(ctx context.Context, s *directoryv1.ACME) (pause time.Duration, _ *trouble) {
@@ -267,7 +272,10 @@ func (h *hostName) askAdvice(ctx context.Context, a *authority) {
 // due returns the time from which the node wants a new certificate.
 func (h *hostName) due(s *directoryv1.ACME, chosen crypto.Signer) time.Time {
 	c := h.held.Load()
-	if c == nil || c.Url != directory.ACMEURL(s) || chosen != nil && !c.hasKey(chosen) {
+	if c == nil || c.Url != directory.ACMEURL(s) {
+		return time.Time{}
+	}
+	if chosen != nil && !c.hasKey(chosen) {
 		return time.Time{}
 	}
 	here := c.OrderedBy == h.set.Self

@@ -108,8 +108,12 @@ func (a *authors) search(text string) {
 		domain := ""
 		for pieces := 0; ; pieces++ {
 			piece, rest, apart := nextPiece(text, &ends)
+			if piece == "" {
+				break
+			}
 			// The obsolete syntax has blanks and comments around dots (RFC 5322 section 4.4).
-			if piece == "" || apart && domain != "" && piece[0] != '.' && !strings.HasSuffix(domain, ".") {
+			atDot := piece[0] == '.' || strings.HasSuffix(domain, ".")
+			if apart && domain != "" && !atDot {
 				break
 			}
 			if pieces == maxPieces {
@@ -188,8 +192,10 @@ func (a *authors) verdict(claims []claim) Verdict {
 			v = c.unproven // a signature covers the lowest From, and readers see the top one
 		}
 		// A certain failure counts for more than a possible one.
-		if v.Policy > PolicyNone && v.Result == Fail && worst.Result != Fail ||
-			v.Policy > worst.Policy && (v.Result == Fail || worst.Result != Fail) {
+		firstCertain := v.Policy > PolicyNone && v.Result == Fail && worst.Result != Fail
+		asCertain := v.Result == Fail || worst.Result != Fail
+		harsher := v.Policy > worst.Policy && asCertain
+		if firstCertain || harsher {
 			worst = v
 		}
 	}

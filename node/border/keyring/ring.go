@@ -79,7 +79,10 @@ func (r *ring) find(domain, typ string, test func(*key) bool) *key {
 }
 
 func (r *ring) enter(k *key, state directoryv1.KeyState, wait time.Duration) {
-	k.State, k.Since, k.Due, k.changed = state, r.now.UTC().Format(time.RFC3339), "", true
+	k.State = state
+	k.Since = r.now.UTC().Format(time.RFC3339)
+	k.Due = ""
+	k.changed = true
 	if wait > 0 {
 		k.Due = r.now.Add(wait).UTC().Format(time.RFC3339)
 	}

@@ -21,7 +21,8 @@ func (g *Keyring) RotateSRS(ctx context.Context, req *directoryv1.RotateSRSReque
 		return nil, fmt.Errorf("an object of kind SRS was %w; apply one, see `postroadctl explain SRS`", directory.ErrNotFound)
 	}
 	s, now := objs[0].GetSrs(), time.Now()
-	if last, err := time.Parse(time.RFC3339, s.GetRotated()); req.GetDropOld() {
+	last, err := time.Parse(time.RFC3339, s.GetRotated())
+	if req.GetDropOld() {
 		s.Secrets = nil
 	} else if err == nil && now.Sub(last) > srs.Lifetime && len(s.Secrets) > 1 {
 		s.Secrets = s.Secrets[:1] // what the others signed has expired

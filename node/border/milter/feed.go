@@ -186,7 +186,9 @@ func (f *Feed) client(e *mail.Envelope) Client {
 // rewrite makes a transaction of what the filters have left.
 func (f *Feed) rewrite(a *attempt, m *Message) (*mail.Transaction, error) {
 	t, e := *a.stored, *a.stored.Envelope
-	e.From, e.Size, e.BodyHash = m.From, m.Draft.Size(), nil
+	e.From = m.From
+	e.Size = m.Draft.Size()
+	e.BodyHash = nil
 	t.Envelope, t.Content, t.Targets = &e, m.Draft, nil
 	if err := f.o.Survey(&e, m.Draft); err != nil {
 		return nil, err

@@ -99,7 +99,11 @@ func (f *Filter) reached() {
 
 // worked notes a verdict. One on the envelope says nothing for a filter that fails on content.
 func (f *Filter) worked(about string) {
-	if old := f.fault.Load(); old != nil && !old.unreachable() && (about == "content" || old.about != "content") {
+	old := f.fault.Load()
+	if old == nil || old.unreachable() {
+		return
+	}
+	if about == "content" || old.about != "content" {
 		f.recovered(old)
 	}
 }

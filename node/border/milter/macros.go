@@ -79,13 +79,19 @@ func macrosOf(c Client, version string) macros {
 }
 
 func (m macros) sender(e *mail.Envelope, author string) {
-	m["i"], m["auth_authen"], m["auth_author"] = e.ID.String(), e.Account, author
-	m["mail_addr"], m["mail_host"], m["mail_mailer"] = e.From.String(), e.From.Domain, "smtp"
+	m["i"] = e.ID.String()
+	m["auth_authen"] = e.Account
+	m["auth_author"] = author
+	m["mail_addr"] = e.From.String()
+	m["mail_host"] = e.From.Domain
+	m["mail_mailer"] = "smtp"
 	m.recipient("", "", "")
 }
 
 func (m macros) recipient(mailer, host, address string) {
-	m["rcpt_mailer"], m["rcpt_host"], m["rcpt_addr"] = mailer, host, address
+	m["rcpt_mailer"] = mailer
+	m["rcpt_host"] = host
+	m["rcpt_addr"] = address
 }
 
 // mailParameters are those of MAIL, each a string of its own in the packet.

@@ -67,7 +67,9 @@ func (s *Session) Serves(filters []*Filter, c Client) bool {
 // Mail begins a message, which has its ID. size and author are the parameters SIZE and AUTH, or zero.
 func (s *Session) Mail(e *mail.Envelope, size int64, author string) *Refusal {
 	s.Reset()
-	s.id, s.sender, s.parameters = e.ID, e.From.String(), mailParameters(e, size)
+	s.id = e.ID
+	s.sender = e.From.String()
+	s.parameters = mailParameters(e, size)
 	s.macros.sender(e, author)
 	for l := range s.listening {
 		s.ask(l, "sender", l.command, nil)
@@ -167,7 +169,10 @@ func (l *link) hangUp() {
 // listening yields the filters that want more of the message, while its fate is open.
 func (s *Session) listening(yield func(*link) bool) {
 	for _, l := range s.links {
-		if s.verdict.Refusal != nil || s.verdict.Discard != "" || !l.done && !yield(l) {
+		if s.verdict.Refusal != nil || s.verdict.Discard != "" {
+			return
+		}
+		if !l.done && !yield(l) {
 			return
 		}
 	}

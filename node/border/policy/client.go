@@ -75,7 +75,9 @@ func (c *Client) exchange(ctx context.Context, p *pool, k *conn, request []byte)
 	if _, err = k.Write(request); err == nil {
 		a, err = readReply(k.in)
 	}
-	if !stop() || err != nil || k.in.Buffered() > 0 || time.Since(k.opened) > maxAge || !c.keep(p, k) {
+	interrupted := !stop()
+	inStep := !interrupted && err == nil && k.in.Buffered() <= 0
+	if !inStep || time.Since(k.opened) > maxAge || !c.keep(p, k) {
 		k.Close()
 	}
 	return a, err

@@ -60,7 +60,11 @@ func ReadURL(file string) (*url.URL, error) {
 // ParseURL reads a URL to which requests can be sent. It gives no error, since those of net/url repeat the text.
 func ParseURL(text string) (*url.URL, bool) {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || strings.ContainsFunc(text, unicode.IsSpace) {
+	if err != nil {
+		return nil, false
+	}
+	isHTTP := u.Scheme == "https" || u.Scheme == "http"
+	if !isHTTP || u.Hostname() == "" || strings.ContainsFunc(text, unicode.IsSpace) {
 		return nil, false
 	}
 	return u, true

@@ -92,7 +92,9 @@ func (t *Tokens) Token(ctx context.Context, o mail.OAuth, user string) (Token, *
 	}
 	a.used = time.Now()
 	usable := a.used.Before(a.token.Until)
-	if a.request == nil && (a.files != files || !usable && !a.used.Before(a.pauseUntil)) {
+	due := !usable && !a.used.Before(a.pauseUntil)
+	needsRequest := a.files != files || due
+	if a.request == nil && needsRequest {
 		a.files = files
 		t.begin(key, a)
 	}

@@ -39,10 +39,11 @@ func reversePath(conf *directory.Configuration, hop mail.Hop, hello string, t *m
 	})
 	forgedFrom := claimsUs && !proven(conf, env, found) && (found.Checked() || !env.Ours())
 	forgedSender := found.Failed() && found.SPF == authenticate.Fail && sameSender(env) && env.Author.IsZero() && !env.Null()
+	forged := forgedFrom || forgedSender
 	switch {
 	case rewrites && !forgedFrom && !found.Failed():
 		return rewritten, false
-	case speaksForUs && found.Checked() && (forgedFrom || forgedSender):
+	case speaksForUs && found.Checked() && forged:
 		// The null sender would not do, for SPF then checks the name in our greeting.
 		return mail.Address{Local: cmp.Or(env.From.Local, "MAILER-DAEMON"), Domain: identity + ".invalid"}, true
 	}

@@ -39,8 +39,11 @@ func (e *Exchange) kerberos(token []byte) (*securityContext, error) {
 	mechanism, inner := unframe(token)
 	inner, isRequest := bytes.CutPrefix(inner, []byte(tokenRequest))
 	var r messages.APReq
-	if mechanism != oidKerberos || !isRequest || r.Unmarshal(inner) != nil || len(r.Ticket.SName.NameString) == 0 ||
-		min(len(r.Ticket.EncPart.Cipher), len(r.EncryptedAuthenticator.Cipher)) < minCipher {
+	if mechanism != oidKerberos || !isRequest || r.Unmarshal(inner) != nil {
+		return nil, errToken
+	}
+	shortestCipher := min(len(r.Ticket.EncPart.Cipher), len(r.EncryptedAuthenticator.Cipher))
+	if len(r.Ticket.SName.NameString) == 0 || shortestCipher < minCipher {
 		return nil, errToken
 	}
 	if err := e.openTicket(&r.Ticket); err != nil {

@@ -85,7 +85,9 @@ func (s *Service) Change(stream grpc.BidiStreamingServer[changev1.ChangeRequest,
 
 // serve makes the change on a directory that asks the judge before each commit.
 func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Proposal) (o *changev1.Outcome, err error) {
-	asks.Operation, asks.Source, asks.Confirm = judge.Operation(p.GetOperation()), p.GetSource().GetSource(), p.GetSource().GetConfirm()
+	asks.Operation = judge.Operation(p.GetOperation())
+	asks.Source = p.GetSource().GetSource()
+	asks.Confirm = p.GetSource().GetConfirm()
 	judged := false
 	commission := etcd.Commission{Follows: p.GetFollows(), Judge: func(config map[directory.Key]*directory.Object, changes []directory.Change) error {
 		asks.Config, asks.Changes, judged = config, changes, true

@@ -60,7 +60,10 @@ func (s *source) record(o outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st, before := s.status, proto.CloneOf(s.status)
-	st.LastRunUnixMs, st.TookMs, st.Error, st.Hold = time.Now().UnixMilli(), time.Since(o.began).Milliseconds(), "", nil
+	st.LastRunUnixMs = time.Now().UnixMilli()
+	st.TookMs = time.Since(o.began).Milliseconds()
+	st.Error = ""
+	st.Hold = nil
 	if !st.Paused {
 		st.NextRunUnixMs = s.next.UnixMilli()
 	}

@@ -65,7 +65,9 @@ func (r *Runner) turn(ctx context.Context, n *neighbour) bool {
 		callBack := n.callBack
 		n.callBack = false
 		r.mu.Unlock()
-		if callBack || !connected && (!standsBy || wait <= 0) {
+		ourTurn := !standsBy || wait <= 0
+		mustConnect := !connected && ourTurn
+		if callBack || mustConnect {
 			return true
 		}
 		if connected {

@@ -191,7 +191,8 @@ func (s *Session) Check(ctx context.Context) error {
 		return Refusal("the session has reached its time limit")
 	}
 	revision, tokenEnds := a.revisionIn(s.of.Configuration()), s.kept.Tokens.Until
-	if revision != s.seen || s.asked.Before(tokenEnds) && time.Now().After(tokenEnds) || time.Since(s.asked) >= renewEvery {
+	tokenRanOut := s.asked.Before(tokenEnds) && time.Now().After(tokenEnds)
+	if revision != s.seen || tokenRanOut || time.Since(s.asked) >= renewEvery {
 		// The other requests of the session use this answer, so a browser that leaves must not cancel it.
 		s.unproven = s.renew(context.WithoutCancel(ctx))
 		s.asked, s.seen = time.Now(), revision

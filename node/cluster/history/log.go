@@ -105,7 +105,11 @@ func (l *Log) Note(change *topologyv1.TableChange, made Made) error {
 	}
 	if made.AllObjects || made.AllRecords {
 		for k := range l.last {
-			if _, still := now[k]; !still && (k.record && made.AllRecords || !k.record && made.AllObjects) {
+			allListed := made.AllObjects
+			if k.record {
+				allListed = made.AllRecords
+			}
+			if _, still := now[k]; !still && allListed {
 				t.gone = append(t.gone, k)
 			}
 		}

@@ -231,7 +231,9 @@ func (a *admission) admit(ctx context.Context, req any) (caller, error) {
 	switch {
 	case err != nil:
 		return c, protocol.Denied(err)
-	case c.standing != isJoiner && (c.standing != isNewcomer || c.Role == trust.RoleServer && !a.strict(ctx)):
+	case c.standing != isJoiner && c.standing != isNewcomer:
+		return c, nil
+	case c.standing == isNewcomer && c.Role == trust.RoleServer && !a.strict(ctx):
 		return c, nil
 	case a.managesItself(ctx, c, req):
 		return c, nil

@@ -39,7 +39,8 @@ const (
 // and it comes back with a new one. cfg is left as it is where no such etcd answers, as
 // when all members start for the first time.
 func (c Config) join(ctx context.Context, cfg *embed.Config) error {
-	if c.Members == nil && len(c.Join) == 0 && c.KnownMembers == nil || HasData(c.Dir) {
+	knowsNoOthers := c.Members == nil && len(c.Join) == 0 && c.KnownMembers == nil
+	if knowsNoOthers || HasData(c.Dir) {
 		return nil
 	}
 	// A member that still runs at this address is not lost.

@@ -36,11 +36,20 @@ func (c Config) checkJoin() error {
 		return errors.New("a member that joins needs --name; use the name of this host's Server")
 	}
 	for _, endpoint := range c.Join {
-		if u, err := url.Parse(endpoint); err != nil || u.Port() == "" || u.Scheme != "https" && u.Scheme != "http" {
+		if !isClientURL(endpoint) {
 			return fmt.Errorf("--join %s: must be the client URL of a running member, such as https://paris-1.example.com:2379", secret.Quote(endpoint))
 		}
 	}
 	return nil
+}
+
+// isClientURL reports whether an endpoint is an HTTP or HTTPS URL with a port.
+func isClientURL(endpoint string) bool {
+	u, err := url.Parse(endpoint)
+	if err != nil || u.Port() == "" {
+		return false
+	}
+	return u.Scheme == "https" || u.Scheme == "http"
 }
 
 // joinAsLearner adds this member to a running etcd, and completes cfg. A learner has no vote, so

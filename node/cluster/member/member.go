@@ -442,9 +442,10 @@ func (c quietCore) With(fields []zapcore.Field) zapcore.Core {
 
 func (c quietCore) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	said := func(part string) bool { return strings.Contains(e.Message, part) }
-	if slices.ContainsFunc(always, said) ||
-		c.fresh && slices.ContainsFunc(whenNew, said) ||
-		c.stopping.Load() && slices.ContainsFunc(whenStopping, said) {
+	switch {
+	case slices.ContainsFunc(always, said),
+		c.fresh && slices.ContainsFunc(whenNew, said),
+		c.stopping.Load() && slices.ContainsFunc(whenStopping, said):
 		return checked
 	}
 	return c.Core.Check(e, checked)

@@ -62,7 +62,11 @@ func (c Config) currentMembers() map[string]string {
 func (c Config) announcePeerAddress(ctx context.Context, cfg *embed.Config, s *etcdserver.EtcdServer) {
 	stored, own := s.Cluster().Member(s.MemberID()), []string{cfg.AdvertisePeerUrls[0].String()}
 	certified := c.Identity != nil && isForAll(c.Identity.Chain()[0], own) && !protocol.IsLoopback(protocol.HostOf(own[0]))
-	if stored == nil || len(s.Cluster().Members()) > 1 && !certified || c.staysAlone() || slices.Equal(stored.PeerURLs, own) {
+	if stored == nil {
+		return
+	}
+	othersWouldRefuse := len(s.Cluster().Members()) > 1 && !certified
+	if othersWouldRefuse || c.staysAlone() || slices.Equal(stored.PeerURLs, own) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)

@@ -71,10 +71,14 @@ func (d *Dialer) known(name string) (addrs []netip.Addr, doubt error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	h := d.host(name)
-	if h.failure == nil && (len(h.addrs) == 0 || h.pending != nil && time.Since(h.asked) >= prompt) {
+	if h.failure != nil {
+		return h.addrs, h.failure
+	}
+	overdue := h.pending != nil && time.Since(h.asked) >= prompt
+	if len(h.addrs) == 0 || overdue {
 		return h.addrs, lookupError{context.DeadlineExceeded}
 	}
-	return h.addrs, h.failure
+	return h.addrs, nil
 }
 
 // patience counts from the beginning of a lookup, so that all connections together wait once.

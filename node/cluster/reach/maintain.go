@@ -71,10 +71,13 @@ func (d *Dialer) refresh() {
 	room := maxPending
 	var due []*host
 	for name, h := range d.hosts {
-		switch age := time.Since(h.asked); {
+		age := time.Since(h.asked)
+		retryDue := h.failure != nil && age >= retryAfter
+		stale := age >= refreshAfter || retryDue
+		switch {
 		case h.pending != nil:
 			room--
-		case h.wanted && (age >= refreshAfter || h.failure != nil && age >= retryAfter):
+		case h.wanted && stale:
 			due = append(due, h)
 		case !h.wanted && time.Since(h.used) >= forgetAfter:
 			delete(d.hosts, name)

@@ -90,7 +90,9 @@ func makeDeposit(ctx context.Context, s Store, node *trust.Identity, folder stri
 func keysIn(folder string) (map[string][]byte, error) {
 	files, root := map[string][]byte{}, os.DirFS(folder)
 	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
-		if ext := filepath.Ext(path); err == nil && entry.Type().IsRegular() && (ext == ".key" || ext == ".pem") {
+		ext := filepath.Ext(path)
+		keyOrCertificate := ext == ".key" || ext == ".pem"
+		if err == nil && entry.Type().IsRegular() && keyOrCertificate {
 			files[path], err = fs.ReadFile(root, path)
 		}
 		return err

@@ -122,7 +122,11 @@ func issued(dir string, known [][]byte, now time.Time) (ders [][]byte, err error
 	})
 	seen := map[trust.Name]bool{}
 	for _, c := range slices.CompactFunc(certs, (*x509.Certificate).Equal) {
-		if name, err := trust.NameOf(c); err == nil && !c.IsCA && (!seen[name] || now.Before(c.NotAfter)) {
+		name, err := trust.NameOf(c)
+		if err != nil || c.IsCA {
+			continue
+		}
+		if !seen[name] || now.Before(c.NotAfter) {
 			seen[name], ders = true, append(ders, c.Raw)
 		}
 	}

@@ -54,7 +54,10 @@ func NameOf(c *x509.Certificate) (Name, error) {
 			continue
 		}
 		role, name, ok := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
-		if r := Role(role); !ok || name == "" || u.Host == "" || !r.IsHost() && !r.IsPerson() && !(r.signs() && c.IsCA) {
+		r := Role(role)
+		isAuthority := r.signs() && c.IsCA
+		validRole := r.IsHost() || r.IsPerson() || isAuthority
+		if !ok || name == "" || u.Host == "" || !validRole {
 			return Name{},
 				fmt.Errorf("certificate %q: URI %q must be postroad://ORGANIZATION/ROLE/NAME, where ROLE is server, member, admin, operator or viewer",
 					c.Subject.CommonName, u)

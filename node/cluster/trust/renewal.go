@@ -124,10 +124,16 @@ func (a *anchors) verifyLapsed(chain []*x509.Certificate, whose string, now time
 func (a *anchors) verifyOwn(chain []*x509.Certificate, renews bool) (authorityEnds time.Time, err error) {
 	now := time.Now()
 	_, current := nearestValid(chain[0], now)
-	if renews && !current && roleOf(chain[0]).IsHost() && (len(a.hosts) > 0 || hostAuthorityIn(chain) != nil) {
+	lapsedHost := renews && !current && roleOf(chain[0]).IsHost()
+	if lapsedHost && a.knowsHostAuthority(chain) {
 		return a.verifyLapsed(chain, "own", now)
 	}
 	return a.verify(chain, "own", now)
+}
+
+// knowsHostAuthority reports whether there is a host authority among the anchors or in the chain.
+func (a *anchors) knowsHostAuthority(chain []*x509.Certificate) bool {
+	return len(a.hosts) > 0 || hostAuthorityIn(chain) != nil
 }
 
 // VerifyBy checks a chain against one root, for a host that has no identity yet.

@@ -131,7 +131,9 @@ func (f *Fetcher) enter(c mail.GUID) error {
 	if s.busy {
 		return ErrBusy
 	}
-	s.busy, s.last, s.retry = true, f.cfg.Now(), time.Time{}
+	s.busy = true
+	s.last = f.cfg.Now()
+	s.retry = time.Time{}
 	f.under.Add(1)
 	return nil
 }

@@ -240,7 +240,8 @@ func headerRecipients(fields []string) (all []mail.Address, err error) {
 	for _, f := range fields {
 		name, value := split(f)
 		plain, isResent := strings.CutPrefix(name, "resent-")
-		if isResent != resent || plain != "to" && plain != "cc" && plain != "bcc" || value == "" {
+		namesRecipients := plain == "to" || plain == "cc" || plain == "bcc"
+		if isResent != resent || !namesRecipients || value == "" {
 			continue
 		}
 		list, err := addresses(value)

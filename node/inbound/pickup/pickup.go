@@ -248,7 +248,7 @@ func openFile(path string) (*os.File, error) {
 		return nil, err
 	}
 	info, err := f.Stat()
-	if err == nil && (!info.Mode().IsRegular() || !trusted(info) && linked(info)) {
+	if err == nil && !isFileItself(info) {
 		err = noFile(path)
 	}
 	if err != nil {
@@ -256,6 +256,14 @@ func openFile(path string) (*os.File, error) {
 		return nil, err
 	}
 	return f, nil
+}
+
+// isFileItself reports whether a file is regular and, unless a trusted user left it, has no other name.
+func isFileItself(info fs.FileInfo) bool {
+	if !info.Mode().IsRegular() {
+		return false
+	}
+	return trusted(info) || !linked(info)
 }
 
 func noFile(path string) error {

@@ -39,8 +39,11 @@ func (p *Pickup) Waiting() Waiting {
 		if err == nil && d.IsDir() && d.Name() == "lost+found" { // of a volume, and for root alone
 			return fs.SkipDir
 		}
-		if err != nil || path == p.c.Dir || d.IsDir() && strings.HasPrefix(path, bad) {
+		if err != nil || path == p.c.Dir {
 			return err
+		}
+		if d.IsDir() && strings.HasPrefix(path, bad) {
+			return nil
 		}
 		info, err := d.Info()
 		if err != nil {
@@ -48,7 +51,11 @@ func (p *Pickup) Waiting() Waiting {
 		}
 		name := d.Name()
 		refused := filepath.Dir(path) != p.c.Dir
-		if refused && strings.HasSuffix(name, ".txt") || strings.HasPrefix(name, ".") && time.Since(info.ModTime()) < abandoned {
+		if refused && strings.HasSuffix(name, ".txt") {
+			return nil
+		}
+		beingWritten := strings.HasPrefix(name, ".") && time.Since(info.ModTime()) < abandoned
+		if beingWritten {
 			return nil
 		}
 		w.Bytes += info.Size()

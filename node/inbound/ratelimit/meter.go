@@ -97,12 +97,15 @@ func (m *Meter) Reserve(t *Ticket, name string, total Amount, limits []Limit, no
 		s.period = max(s.period, l.Period)
 		then := s.sent.since(at - l.Period).plus(s.reserved).plus(more)
 		messages := more.Messages > 0 && l.Max.Messages > 0 && then.Messages > l.Max.Messages
-		if messages || more.Recipients > 0 && l.Max.Recipients > 0 && then.Recipients > l.Max.Recipients {
+		recipients := more.Recipients > 0 && l.Max.Recipients > 0 && then.Recipients > l.Max.Recipients
+		if messages || recipients {
 			over, refused = append(over, Excess{i, messages}), refused || l.Refuses
 		}
 	}
 	if !refused {
-		s.reserved, t.sender, t.Amount = s.reserved.plus(more), s, total
+		s.reserved = s.reserved.plus(more)
+		t.sender = s
+		t.Amount = total
 	}
 	return over
 }

@@ -228,7 +228,10 @@ func (t tallies) forgetOne(now time.Time) {
 	n := 0
 	for key, e := range t {
 		a, b := t.count(key, now), t.count(lowest, now)
-		if n == 0 || a < b || a == b && e.first.Before(t[lowest].first) {
+		switch {
+		case n == 0, a < b:
+			lowest = key
+		case a == b && e.first.Before(t[lowest].first):
 			lowest = key
 		}
 		if n++; n == sample {

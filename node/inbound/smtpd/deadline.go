@@ -50,8 +50,8 @@ func (c *Conn) deliverBy(ext *MailExtensions, p param) reply {
 func (c *Conn) mtPriority(ext *MailExtensions, p param) reply {
 	n, err := strconv.Atoi(p.value)
 	digits := strings.TrimPrefix(p.value, "-")
-	if err != nil || len(digits) != 1 || p.value == "-0" ||
-		n < int(mail.MinMTPriority) || n > int(mail.MaxMTPriority) {
+	wellFormed := err == nil && len(digits) == 1 && p.value != "-0"
+	if !wellFormed || n < int(mail.MinMTPriority) || n > int(mail.MaxMTPriority) {
 		return badParam(p, "must be a number from -9 to 9")
 	}
 	ext.MTPriority = mail.MTPriority(n)

@@ -21,7 +21,9 @@ func (h *header) tooLarge(block []byte) bool {
 			h.text = h.text || len(block) > 1 || block[0] != '\r'
 			break
 		}
-		if line := block[:i]; !h.text && (i == 0 || i == 1 && line[0] == '\r') {
+		onlyCR := i == 1 && block[0] == '\r'
+		emptyLine := i == 0 || onlyCR
+		if !h.text && emptyLine {
 			h.over = true
 			break
 		}

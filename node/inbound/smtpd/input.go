@@ -91,7 +91,9 @@ func (in *input) grow() {
 // enlarge makes room for a line that has filled the busy buffer. The room lasts until shrink.
 func (in *input) enlarge(size int) {
 	larger := make([]byte, size)
-	in.buf, in.r, in.w = larger, 0, copy(larger, in.window())
+	n := copy(larger, in.window())
+	in.buf = larger
+	in.r, in.w = 0, n
 }
 
 // shrink gives the busy buffer back; the window must be empty.

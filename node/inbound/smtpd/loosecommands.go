@@ -5,8 +5,9 @@ import "strings"
 // assumeEHLO lets an old device go on as if it had sent EHLO, as Postfix does. Without the
 // allowance it returns the refusal.
 func (c *Conn) assumeEHLO(refusal reply) reply {
+	lacksRequiredHello := c.cfg.Old.RequireHello && c.helo == ""
 	switch {
-	case c.cfg.LMTP || c.cfg.StrictHello || c.cfg.Old.RequireHello && c.helo == "":
+	case c.cfg.LMTP || c.cfg.StrictHello || lacksRequiredHello:
 		return refusal
 	case !c.cfg.Old.LooseCommands:
 		c.watch.lacks = NoEHLO
@@ -87,7 +88,7 @@ func unwrapPath(s string) (bare string, ok bool) {
 			depth, from = depth+1, i+1
 		case c == '>' && depth > 0:
 			depth, to = depth-1, i
-		case c == '<' || c == '>' || c == ' ' && depth == 0:
+		case c == '<', c == '>', c == ' ' && depth == 0:
 			return "", false
 		}
 		if to > 0 && depth == 0 {

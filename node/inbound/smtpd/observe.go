@@ -99,11 +99,19 @@ func (c *Conn) tellLost(verb string, lacks Allowances, why string) {
 // times out between messages has none.
 func (c *Conn) observeUnread(err error) {
 	_, broken := errors.AsType[*lineError](err)
-	if broken || errors.Is(err, os.ErrDeadlineExceeded) && (c.tx.open || !c.in.empty()) {
+	if broken || c.timedOutMidway(err) {
 		lacks := c.watch.lacks
 		c.observe("UNKNOWN", "", 0)
 		c.watch.lacks = lacks
 	}
+}
+
+// timedOutMidway reports whether err is a timeout within a transaction or a command line.
+func (c *Conn) timedOutMidway(err error) bool {
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return false
+	}
+	return c.tx.open || !c.in.empty()
 }
 
 // named is what of a command may stand in a log. Clients that were refused at AUTH send

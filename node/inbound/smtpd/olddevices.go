@@ -97,7 +97,10 @@ func allowOldTLS(usual *tls.Config, rsa func(*tls.ClientHelloInfo) *tls.Certific
 	usual.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		onlySHA1 := slices.Contains(hello.SupportedVersions, tls.VersionTLS12) && !slices.ContainsFunc(hello.SignatureSchemes, isSHA2)
 		cert, err := usual.GetCertificate(hello)
-		if slices.Contains(hello.SupportedVersions, tls.VersionTLS13) || err == nil && !onlySHA1 && supports(hello, cert) {
+		if slices.Contains(hello.SupportedVersions, tls.VersionTLS13) {
+			return nil, nil
+		}
+		if err == nil && !onlySHA1 && supports(hello, cert) {
 			return nil, nil
 		}
 		hello.Conn.(*underTLS).old = true

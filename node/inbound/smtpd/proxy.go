@@ -87,7 +87,8 @@ func proxyAddress(family, address, port string) (netip.AddrPort, error) {
 		return netip.AddrPort{}, errProxyLine
 	}
 	p, err := strconv.ParseUint(port, 10, 16)
-	if err != nil || len(port) > 1 && port[0] == '0' || port[0] == '+' {
+	leadingZero := len(port) > 1 && port[0] == '0'
+	if err != nil || leadingZero || port[0] == '+' {
 		return netip.AddrPort{}, errProxyLine
 	}
 	return netip.AddrPortFrom(a, uint16(p)), nil

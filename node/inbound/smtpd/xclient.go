@@ -145,7 +145,8 @@ func xclientAddress(s string) (*netip.Addr, bool) {
 	}
 	rest, tagged := cutKeyword(s, "IPV6:")
 	a, err := netip.ParseAddr(rest)
-	if err != nil || a.Zone() != "" || a.Is4() && tagged {
+	wronglyTagged := a.Is4() && tagged
+	if err != nil || a.Zone() != "" || wronglyTagged {
 		return nil, false
 	}
 	a = a.Unmap()

@@ -152,7 +152,9 @@ func (st *stream) mend(h *fields, l []byte) (line []byte, goesOn bool) {
 // envelope keeps of it.
 func (st *stream) complete(s *mail.Submission, h *fields, lineStart bool) {
 	s.Envelope.MessageID = h.id()
-	if h.hasFrom = h.hasFrom || !s.Original || s.Envelope.Null(); !s.Complete || h.hasMessageID && h.hasDate && h.hasFrom {
+	h.hasFrom = h.hasFrom || !s.Original || s.Envelope.Null()
+	nothingMissing := h.hasMessageID && h.hasDate && h.hasFrom
+	if !s.Complete || nothingMissing {
 		return
 	}
 	if !h.hasMessageID {

@@ -105,7 +105,9 @@ func (t *Submitter) split(s *mail.Submission, content io.Reader, ready, waiting 
 		return err
 	}
 	now, later := *s.Envelope, *s.Envelope
-	now.Recipients, later.Recipients, later.Origin = ready, waiting, mail.ID{}
+	now.Recipients = ready
+	later.Recipients = waiting
+	later.Origin = mail.ID{}
 	later.Split = true
 	t.name(&later, mail.ID{})
 	if err := t.c.Store.Accept(withNotes(incoming(&now, first), s), incoming(&later, second)); err != nil {

@@ -142,7 +142,7 @@ func (l *Log) Add(r *Record) {
 		return
 	}
 	at := r.Time.UTC()
-	if l.file == nil || l.c.Rotation != BySize && l.periodOf(at) > l.period || l.c.MaxSize > 0 && l.size >= l.c.MaxSize {
+	if l.needsRotation(at) {
 		if err := l.rotate(at); err != nil {
 			l.note(err)
 			return
@@ -159,6 +159,16 @@ func (l *Log) Add(r *Record) {
 	n, err := l.out.Write(l.line)
 	l.size += int64(n)
 	l.note(err)
+}
+
+// needsRotation reports whether no file is open, or the open one is of an earlier period or full.
+func (l *Log) needsRotation(at time.Time) bool {
+	if l.file == nil {
+		return true
+	}
+	periodOver := l.c.Rotation != BySize && l.periodOf(at) > l.period
+	full := l.c.MaxSize > 0 && l.size >= l.c.MaxSize
+	return periodOver || full
 }
 
 // note tells of the first of several errors in a row. A file that cannot be
@@ -227,7 +237,10 @@ func (l *Log) rotate(at time.Time) error {
 			f.Close()
 			continue
 		}
-		l.period, l.file, l.out, l.size = period, f, bufio.NewWriterSize(f, 32<<10), st.Size()
+		l.period = period
+		l.file = f
+		l.out = bufio.NewWriterSize(f, 32<<10)
+		l.size = st.Size()
 		l.prune()
 		n, headErr := io.WriteString(l.out, l.header(at))
 		l.size += int64(n)

@@ -32,7 +32,8 @@ func All() []Code { return append([]Code(nil), table...) }
 func Find(s mail.Status) (c Code, ok bool) {
 	for _, want := range []mail.Status{s, {Subject: s.Subject, Detail: s.Detail}, {Subject: s.Subject}} {
 		for _, c := range table {
-			if c.Status.Subject == want.Subject && c.Status.Detail == want.Detail && (want.Class == 0 || want.Class == c.Status.Class) {
+			classFits := want.Class == 0 || want.Class == c.Status.Class
+			if classFits && c.Status.Subject == want.Subject && c.Status.Detail == want.Detail {
 				return c, true
 			}
 		}

@@ -96,7 +96,9 @@ func OfProvider(text string) string {
 	}
 	for _, p := range providersOf(text) {
 		for _, m := range p.meanings {
-			if (m.class == 0 || m.class == s.Class) && m.subject == s.Subject && m.details.from <= s.Detail && s.Detail <= m.details.to {
+			classFits := m.class == 0 || m.class == s.Class
+			detailFits := m.details.from <= s.Detail && s.Detail <= m.details.to
+			if classFits && m.subject == s.Subject && detailFits {
 				return p.name + ": " + m.text
 			}
 		}

@@ -155,7 +155,7 @@ func (w *base64Writer) end(out *bytes.Buffer, last bool) {
 // mend keeps the characters of base64 and breaks lines anew.
 func (w *base64Writer) mend(out *bytes.Buffer, b []byte) {
 	for _, c := range b {
-		if c == '+' || c == '/' || c == '=' || c >= '0' && c <= '9' || c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z' {
+		if isBase64Char(c) {
 			if w.column == codedLine {
 				out.Write(crlf)
 				w.column = 0
@@ -164,6 +164,13 @@ func (w *base64Writer) mend(out *bytes.Buffer, b []byte) {
 			w.column++
 		}
 	}
+}
+
+// isBase64Char reports whether c is in the alphabet of base64 or is its padding.
+func isBase64Char(c byte) bool {
+	letter := 'A' <= c && c <= 'Z' || 'a' <= c && c <= 'z'
+	digit := '0' <= c && c <= '9'
+	return letter || digit || c == '+' || c == '/' || c == '='
 }
 
 func (w *base64Writer) endMended(out *bytes.Buffer, last bool) { w.end(out, last) }

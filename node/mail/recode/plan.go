@@ -180,11 +180,19 @@ func (s *surveyor) header(e *entity) error {
 	s.now, s.counts = e, counts{}
 	s.plan.Signed = s.plan.Signed || e.dkim
 	d := decision{encoded: encoded, quoted: quoted}
-	if e.kind != leaf && !e.sealed && (e.label == "binary" || e.label == "8bit" && s.plan.form == SevenBit) {
+	if e.kind != leaf && !e.sealed && s.exceedsForm(e.label) {
 		d.label = s.plan.form.String()
 	}
 	s.add(d)
 	return nil
+}
+
+// exceedsForm reports whether a label announces content that the planned form does not allow.
+func (s *surveyor) exceedsForm(label string) bool {
+	if label == "8bit" {
+		return s.plan.form == SevenBit
+	}
+	return label == "binary"
 }
 
 func (s *surveyor) add(d decision) {
@@ -265,7 +273,7 @@ func (s *surveyor) decide() (decision, error) {
 // relabel is the label of a leaf that says more than it is; "" keeps it.
 func (s *surveyor) relabel() string {
 	e := s.now
-	if e.sealed || e.label != "binary" && (e.label != "8bit" || s.plan.form == EightBit) {
+	if e.sealed || !s.exceedsForm(e.label) {
 		return ""
 	}
 	if s.counts.eightBit {

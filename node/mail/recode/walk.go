@@ -184,7 +184,8 @@ func (w *walker) headerDone() error {
 		return refuse("the message has too many parts")
 	}
 	e, err := parseEntity(w.raw, w.message)
-	if err == nil && w.wrap && e.kind == enclosed && len(w.stack) == 1 && w.stack[0].report {
+	partOfReport := len(w.stack) == 1 && w.stack[0].report
+	if err == nil && w.wrap && e.kind == enclosed && partOfReport {
 		e, err = parseEntity([]byte("Content-Type: message/global\r\n\r\n"), false)
 	}
 	if err != nil {

@@ -120,7 +120,8 @@ func (t *tamer) write(out *bytes.Buffer, b []byte, end bool, form Form) {
 			out.Write(crlf)
 			t.length = 0
 		}
-		if c == 0 || c == '\r' || c == '\n' || c >= 0x80 && form == SevenBit {
+		forbiddenEightBit := c >= 0x80 && form == SevenBit
+		if c == 0 || c == '\r' || c == '\n' || forbiddenEightBit {
 			c = '?'
 		}
 		out.WriteByte(c)

@@ -36,7 +36,11 @@ func (s Set) Again(m Message) (c Correction, ok bool) {
 		}
 	}
 	present := env.From
-	env.From, m.Envelope, m.Sender, m.Server, m.Recipients = t.sender.from, &env, t.sender.from, t.server, nil
+	env.From = t.sender.from
+	m.Envelope = &env
+	m.Sender = t.sender.from
+	m.Server = t.server
+	m.Recipients = nil
 	for _, r := range t.recipients {
 		m.Recipients = append(m.Recipients, r.from)
 	}

@@ -37,7 +37,11 @@ func (s Set) Apply(stage Stage, m Message) Result {
 	w := work{Result: Result{Sender: m.Sender, Recipients: m.Recipients, Header: m.Header}, record: record{Message: &m}}
 	for _, rule := range s {
 		unplaced := len(rule.Servers) > 0 && slices.Contains(m.Unknown, filter.Node)
-		if rule.Stage != stage || !unplaced && !rule.On(m.Server) || rule.Over(m.Now) || m.Envelope.IsProbe() {
+		if rule.Stage != stage {
+			continue
+		}
+		elsewhere := !unplaced && !rule.On(m.Server)
+		if elsewhere || rule.Over(m.Now) || m.Envelope.IsProbe() {
 			continue
 		}
 		verdict, each := w.record.judge(rule)
@@ -61,7 +65,11 @@ func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 	r, possible, changesSender := record{Message: &m}, []mail.Address{a}, false
 	for _, stage := range []Stage{Arrival, Departure} {
 		for _, rule := range s {
-			if rule.Stage != stage || stage == Arrival && !rule.On(m.Server) || rule.Over(m.Now) {
+			if rule.Stage != stage {
+				continue
+			}
+			elsewhere := stage == Arrival && !rule.On(m.Server)
+			if elsewhere || rule.Over(m.Now) {
 				continue
 			}
 			verdict, _ := r.judge(rule)
@@ -71,7 +79,8 @@ func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 			var next []mail.Address
 			for _, old := range possible {
 				to, derived, _ := rule.table.lookup(old) // an invalid result leaves the address as it is
-				if to == old || verdict == filter.Unknown || len(rule.Servers) > 0 && stage == Departure {
+				mayLeaveElsewhere := len(rule.Servers) > 0 && stage == Departure
+				if to == old || verdict == filter.Unknown || mayLeaveElsewhere {
 					next = append(next, old)
 				}
 				if derived && to != old && !slices.Contains(next, to) {
@@ -100,7 +109,9 @@ func (w *work) apply(rule *Rule, each []bool) {
 	if len(w.Applied) == 0 {
 		w.Recipients, w.Header = slices.Clone(w.Recipients), slices.Clone(w.Header)
 	}
-	w.Applied, w.rule, w.authors = append(w.Applied, rule), rule, w.record.mayChangeAuthors(rule)
+	w.Applied = append(w.Applied, rule)
+	w.rule = rule
+	w.authors = w.record.mayChangeAuthors(rule)
 	sender := w.Sender
 	// The null sender stops loops of bounces. Our own reports cannot loop, because they answer no report.
 	if rule.sender && (!sender.IsZero() || w.record.Envelope.System) {
@@ -109,7 +120,10 @@ func (w *work) apply(rule *Rule, each []bool) {
 		}
 	}
 	for i, a := range w.Recipients {
-		if rule.recipient && !a.IsZero() && (each == nil || each[i]) {
+		if !rule.recipient || a.IsZero() {
+			continue
+		}
+		if each == nil || each[i] {
 			w.Recipients[i] = w.address(Recipient, a)
 		}
 	}

@@ -92,8 +92,13 @@ func parse(stream []byte) ([]*object, error) {
 	for len(r.rest) > 8 || len(bytes.Trim(r.rest, "\r\n\x00")) > 0 { // some gateways add a line end
 		level, id := r.take(1), uint16(r.uint32())
 		data := r.take(r.uint32())
+		sum := r.uint16()
+		if r.short {
+			return nil, errDamaged
+		}
 		// Old versions of Outlook wrote wrong checksums for the class.
-		if sum := r.uint16(); r.short || sum != checksum(data) && id != attMessageClass && id != attOriginalClass {
+		isClass := id == attMessageClass || id == attOriginalClass
+		if sum != checksum(data) && !isClass {
 			return nil, errDamaged
 		}
 		if id == attAttachRendering {

@@ -65,7 +65,8 @@ func (s *Sender) Send(ctx context.Context, ch directory.Channel, notices []Notic
 		return s.remember(ctx, ch, s.send(ctx, ch, m))
 	}
 	reached, err := s.mail(ctx, ch, m)
-	if err := s.remember(ctx, ch, err); !reached {
+	err = s.remember(ctx, ch, err)
+	if !reached {
 		return err
 	}
 	return nil

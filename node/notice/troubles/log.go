@@ -88,7 +88,12 @@ func (l *Log) Digest() []byte {
 func (l *Log) Well(node string, now time.Time) bool {
 	for _, t := range l.troubles {
 		f, heard := t.GetFinding(), cmp.Or(slices.Collect(maps.Values(t.GetTold()))...) != 0
-		if isOpen(t) && f.GetResult() == doctor.Fail && (cmp.Or(nodeOf(f), node) == node || !heard) && l.SilenceOf(f, now) == nil {
+		if !isOpen(t) || f.GetResult() != doctor.Fail {
+			continue
+		}
+		concernsNode := cmp.Or(nodeOf(f), node) == node
+		counts := concernsNode || !heard
+		if counts && l.SilenceOf(f, now) == nil {
 			return false
 		}
 	}
@@ -137,11 +142,19 @@ func (w *Watch) untold(channel string, now time.Time) (items []Item) {
 		t := l.troubles[key]
 		f, since := t.GetFinding(), time.UnixMilli(t.GetSinceUnixMs())
 		told, heard := t.GetTold()[channel]
-		if isOpen(t) && (l.SilenceOf(f, now) != nil || told != 0 && !reminderDue(f, time.UnixMilli(told), now)) || !isOpen(t) && !heard {
-			continue
-		}
-		// A node that was away for longer than keepEnded brings back troubles whose ends are forgotten.
-		if isOpen(t) && w.seen[key] == nil && (told != 0 || now.Sub(since) > keepEnded) {
+		if isOpen(t) {
+			if l.SilenceOf(f, now) != nil {
+				continue
+			}
+			if told != 0 && !reminderDue(f, time.UnixMilli(told), now) {
+				continue
+			}
+			// A node that was away for longer than keepEnded brings back troubles whose ends are forgotten.
+			mayHaveEnded := told != 0 || now.Sub(since) > keepEnded
+			if w.seen[key] == nil && mayHaveEnded {
+				continue
+			}
+		} else if !heard {
 			continue
 		}
 		i := slices.IndexFunc(items, func(it Item) bool {

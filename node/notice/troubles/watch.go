@@ -163,7 +163,9 @@ func (w *Watch) sight(f *doctorv1.Finding, before map[string]*sighting, now time
 		if s == nil {
 			s = &sighting{since: now}
 		}
-		s.finding, w.seen[key], all[key] = one, s, s
+		s.finding = one
+		w.seen[key] = s
+		all[key] = s
 	}
 	return all
 }

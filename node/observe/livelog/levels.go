@@ -155,7 +155,8 @@ func (l *Levels) Set(names []string, levelName string, d time.Duration) error {
 	l.edit(func(changed map[string]change) {
 		for _, part := range parts {
 			changed[part] = change{level, time.Now().Add(d)}
-			if level == l.configured || part == auditPart && level > l.configured && level > zapcore.InfoLevel {
+			quietensAudit := part == auditPart && level > l.configured && level > zapcore.InfoLevel
+			if level == l.configured || quietensAudit {
 				delete(changed, part)
 			}
 		}

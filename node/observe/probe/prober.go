@@ -173,7 +173,8 @@ func (p *Prober) Sightings(req *probev1.SightingsRequest) *probev1.SightingsResp
 	restarted := req.GetCursor() > p.changes
 	for id, s := range p.stays {
 		_, asked := slices.BinarySearch(explain, s.messageID)
-		if !strings.HasPrefix(s.messageID, req.GetPrefix()) || s.change <= req.GetCursor() && !asked && !restarted {
+		alreadyReported := s.change <= req.GetCursor() && !asked && !restarted
+		if !strings.HasPrefix(s.messageID, req.GetPrefix()) || alreadyReported {
 			continue
 		}
 		seen := &probev1.Sighting{

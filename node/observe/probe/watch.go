@@ -58,7 +58,8 @@ func (p *Prober) round() (r round) {
 		if len(list) == 0 {
 			continue
 		}
-		if s := (site{g.Name, g.GUID, list[0], list[len(list)-1]}); g.Name == self.Spec.GetRoutingGroup() {
+		s := site{g.Name, g.GUID, list[0], list[len(list)-1]}
+		if g.Name == self.Spec.GetRoutingGroup() {
 			r.self, r.place = s, len(r.others)
 		} else {
 			r.others = append(r.others, s)

@@ -69,7 +69,12 @@ func (m *metrics) count(e *mail.Event) {
 // subjectOf returns the class and subject of a status code. Other hosts choose the code, so only
 // the 16 pairs of RFC 3463 become labels.
 func subjectOf(status string) string {
-	if len(status) > 3 && (status[0] == '4' || status[0] == '5') && status[1] == '.' && '0' <= status[2] && status[2] <= '7' && status[3] == '.' {
+	if len(status) <= 3 || status[1] != '.' || status[3] != '.' {
+		return "other"
+	}
+	failureClass := status[0] == '4' || status[0] == '5'
+	knownSubject := '0' <= status[2] && status[2] <= '7'
+	if failureClass && knownSubject {
 		return status[:3]
 	}
 	return "other"

@@ -64,10 +64,11 @@ func (s *search) searchClosed(f *io.SectionReader) error {
 		if unreadable != nil {
 			s.unindexed = true // the blocks have all that the index has
 		}
+		mayMatch := func(first, end int) bool { return set == nil || set.hasAny(first, end) }
 		end := seg.events
 		for _, b := range slices.Backward(seg.blocks) {
 			first := end - int(b.Events)
-			if s.inTime(b) && (set == nil || set.hasAny(first, end)) && s.affords(0) {
+			if s.inTime(b) && mayMatch(first, end) && s.affords(0) {
 				if failed := s.searchBlock(f, b, func(n int) bool { return set == nil || set.has(first+n) }); failed != nil {
 					err = failed
 				}

@@ -82,7 +82,8 @@ func (f *files) claim(today string, except []string) (file, bool) {
 	all, _ := list(f.dir) // the writer reports a folder that cannot be read
 	for i, x := range slices.Backward(all) {
 		last := i == len(all)-1 || all[i+1].day != x.day
-		if x.closed || x.path == f.writing || x.day == today && last && x.size < f.limit || slices.Contains(except, x.path) {
+		mayGrow := x.day == today && last && x.size < f.limit
+		if x.closed || x.path == f.writing || mayGrow || slices.Contains(except, x.path) {
 			continue
 		}
 		f.closing = x.path

@@ -257,7 +257,9 @@ func (f *files) expire(before time.Time, limit int64, passed time.Duration) erro
 	}
 	var stay []error
 	for _, x := range all {
-		if f.open != nil && x.day == f.day && x.n == f.n || x.day >= first && total <= limit {
+		inUse := f.open != nil && x.day == f.day && x.n == f.n
+		withinLimits := x.day >= first && total <= limit
+		if inUse || withinLimits {
 			continue
 		}
 		if err := remove(x.path); err != nil {

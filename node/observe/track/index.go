@@ -139,7 +139,8 @@ func markPage(columns [][]byte, wanted []key, set eventSet) error {
 		var end uint64
 		for range counts.next() {
 			gap, length := gaps.next(), lengths.next()
-			if gaps.short || lengths.short || gap > size || length > size || end+gap+length > size {
+			outOfRange := gap > size || length > size || end+gap+length > size
+			if gaps.short || lengths.short || outOfRange {
 				return errDamaged
 			}
 			end += gap + length

@@ -139,12 +139,22 @@ func eachCode(e *mail.Event, give func(string)) {
 		give(e.Status[:1] + ".x.x")
 	}
 	for s, more := e.Detail, true; more; _, s, more = strings.Cut(s, ": ") {
-		if len(s) >= 3 && '2' <= s[0] && s[0] <= '5' && isDigit(s[1]) && isDigit(s[2]) && (len(s) == 3 || s[3] == ' ') {
+		if beginsWithReplyCode(s) {
 			give(s[:3])
 			give(s[:1] + "xx")
 			return
 		}
 	}
+}
+
+// beginsWithReplyCode reports whether the first word of s is an SMTP reply code.
+func beginsWithReplyCode(s string) bool {
+	if len(s) < 3 {
+		return false
+	}
+	isCode := '2' <= s[0] && s[0] <= '5' && isDigit(s[1]) && isDigit(s[2])
+	wordEnds := len(s) == 3 || s[3] == ' '
+	return isCode && wordEnds
 }
 
 // eachWord gives the words of the subject. Chinese and Japanese have no blanks, so each of their
@@ -153,7 +163,7 @@ func eachWord(e *mail.Event, give func(string)) {
 	text, from := e.Subject, 0
 	for i, r := range text {
 		alone := r >= utf8.RuneSelf && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana)
-		if !alone && (unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r)) {
+		if !alone && isWordRune(r) {
 			continue
 		}
 		if from < i {
@@ -167,4 +177,9 @@ func eachWord(e *mail.Event, give func(string)) {
 	if from < len(text) {
 		give(text[from:])
 	}
+}
+
+// isWordRune reports whether r is a letter, a digit or a combining mark.
+func isWordRune(r rune) bool {
+	return unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r)
 }

@@ -81,7 +81,8 @@ func newMatcher(q Query) (*matcher, error) {
 	}
 	if q.Host != "" {
 		host := strings.TrimPrefix(bareHost(strings.TrimSpace(q.Host)), "*")
-		if host == "" || strings.ContainsAny(host, "*@/ ") || strings.HasPrefix(q.Host, "*") && host[0] != '.' {
+		badWildcard := strings.HasPrefix(q.Host, "*") && !strings.HasPrefix(host, ".")
+		if host == "" || strings.ContainsAny(host, "*@/ ") || badWildcard {
 			return nil, fmt.Errorf("host %q: must be a host name, *.domain or one IP address", q.Host)
 		}
 		if a, err := netip.ParseAddr(host); err == nil {

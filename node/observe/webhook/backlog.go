@@ -78,7 +78,8 @@ func (b *backlog) add(k eventKey, now time.Time) {
 
 // next opens the entry that is to be sent now. If there is none, wait says when to ask again.
 func (b *backlog) next(now time.Time) (e entry, ok bool, wait time.Duration) {
-	if len(b.waiting) == 0 || len(b.open) >= parallel || len(b.open) > 0 && b.failures >= parallel {
+	throttled := len(b.open) > 0 && b.failures >= parallel
+	if len(b.waiting) == 0 || len(b.open) >= parallel || throttled {
 		return e, false, time.Hour
 	}
 	// A longer wait than any that was set means that the clock was put back.

@@ -123,7 +123,8 @@ func appendUnitext(b []byte, s string, native bool) []byte {
 			b = utf8.AppendRune(b, r)
 			continue
 		}
-		if r < utf8.RuneSelf && (plainXchar(byte(r)) && r != '\\' || strings.HasPrefix(s[i:], `\x{`)) {
+		plain := r < utf8.RuneSelf && plainXchar(byte(r)) && r != '\\'
+		if plain || strings.HasPrefix(s[i:], `\x{`) {
 			b = append(b, byte(r))
 			continue
 		}

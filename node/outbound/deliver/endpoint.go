@@ -126,9 +126,10 @@ func (a *Agent) hostEndpoints(ctx context.Context, dns Resolver, hop mail.Hop) (
 		e := parseHost(h, defaultPort(hop))
 		e.smart, e.listed = hop.Kind == mail.HopSmartHost, h
 		name, port, err := net.SplitHostPort(e.address)
+		isTCPAddress := err == nil && e.network == "tcp"
 		// Nodes and LMTP hosts may be known only to the hosts file, so the dialer looks them up. Smart
 		// hosts are looked up by the virtual server's resolver.
-		if hop.Kind != mail.HopSmartHost || dns == nil || err != nil || e.network != "tcp" || isIP(name) {
+		if hop.Kind != mail.HopSmartHost || dns == nil || !isTCPAddress || isIP(name) {
 			list = append(list, e)
 			continue
 		}
@@ -174,8 +175,8 @@ func (a *Agent) inOrder(hop mail.Hop) []string {
 // or a port. It is not done if the certificate is to be verified, because a forged MX record would choose
 // the name to verify, unless the connector says which names count.
 func byMX(dns Resolver, hop mail.Hop, host string) (name string, ok bool) {
-	if hop.Kind != mail.HopSmartHost || dns == nil || hop.Options.RequireTLS ||
-		hop.Options.TLS == mail.TLSVerified && hop.Options.CertificateNames == nil {
+	verifiesHostName := hop.Options.TLS == mail.TLSVerified && hop.Options.CertificateNames == nil
+	if hop.Kind != mail.HopSmartHost || dns == nil || hop.Options.RequireTLS || verifiesHostName {
 		return "", false
 	}
 	return host, !strings.ContainsAny(host, "[]:/") && !isIP(host)

@@ -175,7 +175,9 @@ func (a *Agent) asConnectError(p *peer, err error) error {
 		c = &ConnectError{Outcome: lost(err, "the greeting"), Temporary: true, Err: err}
 	}
 	p.explainCertificate(c)
-	c.Outcome.Remote, c.Outcome.At, c.phase = p.remote, a.opts.Clock(), p.phase
+	c.Outcome.Remote = p.remote
+	c.Outcome.At = a.opts.Clock()
+	c.phase = p.phase
 	return c
 }
 

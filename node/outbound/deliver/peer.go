@@ -142,11 +142,21 @@ func (p *peer) quit(timeout time.Duration) {
 // dismiss closes a connection that failed before MAIL. It sends QUIT after a refusal (RFC 5321 section
 // 4.1.1.10), but not to a peer that has gone or is out of step.
 func (p *peer) dismiss(err error) {
-	var c *ConnectError
-	var unproven *ProofError
-	if errors.As(err, &unproven) && unproven.Reason == reasonNoSTARTTLS ||
-		errors.As(err, &c) && c.Err == nil && (c.Outcome.Reply == nil || c.Outcome.Reply.Code != 421) {
+	if leavesInStep(err) {
 		_, _ = p.ask(p.limits.Quit, "QUIT")
 	}
 	p.hangUp(err)
+}
+
+// leavesInStep reports whether a failure before MAIL is a refusal after which the peer still takes commands.
+func leavesInStep(err error) bool {
+	var unproven *ProofError
+	if errors.As(err, &unproven) && unproven.Reason == reasonNoSTARTTLS {
+		return true
+	}
+	var c *ConnectError
+	if !errors.As(err, &c) || c.Err != nil {
+		return false
+	}
+	return c.Outcome.Reply == nil || c.Outcome.Reply.Code != 421
 }

@@ -207,6 +207,7 @@ func (p *plan) fit(env *mail.Envelope, ext *extensions) error {
 	if err != nil {
 		return err
 	}
+	bodyUnsupported := binary || eight
 	switch {
 	case utf8 && is.utf8Header:
 		// Names, subjects and domains have a form in ASCII, local parts have none.
@@ -221,14 +222,14 @@ func (p *plan) fit(env *mail.Envelope, ext *extensions) error {
 		// SMTPUTF8 ends, whatever else the host takes.
 		p.body = mail.Body7Bit
 		return p.convert(recode.SevenBit)
-	case (binary || eight) && is.eightBit && !ext.eightBit, binary && is.binary && !ext.eightBit:
+	case bodyUnsupported && is.eightBit && !ext.eightBit, binary && is.binary && !ext.eightBit:
 		// RFC 6152 section 3: never 8-bit content to a host that did not offer it.
 		p.body = mail.Body7Bit
 		return p.convert(recode.SevenBit)
 	case binary && is.binary:
 		p.body = mail.Body8BitMIME
 		return p.convert(recode.EightBit)
-	case binary || eight:
+	case bodyUnsupported:
 		p.body = mail.Body7Bit
 		if is.eightBit {
 			p.body = mail.Body8BitMIME

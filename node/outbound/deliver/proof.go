@@ -102,7 +102,9 @@ func (d *demand) fingerprint() string {
 // the administrator nor the sender has switched TLS checks off.
 func (a *Agent) proofsFor(hop mail.Hop) Proofs {
 	o := hop.Options
-	if hop.Kind != mail.HopMX || o.Joins || o.TLSOptional || o.UseHELO || o.TLS == mail.TLSNone && !o.RequireTLS {
+	withoutTLS := o.TLS == mail.TLSNone && !o.RequireTLS
+	checksOff := o.TLSOptional || o.UseHELO || withoutTLS
+	if hop.Kind != mail.HopMX || o.Joins || checksOff {
 		return Proofs{}
 	}
 	return a.settings(hop).Proofs

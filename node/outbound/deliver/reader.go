@@ -158,7 +158,10 @@ func (s *session) shutdown(r *reply) *mail.Outcome {
 	if len(s.pending) == 0 && len(s.flights) > 0 && s.flights[0].dataCode == 354 {
 		next = stepEnd
 	}
-	if (s.finished > 0 || s.closing || s.scanning && len(s.flights) == 0) && len(s.unconfirmed) == 0 && (next <= stepMail || next == stepQuit) {
+	idleScanner := s.scanning && len(s.flights) == 0
+	mayEnd := s.finished > 0 || s.closing || idleScanner
+	betweenTransactions := next <= stepMail || next == stepQuit
+	if mayEnd && len(s.unconfirmed) == 0 && betweenTransactions {
 		s.retire()
 		return nil
 	}

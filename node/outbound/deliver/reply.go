@@ -140,7 +140,7 @@ func (rr *replyReader) line() ([]byte, error) {
 }
 
 func splitLine(line []byte) (code int, more bool, text []byte, err error) {
-	if len(line) < 3 || line[0] < '2' || line[0] > '5' || line[1] < '0' || line[1] > '9' || line[2] < '0' || line[2] > '9' {
+	if !beginsWithReplyCode(line) {
 		return 0, false, nil, protocolError(fmt.Sprintf("%q is not a reply line", shorten(line)))
 	}
 	code = int(line[0]-'0')*100 + int(line[1]-'0')*10 + int(line[2]-'0')
@@ -157,6 +157,14 @@ func splitLine(line []byte) (code int, more bool, text []byte, err error) {
 		return 0, false, nil, protocolError("a reply line with CR or NUL in it")
 	}
 	return code, line[3] == '-', text, nil
+}
+
+// beginsWithReplyCode reports whether a line begins with three digits, of which the first is 2 to 5.
+func beginsWithReplyCode(line []byte) bool {
+	if len(line) < 3 || line[0] < '2' || line[0] > '5' {
+		return false
+	}
+	return '0' <= line[1] && line[1] <= '9' && '0' <= line[2] && line[2] <= '9'
 }
 
 func shorten(b []byte) []byte { return b[:min(len(b), 60)] }

@@ -161,7 +161,8 @@ func (s *session) end(o mail.Outcome) (first bool) {
 	if breached {
 		s.revokeFailures(s.flights[0])
 	}
-	if len(s.unconfirmed) > 0 || breached && s.peer.ext.pipelining && s.peer.ext.chunking {
+	breachedWithChunks := breached && s.peer.ext.pipelining && s.peer.ext.chunking
+	if len(s.unconfirmed) > 0 || breachedWithChunks {
 		s.agent.unreliable.ambiguous.note(s.peer.at.address, s.agent.opts.Clock())
 	}
 	for _, d := range s.unconfirmed {

@@ -38,8 +38,10 @@ func (a *Agent) logInByToken(ctx context.Context, p *peer, limit time.Duration) 
 		p.until = token.Until
 	}
 	err := p.showToken(token.Value, limit)
-	if e, ok := err.(*ConnectError); ok && e.Outcome.Reply != nil && e.Outcome.Reply.Code >= 500 &&
-		!a.checking && !p.at.newToken && a.opts.Tokens.Refused(*o.OAuth, o.Account, token) {
+	e, ok := err.(*ConnectError)
+	rejected := ok && e.Outcome.Reply != nil && e.Outcome.Reply.Code >= 500
+	mayRetry := !a.checking && !p.at.newToken
+	if rejected && mayRetry && a.opts.Tokens.Refused(*o.OAuth, o.Account, token) {
 		return errors.Join(errNewTokenNext, p.withLoginCure(err))
 	}
 	return p.withLoginCure(err)

@@ -53,18 +53,22 @@ func (b *Bound) Take(now time.Time, l Limits, to, source string) (over string) {
 		key   bucketKey
 		limit int
 	}
+	applies := func(c count) bool {
+		unknownSource := c.key.kind == BySource && source == ""
+		return c.limit > 0 && !unknownSource
+	}
 	counts := []count{{bucketKey{BySender, to}, l.PerSender}, {bucketKey{BySource, source}, l.PerSource}, {bucketKey{ByTotal, ""}, l.Total}}
 	for _, c := range counts {
 		if k := b.buckets[c.key]; k.at.After(now) { // the clock was set back: it ebbs from now on
 			b.buckets[c.key] = bucket{k.used, now}
 		}
-		if c.limit > 0 && (c.key.kind != BySource || source != "") && b.buckets[c.key].left(now, c.limit)+1 > float64(c.limit) {
+		if applies(c) && b.buckets[c.key].left(now, c.limit)+1 > float64(c.limit) {
 			return c.key.kind
 		}
 	}
 	b.dirty = true
 	for _, c := range counts {
-		if c.limit > 0 && (c.key.kind != BySource || source != "") {
+		if applies(c) {
 			b.buckets[c.key] = bucket{b.buckets[c.key].left(now, c.limit) + 1, now}
 		}
 	}

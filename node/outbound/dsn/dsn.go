@@ -107,10 +107,12 @@ func wanted(in Input) []Recipient {
 	var list []Recipient
 	for _, r := range in.Recipients {
 		n := r.Target.Notify
-		if in.Kind == Failure && n.WantsFailure() || in.Kind == Delay && n.WantsDelay() ||
-			in.Kind >= Success && n.WantsSuccess() ||
-			// RFC 2852 section 4: a trace is asked for by BY, not by NOTIFY.
-			in.Kind == Relayed && r.Outcome.Traced && n&mail.NotifyNever == 0 {
+		failure := in.Kind == Failure && n.WantsFailure()
+		delay := in.Kind == Delay && n.WantsDelay()
+		success := in.Kind >= Success && n.WantsSuccess()
+		// RFC 2852 section 4: a trace is asked for by BY, not by NOTIFY.
+		trace := in.Kind == Relayed && r.Outcome.Traced && n&mail.NotifyNever == 0
+		if failure || delay || success || trace {
 			list = append(list, r)
 		}
 	}

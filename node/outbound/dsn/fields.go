@@ -31,7 +31,11 @@ func (w *writer) status() string {
 	// A field without a value is worse than none: "Remote-MTA: dns;" is no field.
 	field := func(name, value string, more ...string) {
 		value = strings.TrimSpace(cut(clean(value, !w.global)))
-		if typ, rest, ok := strings.Cut(value, ";"); value == "" || ok && typedField(name) && (typ == "" || strings.TrimSpace(rest) == "") {
+		typ, rest, ok := strings.Cut(value, ";")
+		typed := ok && typedField(name)
+		halfEmpty := typ == "" || strings.TrimSpace(rest) == ""
+		incomplete := typed && halfEmpty
+		if value == "" || incomplete {
 			return
 		}
 		b.WriteString(name + ": " + value + "\r\n")
@@ -194,8 +198,9 @@ func statusOf(k Kind, o *mail.Outcome) mail.Status {
 func unitext(s string) string {
 	var b strings.Builder
 	for _, c := range strings.ToValidUTF8(s, "?") {
+		printableASCII := ' ' < c && c < 0x7f
 		switch {
-		case c <= ' ' || c >= 0x7f || c == '+' || c == '=' || c == '\\':
+		case !printableASCII || c == '+' || c == '=' || c == '\\':
 			fmt.Fprintf(&b, `\x{%02X}`, c)
 		default:
 			b.WriteRune(c)

@@ -35,7 +35,11 @@ func (m *Message) corrected(conf *directory.Configuration, server string, descri
 	_ mail.Content, fix *rewrite.Correction, remark string, err error,
 ) {
 	// Copies that a node has made, and mail that a scanner gave back, do not meet arrival rules.
-	if e.Scanned || e.Redirected || e.Filtered || !e.Author.IsZero() || e.RewriteTrail == "" && !conf.Rewrites().Has(rewrite.Arrival) {
+	exempt := e.Scanned || e.Redirected || e.Filtered || !e.Author.IsZero()
+	if exempt {
+		return m, nil, "", nil
+	}
+	if e.RewriteTrail == "" && !conf.Rewrites().Has(rewrite.Arrival) {
 		return m, nil, "", nil
 	}
 	fields, err := header.Of(m)

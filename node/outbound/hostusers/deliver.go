@@ -155,7 +155,9 @@ func (a *Agent) deliver(r recipient, sender string, content *io.SectionReader) s
 	}
 	// 71, 75 and 78 are the temporary codes of sysexits.h. With 126 and above, the command is missing or was killed.
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && done == toCommand && !temporaryStatus().MatchString(output) {
-		if code := exit.ExitCode(); code > 0 && code < 126 && code != 71 && code != 75 && code != 78 {
+		code := exit.ExitCode()
+		temporary := code == 71 || code == 75 || code == 78
+		if code > 0 && code < 126 && !temporary {
 			return "554 5.3.0 " + oneLine(fmt.Sprintf("the delivery command failed (%v): %s", err, output))
 		}
 	}

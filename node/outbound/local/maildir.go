@@ -115,7 +115,8 @@ func (s *Store) folder(target *mail.Target, named func(*mail.Target) (string, er
 	if err != nil {
 		return "", fmt.Errorf("mailbox %q: %w", target.Address, err)
 	}
-	if s.opts.MaildirRoot == "" || name == "" || name == "." || name == ".." || !filepath.IsLocal(name) {
+	belowRoot := name != "" && name != "." && name != ".." && filepath.IsLocal(name)
+	if s.opts.MaildirRoot == "" || !belowRoot {
 		return "", fmt.Errorf("mailbox %q: %q is not a folder below the maildir root", target.Address, name)
 	}
 	return filepath.Join(s.opts.MaildirRoot, name), nil

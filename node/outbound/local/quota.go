@@ -150,7 +150,8 @@ func (s *Store) Full(t *mail.Target, size int64) *mail.Outcome {
 	use, changes, ok := readUsage(b, q)
 	// On disk lines end with one octet less than on the wire.
 	e := &overQuota{q, use, max(1, size-size/10)}
-	if q.none() || !ok || changes > 1 || !e.exceeded() || !s.fresh(path) {
+	justCounted := ok && changes <= 1
+	if q.none() || !justCounted || !e.exceeded() || !s.fresh(path) {
 		return nil
 	}
 	o := mail.Fail(mail.StatusMailboxFull, "the mailbox is full")

@@ -149,7 +149,9 @@ func (r *Resolver) findAll(ctx context.Context, list []exchange) (hosts []found,
 				continue
 			}
 			// RFC 5321 section 5.1 forbids an alias here; those who use one mean its target.
-			h.Addrs, traced.Addrs, h.self = addrs, addrs, r.isName(canonical) || r.isOwn(addrs)
+			h.Addrs = addrs
+			traced.Addrs = addrs
+			h.self = r.isName(canonical) || r.isOwn(addrs)
 		}
 		met = met || h.self
 		hosts = append(hosts, h)

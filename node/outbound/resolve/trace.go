@@ -87,7 +87,11 @@ func (t *Trace) question(q question, a *answer, cached bool, now time.Time, err 
 	if err != nil {
 		n.Err = err.Error()
 	} else {
-		n.Records, n.Exists, n.Server, n.Age, n.Left = len(a.records), a.found, a.server, now.Sub(a.at), a.until.Sub(now)
+		n.Records = len(a.records)
+		n.Exists = a.found
+		n.Server = a.server
+		n.Age = now.Sub(a.at)
+		n.Left = a.until.Sub(now)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -41,7 +41,9 @@ func (p *Check) Begin(e *mail.Envelope, size int64) *Forecast {
 
 // BeginIn is Begin in the memory of a forecast that is no longer needed.
 func (p *Check) BeginIn(f *Forecast, e *mail.Envelope, size int64) *Forecast {
-	f.Check, f.most, f.reached = p, p.Category.MaxRecipients(e), nil
+	f.Check = p
+	f.most = p.Category.MaxRecipients(e)
+	f.reached = nil
 	f.env = mail.Envelope{From: e.From, Account: e.Account, SentSize: size, Resolved: e.Resolved, Scanned: e.Scanned, Recipients: f.to[:]}
 	return f
 }

@@ -68,7 +68,8 @@ func overConnector(h mail.Hop, name string) bool {
 // RetryPolicy returns the retry policy for a hop, with a longer lifetime if a provider is refusing its mail.
 func (p *policies) RetryPolicy(h mail.Hop) RetryPolicy {
 	c := p.sender(h).Retry
-	if len(p.spareUntil) > 0 && p.spareUntil[h.ConnectorName] != 0 && overConnector(h, h.ConnectorName) || p.exitHeld(h) {
+	spared := len(p.spareUntil) > 0 && p.spareUntil[h.ConnectorName] != 0 && overConnector(h, h.ConnectorName)
+	if spared || p.exitHeld(h) {
 		c.Expiration = max(c.Expiration, heldFor)
 	}
 	return c

@@ -61,7 +61,13 @@ func lesser(a, b int) int {
 
 // throttles yields the throttles of a link's account, site and connector.
 func (l *link) throttles(yield func(*throttle) bool) {
-	if (l.account == nil || yield(&l.account.throttle)) && (l.site == nil || yield(&l.site.throttle)) && l.line != nil {
+	if l.account != nil && !yield(&l.account.throttle) {
+		return
+	}
+	if l.site != nil && !yield(&l.site.throttle) {
+		return
+	}
+	if l.line != nil {
 		yield(l.line)
 	}
 }

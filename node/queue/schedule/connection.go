@@ -67,14 +67,18 @@ const (
 // Idle records that a connection has nothing to send and is willing to stay open.
 func (s *Scheduler) Idle(id ConnID, now int64) Rest {
 	c := s.conns[id]
-	if c == nil || s.closed || s.leaves(c, now) || c.doubt != "" || c.broken || c.link.verdict != nil || c.link.closed(now) {
+	if c == nil || s.closed || s.leaves(c, now) {
+		return RestClose
+	}
+	if c.unsound() || c.link.verdict != nil || c.link.closed(now) {
 		return RestClose
 	}
 	due := c.link.backlog > 0 && c.link.serving(now)
 	if due && !c.paused() {
 		return RestAgain
 	}
-	if !due && c.link.forcedAndDrained(now) || s.mustYield(c, true, now) || c.paused() && c.link.pausedBy().timer.at > now+lingerFor {
+	drained := !due && c.link.forcedAndDrained(now)
+	if drained || s.mustYield(c, true, now) || c.pausedLong(now) {
 		return RestClose
 	}
 	if due {
@@ -89,6 +93,14 @@ func (s *Scheduler) Idle(id ConnID, now int64) Rest {
 		}
 	}
 	return RestSleep
+}
+
+// unsound reports whether a connection was told to break, or link state believes that its peer is down.
+func (c *conn) unsound() bool { return c.doubt != "" || c.broken }
+
+// pausedLong reports whether a connection has to wait for longer than an idle one stays open.
+func (c *conn) pausedLong(now int64) bool {
+	return c.paused() && c.link.pausedBy().timer.at > now+lingerFor
 }
 
 // Unidle records that a connection has stopped waiting for mail. It reports whether an EffectWake or EffectHangUp was
@@ -206,7 +218,7 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 	case end.Verdict != nil:
 		l.verdict, l.nextTry, l.lastErr = end.Verdict, 0, end.Verdict.Text
 		cs.timers.set(&l.timer, 0)
-	case end.Err == "" && (c.opened || l.backlog == 0 || len(end.Hosts) > 0):
+	case end.Err == "" && !c.endedInVain(end):
 	case end.Err != "" && c.worked:
 		// The connection worked before it broke, so the link retries at once. If the peer is down, that attempt fails.
 		l.lastErr = end.Err
@@ -218,6 +230,11 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 		end.Err = cmp.Or(end.Err, "the connection ended without taking mail")
 		cs.fail(l, end.Err, now)
 	}
+}
+
+// endedInVain reports whether a connection neither asked for a message nor found hosts, although mail is due.
+func (c *conn) endedInVain(end Ending) bool {
+	return !c.opened && c.link.backlog != 0 && len(end.Hosts) == 0
 }
 
 // silenceLimit is how long (ms) a connection may wait for a reply when link state says that its host is down. A hung host

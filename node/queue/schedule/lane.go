@@ -93,7 +93,10 @@ type lanes struct {
 // arrange gives a queue lanes if its link is limited, and removes them if not.
 func (s *Scheduler) arrange(q *queue) {
 	ls, limited := q.lanes, q.link.limited()
-	if ls == nil && !limited || ls != nil && limited && ls.link == q.link {
+	if ls == nil && !limited {
+		return
+	}
+	if ls != nil && limited && ls.link == q.link {
 		return
 	}
 	switch {
@@ -197,8 +200,9 @@ func (s *Scheduler) sortIn(e *entry, now int64) bool {
 	q, p := e.queue, e.Position()
 	ln, stays := q.lanes.of[e.Client], &q.lanes.unsorted
 	switch {
-	case e.Client == 0 || stays.covers(p) || ln == nil && !s.mayOpenLane(q, e.Due, now):
-	case ln != nil && (ln.onDisk.covers(p) || s.excess(ln) >= 0 && p.Compare(ln.waiting.back().Position()) > 0):
+	case e.Client == 0 || stays.covers(p):
+	case ln == nil && !s.mayOpenLane(q, e.Due, now):
+	case ln != nil && s.staysOnDisk(ln, e):
 		stays = &ln.onDisk
 	default:
 		s.place(e, s.ready(q, e.Ref, now), now)
@@ -208,6 +212,15 @@ func (s *Scheduler) sortIn(e *entry, now int64) bool {
 	stays.add(p, q.filling)
 	q.more = true
 	return false
+}
+
+// staysOnDisk reports whether an entry lies in the part of its lane that is on disk, or behind the end of a full lane.
+func (s *Scheduler) staysOnDisk(ln *lane, e *entry) bool {
+	p := e.Position()
+	if ln.onDisk.covers(p) {
+		return true
+	}
+	return s.excess(ln) >= 0 && p.Compare(ln.waiting.back().Position()) > 0
 }
 
 // trim forgets the last entry of a lane that holds too many. A postponed entry stays, because only memory has its time.

@@ -72,7 +72,10 @@ func (d *deadlines) spareDue(e *entry, now int64) bool {
 	l, c := e.queue.link, d.policyOf(e.queue)
 	from, opens := l.opening(now).Chance(now)
 	cameLate := e.sparedUntil != 0 || e.Failed == 0 && d.late(e, e.Due)
-	if e.at > now || now < d.end(e) || !d.mayWait(e, now) || !opens || l.closed(now) && !cameLate {
+	if e.at > now || now < d.end(e) || !d.mayWait(e, now) || !opens {
+		return false
+	}
+	if l.closed(now) && !cameLate {
 		return false
 	}
 	// On a slow link, deferred mail is nearly always due. If each turn gave it a new grace, it would never expire.

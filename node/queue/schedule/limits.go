@@ -210,7 +210,10 @@ func (s *Scheduler) serveWaitLists(in []*connLimit, now int64) {
 	for {
 		var next *link
 		for _, b := range in {
-			if !b.full() && len(b.waitList) > 0 && (next == nil || b.waitList[0].before(next)) {
+			if b.full() || len(b.waitList) == 0 {
+				continue
+			}
+			if next == nil || b.waitList[0].before(next) {
 				next = b.waitList[0]
 			}
 		}
@@ -288,14 +291,23 @@ func (cs *connections) removeConn(c *conn) {
 
 // mustYield reports whether a connection has to close to make room for others, and marks it if so. resting means that it is idle.
 func (cs *connections) mustYield(c *conn, resting bool, now int64) bool {
-	l := c.link
 	for _, b := range c.countedIn {
-		if b.over() || b.wanted() && (resting || l.overShare(b) || l.open-l.leaving <= 1 && now-c.began >= b.turn()) {
+		if b.over() || b.wanted() && c.owesSlot(b, resting, now) {
 			c.yield()
 			return true
 		}
 	}
 	return false
+}
+
+// owesSlot reports whether a connection has to give its slot to a waiting link: it is idle, its link has more than its share,
+// or it is the link's last connection and has had its turn.
+func (c *conn) owesSlot(b *connLimit, resting bool, now int64) bool {
+	l := c.link
+	if resting || l.overShare(b) {
+		return true
+	}
+	return l.open-l.leaving <= 1 && now-c.began >= b.turn()
 }
 
 // overShare reports whether a link has more connections than its fair share of a limit.
@@ -317,7 +329,10 @@ func (cs *connections) makeRoom(b *connLimit) {
 	for b.idle > 0 && (b.wanted() || b.over()) {
 		var oldest *conn
 		for _, c := range cs.conns {
-			if c.idle && slices.Contains(c.countedIn, b) && (oldest == nil || c.id < oldest.id) {
+			if !c.idle || !slices.Contains(c.countedIn, b) {
+				continue
+			}
+			if oldest == nil || c.id < oldest.id {
 				oldest = c
 			}
 		}

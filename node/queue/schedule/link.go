@@ -264,7 +264,8 @@ type ring struct{ first *queue }
 // add puts a queue at the end.
 func (r *ring) add(q *queue) {
 	if r.first == nil {
-		q.prev, q.next, r.first = q, q, q
+		q.prev, q.next = q, q
+		r.first = q
 		return
 	}
 	q.prev, q.next = r.first.prev, r.first

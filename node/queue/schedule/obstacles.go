@@ -21,8 +21,10 @@ func (s *Scheduler) Obstacles(key Key, hop mail.Hop, now int64) (texts []string)
 		l.explainClosed(&i, 0, now)
 		texts = append(texts, i.WaitingFor)
 	}
-	if st := s.accountFor(hop); st != nil && st.limit.paused && (len(st.limit.waitList) > 0 || st.timer.at > now+lingerFor) {
-		texts = append(texts, st.waitText(now))
+	if st := s.accountFor(hop); st != nil && st.limit.paused {
+		if len(st.limit.waitList) > 0 || st.timer.at > now+lingerFor {
+			texts = append(texts, st.waitText(now))
+		}
 	}
 	if a := s.alarmOf(q); a != nil {
 		texts = append(texts, a.waitText())

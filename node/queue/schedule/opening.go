@@ -17,7 +17,11 @@ const forcedFor = int64(10 * time.Minute / time.Millisecond)
 // for the mail with ETRN, TURN or ATRN (Options.Remote). A nil timetable is always open.
 func (l *link) closed(now int64) bool {
 	o := &l.hop.Options
-	if o.Timetable == nil && !o.Remote || l.forcedUntil != 0 && (len(l.conns) > 0 || now < l.forcedUntil) {
+	if o.Timetable == nil && !o.Remote {
+		return false
+	}
+	forcedOpen := l.forcedUntil != 0 && (len(l.conns) > 0 || now < l.forcedUntil)
+	if forcedOpen {
 		return false
 	}
 	return o.Remote || !o.Timetable.IsOpen(time.UnixMilli(now))
@@ -42,7 +46,11 @@ func (l *link) forcedAndDrained(now int64) bool {
 // if c was only a DNS lookup, or was subject to the limits of a site, an account or a connector's bandwidth. It reports whether
 // it extended the opening.
 func (l *link) keepForced(c *conn, end Ending, now int64) bool {
-	if l.forcedUntil == 0 || l.backlog == 0 || end.Err != "" || !c.lookup && c.site == nil && c.account == nil && c.line == nil {
+	if l.forcedUntil == 0 || l.backlog == 0 || end.Err != "" {
+		return false
+	}
+	limited := c.site != nil || c.account != nil || c.line != nil
+	if !c.lookup && !limited {
 		return false
 	}
 	if st := l.pausedBy(); st != nil {

@@ -205,8 +205,10 @@ func (s *Scheduler) refresh(q *queue, now int64) {
 	if ends != 0 && (alarm == 0 || ends < alarm) {
 		alarm = ends
 	}
-	if at := s.began + startGrace; at > now && s.hidesNotices(q, now) && (alarm == 0 || at < alarm) {
-		alarm = at
+	if at := s.began + startGrace; at > now && s.hidesNotices(q, now) {
+		if alarm == 0 || at < alarm {
+			alarm = at
+		}
 	}
 	if q.window.len() > 0 {
 		if head := q.window.front(); head.at <= now {
@@ -255,7 +257,10 @@ func (q *queue) since() int64 {
 	if q.oldest < 0 {
 		q.oldest = 0
 		for _, e := range q.refs {
-			if e.state != reserved && e.Created != 0 && (q.oldest == 0 || e.Created < q.oldest) {
+			if e.state == reserved || e.Created == 0 {
+				continue
+			}
+			if q.oldest == 0 || e.Created < q.oldest {
 				q.oldest = e.Created
 			}
 		}

@@ -60,14 +60,18 @@ func (sh *share) Swap(i, j int) {
 // Push implements heap.Interface; use takePlace.
 func (sh *share) Push(x any) {
 	ln := x.(*lane)
-	ln.share, ln.index, sh.lanes = sh, len(sh.lanes), append(sh.lanes, ln)
+	ln.share = sh
+	ln.index = len(sh.lanes)
+	sh.lanes = append(sh.lanes, ln)
 }
 
 // Pop implements heap.Interface; use leavePlace.
 func (sh *share) Pop() any {
 	last := len(sh.lanes) - 1
 	ln := sh.lanes[last]
-	ln.share, sh.lanes[last], sh.lanes = nil, nil, sh.lanes[:last]
+	ln.share = nil
+	sh.lanes[last] = nil
+	sh.lanes = sh.lanes[:last]
 	return ln
 }
 
@@ -84,7 +88,11 @@ func (sh *share) fresh(now int64) (found *entry) {
 	looks := problemLooks
 	for _, ln := range sh.lanes[:min(problemLooks, len(sh.lanes))] {
 		for _, e := range ln.waiting.all()[:min(problemSearch, ln.waiting.len())] {
-			if looks--; looks < 0 || e.at > now || found != nil && older(found, e) {
+			looks--
+			if looks < 0 || e.at > now {
+				break
+			}
+			if found != nil && older(found, e) {
 				break
 			}
 			if !e.tried() {
@@ -134,7 +142,8 @@ func (ln *lane) leavePlace() {
 
 func (r *rota) append(sh *share) {
 	if r.first == nil {
-		sh.prev, sh.next, r.first = sh, sh, sh
+		sh.prev, sh.next = sh, sh
+		r.first = sh
 		return
 	}
 	sh.prev, sh.next = r.first.prev, r.first
@@ -245,7 +254,11 @@ func (c *choosers) choose(links []*link, eligible func(*link) bool, now int64) (
 				}
 				mine := cmp.Or(c.of[client].since, c.round)
 				c.of[client] = chooser{mine, c.round}
-				if eligible(l) && (best == nil || mine < since || mine == since && older(sh.front(), best.front())) {
+				if !eligible(l) {
+					continue
+				}
+				waitedLonger := best == nil || mine < since
+				if waitedLonger || mine == since && older(sh.front(), best.front()) {
 					best, since = sh, mine
 				}
 			}

@@ -87,7 +87,9 @@ func (s *Scheduler) RouteQueue(name string, hop mail.Hop, now int64) {
 
 func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 	before, lifetime := s.sender(q.hop), s.policyOf(q).Expiration
-	if s.rests(q.hop) && !overConnector(hop, q.hop.ConnectorName) || hop.RefusedFrom != q.hop.RefusedFrom && !hop.RefusedFrom.IsZero() {
+	leavesAlarm := s.rests(q.hop) && !overConnector(hop, q.hop.ConnectorName)
+	newlyRefused := hop.RefusedFrom != q.hop.RefusedFrom && !hop.RefusedFrom.IsZero()
+	if leavesAlarm || newlyRefused {
 		q.retryNow(now) // the long waits were meant for the smart host that the queue is leaving
 	}
 	q.hop = hop
@@ -132,7 +134,9 @@ func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waite
 	var list []*queue
 	for _, q := range s.queues.sorted() {
 		// Freezes are deliberate, and so is deferred delivery unless its queue is named.
-		if names != nil && !named[q.name] || names == nil && q.key.Held || s.frozen(q) {
+		leftOut := names != nil && !named[q.name]
+		staysHeld := names == nil && q.key.Held
+		if leftOut || staysHeld || s.frozen(q) {
 			continue
 		}
 		list = append(list, q)

@@ -71,7 +71,9 @@ type slowdown struct {
 
 func (d *slowdown) count(now int64) {
 	if age := now - d.countedFrom; age >= minute {
-		d.sent, d.sentBefore, d.countedFrom = 0, d.sent, now
+		d.sentBefore = d.sent
+		d.sent = 0
+		d.countedFrom = now
 		if age >= 2*minute {
 			d.sentBefore = 0
 		}
@@ -142,7 +144,10 @@ func (d *slowdown) lapse(now int64) bool {
 // Replied slows the site of a connection down, or speeds it up, according to the outcomes of a transaction.
 func (s *Scheduler) Replied(id ConnID, targets []mail.Target, outcomes []mail.Outcome, now int64) {
 	c := s.conns[id]
-	if c == nil || c.link.site == nil && c.link.account == nil && len(s.spareUntil) == 0 {
+	if c == nil {
+		return
+	}
+	if c.link.site == nil && c.link.account == nil && len(s.spareUntil) == 0 {
 		return
 	}
 	if slices.ContainsFunc(outcomes, func(o mail.Outcome) bool { return o.Result == mail.Delivered }) {

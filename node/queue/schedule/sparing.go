@@ -54,7 +54,8 @@ func (s *Scheduler) Accepted(id ConnID, serial uint64, queue string, message mai
 	for _, a := range s.alarms {
 		// An accepted message proves nothing about held mail of other senders, unless the alarm covers the whole account.
 		_, held := a.held[heldEntry{queue, message}]
-		if a.resting && a.Connector == l.hop.ConnectorName && (a.All || held) && now >= a.retriedAt+l.by.Retry.First.Milliseconds() {
+		disproved := a.Connector == l.hop.ConnectorName && (a.All || held)
+		if a.resting && disproved && now >= a.retriedAt+l.by.Retry.First.Milliseconds() {
 			a.resting, a.retriedAt = false, now
 			s.retryHeld(a.Connector, now)
 		}

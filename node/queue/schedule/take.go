@@ -26,7 +26,10 @@ func (s *Scheduler) Take(id ConnID, now int64) []Taken {
 	c.alive = now
 	s.markOpen(c, now)
 	l := c.link
-	if s.closed || c.doubt != "" || c.broken || !l.serving(now) || s.leaves(c, now) || c.paused() {
+	if s.closed || c.unsound() || !l.serving(now) {
+		return nil
+	}
+	if s.leaves(c, now) || c.paused() {
 		return nil
 	}
 	paid := c.paid || c.handedOver

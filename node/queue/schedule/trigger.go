@@ -111,7 +111,8 @@ func (s *Scheduler) Adopt(match func(Key, mail.Hop) bool, now int64) []Effect {
 // Offers reports whether a matching queue has mail to send.
 func (s *Scheduler) Offers(match func(Key, mail.Hop) bool) bool {
 	for _, q := range s.queues {
-		if !s.closed && !q.key.Held && !s.frozen(q) && len(q.refs) > 0 && match(q.key, q.hop) {
+		stopped := s.closed || q.key.Held || s.frozen(q)
+		if !stopped && len(q.refs) > 0 && match(q.key, q.hop) {
 			return true
 		}
 	}
@@ -121,7 +122,8 @@ func (s *Scheduler) Offers(match func(Key, mail.Hop) bool) bool {
 // Withheld reports whether a matching queue with mail is stopped by an administrator.
 func (s *Scheduler) Withheld(match func(Key, mail.Hop) bool) bool {
 	for _, q := range s.queues {
-		if (len(q.refs) > 0 || q.more || q.filling) && s.stoppedWhole(q) && match(q.key, q.hop) {
+		hasMail := len(q.refs) > 0 || q.more || q.filling
+		if hasMail && s.stoppedWhole(q) && match(q.key, q.hop) {
 			return true
 		}
 	}

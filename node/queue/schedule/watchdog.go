@@ -139,11 +139,17 @@ func (s *Scheduler) watchLink(l *link, now int64) []Stall {
 
 // shouldMove reports whether a link has mail due, no busy connection, and nothing to wait for.
 func (cs *connections) shouldMove(l *link, now int64) bool {
-	if !l.serving(now) || l.handedOver > 0 || len(l.conns) > len(l.idle) || cs.noRoom(l) || l.paused() {
+	busy := l.handedOver > 0 || len(l.conns) > len(l.idle)
+	if !l.serving(now) || busy || cs.noRoom(l) || l.paused() {
 		return false
 	}
 	for q := range l.queues {
-		if !q.key.Held && !q.filling && (q.window.len() > 0 && q.window.front().at <= now || q.window.len() == 0 && q.more) {
+		if q.key.Held || q.filling {
+			continue
+		}
+		dueInMemory := q.window.len() > 0 && q.window.front().at <= now
+		onlyOnDisk := q.window.len() == 0 && q.more
+		if dueInMemory || onlyOnDisk {
 			return true
 		}
 	}

@@ -95,7 +95,10 @@ func explanations() []Explanation {
 	for _, kind := range directory.Kinds() {
 		message := directory.SpecField(kind).Message()
 		e := ReadComment(c[message.FullName()])
-		e.Path, e.Name, e.Type, e.Fields = kind, kind, "kind of object", c.fields(kind, message)
+		e.Path = kind
+		e.Name = kind
+		e.Type = "kind of object"
+		e.Fields = c.fields(kind, message)
 		kinds = append(kinds, e)
 	}
 	return kinds
@@ -113,7 +116,9 @@ func (c comments) fields(path string, message protoreflect.MessageDescriptor) []
 	for i := range message.Fields().Len() {
 		fd := message.Fields().Get(i)
 		e := ReadComment(c[fd.FullName()])
-		e.Path, e.Name, e.Type = path+"."+fd.JSONName(), fd.JSONName(), writtenType(fd)
+		e.Path = path + "." + fd.JSONName()
+		e.Name = fd.JSONName()
+		e.Type = writtenType(fd)
 		if fd.Kind() == protoreflect.BoolKind {
 			e.Default, e.Example = "false", "true"
 		}

@@ -57,8 +57,13 @@ func ObjectSchema() map[string]any {
 	properties := s["properties"].(jsonSchema)
 	properties["kind"] = jsonSchema{"enum": directory.Kinds(), "description": description(kinds)}
 	properties["spec"] = jsonSchema{"description": "The settings of the object."}
-	s["$schema"], s["title"], s["definitions"], s["allOf"] = schemaDraft, "Postroad configuration", definitions, specs
-	s["type"], s["required"], s["items"] = []string{"object", "array", "null"}, []string{"kind", "name"}, jsonSchema{"$ref": "#"}
+	s["$schema"] = schemaDraft
+	s["title"] = "Postroad configuration"
+	s["definitions"] = definitions
+	s["allOf"] = specs
+	s["type"] = []string{"object", "array", "null"}
+	s["required"] = []string{"kind", "name"}
+	s["items"] = jsonSchema{"$ref": "#"}
 	return s
 }
 

@@ -163,7 +163,8 @@ func Examine(f vfs.File, known Table, pause func()) (*Damage, error) {
 	x := &examiner{f: f, size: st.Size(), known: known, pause: pause, keys: &keys, low: known.Smallest.UserKey}
 	x.d.size = x.size
 	err = x.examine()
-	if errors.Is(err, errTable) || errors.Is(err, ErrCorrupt) || err != nil && pebble.IsCorruptionError(err) {
+	corrupt := errors.Is(err, ErrCorrupt) || err != nil && pebble.IsCorruptionError(err)
+	if errors.Is(err, errTable) || corrupt {
 		x.d.whole, x.d.Cause, x.d.patches = true, err, nil
 		x.d.Lost = []Span{{known.Smallest.UserKey, known.Largest.UserKey}}
 		x.d.instead, err = emptyTable(known, x.size)
@@ -271,7 +272,8 @@ func (x *examiner) footer(format sstable.TableFormat) (end []byte, meta, index b
 	meta, n = block.DecodeHandle(end[1:])
 	index, m = block.DecodeHandle(end[1+n:])
 	sum := block.ChecksumType(end[0]) // checked here, because Pebble panics on an unknown type
-	if n == 0 || m == 0 || sum != block.ChecksumTypeCRC32c && sum != block.ChecksumTypeXXHash64 {
+	knownSum := sum == block.ChecksumTypeCRC32c || sum == block.ChecksumTypeXXHash64
+	if n == 0 || m == 0 || !knownSum {
 		err = errFooter
 	}
 	return end, meta, index, err
