@@ -35,7 +35,7 @@ func Addressed(given []string, events []*trackingv1.Event, m *trackingv1.Message
 		}
 	}
 	// Tracking does not say which address is behind which alias. That is plain only if nothing else can have led to them.
-	obscured := overlap || hasUnknown(own) || slices.ContainsFunc(stays, (*stay).obscuresAliases)
+	obscured := overlap || hasUnknown(own) || slices.ContainsFunc(stays, (*stay).obscuresAliases) || hasUnexplainedArrival(stays)
 	plain := aliases == 1 && (len(own) == 1 || !obscured)
 	ofAliases := aliasOutcome(behind, plain, m.GetGap())
 	list := make([]*trackingv1.Outcome, len(given))
@@ -66,6 +66,28 @@ func isReplaced(stays []*stay, address string) bool {
 func (s *stay) obscuresAliases() bool {
 	added := func(r *recipient) bool { return !r.arrived }
 	return s.forwards || s.overlaps || !s.planned && slices.ContainsFunc(s.recipients, added)
+}
+
+// hasUnexplainedArrival reports whether a recipient has come from a node whose events do not name it, so that its cause is not known.
+func hasUnexplainedArrival(stays []*stay) bool {
+	named := map[[2]string]bool{}
+	for _, s := range stays {
+		for key := range s.byKey {
+			named[[2]string{s.node, key}] = true
+		}
+	}
+	for _, s := range stays {
+		from := s.arrival.GetPeer()
+		if s.isCopy() && !isName(from) {
+			continue // a copy on the same node
+		}
+		for key, r := range s.byKey {
+			if r.arrived && !s.isFirst() && !named[[2]string{from, key}] {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func hasUnknown(outcomes map[string]*trackingv1.Outcome) bool {

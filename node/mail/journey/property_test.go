@@ -73,7 +73,9 @@ func checkTrip(t *rapid.T, accidents bool) {
 				fail(address, "is not listed")
 			}
 		}
-		arrived := w.arrived(given[i]) && (given[i] != "forward" || w.arrived("m6"))
+		// A second copy can be lost without a trace, with the recipients that it has led to.
+		mustForward := given[i] == "forward" && !w.doubled
+		arrived := w.arrived(given[i]) && (!mustForward || w.arrived("m6"))
 		if allIsWell && !arrived {
 			fail(given[i], "has not got the message, but the summary has only good news")
 		}

@@ -41,7 +41,8 @@ func summary(events []*trackingv1.Event, sources Sources) *trackingv1.MessageSum
 		return m
 	}
 	stays := staysOf(events)
-	m.Outcomes = outcomes(trace(stays, sources), sources)
+	ends, skipped := trace(stays, sources)
+	m.Outcomes = outcomes(ends, sources)
 	if len(m.Outcomes) == 0 { // no event names a recipient that is left
 		last := events[len(events)-1]
 		m.Outcomes = []*trackingv1.Outcome{{State: trackingv1.State_STATE_UNKNOWN, Event: last, Gap: sources.Gap(last.GetNode())}}
@@ -50,6 +51,8 @@ func summary(events []*trackingv1.Event, sources Sources) *trackingv1.MessageSum
 		m.Gap = sources.Gap(stays[i].node)
 	} else if !slices.ContainsFunc(stays, (*stay).isFirst) {
 		m.Gap = sources.Gap(earliestNode(stays))
+	} else if skipped != nil {
+		m.Gap = sources.Gap(skipped.next)
 	}
 	return m
 }

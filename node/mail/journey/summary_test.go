@@ -120,6 +120,7 @@ func TestSummaries(t *testing.T) {
 		"an older node's hand-over":        {one + "a/1 SEND x old:b; " + onB + "b/2 FAIL x", "", "FAILED b x"},
 		"an older node's smart host":       {one + "a/1 SEND x mx; " + onB + "b/2 FAIL x", "", "FAILED b x"},
 		"the first node is removed":        {"b/2 RECEIVE x gone; b/2 ROUTE x", "b/2 x", "QUEUED b x; others (NODE_REMOVED gone)"},
+		"a node on the way is silent":      {one + "a/1 SEND x >mute; b/2 RECEIVE x mute; b/2 ROUTE x; b/2 DELIVER x", "", "DELIVERED b x; others (NODE_SILENT mute)"},
 		"the next node knows only one":     {routed + "a/1 SEND x,y >b; " + onB + "b/2 DELIVER x", "", "UNKNOWN a y (NO_RECORD b); DELIVERED b x"},
 		"the second visit is lost":         {one + "a/1 SEND x >b; " + onB + "b/2 SEND x >a; a/3 RECEIVE x b; a/3 ROUTE x; a/3 SEND x >b", "", "UNKNOWN a x (NO_RECORD b)"},
 		"the last event is lost":           {routed + "a/1 DEFER x,y mx", "a/1 y", "DEFERRED a y; UNKNOWN a x (NO_RECORD a)"},

@@ -22,6 +22,8 @@ type end struct {
 	continued bool
 }
 
+func (e *end) breaksOff() bool { return e.state == trackingv1.State_STATE_UNKNOWN && !e.continued }
+
 // trail is all that the stays know of one address.
 type trail struct {
 	ends []*end
@@ -39,19 +41,25 @@ type tracer struct {
 	order   []*trail
 }
 
-// trace returns one end for each recipient.
-func trace(stays []*stay, sources Sources) (ends []*end) {
+// trace returns one end for each recipient. skipped is an unknown end whose recipient has turned up later all the same, if there is one.
+// The node that is missing in between may have added recipients.
+func trace(stays []*stay, sources Sources) (ends []*end, skipped *end) {
 	t := &tracer{sources: sources, stays: stays, trails: map[string]*trail{}}
 	for _, s := range stays {
 		t.addStay(s)
 	}
 	for _, trail := range t.order {
 		trail.link()
-		if e := trail.best(); e != nil {
-			ends = append(ends, e)
+		best := trail.best()
+		if best == nil {
+			continue
+		}
+		ends = append(ends, best)
+		if i := slices.IndexFunc(trail.ends, (*end).breaksOff); i >= 0 && !best.breaksOff() {
+			skipped = trail.ends[i]
 		}
 	}
-	return ends
+	return ends, skipped
 }
 
 func (t *tracer) trail(address string) *trail {
