@@ -74,7 +74,11 @@ func WithGaps(codes []string, found []Finding, gaps ...Gap) []Finding {
 				continue
 			}
 			found = slices.DeleteFunc(found, func(f Finding) bool { return f.Code == code && f.Result <= Skip && !f.Undecided })
-			found = append(found, Finding{Code: code, Result: Skip, Undecided: true, Text: g.Why, Object: g.Object, Nodes: g.Nodes})
+			f := Finding{Code: code, Result: Skip, Undecided: true, Text: g.Why, Object: g.Object, Nodes: g.Nodes}
+			if code == NodeTakesNoMail { // Other nodes report this fault, so a missing node may be the only witness against any node.
+				f.Nodes = nil
+			}
+			found = append(found, f)
 		}
 	}
 	return found

@@ -67,11 +67,15 @@ func TestNoFaultOfTheClusterEndsBecauseItsSourceIsGone(t *testing.T) {
 			c.Validated = []verify.Check{{Name: name, Failures: []verify.Detail{{Object: "b", Text: "words"}}}}
 		}
 	}
+	closedToB := func(c *ClusterFacts) { // only b says so
+		c.Validated = []verify.Check{{Name: verify.MailPortsOpen, Failures: []verify.Detail{{Object: "a", Text: "takes no mail connections from b"}}}}
+	}
 	loseMember := func(c *ClusterFacts) { c.Members[1], c.Validated = etcdOf("ud")[1], nil }
 	for code, c := range map[string]struct{ damage, lose func(*ClusterFacts) }{
 		ClockWrong:       {func(c *ClusterFacts) { c.Clocks["b"] = Offset{time.Hour, time.Hour} }, loseNodeB},
 		MailLost:         {func(c *ClusterFacts) { c.Nodes[1].MailLost = "has lost mail" }, loseNodeB},
 		NodesDisagree:    {failing(verify.TablesAgree), loseNodeB},
+		NodeTakesNoMail:  {closedToB, loseNodeB},
 		LoadUneven:       {failing(verify.LoadShared), loseNodeB},
 		DirectoryRefused: {func(c *ClusterFacts) { c.Nodes[1].DirectoryRefused = "is empty" }, loseEtcd},
 		EtcdStorage:      {failing(verify.EtcdHasSpace), loseMember},
