@@ -98,7 +98,9 @@ var knownReplies = []knownReply{
 	// Microsoft 365 gives a message that is too large a status of the subject "mailbox".
 	{meaning: TooLarge, statuses: []string{"x.2.3", "x.3.4", "x.2.270"}},
 	{meaning: TooLarge, phrases: []string{"maxsubmissionexceeded"}, when: func(r Reading) bool { return r.hasStatus("x.2.0") }},
-	// RFC 1870 has no enhanced status.
+	// RFC 1870 has no enhanced status, and RFC 5321 gives a full mailbox the same code.
+	{meaning: MailboxFull, phrases: []string{"mailbox full", "mailbox is full", "over quota", "quota exceeded"},
+		when: func(r Reading) bool { return r.code == 552 && r.status.IsZero() }},
 	{meaning: TooLarge, code: 552, when: func(r Reading) bool { return r.status.IsZero() }},
 
 	{meaning: BadSender, statuses: []string{"x.1.7", "x.1.8"}},

@@ -430,6 +430,8 @@ func TestCausesOfReplies(t *testing.T) {
 		{atData, "554 5.2.252 SendAsDenied", "sender"},
 		{atData, "554 5.2.270 Message size exceeds maximum size limit.", "too-large"},
 		{atData, "552 Message too big", "too-large"},
+		{atData, "552 Mailbox is full", "mailbox-full"},
+		{atData, "552 User is over quota", "mailbox-full"},
 		{atRcpt, "550 5.1.90 You've reached your daily limit for message recipients", "policy"},
 		{atData, "550 5.4.5 Daily user sending limit exceeded. - gsmtp", "policy"},
 		{atData, "554 5.2.2 mailbox full; STOREDRV.Submission.Exception:QuotaExceededException", "policy"},
