@@ -56,4 +56,12 @@ func TestTheQueuesConfirmThatAMessageWaits(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
+
+	// The older node's message may be queued too, so a list without it must not look complete.
+	for state, incomplete := range map[trackingv1.State]bool{trackingv1.State_STATE_QUEUED: true, trackingv1.State_STATE_DELIVERED: false} {
+		resp, err := c.Search(t.Context(), &trackingv1.SearchRequest{Summary: true, AllNodes: true, States: []trackingv1.State{state}})
+		if err != nil || len(resp.GetMessages()) != 1 || (resp.GetIncomplete()["old"] != "") != incomplete {
+			t.Errorf("%v: %d messages, incomplete %v, %v", state, len(resp.GetMessages()), resp.GetIncomplete(), err)
+		}
+	}
 }
