@@ -36,7 +36,8 @@ The exit code is 1 if something is broken: a node or a connector is down, a node
 a check fails. Warnings, drains and mail that waits for another attempt leave it at 0. It is 5 if
 the node that you ask does not answer, and 6 if the queues could not all be counted.
 
-With -o json, "level" is good, warning or bad, and "findings" has all failures and warnings.`,
+With -o json, "level" is good, warning or bad, as the first line is. Standing advice and drains
+leave it good. "findings" has all failures and warnings.`,
 		Example: "  postroadctl status\n  postroadctl status --watch\n  postroadctl status -o json",
 		Args:    needs(),
 		PreRun:  c.waitForDoctor,

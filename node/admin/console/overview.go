@@ -56,9 +56,6 @@ func loadOverview(r *request) (*content, error) {
 		DoctorName: "the health checks"}
 	all.Complete = p.Doctor.Absence == "" && !p.Doctor.outdated && !queues.At.IsZero()
 	p.Verdict, p.Figures = all.Verdict(), all.Figures()
-	if p.Verdict.Level == good && (all.Warnings+all.Unknown > 0 || len(p.Map.failing) > 0) { // scripts read the level of `status`, so only the page changes it
-		p.Verdict.Level = warning
-	}
 	p.Hour, p.Day = newFlowChart("Last hour", hour), newFlowChart("Last 24 hours", day)
 	return &content{title: "Overview", template: "overview", data: p, missing: silence(hour.Value.GetMissing(), queues.Value.Missing)}, nil
 }

@@ -207,11 +207,11 @@ func (o Overview) Verdict() Verdict {
 	if o.DoctorFailed {
 		all = append(all, Remark{Warning, "there is no answer from " + cmp.Or(o.DoctorName, "doctor"), "#doctor"})
 	}
-	level := Good
+	name(Warning, "/map", h.failing(w), "connector", "cannot hand over its mail", "cannot hand over their mail")
+	level := Warning
 	if len(all) > 0 {
 		level = all[0].Level
 	}
-	name(Warning, "/map", h.failing(w), "connector", "cannot hand over its mail", "cannot hand over their mail")
 	if o.Failures > 0 && !failureHurts {
 		level = Bad
 		if hurts && len(all) == 0 {
@@ -234,9 +234,9 @@ func (o Overview) Verdict() Verdict {
 	case said > 0:
 		return Verdict{level, sentence(all[:said]), all[said:]}
 	case len(faults) > 0:
-		return Verdict{Good, "Warning: " + warningHeadline(faults[0].Cause) + ".", all}
+		return Verdict{Warning, "Warning: " + warningHeadline(faults[0].Cause) + ".", all}
 	case o.Unknown > 0:
-		return Verdict{Good, "No fault was found, but " + syntax.Count(o.Unknown, "check") + " could not be made.", all}
+		return Verdict{Warning, "No fault was found, but " + syntax.Count(o.Unknown, "check") + " could not be made.", all}
 	case notes > 0 && complete:
 		return Verdict{Good, "Nothing is broken, and " + all[0].Text + ".", all[1:]}
 	case notes > 0:

@@ -24,10 +24,10 @@ func TestStatusBeginsWithWhatHurtsMail(t *testing.T) {
 		level, sentence string
 		inOrder         []string
 	}{
-		{list{advice}, true, Good, "Connector out cannot hand over its mail.", []string{"Standing advice:", advice.Text}},
+		{list{advice}, true, Warning, "Connector out cannot hand over its mail.", []string{"Standing advice:", advice.Text}},
 		{list{advice}, false, Good, "Nothing is broken, but there is standing advice.", []string{"Standing advice:", advice.Text}},
-		{list{advice, expiry}, false, Good, "Warning: The certificate expires soon.", []string{expiry.Code, "Standing advice:", advice.Code}},
-		{list{expiry, advice, stalled}, false, Good, "Warning: 3 messages wait.", []string{stalled.Code, expiry.Code, "Standing advice:", advice.Code}},
+		{list{advice, expiry}, false, Warning, "Warning: The certificate expires soon.", []string{expiry.Code, "Standing advice:", advice.Code}},
+		{list{expiry, advice, stalled}, false, Warning, "Warning: 3 messages wait.", []string{stalled.Code, expiry.Code, "Standing advice:", advice.Code}},
 		{list{issuer}, true, Bad, "Connector out cannot hand over its mail, and 1 check has failed.", nil},
 		{list{issuer, stalled}, false, Bad, "3 messages wait, and 1 check has failed.", []string{stalled.Code, issuer.Code}},
 		{list{dead, etcd}, false, Bad,
@@ -50,6 +50,12 @@ func TestStatusBeginsWithWhatHurtsMail(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestChecksThatCouldNotBeMadeAreNoGoodNews(t *testing.T) {
+	if v := (Overview{Complete: true, Unknown: 2}).Verdict(); v.Level != Warning {
+		t.Errorf("got %s %q, want a warning", v.Level, v.Sentence)
 	}
 }
 
