@@ -26,7 +26,8 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 	var down []Finding
 	var reasons []string
 	causes := []string{server(c.Asked), ClusterCA}
-	var hosts []string // the Servers whose hosts may have silenced a member
+	var hosts []string                      // the Servers whose hosts may have silenced a member
+	silences := make(map[phrase.Fault]bool) // the ways in which those hosts are silent
 	stopped, ownFault := false, false
 	for _, m := range c.Members {
 		object, fault := memberObject(m), phrase.FaultOf(m.GetError())
@@ -52,6 +53,7 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			// A member that answers has lost its leader, which may be on any host that is cut off.
 			if fault != phrase.FaultRefused && !fault.OfCertificate() && slices.Contains(members, m) || m.GetRole() != "" && c.Paths[node].OfNetwork() {
 				f.DependsOn, hosts, explained = append(f.DependsOn, server(node)), append(hosts, server(node)), true
+				silences[c.Paths[node]] = true
 			}
 		}
 		ownFault = ownFault || !explained
@@ -73,7 +75,8 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 	}
 	if !c.Majority {
 		const why = "etcd has no majority."
-		if ownFault { // A host that has been off for days must not hide the crash of another member.
+		// A host that has been off for days must not hide the crash of another member, or another host that hangs.
+		if ownFault || len(silences) > 1 {
 			hosts = nil
 		}
 		f := Finding{Code: EtcdDown, Result: Fail, Object: Etcd, DependsOn: union(causes, hosts),

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +53,31 @@ func TestALostMajorityIsACauseIfAMemberHasAFaultOfItsOwn(t *testing.T) {
 			Silent: map[string]string{"c": "c:6910: no answer within 2s"}, Paths: map[string]phrase.Fault{"c": phrase.FaultSilent}}
 		if lines := faultLines(Fold(facts.Judge(time.Now()))); !strings.Contains(lines, "\nFAIL etcd-down") {
 			t.Errorf("%s: want etcd-down as a cause:\n%s", fault, lines)
+		}
+	}
+}
+
+// Host c has been off for long, so its notice is sent. Whatever then silences host b, the new notice must name the lost majority.
+func TestTheSecondLostMemberBringsNewsOfTheMajority(t *testing.T) {
+	for _, path := range []phrase.Fault{phrase.FaultSilent, phrase.FaultStalls, phrase.FaultHangs, phrase.FaultFiltered, phrase.FaultRefused} {
+		members := etcdOf("udd")
+		members[0].Error = "etcdserver: no leader"
+		members[1].Error = "no answer within 2s"
+		members[2].Error = "no answer within 2s"
+		facts := ClusterFacts{Asked: "a", Nodes: twoNodes()[:1], Members: members,
+			Beside: map[string][]*directoryv1.Member{"b": members[1:2], "c": members[2:]},
+			HostOf: map[*directoryv1.Member]string{members[1]: "b", members[2]: "c"},
+			Silent: map[string]string{"b": "b:6910: no answer within 2s", "c": "c:6910: no answer within 2s"},
+			Paths:  map[string]phrase.Fault{"b": path, "c": phrase.FaultSilent}}
+		var news []string
+		troubles, _ := Faults(Fold(facts.Judge(time.Now())))
+		for _, g := range troubles {
+			if !slices.Equal(g.Cause.GetNodes(), []string{"c"}) {
+				news = append(news, g.Title())
+			}
+		}
+		if !strings.Contains(strings.Join(news, "; "), "etcd has lost its majority") {
+			t.Errorf("fault %d: the new titles are %q", path, news)
 		}
 	}
 }
