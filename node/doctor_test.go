@@ -17,6 +17,7 @@ import (
 	"github.com/postroad/postroad/node/admin/doctor"
 	words "github.com/postroad/postroad/node/admin/view"
 	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/observe/runs"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
@@ -188,6 +189,16 @@ func (c *cluster) doctorOfStoppedNode(name string) {
 			t.Fatal(err)
 		}
 	})
+	killed := filepath.Join(c.dir, "killed")
+	if err := os.Mkdir(killed, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"", "", "", "FAIL node-killed Server/" + name} { // The first start follows no kill.
+		if _, err := runs.Begin(killed, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		expect(want, func(cfg *Config) { cfg.Data = killed })
+	}
 	taken, err := net.Listen("tcp", m.smtp)
 	if err != nil {
 		t.Fatal(err)
