@@ -50,7 +50,7 @@ type mockClient struct {
 func newMockClient(e directory.VirtualServer, deps Deps, q Question) *mockClient {
 	c := &mockClient{q: q, supposed: &suppositions{}}
 	deps.Resolver = supposedDNS{c.supposed}
-	deps.Precheck = c.precheck(deps.Precheck)
+	deps.Precheck = c.precheck(remembering(deps.Precheck))
 	c.Rehearsal = newRehearsal(e, deps, func(r *rules) {
 		r.filters.supposed = c.supposed
 		r.sender.supposed = c.supposed
