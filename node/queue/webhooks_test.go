@@ -20,6 +20,7 @@ type fakeWebhooks struct {
 	mu      sync.Mutex
 	written []string
 	senders []string // that a filter sees of the last event
+	last    filter.Record
 }
 
 func (w *fakeWebhooks) Active() bool { return !w.off }
@@ -30,6 +31,7 @@ func (w *fakeWebhooks) Notes(e mail.DeliveryEvent, r filter.Record) []spool.Note
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.senders, _ = r.Text(filter.Sender)
+	w.last = r
 	return []spool.Note{{Key: fmt.Sprintf("%s %s %s", e.Type, e.Recipient, e.Outcome.Status), Value: []byte{1}}}
 }
 
@@ -129,6 +131,22 @@ func TestASenderFilterSelectsTheCopyOfAList(t *testing.T) {
 	w := &fakeWebhooks{}
 	(&Config{Webhooks: w, Now: time.Now}).notes(mail.DeliveryDelivered, env, delivered, 1, unresolved(env.Recipients)...)
 	equal(t, "senders", w.senders, []string{"owner@x", "shop@x"})
+}
+
+func TestAnAddresseeFilterSelectsByAnAlias(t *testing.T) {
+	env := envelope(1, "bob@x")
+	w := &fakeWebhooks{}
+	aliases := func(a mail.Address) ([]string, error) { return []string{a.String(), "robert@x"}, nil }
+	(&Config{Webhooks: w, Now: time.Now, Addressee: aliases}).notes(mail.DeliveryDelivered, env, delivered, 1, unresolved(env.Recipients)...)
+	for text, want := range map[string]bool{"addressee = robert@x": true, "addressee = bob@x": true, "addressee = ann@x": false, "recipient = robert@x": false} {
+		f, err := filter.ParseStored(filter.Messages, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := f.Match(w.last); got != want {
+			t.Errorf("%s: got %t", text, got)
+		}
+	}
 }
 
 func TestOnlyTheFirstNodeTellsOfAnAcceptance(t *testing.T) {
