@@ -86,7 +86,7 @@ func TestValidateClients(t *testing.T) {
 func TestClientsThatShutOutANode(t *testing.T) {
 	for spec, warned := range map[string]bool{"preset: relay": false, "preset: relay, protocol: {without: [starttls]}": true} {
 		w := directory.Warnings(withDocuments(t, "kind: VirtualServer\nname: x\nspec: {server: paris-1, bindings: [':2501'], clients: [127.0.0.0/8], "+spec+"}"))
-		if got := strings.Contains(fmt.Sprint(w), "that node cannot deliver to paris-1"); got != warned {
+		if got := strings.Contains(fmt.Sprint(w), "cannot deliver to paris-1"); got != warned {
 			t.Errorf("%s: %v", spec, w)
 		}
 	}

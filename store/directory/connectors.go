@@ -32,21 +32,48 @@ func (c *checker) groupConnector(r *directoryv1.RoutingGroupConnector) {
 	c.bandwidth("bandwidth", r.GetBandwidth())
 }
 
-// oneWay warns of a connector without one in the other direction: replies would find no
-// route.
-func (c *checker) oneWay() {
-	type edge struct{ from, to string }
-	edges := map[edge]bool{}
-	for _, o := range c.byKind[KindRoutingGroupConnector] {
-		r := o.GetRoutingGroupConnector()
-		edges[edge{r.GetSourceGroup(), r.GetTargetGroup()}] = true
+// GroupLink is a way from one routing group to another, over a connector that is not disabled.
+type GroupLink struct {
+	Connector Key
+	From, To  string
+}
+
+// OneWay returns the links without one in the other direction. Of parallel links, it returns the last.
+func OneWay(links []GroupLink) (found []GroupLink) {
+	last := map[[2]string]int{}
+	for i, l := range links {
+		last[[2]string{l.From, l.To}] = i
 	}
-	for _, o := range c.byKind[KindRoutingGroupConnector] {
-		r := o.GetRoutingGroupConnector()
-		if !edges[edge{r.GetTargetGroup(), r.GetSourceGroup()}] {
-			c.at = KeyOf(o)
-			c.warnf("targetGroup", "no connector leads from %s back to %s", r.GetTargetGroup(), r.GetSourceGroup())
+	for i, l := range links {
+		if _, back := last[[2]string{l.To, l.From}]; !back && last[[2]string{l.From, l.To}] == i {
+			found = append(found, l)
 		}
+	}
+	return found
+}
+
+// oneWay warns of a connector without one in the other direction: replies would find no route.
+func (c *checker) oneWay() {
+	var links []GroupLink
+	for _, o := range c.byKind[KindRoutingGroupConnector] {
+		if r := o.GetRoutingGroupConnector(); !r.GetDisabled() {
+			links = append(links, GroupLink{KeyOf(o), r.GetSourceGroup(), r.GetTargetGroup()})
+		}
+	}
+	for _, o := range c.byKind[KindSMTPConnector] {
+		if s := o.GetSmtpConnector(); !s.GetDisabled() {
+			for _, g := range s.GetConnectedGroups() {
+				links = append(links, GroupLink{KeyOf(o), s.GetRoutingGroup(), g.GetGroup()})
+			}
+		}
+	}
+	for _, l := range OneWay(links) {
+		field := "targetGroup"
+		if l.Connector.Kind == KindSMTPConnector {
+			field = "connectedGroups"
+		}
+		c.at = l.Connector
+		c.warnf(field, "no connector leads from %s back to %s", l.To, l.From)
 	}
 }
 

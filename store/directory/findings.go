@@ -19,6 +19,7 @@ const (
 	CodeOldDevices         = "old-devices"
 	CodeRateLimitGap       = "rate-limit-gap"
 	CodeRuleAddress        = "rule-address"
+	CodeSharedPort         = "shared-port"
 	CodeUnsignedOrders     = "unsigned-orders"
 	CodeWideNetworks       = "wide-networks"
 )
@@ -69,7 +70,7 @@ func (c *Configuration) judge() (found []Finding) {
 	if !c.HasOrganization() { // a part of a configuration cannot show that something is missing
 		return found
 	}
-	return slices.Concat(found, c.devicesWithoutEntrance(), c.unsignedPerimeter(), c.undecidedCopies(), c.undecidedFailedMail())
+	return slices.Concat(found, c.sharedPorts(), c.devicesWithoutEntrance(), c.unsignedPerimeter(), c.undecidedCopies(), c.undecidedFailedMail())
 }
 
 func runs(v VirtualServer) bool { return v.Spec.GetState() != directoryv1.RunState_RUN_STATE_STOPPED }

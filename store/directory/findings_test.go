@@ -89,3 +89,36 @@ func TestAChangeGivesOnlyTheWarningsThatItBringsAbout(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckHasTheThresholdsOfDoctor(t *testing.T) {
+	const (
+		rome    = "{kind: RoutingGroup, name: rome}\n---\n{kind: RoutingGroupConnector, name: out, spec: {sourceGroup: paris, targetGroup: rome}}\n---\n"
+		back    = rome + "{kind: RoutingGroupConnector, name: back, spec: {sourceGroup: rome, targetGroup: paris, disabled: %t}}"
+		bySMTP  = rome + "{kind: SMTPConnector, name: back, spec: {routingGroup: rome, smartHosts: [mx.example.com], connectedGroups: [{group: paris}]}}"
+		oneWay  = "no connector leads from rome back to paris"
+		forAll  = "oldDevices: applies to every client"
+		shutOut = "has that address among its clients"
+	)
+	x := func(spec string) string { return virtualServerWith("x", "bindings: [':26'], "+spec) }
+	for _, c := range []struct {
+		add, warning string
+		want         bool
+	}{
+		{fmt.Sprintf(back, false), oneWay, false},
+		{fmt.Sprintf(back, true), oneWay, true},
+		{bySMTP, oneWay, false},
+		{x("oldDevices: {tls: true}"), forAll, true},
+		{x("oldDevices: {tls: true}, clients: [0.0.0.0/0]"), forAll, true},
+		{x("oldDevices: {tls: true}, clients: [10.0.0.0/8]"), forAll, false},
+		{x("oldDevices: {tls: true}, authentication: {required: true}"), forAll, true},
+		{x("oldDevices: {senderDomain: example.com}"), forAll, true},
+		{x("oldDevices: {senderDomain: example.com}, authentication: {required: true}"), forAll, false},
+		{x("oldDevices: {senderDomain: example.com}, relay: {only: true, networks: [10.0.0.0/8]}"), forAll, false},
+		{"{kind: VirtualServer, name: paris-1-smtp, spec: {server: paris-1, bindings: [':2501'], clients: [10.0.0.0/8]}}", shutOut, true},
+	} {
+		warnings := directory.Warnings(withDocuments(t, strings.TrimSuffix(c.add, "---\n")))
+		if got := strings.Contains(fmt.Sprint(warnings), c.warning); got != c.want {
+			t.Errorf("%s\nwarns %q: %t, want %t; all warnings: %v", c.add, c.warning, got, c.want, warnings)
+		}
+	}
+}

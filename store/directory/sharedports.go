@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -74,37 +75,80 @@ func (c *checker) bindings() {
 		byServer[v.GetServer()] = append(byServer[v.GetServer()], VirtualServer{Name: c.at.Name, Spec: v, Devices: c.devicesOf(c.at.Name)})
 	}
 	for _, o := range c.byKind[KindServer] {
-		c.nodesDeliver(KeyOf(o).Name, byServer[KeyOf(o).Name])
 		c.apiPorts(byServer[KeyOf(o).Name])
 	}
 }
 
-// nodesDeliver warns if clients keeps another node from delivering to a server. It is no error,
-// because a node may connect from another address than the one at which it listens.
-func (c *checker) nodesDeliver(server string, list []VirtualServer) {
-	if !slices.ContainsFunc(list, func(v VirtualServer) bool { return len(v.Spec.GetClients()) > 0 }) {
-		return
-	}
-	chooser, local := NewChooser(list), NodeBinding(c.servers[server])
-	for _, o := range c.byKind[KindServer] {
-		host, _, _ := net.SplitHostPort(SMTPAddress(o.GetServer()))
-		ip, err := netip.ParseAddr(host)
-		if err != nil || KeyOf(o).Name == server {
-			continue
-		}
-		if i, entry := chooser.Choose(local, ip); entry != "" && !TakesNodes(WithPreset(list[i].Spec)) {
-			c.at = Key{Kind: KindVirtualServer, Name: list[i].Name}
-			c.warnf("clients",
-				"%s contains %s, the address of %s, but nodes cannot sign in to this virtual server, so that node cannot deliver to %s; leave the address out",
-				entry, ip, KeyOf(o), server)
-		}
-	}
+// NodeAddress is an IP address of a node.
+type NodeAddress struct {
+	Node string
+	IP   netip.Addr
 }
 
-// WeakensForOldDevices reports whether a virtual server has an allowance that only known devices should get.
-func WeakensForOldDevices(v *directoryv1.VirtualServer) bool {
+// ListsClients reports whether a server has a virtual server that only some clients reach.
+func (c *Configuration) ListsClients(server string) bool {
+	return slices.ContainsFunc(c.VirtualServersOf(server), func(v VirtualServer) bool { return len(v.Spec.GetClients()) > 0 })
+}
+
+// ShutOutNodes finds the other nodes that the lists of clients keep from delivering to a server. That is
+// no error, because a node may connect from another address than the one at which it listens.
+func (c *Configuration) ShutOutNodes(server Server, nodes []NodeAddress) (found []Finding) {
+	all := c.VirtualServersOf(server.Name)
+	chooser, local := NewChooser(all), NodeBinding(server.Spec)
+	listening := -1
+	for i := range all {
+		if chooser.Listens(i, local) {
+			listening = i
+		}
+	}
+	for _, n := range nodes {
+		f := Finding{Code: CodeSharedPort, Field: "clients", Servers: []string{server.Name}}
+		shutOut := fmt.Sprintf("%s cannot deliver to %s from %s", n.Node, server.Name, n.IP)
+		switch i, entry := chooser.Choose(local, n.IP); {
+		case n.Node == server.Name:
+			continue
+		case i < 0 && listening >= 0:
+			f.Object = Key{KindVirtualServer, all[listening].Name}
+			f.Text = fmt.Sprintf("%s, because no virtual server on port %d has that address among its clients.", shutOut, local.Port())
+			f.Cure = "Add a virtual server without clients on that port, or add the address to clients."
+		case entry != "" && !TakesNodes(all[i].Spec):
+			f.Object = Key{KindVirtualServer, all[i].Name}
+			f.Text = fmt.Sprintf("%s. The entry %s of clients leads it to this virtual server, where nodes cannot sign in.", shutOut, entry)
+			f.Cure = "Leave the addresses of your nodes out of clients, or let this virtual server offer STARTTLS and AUTH to nodes."
+		default:
+			continue
+		}
+		found = append(found, f)
+	}
+	return found
+}
+
+// sharedPorts judges the nodes whose smtpAddress is an IP address. Only a host can look up the others.
+func (c *Configuration) sharedPorts() (found []Finding) {
+	var nodes []NodeAddress
+	for _, s := range c.Servers() {
+		host, _, _ := net.SplitHostPort(SMTPAddress(s.Spec))
+		if ip, err := netip.ParseAddr(host); err == nil {
+			nodes = append(nodes, NodeAddress{s.Name, ip})
+		}
+	}
+	for _, s := range c.Servers() {
+		if c.ListsClients(s.Name) {
+			found = append(found, c.ShutOutNodes(s, nodes)...)
+		}
+	}
+	return found
+}
+
+// WeakensForStrangers reports whether an allowance that only known devices should get applies to much of
+// the Internet. Old TLS applies to each client that may connect, and the others to each that may send.
+func WeakensForStrangers(v *directoryv1.VirtualServer) bool {
 	old := v.GetOldDevices()
-	return old.GetTls() || old.GetSenderDomain() != "" || old.GetBareLineFeeds()
+	full := WithPreset(v)
+	onlyRelayClients := full.GetRelay().GetOnly() && !full.GetRelay().GetAllExcept()
+	anybodySends := !full.GetAuthentication().GetRequired() && !onlyRelayClients
+	weakensMail := old.GetSenderDomain() != "" || old.GetBareLineFeeds()
+	return (old.GetTls() || weakensMail && anybodySends) && MuchOfTheInternet(admitted(v))
 }
 
 func (c *checker) oldDevices(v *directoryv1.VirtualServer) {
@@ -122,7 +166,7 @@ func (c *checker) oldDevices(v *directoryv1.VirtualServer) {
 		c.failf("oldDevices.bareLineFeeds", smuggling)
 	case allowsSmuggling(v):
 		c.warnf("oldDevices.bareLineFeeds", smuggling) // see [checker.exposure]
-	case open && WeakensForOldDevices(v):
+	case WeakensForStrangers(v):
 		c.warnf("oldDevices", "applies to every client; once `postroadctl top devices` shows which devices need it, "+
 			"list them in clients of a virtual server of their own, or remove it if none does")
 	}

@@ -27,7 +27,7 @@ const (
 	SmartHostLogin     = "smart-host-login"
 	OpenRelay          = "open-relay"
 	WideNetworks       = directory.CodeWideNetworks
-	SharedPort         = "shared-port"
+	SharedPort         = directory.CodeSharedPort
 	OldDevices         = directory.CodeOldDevices
 	CleartextPasswords = directory.CodeCleartextPasswords
 	InternalCert       = directory.CodeInternalCert

@@ -47,6 +47,6 @@ func TestJudgeSharedPort(t *testing.T) {
 		{"clients: [10.1.0.0/16]", "clients: [10.2.0.0/16]", "no virtual server on port 25"},
 	} {
 		conf, self := serverWith(t, c.first, c.second)
-		expectFinding(t, JudgeSharedPort(conf, self, []NodeAddress{{"other", netip.MustParseAddr("10.0.0.2")}}), c.want)
+		expectFinding(t, JudgeSharedPort(conf, self, []directory.NodeAddress{{Node: "other", IP: netip.MustParseAddr("10.0.0.2")}}), c.want)
 	}
 }

@@ -32,7 +32,7 @@ func SettingChecks() []string {
 // JudgeSettings finds the settings that are unsafe because of the host on which this node runs.
 func JudgeSettings(conf *directory.Configuration, self directory.Server, listeners []Listener) (found []Finding) {
 	for _, l := range listeners {
-		found = slices.Concat(found, l.judgeRelay(conf), l.judgeGateways(conf), l.judgeExposure())
+		found = slices.Concat(found, l.judgeRelay(conf), l.judgeGateways(conf), l.judgeExposure(), l.judgeOldDevices())
 	}
 	exposed := slices.ContainsFunc(listeners, func(l Listener) bool { return l.Strangers && l.exposed() })
 	if exposed && !self.Spec.GetHashedRecipients() { // with hashedRecipients, the configuration has the finding
@@ -77,10 +77,15 @@ func (l Listener) judgeExposure() (found []Finding) {
 			Text: "Spam to unknown recipients is accepted and then bounces to its forged senders, which puts this host on block lists.",
 			Cure: "Remove recipientFilter.acceptUnknown."})
 	}
-	if directory.WeakensForOldDevices(l.Spec) {
-		found = append(found, Finding{Code: OldDevices, Result: Warn, Object: l.Object(),
-			Text: "The allowances of oldDevices apply to every client on the Internet.",
-			Cure: "Move oldDevices to a virtual server that lists the devices in clients. `postroadctl top devices` shows their addresses."})
-	}
 	return found
+}
+
+// judgeOldDevices adds to the warning of `postroadctl check` that the host has a public address.
+func (l Listener) judgeOldDevices() []Finding {
+	if !l.exposed() || !directory.WeakensForStrangers(l.Spec) {
+		return nil
+	}
+	return []Finding{{Code: OldDevices, Result: Warn, Object: l.Object(),
+		Text: "The allowances of oldDevices apply to every client on the Internet.",
+		Cure: "Move oldDevices to a virtual server that lists the devices in clients. `postroadctl top devices` shows their addresses."}}
 }

@@ -30,6 +30,8 @@ func provocations() map[string]string {
 		doctor.Devices:            with("---\n{kind: Device, name: d, spec: {virtualServers: [mx], addresses: [$MORE]}}", "11.0.0.0/9"),
 		doctor.RuleAddress: with("---\n{kind: SMTPConnector, name: out, spec: {routingGroup: paris, addressSpaces: ['*'], disabled: true}}\n"+
 			"---\n{kind: MailRule, name: r, spec: {match: size > 1MB, action: redirect, to: $MORE}}", "'connector:out'"),
+		doctor.SharedPort: with(second, ", smtpAddress: '10.0.0.2:25'") +
+			strings.NewReplacer("$MORE", "clients: [10.0.0.0/8], protocol: {without: [STARTTLS]}", ":26", ":25").Replace(other),
 		doctor.UnsignedOrders:    with(second, ", hashedRecipients: true"),
 		doctor.NoSecondCopy:      with(second, ""),
 		doctor.FailedMailNotKept: withSettings(""),
@@ -95,6 +97,7 @@ func examinedFindings(t *testing.T, yaml string, codes []string) (lines []string
 		w := n.newWorld()
 		w.self = s
 		w.addresses = func() []netip.Addr { return []netip.Addr{netip.MustParseAddr("10.0.0.1")} }
+		w.lookUp = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 		w.gateways = func() []netip.Addr { return nil }
 		all = append(all, Run(t.Context(), s.Name, append(w.exams(), failedMail), Only(codes))...)
 	}

@@ -14,11 +14,11 @@ import (
 
 // sharedPort asks for the addresses of the other nodes only if a virtual server has clients.
 func (w *world) sharedPort(ctx context.Context) []doctor.Finding {
-	if !slices.ContainsFunc(w.conf.VirtualServersOf(w.self.Name), func(v directory.VirtualServer) bool { return len(v.Spec.GetClients()) > 0 }) {
+	if !w.conf.ListsClients(w.self.Name) {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(w.conf.Servers()), func(s directory.Server) bool { return s.Name == w.self.Name })
-	nodes := make([][]doctor.NodeAddress, len(others))
+	nodes := make([][]directory.NodeAddress, len(others))
 	var unanswered atomic.Bool
 	each(others, func(i int, s directory.Server) {
 		host, _, _ := net.SplitHostPort(directory.SMTPAddress(s.Spec))
@@ -28,7 +28,7 @@ func (w *world) sharedPort(ctx context.Context) []doctor.Finding {
 		}
 		for _, a := range addresses {
 			if ip, err := netip.ParseAddr(a); err == nil {
-				nodes[i] = append(nodes[i], doctor.NodeAddress{Node: s.Name, IP: ip})
+				nodes[i] = append(nodes[i], directory.NodeAddress{Node: s.Name, IP: ip})
 			}
 		}
 	})

@@ -244,18 +244,10 @@ func (m *orgMap) wayOut() []Detail {
 }
 
 func (m *orgMap) oneWay() []Detail {
-	there := make(map[[2]int]string)
-	for i := range m.top.Connectors {
-		if c := &m.top.Connectors[i]; !c.Disabled {
-			m.edges(c, func(from, to, _ int) { there[[2]int{from, to}] = c.Name })
-		}
-	}
 	var found []Detail
-	for pair, name := range there {
-		if _, back := there[[2]int{pair[1], pair[0]}]; !back {
-			found = append(found, Detail{Object: name, Text: fmt.Sprintf("%s leads from %s to %s and nothing leads back",
-				name, m.top.Groups[pair[0]].Name, m.top.Groups[pair[1]].Name)})
-		}
+	for _, l := range topo.OneWay(m.top) {
+		name := l.Connector.Name
+		found = append(found, Detail{Object: name, Text: fmt.Sprintf("%s leads from %s to %s and nothing leads back", name, l.From, l.To)})
 	}
 	slices.SortFunc(found, func(a, b Detail) int { return strings.Compare(a.Text, b.Text) })
 	return found
