@@ -74,7 +74,7 @@ func (c *cluster) server(guid directory.GUID) *server {
 	forecast := new(precheck.Forecast) // a replay has one transaction at a time
 	deps := vserver.Deps{
 		Self: guid, Directory: c.Organization,
-		Precheck: func(e *mail.Envelope, size int64) vserver.Forecast { return check.BeginIn(forecast, e, size) },
+		Precheck: func(e *mail.Envelope, size int64) vserver.Precheck { return check.BeginIn(forecast, e, size) },
 	}
 	if c.dns != nil {
 		deps.Resolver = c.dns

@@ -260,7 +260,7 @@ func (p *Pipeline) wireIn() (err error) {
 		Refused:       p.events.record,
 		Top:           c.Top,
 		Devices:       c.Devices,
-		Precheck:      func(e *mail.Envelope, size int64) vserver.Forecast { return p.precheck.Begin(e, size) },
+		Precheck:      func(e *mail.Envelope, size int64) vserver.Precheck { return p.precheck.Begin(e, size) },
 		Callout:       callout.New(p.callOut).Verify,
 		Full:          func() bool { return p.shortage() != "" },
 		Copies:        p.Copies.Admits,

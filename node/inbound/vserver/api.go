@@ -59,7 +59,7 @@ func (s *Set) openAPI(v *virtual, binding string) error {
 		if v.api[binding] == l { // The socket has ended by itself, and the fault makes Run open it again.
 			s.closeAPIListener(v, binding)
 			s.faults = append(s.faults, &Fault{VirtualServer: v.name, Binding: binding, API: true, Err: err})
-			s.judgeRunning()
+			s.refreshStatus()
 		}
 	})
 	return nil
@@ -68,7 +68,7 @@ func (s *Set) openAPI(v *virtual, binding string) error {
 // arriveAtAPI holds a connection to the limits of SMTP connections. One that is refused gets no
 // answer, because an answer would cost a TLS handshake.
 func (s *Set) arriveAtAPI(v *virtual, l *apiListener, c net.Conn) {
-	c, room := s.crowd.count(c)
+	c, room := s.connections.admit(c)
 	if !room {
 		s.metrics.refused.WithLabelValues(v.name, reasonCrowd).Inc()
 	} else if admitted := v.engine.Admit(c); admitted != nil {
@@ -97,8 +97,8 @@ func (s *Set) closeAPIListener(v *virtual, binding string) {
 	close(l.closed)
 	l.Close()
 	v.log.Info("api_listener_closed", zap.String("binding", binding))
-	s.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(s.ending, removalGrace)
+	s.background.Go(func() {
+		ctx, cancel := context.WithTimeout(s.graceOver, removalGrace)
 		defer cancel()
 		l.server.Shutdown(ctx)
 	})

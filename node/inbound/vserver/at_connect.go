@@ -29,14 +29,14 @@ func (a arrival) bySMTP() bool { return a.conn.Request() == nil }
 // needOrganization refuses while nothing is known of the organisation, because every answer would be a guess.
 func (a arrival) needOrganization(*rules) error {
 	if !a.v.deps.Directory.Config().HasOrganization() {
-		return notReady()
+		return denyNotReady()
 	}
 	return nil
 }
 
 func (a arrival) refuseWhilePaused(r *rules) error {
 	if r.paused && a.bySMTP() {
-		return paused()
+		return denyPaused()
 	}
 	return nil
 }
@@ -47,8 +47,8 @@ func (a arrival) refuseWhileDrained(r *rules) error {
 	if mayBeNode || !a.bySMTP() || a.conn.Turned() {
 		return nil
 	}
-	if a.v.deps.drained() {
-		return drained()
+	if a.v.deps.isDrained() {
+		return denyDrained()
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func (a arrival) refuseWhileDrained(r *rules) error {
 // refuseUnlisted is for requests of the mail API. For SMTP, the socket has chosen the virtual server by its clients.
 func (a arrival) refuseUnlisted(r *rules) error {
 	if !a.bySMTP() && !r.inClients(a.client.ip) {
-		return notListed()
+		return denyUnlistedClient()
 	}
 	return nil
 }
@@ -65,7 +65,7 @@ func (a arrival) controlConnection(r *rules) error {
 	if a.conn.Turned() { // this node has called the provider
 		return nil
 	}
-	return r.admission.control(a.client)
+	return r.admission.byConnectionControl(a.client)
 }
 
 func (a arrival) admitOnlyRelayClients(r *rules) error {
@@ -79,5 +79,5 @@ func (a arrival) limitConnectionRate(r *rules) error {
 	if a.conn.Turned() || !a.bySMTP() {
 		return nil
 	}
-	return a.v.withinConnectionRate(r, a.conn)
+	return a.v.countConnection(r, a.conn)
 }

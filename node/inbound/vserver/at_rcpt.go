@@ -44,10 +44,10 @@ func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
 func (s *session) readRecipient(to string, opts *smtp.RcptOptions) error {
 	a, err := parseRecipient(to)
 	if err != nil {
-		return badAddress(mail.StatusBadSyntax)
+		return denyBadAddress(mail.StatusBadSyntax)
 	}
 	conf := s.v.deps.Directory.Config()
-	recipient := mail.Recipient{Address: a, Notify: notify(opts.Notify), OriginalTo: s.conn.OriginalTo()}
+	recipient := mail.Recipient{Address: a, Notify: notifyFlags(opts.Notify), OriginalTo: s.conn.OriginalTo()}
 	if s.isOwnLiteral(a.Domain) {
 		recipient.Address.Domain = conf.FirstDomain()
 		recipient.Original = mail.OriginalRecipient("rfc822", to)
@@ -62,16 +62,16 @@ func (s *session) readRecipient(to string, opts *smtp.RcptOptions) error {
 // serveOnlyRelayClients refuses a recipient, even one of ours, to a client that an inside relay does not
 // work for. A printer would delete its scan after a 250, and the provider would then refuse the sender.
 func (s *session) serveOnlyRelayClients(r *rules) error {
-	if !r.relay.only || !s.client.stranger() || s.conn.Turned() {
+	if !r.relay.onlyRelayClients || !s.client.isStranger() || s.conn.Turned() {
 		return nil
 	}
 	switch allowed, unsure := r.relay.allows(s.client, s.rcpt.Address.Domain); {
 	case allowed:
 		return nil
 	case unsure != nil:
-		return hostUnknown(451, unsure)
+		return denyNameLookupFailed(451, unsure)
 	}
-	return relayDenied(s.rcpt.Address)
+	return denyRelay(s.rcpt.Address)
 }
 
 func (s *session) filterRecipient(r *rules) error {
@@ -91,7 +91,7 @@ func (s *session) requireKnownRecipient(r *rules) error {
 	if set == nil || err != nil && !deniedFor(err, reasonUnknown) {
 		return err
 	}
-	s.rcpt.expected = set.Apply(rewrite.Arrival, s.ahead(conf, s.env, named)).Recipients[0]
+	s.rcpt.expected = set.Apply(rewrite.Arrival, s.beforeContent(conf, s.env, named)).Recipients[0]
 	if s.rcpt.expected == named {
 		return err
 	}
@@ -103,65 +103,65 @@ func (s *session) requireKnownRecipient(r *rules) error {
 }
 
 func (s *session) refuseSenderRouting(r *rules) error {
-	return r.acceptRouting(s.v.deps.Directory, s.client, s.rcpt.Address)
+	return r.controlSenderRouting(s.v.deps.Directory, s.client, s.rcpt.Address)
 }
 
 // refuseListedClient refuses a recipient to a client that is on a block list. The postmaster is
 // there to hear of mistakes (RFC 5321 section 4.5.1).
 func (s *session) refuseListedClient(r *rules) error {
-	if s.listing == nil || isPostmaster(s.rcpt.Address) {
+	if s.listSearch == nil || isPostmaster(s.rcpt.Address) {
 		return nil
 	}
-	if exempt, err := r.lists.exemptRecipients.covers(s.v.deps.Directory, s.rcpt.Address); err != nil {
-		return directoryDown(err)
+	if exempt, err := r.blockLists.exemptRecipients.covers(s.v.deps.Directory, s.rcpt.Address); err != nil {
+		return denyDirectoryDown(err)
 	} else if exempt {
 		return nil
 	}
-	hit, dry := s.listing.first()
-	if !s.spared {
-		s.spared = true
+	hit, dry := s.listSearch.wait()
+	if !s.dryListsLogged {
+		s.dryListsLogged = true
 		for _, l := range dry {
 			s.v.metrics.refused.WithLabelValues(s.v.name, reasonBlockListDry).Inc()
 			s.log.Info("block_list_would_refuse", zap.String("zone", l.zone))
 		}
 	}
 	if hit == nil {
-		hit = s.v.supposed.listing(r.lists.lists)
+		hit = s.v.supposed.blockingList(r.blockLists.lists)
 	}
 	if hit == nil {
 		return nil
 	}
-	return blocked(hit.text(s.client.ip))
+	return denyBlockListed(hit.replyFor(s.client.ip))
 }
 
 // precheckRecipient refuses a recipient whose mail could only be returned: the client tells its
 // sender, and nobody's forged sender gets a report. A node before has asked already;
 // what has come so far is not refused for what has changed since.
 func (s *session) precheckRecipient(r *rules) error {
-	if s.forecast == nil {
+	if s.precheck == nil {
 		return nil
 	}
-	o := s.forecast.Recipient(s.rcpt.expected)
-	if o == nil || o.Result != mail.Failed || o.Status == mail.StatusUnknownUser && r.recipient.unknown {
+	o := s.precheck.Recipient(s.rcpt.expected)
+	if o == nil || o.Result != mail.Failed || o.Status == mail.StatusUnknownUser && r.recipient.acceptUnknown {
 		return nil
 	}
-	return foreseen(*o)
+	return denyByPrecheck(*o)
 }
 
 func (s *session) checkRecipient(*rules) error {
 	if s.rcpt.Address.Domain == "" { // the postmaster is there to hear of mistakes
 		return nil
 	}
-	return s.inspection.run(stageRcpt, s.rcpt.Address)
+	return s.checkRun.runStage(stageRcpt, s.rcpt.Address)
 }
 
 func (s *session) limitRecipientRate(r *rules) error {
-	return s.withinRate(r, len(s.env.Recipients)+1)
+	return s.reserveRate(r, len(s.env.Recipients)+1)
 }
 
 // tarpit holds back the answer to a guess.
 func (s *session) tarpit(r *rules, err error) {
-	if r.recipient.tarpit <= 0 || !s.client.stranger() || s.trusted {
+	if r.recipient.tarpit <= 0 || !s.client.isStranger() || s.trusted {
 		return
 	}
 	if d, ok := errors.AsType[*denial](err); ok && d.Code/100 == 5 {

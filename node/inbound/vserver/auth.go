@@ -32,7 +32,7 @@ func (s *session) AuthMechanisms() []string {
 	}
 	// SCRAM hides the password, but whoever listens can guess it at leisure (RFC 7677 section 4).
 	// It needs keys, which only Accounts have, and the list is given before the user's name is known.
-	if r.dovecot == "" && r.ldap == nil && (s.cipher != "" || r.basicInClear) {
+	if r.dovecotSocket == "" && r.ldap == nil && (s.cipher != "" || r.basicInClear) {
 		if r.channelBinding {
 			list = append(list, smtpd.ScramSHA256Plus)
 		}
@@ -48,15 +48,15 @@ func (s *session) Auth(mechanism string) (sasl.Server, error) {
 		return sasl.NewExternalServer(s.authNode), nil
 	case sasl.Plain:
 		return sasl.NewPlainServer(func(identity, user, password string) error {
-			s.tried = user
+			s.attemptedName = user
 			// Nobody may act for somebody else.
 			if identity != "" && !strings.EqualFold(identity, user) {
-				return cmp.Or(s.conn.Guess(user, identity+"\x00"+password), badCredentials())
+				return cmp.Or(s.conn.Guess(user, identity+"\x00"+password), denyBadCredentials())
 			}
 			return s.authUser(user, password)
 		}), nil
 	case sasl.Login:
-		return &login{check: s.authUser}, nil
+		return &loginServer{verify: s.authUser}, nil
 	case winauth.GSSAPI, winauth.NTLM:
 		return s.authWindows(mechanism), nil
 	case smtpd.ScramSHA256, smtpd.ScramSHA256Plus:
@@ -68,7 +68,7 @@ func (s *session) Auth(mechanism string) (sasl.Server, error) {
 // authUser checks a password: an Account's, or with the other source if the
 // directory has no such Account. It takes as long for an unknown account.
 func (s *session) authUser(name, password string) error {
-	s.tried = name
+	s.attemptedName = name
 	account, known := s.v.deps.Directory.Config().Account(name)
 	if l := s.rules().ldap; !known && l != nil {
 		return s.authLDAP(l, name, password)
@@ -77,11 +77,11 @@ func (s *session) authUser(name, password string) error {
 		return err
 	}
 	account, known = s.v.deps.Directory.Config().Account(name) // the guess may have waited
-	if socket := s.rules().dovecot; (!known || account.Spec.GetDovecot() && !account.Spec.GetDisabled()) && socket != "" {
+	if socket := s.rules().dovecotSocket; (!known || account.Spec.GetDovecot() && !account.Spec.GetDisabled()) && socket != "" {
 		return s.authDovecot(socket, name, password)
 	}
 	if !directory.VerifyPassword(account.Spec.GetKeys(), password) || account.Spec.GetDisabled() {
-		return s.v.refuse(s.log, "smtp_auth_failed", badCredentials(), zap.String("account", name), zap.Bool("disabled", account.Spec.GetDisabled()))
+		return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), zap.String("account", name), zap.Bool("disabled", account.Spec.GetDisabled()))
 	}
 	s.loginAs(account)
 	return nil
@@ -89,31 +89,31 @@ func (s *session) authUser(name, password string) error {
 
 // scramAccounts are the directory's Accounts; their passwords never come here.
 type scramAccounts struct {
-	s     *session
-	asked directory.Account // whose keys the proof is checked against
+	s       *session
+	account directory.Account // whose keys the proof is checked against
 }
 
 func (a *scramAccounts) ScramKeys(name string) (keys smtpd.ScramKeys, known bool, err error) {
-	a.s.tried = name
+	a.s.attemptedName = name
 	account, ok := a.s.v.deps.Directory.Config().Account(name)
 	if !ok || account.Spec.GetDisabled() {
 		return keys, false, nil
 	}
-	a.asked = account
+	a.account = account
 	k := account.Spec.GetKeys()
 	return smtpd.ScramKeys{Salt: k.GetSalt(), Iterations: int(k.GetIterations()), StoredKey: k.GetStoredKey(), ServerKey: k.GetServerKey()}, true, nil
 }
 
 func (a *scramAccounts) ScramLogin(identity, name string) error {
-	if !a.s.holds(a.asked) || identity != "" && !strings.EqualFold(identity, name) {
+	if !a.s.accountStillValid(a.account) || identity != "" && !strings.EqualFold(identity, name) {
 		return a.ScramRefuse(name)
 	}
-	a.s.loginAs(a.asked)
+	a.s.loginAs(a.account)
 	return nil
 }
 
 func (a *scramAccounts) ScramRefuse(name string) error {
-	return a.s.v.refuse(a.s.log, "smtp_auth_failed", badCredentials(), zap.String("account", name))
+	return a.s.v.refuse(a.s.log, "smtp_auth_failed", denyBadCredentials(), zap.String("account", name))
 }
 
 func (s *session) login(u user, by credential) {
@@ -129,18 +129,18 @@ func userOf(a directory.Account) user {
 func (s *session) authDovecot(socket, name, password string) error {
 	local, _ := netip.ParseAddrPort(s.conn.LocalAddr().String())
 	request := dovecotRequest{user: name, password: password, remote: s.client.ip, local: local.Addr(), tls: s.cipher != ""}
-	found, err := dovecot{socket}.check(s.conn.Context(), request)
+	found, err := dovecot{socket}.authenticate(s.conn.Context(), request)
 	switch {
 	case errors.Is(err, errDovecotRefused):
-		return s.v.refuse(s.log, "smtp_auth_failed", badCredentials(), zap.String("account", name), zap.String("source", "dovecot"))
+		return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), zap.String("account", name), zap.String("source", "dovecot"))
 	case err != nil:
-		return s.v.refuse(s.log, "smtp_auth_failed", cannotAuthenticate(err), zap.String("account", name), zap.String("source", "dovecot"))
+		return s.v.refuse(s.log, "smtp_auth_failed", denyAuthUnavailable(err), zap.String("account", name), zap.String("source", "dovecot"))
 	}
-	u, by := user{name: found}, credential{dovecot: &request, checked: time.Now()}
+	u, by := user{name: found}, credential{dovecot: &request, checkedAt: time.Now()}
 	// Dovecot may know a user by several names, so the Account is that of the name in its answer.
 	if a, ok := s.v.deps.Directory.Config().Account(found); ok && a.Spec.GetDovecot() {
 		if u, by.account = userOf(a), &a; a.Spec.GetDisabled() {
-			return s.v.refuse(s.log, "smtp_auth_failed", badCredentials(), zap.String("account", name), zap.Bool("disabled", true))
+			return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), zap.String("account", name), zap.Bool("disabled", true))
 		}
 	}
 	s.login(u, by)
@@ -152,13 +152,13 @@ func (s *session) authDovecot(socket, name, password string) error {
 func (s *session) authNode(identity string) error {
 	guid, ok := s.nodeOfCertificate()
 	if !ok {
-		return badCredentials()
+		return denyBadCredentials()
 	}
 	server, known := s.v.deps.Directory.Config().ServerByGUID(guid)
 	if identity != "" && !(known && strings.EqualFold(identity, server.Name)) {
-		return s.v.refuse(s.log, "smtp_auth_failed", badCredentials(), zap.String("node", guid.String()), zap.String("identity", identity))
+		return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), zap.String("node", guid.String()), zap.String("identity", identity))
 	}
-	s.node, s.client.node = guid, true
+	s.node, s.client.isNode = guid, true
 	// A message that is cut off was not acknowledged, so it stays with its sender.
 	state, _ := s.conn.TLSConnectionState()
 	context.AfterFunc(s.conn.Context(), s.v.deps.Connections.Watch(state.PeerCertificates, s.conn.Abort))
@@ -177,14 +177,14 @@ func (s *session) nodeOfCertificate() (mail.GUID, bool) {
 	return s.v.deps.Node(state)
 }
 
-// login is the server side of LOGIN, which go-sasl does not have: user name and
+// loginServer is the server side of LOGIN, which go-sasl does not have: user name and
 // password, each asked for.
-type login struct {
-	check func(user, password string) error
-	user  *string
+type loginServer struct {
+	verify func(user, password string) error
+	user   *string
 }
 
-func (l *login) Next(response []byte) (challenge []byte, done bool, err error) {
+func (l *loginServer) Next(response []byte) (challenge []byte, done bool, err error) {
 	switch {
 	case response == nil:
 		return []byte("Username:"), false, nil
@@ -193,5 +193,5 @@ func (l *login) Next(response []byte) (challenge []byte, done bool, err error) {
 		l.user = &user
 		return []byte("Password:"), false, nil
 	}
-	return nil, true, l.check(*l.user, string(response))
+	return nil, true, l.verify(*l.user, string(response))
 }

@@ -22,16 +22,16 @@ const defaultAuthenticationTimeout = 20 * time.Second
 
 // senderAuthentication is what a virtual server does about SPF, DKIM and DMARC.
 type senderAuthentication struct {
-	id       string // authserv-id; "": no virtual server of the organisation checks
-	on       bool   // this one does
-	harshest authenticate.Policy
-	exempt   []netip.Prefix
-	timeout  time.Duration
+	authservID string // authserv-id; "": no virtual server of the organisation checks
+	enabled    bool   // this one does
+	harshest   authenticate.Policy
+	exempt     []netip.Prefix
+	timeout    time.Duration
 }
 
 func newSenderAuthentication(p *directoryv1.SenderAuthentication, conf *directory.Configuration) senderAuthentication {
 	a := senderAuthentication{
-		id: conf.AuthservID(), on: p != nil, exempt: parseNetworks(p.GetExemptNetworks()),
+		authservID: conf.AuthservID(), enabled: p != nil, exempt: parseNetworks(p.GetExemptNetworks()),
 		timeout: cmp.Or(p.GetTimeout().AsDuration(), defaultAuthenticationTimeout),
 	}
 	switch p.GetOnFailure() {
@@ -43,17 +43,17 @@ func newSenderAuthentication(p *directoryv1.SenderAuthentication, conf *director
 	return a
 }
 
-// authentication is the check of this transaction's sender; nil: there is none.
-func (s *session) authentication(r *rules) contentStep {
+// authenticationStep is the check of this transaction's sender; nil: there is none.
+func (s *session) authenticationStep(r *rules) contentStep {
 	a := &r.senderAuth
 	switch {
-	case a.id == "", s.env.Trusted, s.env.Scanned: // a scanner of ours brings the genuine field back
+	case a.authservID == "", s.env.Trusted, s.env.Scanned: // a scanner of ours brings the genuine field back
 		return nil
-	case a.on && s.client.stranger() && !inNetworks(a.exempt, s.client.ip):
+	case a.enabled && s.client.isStranger() && !inNetworks(a.exempt, s.client.ip):
 		return func(sub *mail.Submission, d *draft.Draft) error { return s.authenticateSender(r, sub, d) }
 	}
 	return func(_ *mail.Submission, d *draft.Draft) error {
-		d.Header = authenticate.RemoveForged(d.Header, a.id)
+		d.Header = authenticate.RemoveForged(d.Header, a.authservID)
 		return nil
 	}
 }
@@ -83,7 +83,7 @@ func (s *session) authenticateSender(r *rules, sub *mail.Submission, d *draft.Dr
 	if err != nil {
 		return bySetting("senderAuthentication", err)
 	}
-	d.Header = slices.Insert(authenticate.RemoveForged(d.Header, a.id), 0, report.Field(a.id))
+	d.Header = slices.Insert(authenticate.RemoveForged(d.Header, a.authservID), 0, report.Field(a.authservID))
 	sub.Above++
 	return nil
 }

@@ -172,7 +172,7 @@ func TestMessageThatCannotBeHeld(t *testing.T) {
 			t.Errorf("got %q, want %q", r, k[1])
 		}
 	}
-	if d, ok := errors.AsType[*denial](notHeld(&fs.PathError{Err: syscall.ENOSPC})); !ok || d.Code != 452 {
+	if d, ok := errors.AsType[*denial](draftDenial(&fs.PathError{Err: syscall.ENOSPC})); !ok || d.Code != 452 {
 		t.Errorf("a full disk: %v", d)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
-// ownAuthors refuses a message whose header names an author or sender that the account may not
+// requireOwnAuthors refuses a message whose header names an author or sender that the account may not
 // use. Otherwise the organisation would sign a colleague's address. It returns the whole content.
-func (s *session) ownAuthors(r *rules, content io.Reader) (io.Reader, error) {
+func (s *session) requireOwnAuthors(r *rules, content io.Reader) (io.Reader, error) {
 	var read bytes.Buffer
 	fields, _, err := header.Read(io.TeeReader(content, &read))
 	if errors.Is(err, header.ErrTooLarge) {
@@ -21,7 +21,7 @@ func (s *session) ownAuthors(r *rules, content io.Reader) (io.Reader, error) {
 		return nil, err
 	}
 	if fields.Values("From") == nil { // the field is made from the envelope sender, and rules then see it
-		if err := s.mayBecome(r, s.env.From, "FROM", s.env.From); err != nil {
+		if err := s.requireOwnRewrites(r, s.env.From, "FROM", s.env.From); err != nil {
 			return nil, err
 		}
 	}
@@ -40,16 +40,16 @@ func (s *session) ownAuthors(r *rules, content io.Reader) (io.Reader, error) {
 				"The %s header field has no address that can be checked; write it as \"Name\" <address>", f.Name())
 		}
 		for _, a := range authors {
-			if err := s.mayBecome(r, s.env.From, strings.ToUpper(f.Name()), a); err != nil { // not "sender", which is the envelope's
+			if err := s.requireOwnRewrites(r, s.env.From, strings.ToUpper(f.Name()), a); err != nil { // not "sender", which is the envelope's
 				return nil, err
 			}
 			if allowed[a.Key()] {
 				continue
 			}
 			if may, err := r.maySendAs(s.v.deps.Directory, s.user, a); err != nil {
-				return nil, directoryDown(err)
+				return nil, denyDirectoryDown(err)
 			} else if !may {
-				return nil, bySetting(r.sendAsSetting(s.user), notYours(s.user, a, f.Name()+" header field"))
+				return nil, bySetting(r.sendAsSetting(s.user), denySendAsStrict(s.user, a, f.Name()+" header field"))
 			}
 			allowed[a.Key()] = true
 		}
@@ -57,8 +57,8 @@ func (s *session) ownAuthors(r *rules, content io.Reader) (io.Reader, error) {
 	return io.MultiReader(&read, content), nil
 }
 
-// notYours is the refusal of a strict organisation. place says where the address stands.
-func notYours(u user, a mail.Address, place string) error {
+// denySendAsStrict is the refusal of a strict organisation. place says where the address stands.
+func denySendAsStrict(u user, a mail.Address, place string) error {
 	list := "sendAs of the Account"
 	if u.ldap != nil {
 		list = "your entry in the LDAP directory"

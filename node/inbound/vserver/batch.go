@@ -23,7 +23,7 @@ func (s *session) submit(sub *mail.Submission, content io.Reader) (err error) {
 		sub.ID = cmp.Or(sub.ID, newID())
 		sub.Notes = append(sub.Notes, q.Notes(sub.ID)...)
 	}
-	if !s.client.node || s.v.deps.NewBatch == nil || s.v.protocol.Load() != nil {
+	if !s.client.isNode || s.v.deps.NewBatch == nil || s.v.protocolLog.Load() != nil {
 		return s.v.deps.Submitter.Submit(sub, content)
 	}
 	if s.batch == nil {
@@ -37,7 +37,7 @@ func (s *session) Holds() bool { return s.batched }
 
 func (s *session) Commit() error {
 	if err := s.batch.Commit(); err != nil {
-		return s.v.refuse(s.log, "smtp_message_refused", answered(err))
+		return s.v.refuse(s.log, "smtp_message_refused", submitDenial(err))
 	}
 	return nil
 }

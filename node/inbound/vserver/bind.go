@@ -12,34 +12,34 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// place identifies a socket. Port 0 is another port each time, so such a socket has an owner.
-type place struct {
+// socketKey identifies a socket. Port 0 is another port each time, so such a socket has an owner.
+type socketKey struct {
 	at    netip.AddrPort
 	owner *virtual
 }
 
-func placeOf(v *virtual, binding string) place {
-	p := place{at: directory.ParseBinding(binding)}
+func socketKeyOf(v *virtual, binding string) socketKey {
+	p := socketKey{at: directory.ParseBinding(binding)}
 	if p.at.Port() == 0 {
 		p.owner = v
 	}
 	return p
 }
 
-// everywhere is the place with the same port on all addresses.
-func (p place) everywhere() place {
-	return place{netip.AddrPortFrom(netip.Addr{}, p.at.Port()), p.owner}
+// wildcard is the place with the same port on all addresses.
+func (p socketKey) wildcard() socketKey {
+	return socketKey{netip.AddrPortFrom(netip.Addr{}, p.at.Port()), p.owner}
 }
 
-// plan says with which settings a virtual server is going to listen.
-type plan struct {
-	v        *virtual
-	settings directory.VirtualServer
-	stays    bool // the settings are the old ones, because the new ones cannot work
-	idle     bool // it is not going to listen at all
+// listenPlan says with which settings a virtual server is going to listen.
+type listenPlan struct {
+	v                *virtual
+	settings         directory.VirtualServer
+	keepsOldSettings bool // the settings are the old ones, because the new ones cannot work
+	idle             bool // it is not going to listen at all
 }
 
-func (p *plan) bindings() []string {
+func (p *listenPlan) bindings() []string {
 	if p.idle {
 		return nil
 	}
@@ -47,70 +47,70 @@ func (p *plan) bindings() []string {
 }
 
 // moves says whether a virtual server that listens now is going to listen elsewhere.
-func (p *plan) moves() bool {
+func (p *listenPlan) moves() bool {
 	return len(p.v.listeners) > 0 && !slices.Equal(p.bindings(), directory.Bindings(p.v.applied.Spec))
 }
 
-// settled says whether a virtual server is going to take the same connections as now.
-func (p *plan) settled() bool {
+// isUnchanged says whether a virtual server is going to take the same connections as now.
+func (p *listenPlan) isUnchanged() bool {
 	return len(p.v.listeners) > 0 && !p.moves() && slices.Equal(p.settings.Spec.GetClients(), p.v.applied.Spec.GetClients())
 }
 
-// giveUp goes back to the old settings. A virtual server is better reached at its old address than
+// fallBack goes back to the old settings. A virtual server is better reached at its old address than
 // nowhere, and settings that were meant for the new address must not hold at the old one.
-func (p *plan) giveUp() {
+func (p *listenPlan) fallBack() {
 	if p.idle = len(p.v.listeners) == 0; !p.idle {
-		p.settings, p.stays = p.v.applied, true
+		p.settings, p.keepsOldSettings = p.v.applied, true
 	}
 }
 
 // bind opens and closes sockets until each virtual server has its bindings, or keeps those that it
 // had. A socket that is still needed stays open, even if it now serves other virtual servers.
-func (s *Set) bind(plans []*plan) {
-	failed := map[place]error{}
+func (s *Set) bind(plans []*listenPlan) {
+	failed := map[socketKey]error{}
 	for {
 		s.resolveTies(plans)
 		s.openSockets(plans, failed)
-		stuck := slices.IndexFunc(plans, func(p *plan) bool {
+		stuck := slices.IndexFunc(plans, func(p *listenPlan) bool {
 			return p.moves() && slices.ContainsFunc(p.bindings(), func(b string) bool { return s.socketFor(p.v, b) == nil })
 		})
 		if stuck < 0 {
 			break
 		}
 		s.noteFaults(plans[stuck], failed)
-		plans[stuck].giveUp()
+		plans[stuck].fallBack()
 	}
 	used := map[*socket]bool{}
 	for _, p := range plans {
 		s.noteFaults(p, failed)
 		listeners := map[string]*socket{}
 		for _, b := range p.bindings() {
-			if k := s.socketFor(p.v, b); k != nil {
-				listeners[b], used[k] = k, true
+			if sock := s.socketFor(p.v, b); sock != nil {
+				listeners[b], used[sock] = sock, true
 			}
 		}
 		p.v.listenOn(listeners)
 	}
-	for at, k := range s.sockets {
-		if !used[k] {
+	for at, sock := range s.sockets {
+		if !used[sock] {
 			s.closeSocket(at)
 		}
 	}
 }
 
 // resolveTies holds back a virtual server that wants the clients of one that could not move away.
-func (s *Set) resolveTies(plans []*plan) {
+func (s *Set) resolveTies(plans []*listenPlan) {
 	for again := true; again; {
 		again = false
 		for _, p := range plans {
 			for _, other := range plans {
-				if p.idle || p.settled() || !other.settled() {
+				if p.idle || p.isUnchanged() || !other.isUnchanged() {
 					continue
 				}
 				if tie, ok := directory.TieOf(p.settings.Spec, other.settings.Spec); ok {
 					err := fmt.Errorf("virtual server %s still listens there", other.v.name)
 					s.faults = append(s.faults, &Fault{VirtualServer: p.v.name, Binding: tie.Binding, Err: err})
-					p.giveUp()
+					p.fallBack()
 					again = true
 				}
 			}
@@ -120,13 +120,13 @@ func (s *Set) resolveTies(plans []*plan) {
 
 // openSockets opens the sockets that the plans lack. Those for all addresses come first, because
 // such a socket also serves the bindings with a single address, and excludes sockets for them.
-func (s *Set) openSockets(plans []*plan, failed map[place]error) {
-	wide := map[place]bool{}
+func (s *Set) openSockets(plans []*listenPlan, failed map[socketKey]error) {
+	wide := map[socketKey]bool{}
 	for _, everywhere := range []bool{true, false} {
 		for _, p := range plans {
 			for _, b := range p.bindings() {
-				at := placeOf(p.v, b)
-				if (at == at.everywhere()) != everywhere || wide[at.everywhere()] || failed[at] != nil {
+				at := socketKeyOf(p.v, b)
+				if (at == at.wildcard()) != everywhere || wide[at.wildcard()] || failed[at] != nil {
 					continue
 				}
 				if s.sockets[at] == nil {
@@ -138,7 +138,7 @@ func (s *Set) openSockets(plans []*plan, failed map[place]error) {
 	}
 }
 
-func (s *Set) openSocket(at place, binding string) error {
+func (s *Set) openSocket(at socketKey, binding string) error {
 	for other := range s.sockets {
 		if other.owner == at.owner && directory.Overlap(other.at, at.at) {
 			s.closeSocket(other)
@@ -146,31 +146,31 @@ func (s *Set) openSocket(at place, binding string) error {
 	}
 	l, err := s.deps.Listen(binding)
 	if err == nil {
-		s.sockets[at] = &socket{Listener: l, place: at, closed: make(chan struct{})}
+		s.sockets[at] = &socket{Listener: l, socketKey: at, closed: make(chan struct{})}
 	}
 	return err
 }
 
 // closeSocket leaves the connections open that came in by the socket.
-func (s *Set) closeSocket(at place) {
-	k := s.sockets[at]
+func (s *Set) closeSocket(at socketKey) {
+	sock := s.sockets[at]
 	delete(s.sockets, at)
-	close(k.closed)
-	k.Close()
+	close(sock.closed)
+	sock.Close()
 }
 
 // socketFor is nil if no open socket serves the binding.
 func (s *Set) socketFor(v *virtual, binding string) *socket {
-	at := placeOf(v, binding)
-	if k := s.sockets[at]; k != nil {
-		return k
+	at := socketKeyOf(v, binding)
+	if sock := s.sockets[at]; sock != nil {
+		return sock
 	}
-	return s.sockets[at.everywhere()]
+	return s.sockets[at.wildcard()]
 }
 
-func (s *Set) noteFaults(p *plan, failed map[place]error) {
+func (s *Set) noteFaults(p *listenPlan, failed map[socketKey]error) {
 	for _, b := range p.bindings() {
-		if f := (&Fault{VirtualServer: p.v.name, Binding: b, Err: failed[placeOf(p.v, b)]}); f.Err != nil && !slices.ContainsFunc(s.faults, f.same) {
+		if f := (&Fault{VirtualServer: p.v.name, Binding: b, Err: failed[socketKeyOf(p.v, b)]}); f.Err != nil && !slices.ContainsFunc(s.faults, f.same) {
 			s.faults = append(s.faults, f)
 		}
 	}
@@ -189,15 +189,15 @@ func (v *virtual) listenOn(listeners map[string]*socket) {
 		}
 	}
 	v.listeners = listeners
-	v.rebound()
+	v.publishBindings()
 }
 
 // addressOf is the address at which the socket listens for one of the bindings that it serves.
-func (k *socket) addressOf(binding string) net.Addr {
-	if ip := directory.ParseBinding(binding).Addr(); ip != k.at.Addr() {
-		return net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, addrPort(k.Addr()).Port()))
+func (sock *socket) addressOf(binding string) net.Addr {
+	if ip := directory.ParseBinding(binding).Addr(); ip != sock.at.Addr() {
+		return net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, addrPort(sock.Addr()).Port()))
 	}
-	return k.Addr()
+	return sock.Addr()
 }
 
 // Entrances are the virtual servers at which other nodes may deliver to a server: those that

@@ -30,16 +30,16 @@ type blockLists struct {
 }
 
 type blockList struct {
-	zone  string
-	codes []netip.Prefix
-	reply string
-	dry   bool
+	zone   string
+	codes  []netip.Prefix
+	reply  string
+	dryRun bool
 	// Only the lists of checks have these.
 	patterns []*directory.AnswerPattern
 	weight   int
 }
 
-func newList(zone string, answers []string) blockList {
+func newBlockList(zone string, answers []string) blockList {
 	l := blockList{zone: mail.DomainKey(zone), codes: parseNetworks(answers), weight: 1}
 	for _, a := range answers {
 		if p := directory.ParseAnswerPattern(a); p != nil {
@@ -57,20 +57,20 @@ func newBlockLists(b *directoryv1.BlockLists) blockLists {
 	}
 	for _, l := range b.GetLists() {
 		all.lists = append(all.lists, blockList{
-			zone: mail.DomainKey(l.GetZone()), codes: parseNetworks(l.GetCodes()), dry: l.GetDryRun(),
+			zone: mail.DomainKey(l.GetZone()), codes: parseNetworks(l.GetCodes()), dryRun: l.GetDryRun(),
 			reply: cmp.Or(l.GetReply(), "{address} is listed by {zone}"),
 		})
 	}
 	return all
 }
 
-// concern says whether a client is looked up.
-func (b *blockLists) concern(c client) bool {
-	return len(b.lists) > 0 && c.stranger() && c.ip.IsValid() && !inNetworks(b.exempt, c.ip)
+// appliesTo says whether a client is looked up.
+func (b *blockLists) appliesTo(c client) bool {
+	return len(b.lists) > 0 && c.isStranger() && c.ip.IsValid() && !inNetworks(b.exempt, c.ip)
 }
 
-// question is the name to look up (RFC 5782 sections 2.1 and 2.4).
-func (l *blockList) question(ip netip.Addr) string {
+// queryName is the name to look up (RFC 5782 sections 2.1 and 2.4).
+func (l *blockList) queryName(ip netip.Addr) string {
 	if ip = ip.Unmap(); ip.Is4() {
 		b := ip.As4()
 		return fmt.Sprintf("%d.%d.%d.%d.%s", b[3], b[2], b[1], b[0], l.zone)
@@ -85,8 +85,8 @@ func (l *blockList) question(ip netip.Addr) string {
 	return name.String() + l.zone
 }
 
-// means says whether an answer is a listing.
-func (l *blockList) means(answer netip.Addr) bool {
+// isListing says whether an answer is a listing.
+func (l *blockList) isListing(answer netip.Addr) bool {
 	if len(l.codes)+len(l.patterns) > 0 {
 		return inNetworks(l.codes, answer) || slices.ContainsFunc(l.patterns, func(p *directory.AnswerPattern) bool { return p.Has(answer) })
 	}
@@ -95,21 +95,21 @@ func (l *blockList) means(answer netip.Addr) bool {
 	return b[0] == 127 && (b[1] != 255 || b[2] != 255)
 }
 
-func (l *blockList) text(ip netip.Addr) string {
+func (l *blockList) replyFor(ip netip.Addr) string {
 	return strings.NewReplacer("{address}", ip.String(), "{zone}", l.zone).Replace(l.reply)
 }
 
-// listing is the search for one client in all lists. It runs while the client
+// listSearch is the search for one client in all lists. It runs while the client
 // goes on talking.
-type listing struct {
+type listSearch struct {
 	done chan struct{}
 	hits []*blockList // by list; nil where the client is not listed
 }
 
 // search asks all lists at once. A list that fails, does not answer in time or
 // lists every address, lists nobody.
-func (b *blockLists) search(ctx context.Context, dns Resolver, ip netip.Addr, log *zap.Logger) *listing {
-	s := &listing{done: make(chan struct{}), hits: make([]*blockList, len(b.lists))}
+func (b *blockLists) search(ctx context.Context, dns Resolver, ip netip.Addr, log *zap.Logger) *listSearch {
+	s := &listSearch{done: make(chan struct{}), hits: make([]*blockList, len(b.lists))}
 	if dns == nil {
 		close(s.done)
 		return s
@@ -119,9 +119,9 @@ func (b *blockLists) search(ctx context.Context, dns Resolver, ip netip.Addr, lo
 	for i := range b.lists {
 		wg.Go(func() {
 			l := &b.lists[i]
-			listed, err := l.has(ctx, dns.Listed, ip)
+			listed, err := l.hasAddress(ctx, dns.Listed, ip)
 			if listed {
-				err = l.discriminates(ctx, dns.Listed)
+				err = l.testAddresses(ctx, dns.Listed)
 			}
 			if err != nil {
 				log.Warn("block_list_failed", zap.String("zone", l.zone), zap.Stringer("address", ip), zap.Error(err))
@@ -138,14 +138,14 @@ func (b *blockLists) search(ctx context.Context, dns Resolver, ip netip.Addr, lo
 	return s
 }
 
-// first waits for all answers; hit is the first list, in their order, that
+// wait waits for all answers; hit is the first list, in their order, that
 // counts, dry are those that only look.
-func (s *listing) first() (hit *blockList, dry []*blockList) {
+func (s *listSearch) wait() (hit *blockList, dry []*blockList) {
 	<-s.done
 	for _, l := range s.hits {
 		switch {
 		case l == nil:
-		case l.dry:
+		case l.dryRun:
 			dry = append(dry, l)
 		case hit == nil:
 			hit = l

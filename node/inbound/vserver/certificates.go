@@ -34,12 +34,12 @@ type certificates struct {
 	files []certificateFiles
 
 	mu     sync.Mutex // of reading
-	stamps []stamp
+	stamps []fileStamp
 	loaded atomic.Pointer[[]tls.Certificate]
 }
 
-// stamp tells one content of a pair of files from another.
-type stamp struct {
+// fileStamp tells one content of a pair of files from another.
+type fileStamp struct {
 	certTime, keyTime time.Time
 	certSize, keySize int64
 }
@@ -53,16 +53,16 @@ func loadCertificates(files []certificateFiles) (*certificates, error) {
 	return c, err
 }
 
-func stampOf(f certificateFiles) (stamp, error) {
+func stampOf(f certificateFiles) (fileStamp, error) {
 	cert, err := os.Stat(f.cert)
 	if err != nil {
-		return stamp{}, err
+		return fileStamp{}, err
 	}
 	key, err := os.Stat(f.key)
 	if err != nil {
-		return stamp{}, err
+		return fileStamp{}, err
 	}
-	return stamp{cert.ModTime(), key.ModTime(), cert.Size(), key.Size()}, nil
+	return fileStamp{cert.ModTime(), key.ModTime(), cert.Size(), key.Size()}, nil
 }
 
 // reload reads the files if they have changed since they were read. On an
@@ -71,7 +71,7 @@ func stampOf(f certificateFiles) (stamp, error) {
 func (c *certificates) reload() (changed bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	stamps := make([]stamp, len(c.files))
+	stamps := make([]fileStamp, len(c.files))
 	for i, f := range c.files {
 		if stamps[i], err = stampOf(f); err != nil {
 			return false, fmt.Errorf("tls: certificate %s with key %s: %w", f.cert, f.key, err)
@@ -91,8 +91,8 @@ func (c *certificates) reload() (changed bool, err error) {
 	return true, nil
 }
 
-// invalid names the first certificate that is not valid now.
-func (c *certificates) invalid(now time.Time) error {
+// validityError names the first certificate that is not valid now.
+func (c *certificates) validityError(now time.Time) error {
 	for i, cert := range *c.loaded.Load() {
 		if cert.Leaf != nil && now.Before(cert.Leaf.NotBefore) {
 			return fmt.Errorf("tls: certificate %s is not valid before %s; look at the clock, or get another one",
@@ -112,8 +112,8 @@ type publicCertificate struct {
 	acme bool
 }
 
-// public lists the certificates that have arrived by ACME, and then those of the files.
-func (v *virtual) public(own *certificates, acme []string) (all []publicCertificate) {
+// ownCertificates lists the certificates that have arrived by ACME, and then those of the files.
+func (v *virtual) ownCertificates(own *certificates, acme []string) (all []publicCertificate) {
 	for _, name := range acme {
 		if c, file := v.deps.ACME(name); c != nil {
 			all = append(all, publicCertificate{c, file, true})
@@ -128,10 +128,10 @@ func (v *virtual) public(own *certificates, acme []string) (all []publicCertific
 	return all
 }
 
-// choose is the first certificate that is for the host the client names and
+// chooseCertificate is the first certificate that is for the host the client names and
 // that it can verify; else the first at all (RFC 6066 section 3 lets a server go on
 // with a name it does not know).
-func choose(all []publicCertificate, hello *tls.ClientHelloInfo) *tls.Certificate {
+func chooseCertificate(all []publicCertificate, hello *tls.ClientHelloInfo) *tls.Certificate {
 	if len(all) == 0 {
 		return nil
 	}
@@ -171,7 +171,7 @@ func (s *Set) Presented(name string) (fqdn string, list []Presented) {
 }
 
 func (v *virtual) presented() (list []Presented) {
-	for _, c := range v.public(v.certs, v.acme) {
+	for _, c := range v.ownCertificates(v.certs, v.acme) {
 		list = append(list, Presented{c.Leaf, c.file, c.Certificate.Certificate, c.acme})
 	}
 	if node := v.deps.TLS; len(list) == 0 && node != nil && node.GetCertificate != nil {

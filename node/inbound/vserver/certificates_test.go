@@ -25,7 +25,7 @@ func TestCertificateValidity(t *testing.T) {
 		t.Fatal(err)
 	}
 	for in, want := range map[time.Duration]string{0: "", -24 * time.Hour: "is not valid before ", 2 * time.Hour: "expired on "} {
-		err := c.invalid(time.Now().Add(in))
+		err := c.validityError(time.Now().Add(in))
 		if (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), cert)) {
 			t.Errorf("in %s: %v", in, err)
 		}

@@ -73,47 +73,49 @@ func (l *clientList) has(c client) (bool, error) {
 
 // admission says which clients may connect.
 type admission struct {
-	list clientList
-	only bool
-	// also is a second list of which a client must be (preset relay).
-	also *clientList
+	list       clientList
+	onlyListed bool
+	// presetClients is a second list of which a client must be (preset relay).
+	presetClients *clientList
 }
 
 func newAdmission(v directory.VirtualServer) admission {
 	c := v.Spec.GetConnectionControl()
-	a := admission{list: newClientList(c.GetNetworks(), c.GetDomains()), only: c.GetOnly()}
+	a := admission{list: newClientList(c.GetNetworks(), c.GetDomains()), onlyListed: c.GetOnly()}
 	if v.Spec.GetPreset() == directoryv1.Preset_PRESET_RELAY {
-		a.also = new(relayClients(v))
+		a.presetClients = new(relayClients(v))
 	}
 	return a
 }
 
-// controls says whether connectionControl can refuse a client.
-func (a *admission) controls() bool { return a.only || len(a.list.networks)+len(a.list.domains) > 0 }
+// hasConnectionControl says whether connectionControl can refuse a client.
+func (a *admission) hasConnectionControl() bool {
+	return a.onlyListed || len(a.list.networks)+len(a.list.domains) > 0
+}
 
-// control applies connectionControl. While DNS is silent, a client that only its name would keep out
+// byConnectionControl applies connectionControl. While DNS is silent, a client that only its name would keep out
 // may connect, and a client that only its name would let in has to wait.
-func (a *admission) control(c client) error {
+func (a *admission) byConnectionControl(c client) error {
 	listed, err := a.list.has(c)
 	switch {
-	case a.only && !listed && err != nil:
-		return hostUnknown(421, err)
-	case a.only != listed:
-		return notAdmitted()
+	case a.onlyListed && !listed && err != nil:
+		return denyNameLookupFailed(421, err)
+	case a.onlyListed != listed:
+		return denyConnection()
 	}
 	return nil
 }
 
 // byPreset lets only the clients that may relay connect to a virtual server with the preset relay.
 func (a *admission) byPreset(c client) error {
-	if a.also == nil {
+	if a.presetClients == nil {
 		return nil
 	}
-	switch listed, err := a.also.has(c); {
+	switch listed, err := a.presetClients.has(c); {
 	case listed:
 		return nil
 	case err != nil:
-		return hostUnknown(421, err)
+		return denyNameLookupFailed(421, err)
 	}
-	return notAdmitted()
+	return denyConnection()
 }

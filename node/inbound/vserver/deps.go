@@ -39,9 +39,9 @@ type Submitter interface {
 	Submit(s *mail.Submission, content io.Reader) error
 }
 
-// Forecast knows what would become of the recipients of one transaction: what can be refused now
+// Precheck knows what would become of the recipients of one transaction: what can be refused now
 // needs no report later. It must be fast.
-type Forecast interface {
+type Precheck interface {
 	// Recipient says why a recipient, whom this virtual server would take, could only be returned
 	// to the sender. nil: nothing is known against it, or nobody can tell now.
 	Recipient(to mail.Address) *mail.Outcome
@@ -63,7 +63,7 @@ type Deps struct {
 	API *httpd.Service
 	// Precheck begins the forecast for a transaction. size is what the client has declared, 0
 	// if nothing. nil: nothing is foreseen.
-	Precheck func(e *mail.Envelope, size int64) Forecast
+	Precheck func(e *mail.Envelope, size int64) Precheck
 	// Callout says what the next host would answer to mail for an address. If it is nil, all addresses pass.
 	Callout func(context.Context, mail.Address) mail.Outcome
 	// Full says whether new messages must wait for room: 452 4.3.1. nil: never.
@@ -185,9 +185,9 @@ func (d Deps) withDefaults() Deps {
 	return d
 }
 
-// drained: this server takes no new mail but what other nodes hand over for its
+// isDrained: this server takes no new mail but what other nodes hand over for its
 // own mailboxes.
-func (d *Deps) drained() bool {
+func (d *Deps) isDrained() bool {
 	s, _ := d.Directory.Config().ServerByGUID(d.Self)
 	return s.Spec.GetDrain() == directoryv1.DrainMode_DRAIN_MODE_HARD
 }

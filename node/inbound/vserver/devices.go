@@ -23,7 +23,7 @@ func (s *session) recordSender() {
 		return
 	}
 	m := &trackingv1.Sent{LastUnix: time.Now().Unix(), Bytes: s.env.Size, Hello: s.conn.Hostname(), Sender: s.env.From.String(), VirtualServer: s.v.name}
-	if used := s.allowed | s.conn.Allowances(); used != 0 {
+	if used := s.headerAllowances | s.conn.Allowances(); used != 0 {
 		for _, a := range allowances() {
 			if used&a.Allowances != 0 {
 				m.Needs = append(m.Needs, a.name)
@@ -42,18 +42,18 @@ func (v *virtual) recordRefused(c *smtpd.Conn, x smtpd.Exchange, e *mail.Event) 
 	ip, relay, s := c.ClientIP().Unmap().WithZone(""), &v.rules.Load().relay, sessionOf(c)
 	listed := !relay.allExcept && relay.list.hasAddress(ip)
 	switch {
-	case s != nil && (s.client.node || s.octets > 0):
-	case listed || directory.IsSiteAddress(ip) && mayBeDevice(x, e):
+	case s != nil && (s.client.isNode || s.acceptedOctets > 0):
+	case listed || directory.IsSiteAddress(ip) && suggestsDevice(x, e):
 		v.deps.Devices.Refused(ip, &trackingv1.RefusedClient{
 			LastUnix: time.Now().Unix(), VirtualServer: v.name, Reply: e.Detail, Hello: c.Hostname(), Sender: e.Sender, MayRelay: listed,
 		})
 	}
 }
 
-// mayBeDevice says whether a refusal of an untrusted client is a reason to offer it as a device. Mail
+// suggestsDevice says whether a refusal of an untrusted client is a reason to offer it as a device. Mail
 // programs sign in. Unknown recipients and bad content are the daily refusals of a gateway that
 // brings Internet mail, and allowing that gateway could open the relay to the Internet.
-func mayBeDevice(x smtpd.Exchange, e *mail.Event) bool {
+func suggestsDevice(x smtpd.Exchange, e *mail.Event) bool {
 	ofTheMessage := e.Command == "DATA" || e.Command == "BDAT" || e.Status == mail.StatusUnknownUser.String()
 	return e.Account == "" && e.Command != "AUTH" && (!ofTheMessage || x.Lacks != 0)
 }

@@ -67,7 +67,7 @@ func (z *zone) Addrs(ctx context.Context, name string) ([]netip.Addr, error) {
 
 func (z *zone) Listed(ctx context.Context, name string) ([]netip.Addr, error) {
 	list, err := z.Addrs(ctx, name)
-	return list, unlessCertain(err)
+	return list, ignoreNotFound(err)
 }
 
 func (z *zone) NullMX(ctx context.Context, domain string) (bool, error) {
@@ -117,7 +117,7 @@ func TestHostNameIsVerified(t *testing.T) {
 		"the fifth is not tried": {&zone{ptr: map[string][]string{"127.0.0.1": {"a", "b", "c", "d", "good.test"}}, a: map[string]string{"good.test": "127.0.0.1"}}, "", false},
 		"the fourth still is":    {&zone{ptr: map[string][]string{"127.0.0.1": {"a", "b", "c", "good.test"}}, a: map[string]string{"good.test": "127.0.0.1"}}, "good.test", false},
 	} {
-		h := &host{ctx: t.Context(), dns: c.zone, ip: netip.MustParseAddr("127.0.0.1")}
+		h := &hostLookup{ctx: t.Context(), dns: c.zone, ip: netip.MustParseAddr("127.0.0.1")}
 		got, err := h.name()
 		if got != c.want || (err != nil) != c.err {
 			t.Errorf("%s: %q, %v", name, got, err)
@@ -136,7 +136,7 @@ func TestBlockListQuestions(t *testing.T) {
 		"::ffff:192.0.2.99":         "99.2.0.192.bl.test",
 		"2001:db8:1:2:3:4:567:89ab": "b.a.9.8.7.6.5.0.4.0.0.0.3.0.0.0.2.0.0.0.1.0.0.0.8.b.d.0.1.0.0.2.bl.test", // section 2.4
 	} {
-		if got := l.question(netip.MustParseAddr(ip)); got != want {
+		if got := l.queryName(netip.MustParseAddr(ip)); got != want {
 			t.Errorf("%s: %s, want %s", ip, got, want)
 		}
 	}
@@ -146,8 +146,8 @@ func TestBlockListQuestions(t *testing.T) {
 		"127.255.255.254": {false, false}, "127.255.0.1": {true, false}, "192.0.2.1": {false, false},
 	} {
 		a := netip.MustParseAddr(code)
-		if l.means(a) != want[0] || narrow.means(a) != want[1] {
-			t.Errorf("%s: %v %v", code, l.means(a), narrow.means(a))
+		if l.isListing(a) != want[0] || narrow.isListing(a) != want[1] {
+			t.Errorf("%s: %v %v", code, l.isListing(a), narrow.isListing(a))
 		}
 	}
 }
@@ -156,7 +156,7 @@ func TestBlockListQuestions(t *testing.T) {
 // lists nobody.
 func TestBlockListTimeout(t *testing.T) {
 	b := blockLists{lists: []blockList{{zone: "slow.test"}}, timeout: 20 * time.Millisecond}
-	if hit, dry := b.search(t.Context(), &zone{hang: true}, netip.MustParseAddr("192.0.2.1"), zap.NewNop()).first(); hit != nil || dry != nil {
+	if hit, dry := b.search(t.Context(), &zone{hang: true}, netip.MustParseAddr("192.0.2.1"), zap.NewNop()).wait(); hit != nil || dry != nil {
 		t.Errorf("%v %v", hit, dry)
 	}
 }

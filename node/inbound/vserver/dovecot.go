@@ -35,9 +35,9 @@ type dovecotRequest struct {
 	tls            bool
 }
 
-// check gives the user's name as Dovecot calls him. The error is
+// authenticate gives the user's name as Dovecot calls him. The error is
 // errDovecotRefused for wrong credentials; any other means that nobody knows.
-func (d dovecot) check(ctx context.Context, q dovecotRequest) (string, error) {
+func (d dovecot) authenticate(ctx context.Context, q dovecotRequest) (string, error) {
 	if strings.ContainsRune(q.user, 0) || strings.ContainsRune(q.password, 0) {
 		return "", errDovecotRefused // NUL parts the fields of PLAIN
 	}

@@ -90,7 +90,7 @@ func TestDovecotProtocol(t *testing.T) {
 	ask := dovecotRequest{user: "carol", password: "right", remote: netip.MustParseAddr("192.0.2.1"), local: netip.MustParseAddr("192.0.2.2"), tls: true}
 	for _, last := range []bool{false, true} {
 		f := newFakeDovecot(t, func(f *fakeDovecot) { f.last = last })
-		got, err := dovecot{f.path}.check(t.Context(), ask)
+		got, err := dovecot{f.path}.authenticate(t.Context(), ask)
 		if err != nil || got != "carol@dovecot.test" {
 			t.Errorf("the server greets last: %t: %q, %v", last, got, err)
 		}
@@ -129,11 +129,11 @@ func TestDovecotProtocol(t *testing.T) {
 		f := newFakeDovecot(t, c.change)
 		q := ask
 		q.user = c.user
-		if _, err := (dovecot{f.path}).check(t.Context(), q); err == nil || errors.Is(err, errDovecotRefused) != c.refused {
+		if _, err := (dovecot{f.path}).authenticate(t.Context(), q); err == nil || errors.Is(err, errDovecotRefused) != c.refused {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := (dovecot{"/nowhere/auth"}).check(context.Background(), ask); err == nil || errors.Is(err, errDovecotRefused) {
+	if _, err := (dovecot{"/nowhere/auth"}).authenticate(context.Background(), ask); err == nil || errors.Is(err, errDovecotRefused) {
 		t.Errorf("no socket: %v", err)
 	}
 }

@@ -17,7 +17,7 @@ func parseSender(from string) (mail.Address, error) {
 	return mail.ParseAddress(from)
 }
 
-func (s *session) envelope(sender mail.Address, o *smtp.MailOptions) *mail.Envelope {
+func (s *session) newEnvelope(sender mail.Address, o *smtp.MailOptions) *mail.Envelope {
 	e := &mail.Envelope{
 		From:       sender,
 		UTF8:       o.UTF8,
@@ -28,7 +28,7 @@ func (s *session) envelope(sender mail.Address, o *smtp.MailOptions) *mail.Envel
 		Account:    s.client.account,
 		API:        apiOf(s.conn),
 		FromNode:   s.node,
-		Trusted:    s.trusted && !s.client.node && !s.conn.Turned(),
+		Trusted:    s.trusted && !s.client.isNode && !s.conn.Turned(),
 
 		VirtualServer: s.rules().guid,
 	}
@@ -58,7 +58,7 @@ func parseRecipient(to string) (mail.Address, error) {
 	return mail.ParseAddress(to)
 }
 
-func notify(list []smtp.DSNNotify) (n mail.Notify) {
+func notifyFlags(list []smtp.DSNNotify) (n mail.Notify) {
 	for _, v := range list {
 		switch v {
 		case smtp.DSNNotifyNever:

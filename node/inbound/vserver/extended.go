@@ -18,8 +18,8 @@ func (s *session) MailExtended(from string, opts *smtp.MailOptions, ext *smtpd.M
 	if e.IsProbe() && e.DeliverBy.IsZero() { // The settings of this virtual server did not allow its BY.
 		e.DeliverBy = mail.DeliverBy{Deadline: time.Now().Add(time.Minute), Return: true}
 	}
-	e.MTPriority = s.granted(ext.MTPriority)
-	s.lowered = e.MTPriority != ext.MTPriority
+	e.MTPriority = s.grantedPriority(ext.MTPriority)
+	s.priorityLowered = e.MTPriority != ext.MTPriority
 	if s.passport != nil {
 		return nil // the first node has set the hold and the priority
 	}
@@ -30,10 +30,10 @@ func (s *session) MailExtended(from string, opts *smtp.MailOptions, ext *smtpd.M
 	return nil
 }
 
-// granted is the priority that a client gets. Anybody may be modest; to go before
+// grantedPriority is the priority that a client gets. Anybody may be modest; to go before
 // others is for those who are known here (RFC 6710 section 4.1).
-func (s *session) granted(asked mail.MTPriority) mail.MTPriority {
-	if asked > 0 && !s.client.node && s.client.account == "" && !s.trusted {
+func (s *session) grantedPriority(asked mail.MTPriority) mail.MTPriority {
+	if asked > 0 && !s.client.isNode && s.client.account == "" && !s.trusted {
 		return 0
 	}
 	return asked

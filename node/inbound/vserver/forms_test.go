@@ -78,7 +78,7 @@ name: marie
 spec: {addresses: [ann-marie@dash.test, "*@dash.test"], mailbox: {homeServer: paris-1}}
 `)
 	list := newAddressSet([]string{"ann@dash.test", "bob+old@example.test", "joe@outside.test"})
-	own := &rules{sender: senderRules{ownOnly: true}}
+	own := &rules{sender: senderRules{ownAddressesOnly: true}}
 	for text, want := range map[string]struct{ listed, maries bool }{
 		"ann-x@dash.test": {listed: true}, "ann+x@dash.test": {}, "ann-marie@dash.test": {maries: true},
 		"bob+old@example.test": {listed: true}, "bob+new@example.test": {}, "bob@example.test": {}, "joe+x@outside.test": {},

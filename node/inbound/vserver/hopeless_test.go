@@ -18,7 +18,7 @@ func TestHopelessRecipients(t *testing.T) {
 		"gone@example.test":  mail.Fail(mail.StatusUnknownUser, "does not exist"),
 	}
 	foresee := func(d *Deps) {
-		d.Precheck = func(e *mail.Envelope, size int64) Forecast {
+		d.Precheck = func(e *mail.Envelope, size int64) Precheck {
 			if e.From.String() != "a@outside.test" || size != 1234 {
 				t.Errorf("asked about %s, %d octets", e.From, size)
 			}

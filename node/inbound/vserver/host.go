@@ -35,51 +35,51 @@ const (
 	maxHostNames = 4
 )
 
-// host finds out the name of a client's address, once and when first asked. It
+// hostLookup finds out the name of a client's address, once and when first asked. It
 // belongs to the goroutine of the connection.
-type host struct {
+type hostLookup struct {
 	ctx context.Context
 	dns Resolver
 	ip  netip.Addr
 
-	asked bool
-	found string
-	err   error
-	// reverse is the first name in the PTR records, which need not lead back to the address.
-	reverse string
+	done         bool
+	verifiedName string
+	err          error
+	// reverseName is the first name in the PTR records, which need not lead back to the address.
+	reverseName string
 }
 
 // name is the host name that the address leads to and that leads back to the
 // address: anybody can write anybody's name into his own reverse zone. It is ""
 // if there is none; then err tells whether that is for sure (nil).
-func (h *host) name() (string, error) {
-	if h.asked || h.dns == nil || !h.ip.IsValid() {
-		return h.found, h.err
+func (h *hostLookup) name() (string, error) {
+	if h.done || h.dns == nil || !h.ip.IsValid() {
+		return h.verifiedName, h.err
 	}
-	h.asked = true
+	h.done = true
 	ctx, cancel := context.WithTimeout(h.ctx, hostTimeout)
 	defer cancel()
 	names, err := h.dns.Names(ctx, h.ip)
 	if err != nil {
-		h.err = unlessCertain(err)
+		h.err = ignoreNotFound(err)
 		return "", h.err
 	}
-	h.reverse = mail.DomainKey(cmp.Or(names...))
+	h.reverseName = mail.DomainKey(cmp.Or(names...))
 	for _, n := range names[:min(len(names), maxHostNames)] {
 		addrs, err := h.dns.Addrs(ctx, n)
 		if slices.Contains(addrs, h.ip) {
-			h.found, h.err = mail.DomainKey(n), nil
-			return h.found, nil
+			h.verifiedName, h.err = mail.DomainKey(n), nil
+			return h.verifiedName, nil
 		}
 		if err != nil && h.err == nil {
-			h.err = unlessCertain(err)
+			h.err = ignoreNotFound(err)
 		}
 	}
 	return "", h.err
 }
 
-// unlessCertain is nil for the certainty that there is nothing.
-func unlessCertain(err error) error {
+// ignoreNotFound is nil for the certainty that there is nothing.
+func ignoreNotFound(err error) error {
 	var t interface{ Temporary() bool }
 	if errors.As(err, &t) && !t.Temporary() {
 		return nil

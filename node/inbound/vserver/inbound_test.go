@@ -224,7 +224,7 @@ spec:
 	}
 	spec := objs[0].GetVirtualServer()
 	e := directory.VirtualServer{Name: "x", Spec: spec}
-	got := fmt.Sprintf("%+v", newRules(e, &directory.Configuration{}).engine(spec))
+	got := fmt.Sprintf("%+v", newRules(e, &directory.Configuration{}).engineConfig(spec))
 	want := fmt.Sprintf("%+v", smtpd.Config{
 		Hostname: "mail.test", Banner: "hello", LMTP: true, ImplicitTLS: true, TLSRequired: true, AuthRequired: true, AllowInsecureAuth: true,
 		Proxies: parseNetworks([]string{"192.0.2.0/24"}), XClients: parseNetworks([]string{"192.0.2.1"}),
@@ -239,7 +239,7 @@ spec:
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	// A setting that the engine gets anew must have a field, or a reason to have none.
-	config := reflect.ValueOf(newRules(e, &directory.Configuration{}).engine(spec))
+	config := reflect.ValueOf(newRules(e, &directory.Configuration{}).engineConfig(spec))
 	for i := range config.NumField() {
 		if f := config.Type().Field(i); f.IsExported() && config.Field(i).IsZero() && !slices.Contains([]string{"TLS", "AuthGuard", "LocalDomain", "Tap", "VirtualServer", "ConnectionsOf", "Old", "Provisional"}, f.Name) {
 			t.Errorf("smtpd.Config.%s follows no field of the directory", f.Name)
@@ -247,17 +247,17 @@ spec:
 	}
 	// Every keyword that may be left out is understood.
 	for _, k := range directory.Keywords() {
-		if without([]string{strings.ToLower(k)}) == without(nil) {
+		if extensionsNamed([]string{strings.ToLower(k)}) == extensionsNamed(nil) {
 			t.Errorf("%s is not left out", k)
 		}
 	}
 	plain := newRules(directory.VirtualServer{Spec: &directoryv1.VirtualServer{}}, &directory.Configuration{})
-	defaults := plain.engine(&directoryv1.VirtualServer{})
+	defaults := plain.engineConfig(&directoryv1.VirtualServer{})
 	if plain.maxRecipients != 64000 || defaults.MaxErrors != 20 || defaults.Timeouts.Command != 10*time.Minute || defaults.Banner != "Postroad ESMTP" {
 		t.Errorf("defaults %+v", defaults)
 	}
 	lmtp := &directoryv1.VirtualServer{Protocol: &directoryv1.ProtocolPolicy{Lmtp: true}}
-	if got := newRules(directory.VirtualServer{Spec: lmtp}, &directory.Configuration{}).engine(lmtp).Banner; got != "Postroad LMTP" {
+	if got := newRules(directory.VirtualServer{Spec: lmtp}, &directory.Configuration{}).engineConfig(lmtp).Banner; got != "Postroad LMTP" {
 		t.Errorf("an LMTP server greets as %s", got)
 	}
 }

@@ -58,53 +58,53 @@ func (o Obstacle) IsOfRecipient() bool {
 
 // Inquire is the function [Inquire] with what this node knows. It knows routes, mailboxes and free
 // space only for its own virtual servers.
-func (s *Set) Inquire(ctx context.Context, e directory.VirtualServer, q Question) Prospect {
-	server, _ := s.deps.Directory.Config().Server(e.Spec.GetServer())
+func (s *Set) Inquire(ctx context.Context, settings directory.VirtualServer, q Question) Prospect {
+	server, _ := s.deps.Directory.Config().Server(settings.Spec.GetServer())
 	deps := Deps{Self: server.GUID, Directory: s.deps.Directory}
 	if server.GUID == s.deps.Self {
 		deps.Precheck = s.deps.Precheck
 		deps.Full = s.deps.Full
 	}
-	return Inquire(ctx, e, deps, q)
+	return Inquire(ctx, settings, deps, q)
 }
 
 // Inquire tells what a virtual server answers to a question that may leave facts open. The real session
 // holds the dialogue, once for each way in which the open facts can decide. Nothing is sent, stored or
 // counted, and neither DNS nor another program is asked. Without deps.Precheck, its answer is an open fact.
-func Inquire(ctx context.Context, e directory.VirtualServer, deps Deps, q Question) Prospect {
-	in := inquiry{mock: newMockClient(e, deps, q), left: maxDialogues}
+func Inquire(ctx context.Context, settings directory.VirtualServer, deps Deps, q Question) Prospect {
+	in := inquiry{mock: newMockClient(settings, deps, q), dialoguesLeft: maxDialogues}
 	return in.explore(ctx, nil)
 }
 
 // inquiry walks the tree of a dialogue's suppositions.
 type inquiry struct {
-	mock *mockClient
-	left int // dialogues
+	mock          *mockClient
+	dialoguesLeft int // dialogues
 }
 
 // explore sums up all dialogues whose first suppositions have the answers of the script.
 func (in *inquiry) explore(ctx context.Context, script []bool) Prospect {
-	in.left--
+	in.dialoguesLeft--
 	p, asked := in.mock.talk(ctx, script)
 	for i := len(asked) - 1; i >= len(script); i-- {
-		if in.left <= 0 {
-			p.add(Prospect{Accepts: true, Obstacles: []Obstacle{{Refusal: Refusal{Setting: OtherSettings}, DependsOn: asked[i].facts}}})
+		if in.dialoguesLeft <= 0 {
+			p.merge(Prospect{Accepts: true, Obstacles: []Obstacle{{Refusal: Refusal{Setting: OtherSettings}, DependsOn: asked[i].facts}}})
 			continue
 		}
 		flipped := make([]bool, i+1)
 		copy(flipped, script)
 		flipped[i] = true
 		other := in.explore(ctx, flipped)
-		p.blame(other, asked[i].facts)
-		other.blame(p, asked[i].facts)
-		p.add(other)
+		p.addDependencies(other, asked[i].facts)
+		other.addDependencies(p, asked[i].facts)
+		p.merge(other)
 	}
 	return p
 }
 
-// blame makes obstacles depend on the facts of a supposition whose other answer can let the message pass.
+// addDependencies makes obstacles depend on the facts of a supposition whose other answer can let the message pass.
 // It spares the obstacles that both answers have, unless one of them is all that this answer leads to.
-func (p *Prospect) blame(other Prospect, facts []string) {
+func (p *Prospect) addDependencies(other Prospect, facts []string) {
 	if !other.Accepts {
 		return
 	}
@@ -120,8 +120,8 @@ func (p *Prospect) indexOf(o Obstacle) int {
 	return slices.IndexFunc(p.Obstacles, func(k Obstacle) bool { return k.Setting == o.Setting && k.Reason == o.Reason })
 }
 
-// add joins the prospects of two sets of dialogues.
-func (p *Prospect) add(other Prospect) {
+// merge joins the prospects of two sets of dialogues.
+func (p *Prospect) merge(other Prospect) {
 	for _, o := range other.Obstacles {
 		if i := p.indexOf(o); i >= 0 {
 			p.Obstacles[i].DependsOn = union(p.Obstacles[i].DependsOn, o.DependsOn...)
@@ -144,8 +144,8 @@ func (p *Prospect) add(other Prospect) {
 	}
 }
 
-// untold lists the fields of conditions that a question leaves open.
-func (q Question) untold() []filter.Field {
+// unknownFields lists the fields of conditions that a question leaves open.
+func (q Question) unknownFields() []filter.Field {
 	fields := []filter.Field{
 		filter.ClientName, filter.ReverseName, filter.SenderMX, filter.Authentication,
 		filter.Header, filter.MessageID, filter.MIMEHeader, filter.BodyLine,

@@ -31,8 +31,8 @@ func newLDAPRules(v directory.VirtualServer, conf *directory.Configuration) *lda
 // ldapUser is a user for whom an LDAP directory vouches.
 type ldapUser struct {
 	ldap.User
-	source string
-	given  string // the name as the client wrote it
+	source    string
+	loginName string // the name as the client wrote it
 }
 
 // authLDAP checks a password against the LDAP directory. Guesses are counted under the name in the
@@ -53,11 +53,11 @@ func (s *session) authLDAP(l *ldapRules, name, password string) error {
 	case limited != nil:
 		return limited
 	case refused:
-		return s.v.refuse(s.log, "smtp_auth_failed", badCredentials(), append(fields, zap.String("cause", string(why)))...)
+		return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), append(fields, zap.String("cause", string(why)))...)
 	case err != nil:
-		return s.v.refuse(s.log, "smtp_auth_failed", cannotAuthenticate(fmt.Errorf("DirectorySource/%s: %w", l.source, err)), fields...)
+		return s.v.refuse(s.log, "smtp_auth_failed", denyAuthUnavailable(fmt.Errorf("DirectorySource/%s: %w", l.source, err)), fields...)
 	}
-	s.login(u, credential{checked: time.Now()})
+	s.login(u, credential{checkedAt: time.Now()})
 	return nil
 }
 
@@ -89,9 +89,9 @@ func (e *ldapUser) isOriginOf(o *directory.Object) bool {
 	return p.GetId() != "" && p.GetId() == e.ID || p.GetDn() != "" && p.GetDn() == e.DN
 }
 
-// has says whether an address is the user's own. holder is the recipient that has the address, or
+// ownsAddress says whether an address is the user's own. holder is the recipient that has the address, or
 // nil. If the import has given an address to another entry, listing it does not make it the user's.
-func (e *ldapUser) has(a mail.Address, holder *directory.Object) bool {
+func (e *ldapUser) ownsAddress(a mail.Address, holder *directory.Object) bool {
 	switch {
 	case holder == nil:
 		return slices.Contains(e.Addresses, a.Key())
@@ -105,17 +105,17 @@ func (e *ldapUser) has(a mail.Address, holder *directory.Object) bool {
 	})
 }
 
-// holdsWithLDAP says whether the user may still sign in with the same password. An LDAP directory
+// ldapStillAccepts says whether the user may still sign in with the same password. An LDAP directory
 // that does not answer ends no session.
-func (s *session) holdsWithLDAP() bool {
+func (s *session) ldapStillAccepts() bool {
 	c, l, e := &s.credential, s.rules().ldap, s.user.ldap
 	if _, shadowed := s.v.deps.Directory.Config().Account(s.user.name); shadowed || l == nil || l.source != e.source {
 		return false
 	}
-	if time.Since(c.checked) < recheckAfter {
+	if time.Since(c.checkedAt) < recheckAfter {
 		return true
 	}
-	_, refused := errors.AsType[ldap.Refusal](s.v.passwords.Recheck(s.conn.Context(), l.Realm, e.given, e.User))
-	c.checked = time.Now()
+	_, refused := errors.AsType[ldap.Refusal](s.v.passwords.Recheck(s.conn.Context(), l.Realm, e.loginName, e.User))
+	c.checkedAt = time.Now()
 	return !refused
 }

@@ -20,7 +20,7 @@ type LinkState interface {
 }
 
 // AcceptsLinkState says that the client is a node.
-func (s *session) AcceptsLinkState() bool { return s.client.node && s.v.deps.LinkState != nil }
+func (s *session) AcceptsLinkState() bool { return s.client.isNode && s.v.deps.LinkState != nil }
 
 // LinkState admits the node that authenticated.
 func (s *session) LinkState() (smtpd.LinkStateCarrier, error) {

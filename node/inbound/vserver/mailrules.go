@@ -8,53 +8,53 @@ import (
 	"github.com/postroad/postroad/node/mail/draft"
 )
 
-// screening is a transaction that a mail rule may still refuse.
-type screening struct {
-	rules   mailrule.Rules // that may match its sender and client
-	message mailrule.Message
-	open    bool // the content decides for a recipient
+// ruleRun is a transaction that a mail rule may still refuse.
+type ruleRun struct {
+	rules        mailrule.Rules // that may match its sender and client
+	message      mailrule.Message
+	needsContent bool // the content decides for a recipient
 }
 
-// screenMail asks the mail rules about a new transaction. Mail from another node or back from a
+// applyRulesAtMail asks the mail rules about a new transaction. Mail from another node or back from a
 // scanner was asked about when it entered the organisation, and its client is not its sender.
-func (s *session) screenMail(r *rules) error {
-	if len(r.mailRules) == 0 || s.client.node || s.env.Scanned {
+func (s *session) applyRulesAtMail(r *rules) error {
+	if len(r.mailRules) == 0 || s.client.isNode || s.env.Scanned {
 		return nil
 	}
 	s.env.Screened = r.mailRules.Revision()
-	sc := &screening{message: mailrule.Message{Node: r.server, VirtualServer: s.v.name, Envelope: s.env, Directory: s.v.deps.Directory}}
-	sc.message.Unknown = s.v.untold
-	if sc.rules = r.mailRules.Narrow(&sc.message, time.Now()); len(sc.rules) > 0 {
-		s.screening = sc
+	run := &ruleRun{message: mailrule.Message{Node: r.serverName, VirtualServer: s.v.name, Envelope: s.env, Directory: s.v.deps.Directory}}
+	run.message.Unknown = s.v.unknownFields
+	if run.rules = r.mailRules.Narrow(&run.message, time.Now()); len(run.rules) > 0 {
+		s.ruleRun = run
 	}
-	return ruleDenial(sc.rules.RefusingAll(&sc.message))
+	return ruleDenial(run.rules.RefusingAll(&run.message))
 }
 
-// screenRcpt asks them about a recipient.
-func (s *session) screenRcpt(*rules) error {
-	sc := s.screening
-	if sc == nil {
+// applyRulesAtRcpt asks them about a recipient.
+func (s *session) applyRulesAtRcpt(*rules) error {
+	run := s.ruleRun
+	if run == nil {
 		return nil
 	}
-	sc.message.Recipient, sc.message.LookupErr = s.rcpt.Address, nil
-	rule, open := sc.rules.Refusing(&sc.message)
-	if err := sc.message.LookupErr; err != nil {
-		return directoryDown(err)
+	run.message.Recipient, run.message.LookupErr = s.rcpt.Address, nil
+	rule, open := run.rules.Refusing(&run.message)
+	if err := run.message.LookupErr; err != nil {
+		return denyDirectoryDown(err)
 	}
-	sc.open = sc.open || open
+	run.needsContent = run.needsContent || open
 	return ruleDenial(rule)
 }
 
-// screenContent asks them about the whole message. SMTP has one reply for all recipients, so a
+// applyRulesToContent asks them about the whole message. SMTP has one reply for all recipients, so a
 // rule that matches one of them refuses it for all.
-func (s *session) screenContent(_ *mail.Submission, d *draft.Draft) error {
-	m := &s.screening.message
+func (s *session) applyRulesToContent(_ *mail.Submission, d *draft.Draft) error {
+	m := &s.ruleRun.message
 	m.Content = &mailrule.Content{Header: d.Header, MessageID: messageIDOf(d.Header), Size: d.Size()}
 	for _, to := range s.env.Recipients {
 		m.Recipient, m.LookupErr = to.Address, nil
-		rule, _ := s.screening.rules.Refusing(m)
+		rule, _ := s.ruleRun.rules.Refusing(m)
 		if m.LookupErr != nil {
-			return directoryDown(m.LookupErr)
+			return denyDirectoryDown(m.LookupErr)
 		}
 		if rule != nil {
 			s.env.MessageID = m.Content.MessageID // for tracking
@@ -64,8 +64,8 @@ func (s *session) screenContent(_ *mail.Submission, d *draft.Draft) error {
 	return nil
 }
 
-// withinLimits refuses a message whose header the mail rules would take too long to search.
-func withinLimits(limits mailrule.FieldLimits) contentStep {
+// fieldLimitStep refuses a message whose header the mail rules would take too long to search.
+func fieldLimitStep(limits mailrule.FieldLimits) contentStep {
 	return func(_ *mail.Submission, d *draft.Draft) error {
 		if name, limit := limits.Exceeded(d.Header); limit > 0 {
 			return bySetting("MailRule", deny(reasonContent, 552, mail.StatusTooLarge,

@@ -20,7 +20,7 @@ func (s *session) claimMemory(octets int64) (err error) {
 		return s.memory.Grow(octets)
 	}
 	share, owner := budget.SignedIn, ""
-	if s.client.stranger() && !s.trusted {
+	if s.client.isStranger() && !s.trusted {
 		share = budget.Strangers
 		if s.conn.Request() == nil { // a request of the mail API has a claim in its client's name already
 			owner = s.client.ip.String()
@@ -40,7 +40,7 @@ func (s *session) releaseMemory() {
 // transaction (RFC 5321 section 4.5.3.1.10).
 func (s *session) roomForRecipient(*rules) error {
 	have := len(s.env.Recipients)
-	if s.client.node || have < recipientGroup*(s.paidGroups+1) {
+	if s.client.isNode || have < recipientGroup*(s.paidGroups+1) {
 		return nil
 	}
 	if s.claimMemory(recipientGroup*recipientMemory) != nil {
@@ -54,7 +54,7 @@ func (s *session) roomForRecipient(*rules) error {
 func (s *session) withHeaderMemory(content io.Reader) io.Reader {
 	return header.NewMeter(func(octets int64) error {
 		if s.claimMemory(octets) != nil {
-			return noRoom()
+			return denyNoRoom()
 		}
 		return nil
 	}).Watch(content)

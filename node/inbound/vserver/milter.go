@@ -23,7 +23,7 @@ var errDiscarded = errors.New("discarded by a milter or a check")
 // only now: before STARTTLS and AUTH a node looks like anybody else, and it must never wait for one.
 func (s *session) milterMail(r *rules) error {
 	filters := s.v.deps.Milters.Of(r.guid)
-	if len(filters) == 0 || s.client.node || s.filter != nil {
+	if len(filters) == 0 || s.client.isNode || s.filter != nil {
 		s.closeMilters()
 		return nil
 	}
@@ -52,12 +52,12 @@ func (s *session) milterClient(r *rules) milter.Client {
 	state, _ := s.conn.TLSConnectionState()
 	c := milter.Client{
 		Name: name, NameUnsure: err != nil, Helo: s.conn.Hostname(),
-		TLSVersion: state.Version, Cipher: state.CipherSuite, Host: r.fqdn, Daemon: r.daemon,
+		TLSVersion: state.Version, Cipher: state.CipherSuite, Host: r.fqdn, Daemon: r.milterDaemonName,
 	}
-	if s.certified == nil {
-		s.certified = commonNames(state.PeerCertificates, s.v.deps.ClientRoots)
+	if s.certNames == nil {
+		s.certNames = commonNames(state.PeerCertificates, s.v.deps.ClientRoots)
 	}
-	c.Subject, c.Issuer = s.certified.subject, s.certified.issuer
+	c.Subject, c.Issuer = s.certNames.subject, s.certNames.issuer
 	remote, _ := netip.ParseAddrPort(s.conn.RemoteAddr().String()) // zero if it is no IP connection
 	c.Address = netip.AddrPortFrom(s.client.ip, remote.Port())
 	c.Local, _ = netip.ParseAddrPort(s.conn.LocalAddr().String())
@@ -67,23 +67,23 @@ func (s *session) milterClient(r *rules) milter.Client {
 	return c
 }
 
-// certified is what a client's certificate proves; both names are empty if it proves nothing.
-type certified struct{ subject, issuer string }
+// certificateNames is what a client's certificate proves; both names are empty if it proves nothing.
+type certificateNames struct{ subject, issuer string }
 
 // commonNames verifies a client's chain, which the handshake has not done. Filters grant rights by
 // these names, and anybody can make a certificate with any name.
-func commonNames(chain []*x509.Certificate, roots *x509.CertPool) *certified {
+func commonNames(chain []*x509.Certificate, roots *x509.CertPool) *certificateNames {
 	if len(chain) == 0 {
-		return &certified{}
+		return &certificateNames{}
 	}
 	opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	for _, c := range chain[1:] {
 		opts.Intermediates.AddCert(c)
 	}
 	if _, err := chain[0].Verify(opts); err != nil {
-		return &certified{}
+		return &certificateNames{}
 	}
-	return &certified{chain[0].Subject.CommonName, chain[0].Issuer.CommonName}
+	return &certificateNames{chain[0].Subject.CommonName, chain[0].Issuer.CommonName}
 }
 
 func (s *session) milterRcpt(*rules) error {
@@ -109,15 +109,15 @@ func (s *session) tellMiltersOfRefusal(to mail.Address, refused error) {
 // milterContent is the last step. Milters may sign, so all our changes come before them.
 func (s *session) milterContent(sub *mail.Submission, d *draft.Draft) (err error) {
 	r := s.rules()
-	s.removed, err = s.v.deps.filterContent(s.milters, sub, d, func(a mail.Address) error { return s.mayAdd(r, a) })
+	s.removedByMilters, err = s.v.deps.runMilters(s.milters, sub, d, func(a mail.Address) error { return s.vetAddedRecipient(r, a) })
 	return err
 }
 
-// filterContent shows the milters a message, makes their changes, and returns the recipients that they have removed.
-func (deps *Deps) filterContent(milters *milter.Session, sub *mail.Submission, d *draft.Draft, mayAdd func(mail.Address) error) ([]mail.Recipient, error) {
+// runMilters shows the milters a message, makes their changes, and returns the recipients that they have removed.
+func (deps *Deps) runMilters(milters *milter.Session, sub *mail.Submission, d *draft.Draft, mayAdd func(mail.Address) error) ([]mail.Recipient, error) {
 	e := sub.Envelope
 	sub.ID = e.ID
-	complete(sub, d)
+	completeHeader(sub, d)
 	m := &milter.Message{
 		From: e.From, Recipients: e.Recipients, Draft: d, Above: sub.Above, Binary: e.Body == mail.BodyBinaryMIME, Folder: deps.Data, Check: mayAdd,
 	}
@@ -128,12 +128,12 @@ func (deps *Deps) filterContent(milters *milter.Session, sub *mail.Submission, d
 	e.Origin, e.Size, e.MessageID = cmp.Or(e.Origin, e.ID), d.Size(), messageIDOf(d.Header)
 	if v.Discard != "" {
 		if err := deps.NoteDiscarded(e, e.Recipients, v.Discard, nil); err != nil {
-			return nil, notNoted(err)
+			return nil, denyEventsNotStored(err)
 		}
 		deps.Discarded(e, e.Recipients, v.Discard)
 		return nil, errDiscarded
 	}
-	removed := missing(e.Recipients, m.Recipients)
+	removed := removedRecipients(e.Recipients, m.Recipients)
 	e.From, e.Recipients, sub.Above = m.From, m.Recipients, m.Above
 	if e.Quarantine != "" && v.Quarantine != "" {
 		e.Quarantine += "; " // who thaws it has to know of both
@@ -142,15 +142,15 @@ func (deps *Deps) filterContent(milters *milter.Session, sub *mail.Submission, d
 	return removed, nil
 }
 
-func (s *session) submitRest(sub *mail.Submission, content io.Reader) error {
-	if len(s.removed) == 0 {
+func (s *session) submitRemaining(sub *mail.Submission, content io.Reader) error {
+	if len(s.removedByMilters) == 0 {
 		return s.submit(sub, content)
 	}
-	return s.v.deps.submitWithout(s.removed, sub, func() error { return s.submit(sub, content) })
+	return s.v.deps.submitWithRemovalEvents(s.removedByMilters, sub, func() error { return s.submit(sub, content) })
 }
 
-// submitWithout submits a message, with the events about recipients that milters have removed in the same batch.
-func (deps *Deps) submitWithout(removed []mail.Recipient, sub *mail.Submission, submit func() error) error {
+// submitWithRemovalEvents submits a message, with the events about recipients that milters have removed in the same batch.
+func (deps *Deps) submitWithRemovalEvents(removed []mail.Recipient, sub *mail.Submission, submit func() error) error {
 	const why = "removed by a milter"
 	err := deps.NoteDiscarded(sub.Envelope, removed, why, func(notes []mail.SpoolNote) error {
 		sub.Notes = notes
@@ -162,15 +162,15 @@ func (deps *Deps) submitWithout(removed []mail.Recipient, sub *mail.Submission, 
 	return err
 }
 
-// notNoted defers a message that would be discarded without its events.
-func notNoted(err error) error {
+// denyEventsNotStored defers a message that would be discarded without its events.
+func denyEventsNotStored(err error) error {
 	d := deny(reasonContent, 451, mail.Status{Class: 4, Subject: 3}, "Message could not be stored, try again later")
 	d.cause = err
 	return d
 }
 
-// complete adds and removes the fields that acceptance would.
-func complete(sub *mail.Submission, d *draft.Draft) {
+// completeHeader adds and removes the fields that acceptance would.
+func completeHeader(sub *mail.Submission, d *draft.Draft) {
 	if sub.Original {
 		d.Header = slices.DeleteFunc(d.Header, func(f header.RawField) bool {
 			return f.Is("Bcc") || f.Is("Resent-Bcc") || f.Is("Return-Path") || f.Is("Content-Length")
@@ -188,8 +188,8 @@ func complete(sub *mail.Submission, d *draft.Draft) {
 	}
 }
 
-// missing are the recipients of before that after lacks.
-func missing(before, after []mail.Recipient) []mail.Recipient {
+// removedRecipients are the recipients of before that after lacks.
+func removedRecipients(before, after []mail.Recipient) []mail.Recipient {
 	kept := make(map[mail.Address]bool, len(after))
 	for _, r := range after {
 		kept[r.Address] = true
@@ -197,9 +197,9 @@ func missing(before, after []mail.Recipient) []mail.Recipient {
 	return slices.DeleteFunc(slices.Clone(before), func(r mail.Recipient) bool { return kept[r.Address] })
 }
 
-// mayAdd refuses a recipient of ours who does not exist. A milter may relay, as a node may.
-func (s *session) mayAdd(r *rules, a mail.Address) error {
-	if d, ok := errors.AsType[*denial](r.accept(s.v.deps.Directory, client{node: true}, a)); ok && d.reason == reasonUnknown {
+// vetAddedRecipient refuses a recipient of ours who does not exist. A milter may relay, as a node may.
+func (s *session) vetAddedRecipient(r *rules, a mail.Address) error {
+	if d, ok := errors.AsType[*denial](r.accept(s.v.deps.Directory, client{isNode: true}, a)); ok && d.reason == reasonUnknown {
 		return errors.New(d.Message)
 	}
 	return nil

@@ -38,7 +38,7 @@ func (s *Set) SubmitLocal(ctx context.Context, sub *mail.Submission, d *draft.Dr
 	if refused.Code >= 500 { // no bounce tells the sender, so a search for the message must
 		e := mail.Event{
 			Kind: mail.EventRefuse, Source: "MILTER", Command: "DATA", Peer: string(phrase.LocalUser) + sub.Envelope.UserID,
-			Detail: clipped(text) + "; the message is kept in the folder pickup/bad",
+			Detail: clip(text) + "; the message is kept in the folder pickup/bad",
 		}
 		if refused.milter != "" {
 			e.Setting = "localMilters[" + refused.milter + "]"
@@ -62,7 +62,7 @@ func (deps *Deps) submitLocal(ctx context.Context, sub *mail.Submission, d *draf
 	if refusal != nil && ctx.Err() == nil {
 		return milterDenial(refusal)
 	}
-	removed, err := deps.filterContent(milters, sub, d, nil)
+	removed, err := deps.runMilters(milters, sub, d, nil)
 	switch {
 	case errors.Is(err, errDiscarded):
 		return err
@@ -73,5 +73,5 @@ func (deps *Deps) submitLocal(ctx context.Context, sub *mail.Submission, d *draf
 	case len(removed) == 0:
 		return deps.Submitter.Submit(sub, d.Reader())
 	}
-	return deps.submitWithout(removed, sub, func() error { return deps.Submitter.Submit(sub, d.Reader()) })
+	return deps.submitWithRemovalEvents(removed, sub, func() error { return deps.Submitter.Submit(sub, d.Reader()) })
 }

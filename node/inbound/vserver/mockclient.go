@@ -47,30 +47,30 @@ type mockClient struct {
 	step     Step
 }
 
-func newMockClient(e directory.VirtualServer, deps Deps, q Question) *mockClient {
+func newMockClient(settings directory.VirtualServer, deps Deps, q Question) *mockClient {
 	c := &mockClient{q: q, supposed: &suppositions{}}
 	deps.Resolver = supposedDNS{c.supposed}
-	deps.Precheck = c.precheck(deps.Precheck)
-	c.Rehearsal = newRehearsal(e, deps, func(r *rules) {
+	deps.Precheck = c.wrapPrecheck(deps.Precheck)
+	c.Rehearsal = newRehearsal(settings, deps, func(r *rules) {
 		r.filters.supposed = c.supposed
 		r.sender.supposed = c.supposed
 	})
-	c.spec = e // with its rate limits
+	c.spec = settings // with its rate limits
 	c.v.supposed = c.supposed
 	return c
 }
 
-// precheck lets the node's precheck answer only if it has all that it needs. Restrictions judge the
+// wrapPrecheck lets the node's precheck answer only if it has all that it needs. Restrictions judge the
 // account as well as the sender.
-func (c *mockClient) precheck(own func(*mail.Envelope, int64) Forecast) func(*mail.Envelope, int64) Forecast {
-	return func(e *mail.Envelope, size int64) Forecast {
+func (c *mockClient) wrapPrecheck(own func(*mail.Envelope, int64) Precheck) func(*mail.Envelope, int64) Precheck {
+	return func(e *mail.Envelope, size int64) Precheck {
 		switch {
 		case own == nil:
-			return supposedForecast{c.supposed, FactNode}
+			return supposedPrecheck{c.supposed, FactNode}
 		case c.q.SenderMatters && c.supposed.lacks(filter.Sender):
-			return supposedForecast{c.supposed, FactSender}
+			return supposedPrecheck{c.supposed, FactSender}
 		case c.q.SenderMatters && c.supposed.lacks(filter.Account):
-			return supposedForecast{c.supposed, FactAccount}
+			return supposedPrecheck{c.supposed, FactAccount}
 		}
 		return own(e, size)
 	}
@@ -79,8 +79,8 @@ func (c *mockClient) precheck(own func(*mail.Envelope, int64) Forecast) func(*ma
 // talk holds one dialogue, and returns its end and the suppositions that it has needed.
 func (c *mockClient) talk(ctx context.Context, script []bool) (Prospect, []supposition) {
 	*c.supposed = suppositions{script: script, answers: map[any]bool{}, actions: map[string]bool{}}
-	c.leaveOpen(c.q.untold()...)
-	refused := c.dialogueEnd(ctx)
+	c.leaveOpen(c.q.unknownFields()...)
+	refused := c.runDialogue(ctx)
 	if refused == nil {
 		return Prospect{Accepts: true, Actions: c.supposed.actions}, c.supposed.asked
 	}
@@ -93,12 +93,12 @@ func (c *mockClient) talk(ctx context.Context, script []bool) (Prospect, []suppo
 }
 
 func (c *mockClient) leaveOpen(fields ...filter.Field) {
-	c.supposed.untold = append(c.supposed.untold, fields...)
-	c.v.untold = c.supposed.untold
+	c.supposed.unknownFields = append(c.supposed.unknownFields, fields...)
+	c.v.unknownFields = c.supposed.unknownFields
 }
 
-// dialogueEnd returns nil if the message is accepted.
-func (c *mockClient) dialogueEnd(ctx context.Context) *Refusal {
+// runDialogue returns nil if the message is accepted.
+func (c *mockClient) runDialogue(ctx context.Context) *Refusal {
 	c.step = AtConnect
 	if refused := c.connect(ctx); refused != nil {
 		return refused
@@ -127,16 +127,16 @@ func (c *mockClient) dialogueEnd(ctx context.Context) *Refusal {
 func (c *mockClient) connect(ctx context.Context) *Refusal {
 	r, spec := c.v.rules.Load(), c.spec.Spec
 	if spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED {
-		return refusalBy("state", notRunning())
+		return refusalBy("state", denyNotRunning())
 	}
 	ip := c.q.Client
 	unlisted := !r.inClients(ip)
 	if !ip.IsValid() {
 		ip = netip.MustParseAddr(anyClient)
-		unlisted = r.listed && c.supposed.suppose("not in clients", FactClient)
+		unlisted = r.onlyListedClients && c.supposed.suppose("not in clients", FactClient)
 	}
 	if unlisted {
-		return refusalBy("clients", notListed())
+		return refusalBy("clients", denyUnlistedClient())
 	}
 	local := c.bind(c.binding())
 	if refused := c.v.engine.Rehearse(ctx, &c.dialogue, netip.AddrPortFrom(ip, 0), local, smtpd.Forwarded{}, cmp.Or(c.q.Hello, anyHello)); refused != nil {
@@ -176,12 +176,12 @@ func (c *mockClient) identify(s *session) *Refusal {
 	account, known := conf.Account(q.Account)
 	switch {
 	case known && account.Spec.GetDisabled():
-		return c.noAccount()
+		return c.noAccountRefusal()
 	case known:
 		s.loginAs(account)
 	case q.Account != "":
 		if !c.hasOtherUsers() && c.supposed.suppose("no account", FactAccount) {
-			return c.noAccount()
+			return c.noAccountRefusal()
 		}
 		c.supposed.unknownUser = true
 		s.login(user{name: q.Account}, credential{})
@@ -193,8 +193,8 @@ func (c *mockClient) identify(s *session) *Refusal {
 	return nil
 }
 
-func (c *mockClient) noAccount() *Refusal {
-	refused := failedSignIn(reasonCredentials, "there is no enabled Account "+c.q.Account)
+func (c *mockClient) noAccountRefusal() *Refusal {
+	refused := signInRefusal(reasonCredentials, "there is no enabled Account "+c.q.Account)
 	refused.Setting = "Account " + c.q.Account
 	return refused
 }
@@ -230,7 +230,7 @@ func (c *mockClient) rcpt(s *session) *Refusal {
 		return refused
 	}
 	var ofSender, ofRecipient []string
-	for _, rule := range rules.Apply(rewrite.Arrival, s.ahead(conf, s.env, to)).Open {
+	for _, rule := range rules.Apply(rewrite.Arrival, s.beforeContent(conf, s.env, to)).Open {
 		if rule.ChangesSender() {
 			ofSender = union(ofSender, c.supposed.factsOf(rule.Match)...)
 		}
@@ -243,7 +243,7 @@ func (c *mockClient) rcpt(s *session) *Refusal {
 		return nil
 	}
 	// The session makes no precheck while it cannot tell the sender, but a real client would leave it no doubt.
-	if refused == nil && s.forecast == nil && ofSender != nil {
+	if refused == nil && s.precheck == nil && ofSender != nil {
 		mayFail := c.q.SenderMatters || c.v.deps.Precheck(s.env, c.q.Size).Recipient(to) != nil
 		if mayFail && c.supposed.suppose("other sender", ofSender...) {
 			return &Refusal{Reason: reasonPermanentFailure, Setting: settingPrecheck}
@@ -258,33 +258,33 @@ func (c *mockClient) content(s *session) *Refusal {
 		return refusalBy("", err)
 	}
 	if m := s.filter; m != nil {
-		if err := m.verdict(); err != nil {
+		if err := m.denial(); err != nil {
 			return refusalBy(m.setting(), err)
 		}
-		return dropped(m.setting(), reasonFilter)
+		return droppedRefusal(m.setting(), reasonFilter)
 	}
 	if rule := c.refusingRule(s); rule != nil {
 		return refusalBy("", ruleDenial(rule))
 	}
-	if err := s.inspection.run(stageEnd, mail.Address{}); err != nil {
+	if err := s.checkRun.runStage(stageEnd, mail.Address{}); err != nil {
 		return refusalBy("", err)
 	}
 	if check := c.supposed.discardedBy; check != "" {
-		return dropped(check, reasonCheck)
+		return droppedRefusal(check, reasonCheck)
 	}
 	return c.refusedElsewhere(s)
 }
 
 // refusingRule asks the refuse rules that MAIL and RCPT have left undecided.
 func (c *mockClient) refusingRule(s *session) *mailrule.Rule {
-	if s.screening == nil {
+	if s.ruleRun == nil {
 		return nil
 	}
-	m := &s.screening.message
+	m := &s.ruleRun.message
 	if c.q.Size > 0 {
 		m.Content = &mailrule.Content{Size: c.q.Size}
 	}
-	for _, rule := range s.screening.rules {
+	for _, rule := range s.ruleRun.rules {
 		verdict := rule.Filter.Judge(m)
 		if verdict == filter.Yes || verdict == filter.Unknown && c.supposed.suppose(rule, c.supposed.factsOf(rule.Filter)...) {
 			return rule
@@ -304,7 +304,7 @@ func (c *mockClient) refusedElsewhere(s *session) *Refusal {
 	switch {
 	case metered && supposed.suppose("rates", FactRates):
 		return &Refusal{Setting: "rateLimits"}
-	case enforces && s.client.stranger() && s.authentication(s.rules()) != nil && supposed.suppose("DMARC", FactDNS, FactContent):
+	case enforces && s.client.isStranger() && s.authenticationStep(s.rules()) != nil && supposed.suppose("DMARC", FactDNS, FactContent):
 		return &Refusal{Setting: "senderAuthentication"}
 	case len(spec.GetMilters()) > 0 && supposed.suppose("milters", FactMilters):
 		return &Refusal{Setting: "milters"}
@@ -312,7 +312,7 @@ func (c *mockClient) refusedElsewhere(s *session) *Refusal {
 	return nil
 }
 
-func dropped(setting, reason string) *Refusal {
+func droppedRefusal(setting, reason string) *Refusal {
 	return &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"the message is dropped"}}, Reason: reason, Setting: setting}
 }
 
@@ -323,18 +323,18 @@ func refusalBy(setting string, err error) *Refusal {
 	return &Refusal{Reply: mail.Reply{Code: d.Code, Status: status, Lines: []string{d.Message}}, Reason: d.reason, Setting: cmp.Or(setting, d.setting)}
 }
 
-// supposedForecast stands in for the precheck while a fact that it needs is open.
-type supposedForecast struct {
+// supposedPrecheck stands in for the precheck while a fact that it needs is open.
+type supposedPrecheck struct {
 	*suppositions
 	fact string
 }
 
-func (f supposedForecast) Recipient(mail.Address) *mail.Outcome {
+func (f supposedPrecheck) Recipient(mail.Address) *mail.Outcome {
 	if !f.suppose("precheck", f.fact) {
 		return nil
 	}
 	return new(mail.Fail(mail.StatusNoPermission, supposedText))
 }
 
-func (supposedForecast) Oversize(mail.Address, int64) *mail.Outcome { return nil }
-func (supposedForecast) Counts() bool                               { return false }
+func (supposedPrecheck) Oversize(mail.Address, int64) *mail.Outcome { return nil }
+func (supposedPrecheck) Counts() bool                               { return false }

@@ -28,14 +28,14 @@ func newDisplayNames(d *directoryv1.DisplayNames) displayNames {
 
 // concerns says whether a message of the client may be changed at all. What
 // another node hands over was done there.
-func (d displayNames) concern(c client, trusted bool) bool {
-	return !c.node && (d.fields(c, trusted) != displayNames{})
+func (d displayNames) appliesTo(c client, trusted bool) bool {
+	return !c.isNode && (d.forClient(c, trusted) != displayNames{})
 }
 
-// fields is what is resolved for a client: a stranger's word on who he is does
+// forClient is what is resolved for a client: a stranger's word on who he is does
 // not count, unless the settings say so.
-func (d displayNames) fields(c client, trusted bool) displayNames {
-	if c.stranger() && !trusted && !d.anonymous {
+func (d displayNames) forClient(c client, trusted bool) displayNames {
+	if c.isStranger() && !trusted && !d.anonymous {
 		d.from, d.replyTo = false, false
 	}
 	d.anonymous = false
@@ -59,11 +59,11 @@ func (d displayNames) resolves(field string) bool {
 // longer one nothing is changed.
 const maxNamedHeader = 128 << 10
 
-// nameOf gives the display name of an address, "" if it has none.
-type nameOf func(mail.Address) string
+// displayNameFunc gives the display name of an address, "" if it has none.
+type displayNameFunc func(mail.Address) string
 
 // resolveNames gives content with display names in its header.
-func (d displayNames) resolveNames(content io.Reader, name nameOf) io.Reader {
+func (d displayNames) resolveNames(content io.Reader, name displayNameFunc) io.Reader {
 	return rewriteHeader(content, func(field, value string) (string, bool) {
 		if !d.resolves(field) {
 			return "", false
@@ -85,7 +85,7 @@ func rewriteHeader(content io.Reader, edit fieldEdit) io.Reader {
 		head.Write(line)
 		switch {
 		case err != nil && err != io.EOF && !errors.Is(err, bufio.ErrBufferFull):
-			return io.MultiReader(&head, failing{err})
+			return io.MultiReader(&head, failingReader{err})
 		case head.Len() >= maxNamedHeader:
 			return io.MultiReader(&head, in)
 		case errors.Is(err, bufio.ErrBufferFull):
@@ -96,9 +96,9 @@ func rewriteHeader(content io.Reader, edit fieldEdit) io.Reader {
 	}
 }
 
-type failing struct{ err error }
+type failingReader struct{ err error }
 
-func (f failing) Read([]byte) (int, error) { return 0, f.err }
+func (f failingReader) Read([]byte) (int, error) { return 0, f.err }
 
 func isBlank(line []byte) bool { return len(bytes.TrimRight(line, "\r\n")) == 0 }
 
@@ -132,7 +132,7 @@ func fieldEnd(h []byte) int {
 }
 
 // nameList writes the addresses of a field with their display names.
-func nameList(value string, name nameOf) (string, bool) {
+func nameList(value string, name displayNameFunc) (string, bool) {
 	return rewriteList(value, func(m header.Mailbox) header.Mailbox {
 		m.Name = cmp.Or(name(m.Address), m.Name)
 		return m

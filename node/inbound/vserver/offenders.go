@@ -36,9 +36,9 @@ const (
 
 // offenders are the recent offenders of one kind. The zero value is ready for use.
 type offenders struct {
-	mu    sync.Mutex
-	all   map[[3]string]Offender
-	swept time.Time
+	mu        sync.Mutex
+	all       map[[3]string]Offender
+	lastSweep time.Time
 }
 
 // note records mail above a limit, and says whether the offender is new.
@@ -48,7 +48,7 @@ func (l *offenders) note(o Offender, now time.Time) bool {
 	if l.all == nil {
 		l.all = map[[3]string]Offender{}
 	}
-	if now.Sub(l.swept) > time.Second {
+	if now.Sub(l.lastSweep) > time.Second {
 		l.sweep(now)
 	}
 	key := [3]string{o.VirtualServer, o.Name, o.Action}
@@ -62,7 +62,7 @@ func (l *offenders) note(o Offender, now time.Time) bool {
 }
 
 func (l *offenders) sweep(now time.Time) {
-	l.swept = now
+	l.lastSweep = now
 	maps.DeleteFunc(l.all, func(_ [3]string, o Offender) bool { return now.Sub(o.Last) >= OffenderLasts })
 }
 

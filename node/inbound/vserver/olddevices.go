@@ -32,8 +32,8 @@ func oldDialogue(spec *directoryv1.OldDevices) smtpd.OldDevices {
 	}
 }
 
-// oldDevices gives the engine's part of oldDevices.
-func (v *virtual) oldDevices(spec *directoryv1.OldDevices, fqdn string, own *certificates, acme []string) (smtpd.OldDevices, error) {
+// oldDevicesConfig gives the engine's part of oldDevices.
+func (v *virtual) oldDevicesConfig(spec *directoryv1.OldDevices, fqdn string, own *certificates, acme []string) (smtpd.OldDevices, error) {
 	old := oldDialogue(spec)
 	if !spec.GetTls() {
 		return old, nil
@@ -44,7 +44,7 @@ func (v *virtual) oldDevices(spec *directoryv1.OldDevices, fqdn string, own *cer
 	}
 	old.Certificate = func(hello *tls.ClientHelloInfo) *tls.Certificate {
 		var fit []publicCertificate
-		for _, c := range v.public(own, acme) {
+		for _, c := range v.ownCertificates(own, acme) {
 			if _, ok := c.PrivateKey.(*rsa.PrivateKey); ok {
 				fit = append(fit, c)
 			}
@@ -52,7 +52,7 @@ func (v *virtual) oldDevices(spec *directoryv1.OldDevices, fqdn string, own *cer
 		if len(fit) == 0 {
 			return made
 		}
-		return choose(fit, hello)
+		return chooseCertificate(fit, hello)
 	}
 	return old, nil
 }
@@ -100,7 +100,7 @@ func (s *session) withDomains(content io.Reader, old *directoryv1.OldDevices) io
 		switch f := strings.ToLower(field); {
 		case f == "from" || f == "sender" || f == "reply-to":
 			domain = old.GetSenderDomain()
-		case (f == "to" || f == "cc") && s.complete:
+		case (f == "to" || f == "cc") && s.completesHeader:
 			domain, used = old.GetRecipientDomain(), smtpd.NoRecipientDomain
 		}
 		if domain == "" {
@@ -109,7 +109,7 @@ func (s *session) withDomains(content io.Reader, old *directoryv1.OldDevices) io
 		value = strings.TrimSpace(value)
 		whole := header.Qualify(value, mail.DomainKey(domain))
 		if whole != value {
-			s.allowed |= used
+			s.headerAllowances |= used
 		}
 		return whole, whole != value
 	})
@@ -143,18 +143,18 @@ func (v *virtual) countOldDevice(c *smtpd.Conn, used smtpd.Allowances, counts *t
 
 // countAllowances counts an accepted message for the allowances that it has needed.
 func (s *session) countAllowances() {
-	if used := s.allowed | s.conn.Allowances(); used != 0 {
+	if used := s.headerAllowances | s.conn.Allowances(); used != 0 {
 		s.v.countOldDevice(s.conn, used, &trackingv1.TopCounts{Messages: 1, Recipients: int64(len(s.env.Recipients)), Bytes: s.env.Size})
 	}
 }
 
 // cureFor says how an administrator lets in a client that lacks an allowance.
 func (v *virtual) cureFor(lacks smtpd.Allowances) string {
-	if lacks == smtpd.OldTLS && v.rules.Load().old.GetTls() {
+	if lacks == smtpd.OldTLS && v.rules.Load().oldDevices.GetTls() {
 		return "oldDevices.tls is not enough for this device; turn TLS off in the device, or hide STARTTLS with protocol.without"
 	}
 	for _, a := range allowances() {
-		if a.Allowances == lacks && v.rules.Load().listed {
+		if a.Allowances == lacks && v.rules.Load().onlyListedClients {
 			return fmt.Sprintf("to allow this, add oldDevices: {%s} to VirtualServer/%s", a.setting, v.name)
 		}
 		if a.Allowances == lacks {
@@ -164,8 +164,8 @@ func (v *virtual) cureFor(lacks smtpd.Allowances) string {
 	return ""
 }
 
-// refusedOldDevice logs and counts a client that lacked an allowance.
-func (v *virtual) refusedOldDevice(c *smtpd.Conn, x smtpd.Exchange) {
+// logOldDeviceRefusal logs and counts a client that lacked an allowance.
+func (v *virtual) logOldDeviceRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 	v.metrics.refused.WithLabelValues(v.name, reasonOldDevice).Inc()
 	v.log.Info("smtp_old_device_refused", zap.Stringer("client", c.RemoteAddr()), zap.String("reason", reasonOldDevice),
 		zap.String("setting", settingOldDevices), zap.String("error", strings.TrimSpace(x.Reply)), zap.String("cure", v.cureFor(x.Lacks)))
@@ -174,7 +174,7 @@ func (v *virtual) refusedOldDevice(c *smtpd.Conn, x smtpd.Exchange) {
 // countRefusedDevice adds a refusal to `top devices`: under the allowance that the client lacked, or
 // else under the reply and the step.
 func (v *virtual) countRefusedDevice(c *smtpd.Conn, x smtpd.Exchange, e *mail.Event) {
-	if !v.mayBeDevice(c) {
+	if !v.isPossibleDevice(c) {
 		return
 	}
 	counts := &trackingv1.TopCounts{Refused: 1}
@@ -189,12 +189,12 @@ func (v *virtual) countRefusedDevice(c *smtpd.Conn, x smtpd.Exchange, e *mail.Ev
 	v.deps.Top(trackingv1.TopTableKind_TOP_TABLE_KIND_DEVICES, c.ClientIP().String()+": "+what, counts)
 }
 
-// mayBeDevice is false for nodes, and for the strangers on the Internet, whose port scans would hide the devices.
-func (v *virtual) mayBeDevice(c *smtpd.Conn) bool {
-	if s := sessionOf(c); s != nil && !s.client.stranger() {
-		return !s.client.node
+// isPossibleDevice is false for nodes, and for the strangers on the Internet, whose port scans would hide the devices.
+func (v *virtual) isPossibleDevice(c *smtpd.Conn) bool {
+	if s := sessionOf(c); s != nil && !s.client.isStranger() {
+		return !s.client.isNode
 	}
 	ip, r := c.ClientIP(), v.rules.Load()
 	relays, _ := r.relay.trusts(client{ip: ip})
-	return relays || r.listed || ip.IsPrivate() || !ip.IsGlobalUnicast()
+	return relays || r.onlyListedClients || ip.IsPrivate() || !ip.IsGlobalUnicast()
 }

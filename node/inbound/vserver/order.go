@@ -13,9 +13,9 @@ func connectOrder(r *rules) list[arrival] {
 		{"", always, arrival.needOrganization},
 		{"state", r.paused, arrival.refuseWhilePaused},
 		{"drain", r.noIntegrated, arrival.refuseWhileDrained},
-		{"clients", r.listed, arrival.refuseUnlisted},
-		{"connectionControl", r.admission.controls(), arrival.controlConnection},
-		{"preset", r.admission.also != nil, arrival.admitOnlyRelayClients},
+		{"clients", r.onlyListedClients, arrival.refuseUnlisted},
+		{"connectionControl", r.admission.hasConnectionControl(), arrival.controlConnection},
+		{"preset", r.admission.presetClients != nil, arrival.admitOnlyRelayClients},
 		{"rateLimits", r.limitsConnections(), arrival.limitConnectionRate},
 	}
 }
@@ -35,17 +35,17 @@ func mailOrder(r *rules) list[*session] {
 		{"", always, (*session).decideTrust},
 		{"", always, (*session).slowDownStrangers},
 		{"MessageFilter", len(r.filters.list) > 0, (*session).filterSender},
-		{"senderPolicy.refuseOwnDomains", r.sender.refuseOwn, (*session).refuseOwnDomains},
-		{"senderPolicy.refuseNullMx", r.sender.nullMX, (*session).refuseNullMX},
+		{"senderPolicy.refuseOwnDomains", r.sender.refuseOwnDomains, (*session).refuseOwnDomains},
+		{"senderPolicy.refuseNullMx", r.sender.refuseNullMX, (*session).refuseNullMX},
 		{"sendAs", always, (*session).requireOwnSender},
-		{"", r.sender.primary, (*session).usePrimaryAddress},
+		{"", r.sender.usePrimaryAddress, (*session).usePrimaryAddress},
 		{"", always, (*session).openTransaction},
-		{"MailRule", len(r.mailRules) > 0, (*session).screenMail},
+		{"MailRule", len(r.mailRules) > 0, (*session).applyRulesAtMail},
 		{"rateLimits", len(r.rateLimits) > 0, (*session).limitMessageRate},
 		{"", always, (*session).beginPrecheck},
-		{"", r.reverse, (*session).lookUpClientName},
-		{"", len(r.restrictions) > 0, (*session).beginInspection},
-		{"", len(r.lists.lists) > 0, (*session).beginBlockListSearch},
+		{"", r.reverseLookup, (*session).lookUpClientName},
+		{"", len(r.checks) > 0, (*session).beginCheckRun},
+		{"", len(r.blockLists.lists) > 0, (*session).beginBlockListSearch},
 		{"milters", always, (*session).milterMail},
 	}
 }
@@ -54,15 +54,15 @@ func mailOrder(r *rules) list[*session] {
 // overrule an earlier one, so no check, rule or milter can open the relay.
 func rcptOrder(r *rules) list[*session] {
 	return list[*session]{
-		{"relay.only", r.relay.only, (*session).serveOnlyRelayClients},
+		{"relay.only", r.relay.onlyRelayClients, (*session).serveOnlyRelayClients},
 		{settingRefusedRecipients, len(r.recipient.refused) > 0, (*session).filterRecipient},
 		{settingRelay, always, (*session).controlRelay},
 		{"recipientFilter.acceptUnknown", always, (*session).requireKnownRecipient},
 		{settingRelay, always, (*session).refuseSenderRouting},
-		{"blockLists", len(r.lists.lists) > 0, (*session).refuseListedClient},
-		{"MailRule", len(r.mailRules) > 0, (*session).screenRcpt},
+		{"blockLists", len(r.blockLists.lists) > 0, (*session).refuseListedClient},
+		{"MailRule", len(r.mailRules) > 0, (*session).applyRulesAtRcpt},
 		{settingPrecheck, always, (*session).precheckRecipient},
-		{"checks", len(r.restrictions) > 0, (*session).checkRecipient},
+		{"checks", len(r.checks) > 0, (*session).checkRecipient},
 		{"", always, (*session).roomForRecipient},
 		{"rateLimits", len(r.rateLimits) > 0, (*session).limitRecipientRate},
 		{"milters", always, (*session).milterRcpt},
@@ -71,7 +71,7 @@ func rcptOrder(r *rules) list[*session] {
 
 func dataOrder(r *rules) list[*session] {
 	return list[*session]{
-		{"checks", len(r.restrictions) > 0, (*session).checkData},
+		{"checks", len(r.checks) > 0, (*session).checkData},
 	}
 }
 
@@ -80,31 +80,31 @@ func dataOrder(r *rules) list[*session] {
 func contentOrder(r *rules) list[*session] {
 	return list[*session]{
 		{"rateLimits", len(r.rateLimits) > 0, (*session).limitMessageRate},
-		{"checks", len(r.restrictions) > 0, (*session).checkData},
+		{"checks", len(r.checks) > 0, (*session).checkData},
 	}
 }
 
 // contentSteps are the steps that need the whole message, in their order. They are chosen for each
 // message, because a message without any streams to the spool.
 func (s *session) contentSteps(r *rules) (steps []contentStep) {
-	if s.client.node {
+	if s.client.isNode {
 		return nil
 	}
 	if limits := r.fieldLimits(); len(limits) > 0 && !s.env.Scanned {
-		steps = append(steps, withinLimits(limits))
+		steps = append(steps, fieldLimitStep(limits))
 	}
-	if step := s.authentication(r); step != nil { // before any change: signatures are of the message as it came
+	if step := s.authenticationStep(r); step != nil { // before any change: signatures are of the message as it came
 		steps = append(steps, step)
 	}
-	if s.screening != nil && s.screening.open {
-		steps = append(steps, s.screenContent)
+	if s.ruleRun != nil && s.ruleRun.needsContent {
+		steps = append(steps, s.applyRulesToContent)
 	}
-	if s.inspection.needsContent() {
-		steps = append(steps, s.inspection.content)
+	if s.checkRun.needsContent() {
+		steps = append(steps, s.checkRun.checkContent)
 	}
-	rewriting := s.rewriting()
+	rewriting := s.rewriteStep()
 	if len(steps) > 0 || rewriting != nil || s.milters != nil {
-		steps = append(steps, s.ownNames)
+		steps = append(steps, s.applyDirectoryNames)
 	}
 	if rewriting != nil {
 		steps = append(steps, rewriting)

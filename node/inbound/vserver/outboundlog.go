@@ -16,9 +16,9 @@ type outboundLog struct {
 	stop   func() // It ends the listening to the tap.
 }
 
-// followOutbound opens, changes or closes the outbound protocol log. After an error the previous
+// updateOutboundLog opens, changes or closes the outbound protocol log. After an error the previous
 // log continues.
-func (v *virtual) followOutbound(l *directoryv1.ProtocolLog) error {
+func (v *virtual) updateOutboundLog(l *directoryv1.ProtocolLog) error {
 	if !l.GetEnabled() || !l.GetOutbound() || v.deps.Outbound == nil {
 		v.closeOutbound()
 		return nil
@@ -47,6 +47,6 @@ func (v *virtual) followOutbound(l *directoryv1.ProtocolLog) error {
 func (v *virtual) closeOutbound() {
 	if old := v.outbound.Swap(nil); old != nil {
 		old.stop()
-		v.shutLog(old.log)
+		v.closeLog(old.log)
 	}
 }

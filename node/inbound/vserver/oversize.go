@@ -12,17 +12,17 @@ import (
 // accepted, because SMTP has a single reply for all of them.
 type oversizeGuard struct {
 	content    io.Reader
-	forecast   Forecast
+	precheck   Precheck
 	recipients []mail.Address // as the rewrite rules will have them
 	size       int64
 }
 
-// guard returns the content of a transaction, which ends with the refusal if there is one.
-func (g *oversizeGuard) guard(content io.Reader, f Forecast) io.Reader {
+// wrap returns the content of a transaction, which ends with the refusal if there is one.
+func (g *oversizeGuard) wrap(content io.Reader, f Precheck) io.Reader {
 	if f == nil {
 		return content
 	}
-	g.content, g.forecast, g.size = content, f, 0
+	g.content, g.precheck, g.size = content, f, 0
 	return g
 }
 
@@ -49,11 +49,11 @@ func (g *oversizeGuard) refusal() (err error) {
 		return nil
 	}
 	for _, to := range g.recipients {
-		o := g.forecast.Oversize(to, g.size)
+		o := g.precheck.Oversize(to, g.size)
 		if o == nil {
 			return nil
 		}
-		err = bySetting(settingPrecheck, foreseen(*o))
+		err = bySetting(settingPrecheck, denyByPrecheck(*o))
 	}
 	return err
 }

@@ -11,7 +11,7 @@ import (
 
 // narrowWay foresees that no recipient can get a message of over a size.
 type narrowWay struct {
-	Forecast
+	Precheck
 	limit int64
 }
 
@@ -35,7 +35,7 @@ func TestOversizeIsRefusedHoweverTheContentIsTaken(t *testing.T) {
 	} {
 		for size, refused := range map[int64]bool{limit: false, limit + 1: true} {
 			g := oversizeGuard{recipients: make([]mail.Address, 1)}
-			n, err := take(g.guard(bytes.NewReader(make([]byte, size)), narrowWay{limit: limit}))
+			n, err := take(g.wrap(bytes.NewReader(make([]byte, size)), narrowWay{limit: limit}))
 			if n != size || (err != nil) != refused {
 				t.Errorf("%s: took %d of %d bytes with error %v, want refused: %v", name, n, size, err, refused)
 			}
@@ -48,13 +48,13 @@ func TestTheGuardNeedsNoBuffer(t *testing.T) {
 	var (
 		g       oversizeGuard
 		content bytes.Reader
-		way     Forecast  = narrowWay{}
+		way     Precheck  = narrowWay{}
 		spool   io.Writer = struct{ io.Writer }{io.Discard}
 	)
 	message := []byte("Subject: small\r\n\r\n")
 	if n := testing.AllocsPerRun(10, func() {
 		content.Reset(message)
-		io.Copy(spool, g.guard(&content, way))
+		io.Copy(spool, g.wrap(&content, way))
 	}); n != 0 {
 		t.Errorf("%v allocations for each message", n)
 	}

@@ -33,7 +33,7 @@ func newPolicyService(spec *directoryv1.PolicyService) *policyService {
 	if spec == nil {
 		return nil
 	}
-	p := &policyService{timeout: cmp.Or(spec.GetTimeout().AsDuration(), defaultPolicyTimeout), onFailure: misconfigured(), context: spec.GetContext()}
+	p := &policyService{timeout: cmp.Or(spec.GetTimeout().AsDuration(), defaultPolicyTimeout), onFailure: misconfiguredAction(), context: spec.GetContext()}
 	p.Network, p.Address, _ = directory.MilterAddress(spec.GetAddress())
 	if a, err := access.Parse(spec.GetDefaultAction()); err == nil {
 		p.onFailure = a
@@ -41,43 +41,43 @@ func newPolicyService(spec *directoryv1.PolicyService) *policyService {
 	return p
 }
 
-// misconfigured makes the client keep its mail until the administrator has mended the fault.
-func misconfigured() access.Action {
+// misconfiguredAction makes the client keep its mail until the administrator has mended the fault.
+func misconfiguredAction() access.Action {
 	return access.Action{Verb: access.Reject, Code: 451, Status: mail.Status{Class: 4, Subject: 3, Detail: 5}, Text: "Server configuration problem"}
 }
 
 // askPolicy defers the mail after an unknown action even if defaultAction is DUNNO, because the
 // service is working and may have meant a refusal.
-func (in *inspection) askPolicy(r *restriction) finding {
-	s, p := in.s, r.service
+func (run *checkRun) askPolicy(chk *check) finding {
+	s, p := run.s, chk.service
 	if s.v.supposed != nil {
-		return s.v.supposed.policy(r)
+		return s.v.supposed.policy(chk)
 	}
-	request := in.request(p)
+	request := run.policyRequest(p)
 	ctx, cancel := context.WithTimeout(s.conn.Context(), p.timeout)
 	defer cancel()
 	a, err := s.v.policies.Ask(ctx, p.Service, request)
 	if err == nil {
-		return in.worded(r, a, reasonPolicy)
+		return run.findingFor(chk, a, reasonPolicy)
 	}
-	s.log.Warn("policy_service_failed", zap.String("check", r.name), zap.String("address", p.Address), zap.Error(err))
+	s.log.Warn("policy_service_failed", zap.String("check", chk.name), zap.String("address", p.Address), zap.Error(err))
 	if a = p.onFailure; errors.Is(err, policy.ErrAction) {
-		a = misconfigured()
+		a = misconfiguredAction()
 	}
-	f := in.worded(r, a, reasonPolicyDown)
+	f := run.findingFor(chk, a, reasonPolicyDown)
 	f.cause = fmt.Errorf("policy service %s: %w", p.Address, err)
 	return f
 }
 
-// request has the attributes of Postfix's SMTPD_POLICY_README. Services expect all of them, also
+// policyRequest has the attributes of Postfix's SMTPD_POLICY_README. Services expect all of them, also
 // those without a value.
-func (in *inspection) request(p *policyService) policy.Request {
-	s := in.s
+func (run *checkRun) policyRequest(p *policyService) policy.Request {
+	s := run.s
 	c := s.milterClient(s.rules())
 	state, recipients, protocol := "RCPT", 0, "SMTP"
-	if in.stage == stageData {
+	if run.stage == stageData {
 		state, recipients = "DATA", len(s.env.Recipients)
-	} else if in.stage == stageEnd {
+	} else if run.stage == stageEnd {
 		state, recipients = "END-OF-MESSAGE", len(s.env.Recipients)
 	}
 	if s.conn.Extended() {
@@ -93,10 +93,10 @@ func (in *inspection) request(p *policyService) policy.Request {
 	return policy.Request{
 		{"protocol_state", state}, {"protocol_name", protocol},
 		{"client_address", s.client.ip.String()}, {"client_port", strconv.Itoa(int(c.Address.Port()))},
-		{"client_name", cmp.Or(c.Name, "unknown")}, {"reverse_client_name", cmp.Or(s.client.host.reverse, "unknown")},
+		{"client_name", cmp.Or(c.Name, "unknown")}, {"reverse_client_name", cmp.Or(s.client.host.reverseName, "unknown")},
 		{"server_address", c.Local.Addr().Unmap().String()}, {"server_port", strconv.Itoa(int(c.Local.Port()))},
-		{"helo_name", c.Helo}, {"sender", s.env.From.String()}, {"recipient", in.Recipient.String()}, {"recipient_count", strconv.Itoa(recipients)},
-		{"queue_id", ""}, {"instance", in.instance.String()}, {"size", strconv.FormatInt(in.size, 10)}, {"etrn_domain", ""}, {"stress", ""},
+		{"helo_name", c.Helo}, {"sender", s.env.From.String()}, {"recipient", run.Recipient.String()}, {"recipient_count", strconv.Itoa(recipients)},
+		{"queue_id", ""}, {"instance", run.instance.String()}, {"size", strconv.FormatInt(run.size, 10)}, {"etrn_domain", ""}, {"stress", ""},
 		{"sasl_method", c.Mechanism}, {"sasl_username", s.client.account}, {"sasl_sender", ""},
 		{"ccert_subject", c.Subject}, {"ccert_issuer", c.Issuer}, {"ccert_fingerprint", ""}, {"ccert_pubkey_fingerprint", ""},
 		{"encryption_protocol", version}, {"encryption_cipher", cipher}, {"encryption_keysize", bits},

@@ -20,24 +20,24 @@ const (
 // Screen implements smtpd.Screener. It delays the greeting only for a client that a check of the defect pregreet may concern.
 func (v *virtual) Screen(c *smtpd.Conn) {
 	r := v.rules.Load()
-	tests := func(k restriction) bool {
-		return slices.Contains(k.defects, directoryv1.Defect_DEFECT_PREGREET) && k.match.Judge(newcomer{r, v.clientOf(c)}) != filter.No
+	tests := func(chk check) bool {
+		return slices.Contains(chk.defects, directoryv1.Defect_DEFECT_PREGREET) && chk.match.Judge(ungreetedClient{r, v.clientOf(c)}) != filter.No
 	}
 	ip := c.ClientIP()
-	if slices.ContainsFunc(r.restrictions, tests) && !v.patient.has(ip, time.Now()) && !v.nodes.has(ip) && c.Pause(greetPause) {
+	if slices.ContainsFunc(r.checks, tests) && !v.patient.has(ip, time.Now()) && !v.nodes.has(ip) && c.Pause(greetPause) {
 		v.patient.add(ip, time.Now())
 	}
 }
 
-// newcomer is the filter.Record of a client that has said nothing yet.
-type newcomer struct {
+// ungreetedClient is the filter.Record of a client that has said nothing yet.
+type ungreetedClient struct {
 	rules  *rules
 	client client
 }
 
-func (newcomer) Number(filter.Field) (int64, bool) { return 0, false }
+func (ungreetedClient) Number(filter.Field) (int64, bool) { return 0, false }
 
-func (n newcomer) Text(f filter.Field) ([]string, bool) {
+func (n ungreetedClient) Text(f filter.Field) ([]string, bool) {
 	switch f {
 	case filter.Client:
 		return []string{n.client.ip.String()}, true

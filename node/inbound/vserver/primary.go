@@ -15,7 +15,7 @@ func primaryOf(dir Directory, a mail.Address, utf8 bool) (mail.Address, error) {
 	if a.IsZero() || a.Local == "*" {
 		return a, nil
 	}
-	o, key, err := owner(dir, a)
+	o, key, err := holderOf(dir, a)
 	first, ok := directory.ReplyAddress(o)
 	if err != nil || !ok || o.GetRecipient().GetMailbox() == nil || first.Key() == key {
 		return a, err
@@ -30,7 +30,7 @@ func primaryOf(dir Directory, a mail.Address, utf8 bool) (mail.Address, error) {
 		return first, nil
 	}
 	tagged := mail.Address{Local: first.Local + a.Local[n:], Domain: first.Domain}
-	if _, key, err = owner(dir, tagged); key == first.Key() {
+	if _, key, err = holderOf(dir, tagged); key == first.Key() {
 		return tagged, err
 	}
 	return first, err

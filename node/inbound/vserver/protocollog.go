@@ -58,18 +58,18 @@ func sameLog(a, b w3clog.Config) bool {
 	return fields && a.Folder == b.Folder && a.Rotation == b.Rotation && a.MaxSize == b.MaxSize && a.Keep == b.Keep
 }
 
-// follow opens, changes or closes the protocol log. One that cannot be written
+// updateProtocolLogs opens, changes or closes the protocol log. One that cannot be written
 // is a fault, and no reason to refuse mail; the one before goes on.
-func (v *virtual) follow(l *directoryv1.ProtocolLog) {
-	v.logFault = v.followOutbound(l)
-	old := v.protocol.Load()
+func (v *virtual) updateProtocolLogs(l *directoryv1.ProtocolLog) {
+	v.logFault = v.updateOutboundLog(l)
+	old := v.protocolLog.Load()
 	if !l.GetEnabled() {
-		v.protocol.Store(nil)
-		v.shutLog(old)
+		v.protocolLog.Store(nil)
+		v.closeLog(old)
 		return
 	}
 	c := logConfig(l, v.deps.Data, v.name)
-	if old != nil && sameLog(v.logged, c) {
+	if old != nil && sameLog(v.protocolConfig, c) {
 		return
 	}
 	next, err := w3clog.Open(c, time.Now, v.log)
@@ -77,14 +77,14 @@ func (v *virtual) follow(l *directoryv1.ProtocolLog) {
 		v.logFault = err
 		return
 	}
-	v.logged = c
-	v.protocol.Store(next)
-	v.shutLog(old)
+	v.protocolConfig = c
+	v.protocolLog.Store(next)
+	v.closeLog(old)
 }
 
 // writeFault is why the open log loses records now.
 func (v *virtual) writeFault() (err error) {
-	if l := v.protocol.Load(); l != nil {
+	if l := v.protocolLog.Load(); l != nil {
 		err = l.Fault()
 	}
 	if l := v.outbound.Load(); l != nil && err == nil {
@@ -93,7 +93,7 @@ func (v *virtual) writeFault() (err error) {
 	return err
 }
 
-func (v *virtual) shutLog(l *w3clog.Log) {
+func (v *virtual) closeLog(l *w3clog.Log) {
 	if l != nil {
 		if err := l.Close(); err != nil {
 			v.log.Error("protocol_log_failed", zap.Error(err))
@@ -114,10 +114,10 @@ func (v *virtual) Observe(c *smtpd.Conn, e smtpd.Exchange) {
 		return
 	}
 	if v.log.Core().Enabled(zap.DebugLevel) {
-		v.log.Debug("smtp_command", zap.Stringer("client", c.RemoteAddr()), zap.String("command", shown(e)),
+		v.log.Debug("smtp_command", zap.Stringer("client", c.RemoteAddr()), zap.String("command", maskedCommand(e)),
 			zap.Int("code", e.Code), zap.Duration("took", e.Took))
 	}
-	l := v.protocol.Load()
+	l := v.protocolLog.Load()
 	if l == nil || e.Verb == "" && e.Code == 220 {
 		return
 	}
@@ -128,8 +128,8 @@ func (v *virtual) Observe(c *smtpd.Conn, e smtpd.Exchange) {
 	})
 }
 
-// shown is the command of an exchange as every reader of the log may see it.
-func shown(e smtpd.Exchange) string {
+// maskedCommand is the command of an exchange as every reader of the log may see it.
+func maskedCommand(e smtpd.Exchange) string {
 	if e.Verb == "" {
 		return "CONNECT"
 	}

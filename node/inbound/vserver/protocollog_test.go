@@ -135,7 +135,7 @@ func TestLogThatFailsLater(t *testing.T) {
 	for range 10 { // past maxSize
 		p.say("NOOP", "250")
 	}
-	s.set.lookAtLogs() // as Run does each second
+	s.set.pollLogFaults() // as Run does each second
 	if st := s.set.Status()[0]; st.State != StateDegraded || !strings.Contains(st.Reason, "protocol log: ") {
 		t.Errorf("%+v", st)
 	}
@@ -143,7 +143,7 @@ func TestLogThatFailsLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.say("NOOP again", "250")
-	s.set.lookAtLogs()
+	s.set.pollLogFaults()
 	if st := s.set.Status()[0]; st.State != StateRunning || st.Reason != "" {
 		t.Errorf("%+v", st)
 	}

@@ -284,7 +284,7 @@ func newStage(t *testing.T, settings, other string) *stage {
 		Full:      func() bool { return slices.Contains(s.troubles, "disk full") },
 		Copies:    func(mail.GUID) bool { return !slices.Contains(s.troubles, "no second copy") },
 		Slow:      func() bool { return slices.Contains(s.troubles, "slow") },
-		Precheck:  func(*mail.Envelope, int64) Forecast { return fullMailbox{} },
+		Precheck:  func(*mail.Envelope, int64) Precheck { return fullMailbox{} },
 		Milters:   milter.NewSet(milter.Config{Directory: s.book.Config, Server: "paris-1", Dial: s.milter.Dial, Sender: ours, Recipient: ours}),
 		Refused:   func(e mail.Event) { s.refusal = e },
 		Discarded: func(*mail.Envelope, []mail.Recipient, string) {},
@@ -302,7 +302,7 @@ func (s *stage) configure(b *book) {
 	e := b.conf.VirtualServers()[0]
 	r := newRules(e, b.conf)
 	s.v.rules.Store(r)
-	engine := r.engine(e.Spec)
+	engine := r.engineConfig(e.Spec)
 	engine.TLSRequired = false // the engine does not know of the TLS that signingIn pretends
 	s.v.engine.SetConfig(engine)
 }
@@ -328,7 +328,7 @@ func (b signingIn) NewSession(c *smtpd.Conn) (smtpd.Session, error) {
 	if v.TLS {
 		s.cipher = "TLS"
 	}
-	s.client.node = v.Way == byNode
+	s.client.isNode = v.Way == byNode
 	if account, ok := b.deps.Directory.Config().Account(v.Account); ok {
 		s.loginAs(account)
 	}

@@ -104,8 +104,8 @@ func newRates() *rates {
 // metering is what the rate limits know of the open transaction.
 type metering struct {
 	tickets [rateKeys]ratelimit.Ticket
-	// above are the limits that the transaction has exceeded without being deferred.
-	above []Offender
+	// exceeded are the limits that the transaction has exceeded without being deferred.
+	exceeded []Offender
 }
 
 // rateName returns the name under which the session's mail is counted, or "" if there is none. An
@@ -122,11 +122,11 @@ func (s *session) rateName(per int) string {
 	return ""
 }
 
-// withinRate reserves the open message with so many recipients, or defers it. Each step of a
+// reserveRate reserves the open message with so many recipients, or defers it. Each step of a
 // transaction calls it, so a new limit also holds for transactions that were opened before. Mail from
 // nodes and scanners was counted when it entered, and fetched mail is not its provider's own.
-func (s *session) withinRate(r *rules, recipients int) error {
-	if len(r.rateLimits) == 0 || s.client.node || s.env.Scanned || s.conn.Turned() {
+func (s *session) reserveRate(r *rules, recipients int) error {
+	if len(r.rateLimits) == 0 || s.client.isNode || s.env.Scanned || s.conn.Turned() {
 		return nil
 	}
 	if s.metering == nil {
@@ -135,20 +135,20 @@ func (s *session) withinRate(r *rules, recipients int) error {
 	var above []Offender
 	before := s.metering.tickets
 	for per := range rateKeys {
-		over := s.reserve(r, per, recipients)
+		over := s.reserveAtMeter(r, per, recipients)
 		if i := slices.IndexFunc(over, func(o Offender) bool { return o.Action == RateDefer }); i >= 0 {
 			for earlier := range per {
 				s.v.rates.meters[earlier].Lower(&s.metering.tickets[earlier], before[earlier].Amount)
 			}
-			s.exceeded(over[i], &trackingv1.TopCounts{Refused: 1})
+			s.reportOffender(over[i], &trackingv1.TopCounts{Refused: 1})
 			return deny(reasonRate, 450, mail.Status{Class: 4, Subject: 7, Detail: 1}, "Rate limit exceeded: this %s may send %s, try again later",
 				over[i].Per, over[i].Limit)
 		}
 		above = append(above, over...)
 	}
 	for _, o := range above {
-		if !slices.ContainsFunc(s.metering.above, func(p Offender) bool { return p.Per == o.Per && p.Action == o.Action }) {
-			s.metering.above = append(s.metering.above, o)
+		if !slices.ContainsFunc(s.metering.exceeded, func(p Offender) bool { return p.Per == o.Per && p.Action == o.Action }) {
+			s.metering.exceeded = append(s.metering.exceeded, o)
 		}
 	}
 	return nil
@@ -158,8 +158,8 @@ func (r *rules) limitsConnections() bool {
 	return slices.ContainsFunc(r.rateLimits, func(l rateLimit) bool { return l.connections > 0 })
 }
 
-// withinConnectionRate counts a new connection, or refuses it.
-func (v *virtual) withinConnectionRate(r *rules, c *smtpd.Conn) (err error) {
+// countConnection counts a new connection, or refuses it.
+func (v *virtual) countConnection(r *rules, c *smtpd.Conn) (err error) {
 	if !r.limitsConnections() || v.nodes.has(c.ClientIP()) {
 		return nil
 	}
@@ -183,14 +183,14 @@ func (v *virtual) withinConnectionRate(r *rules, c *smtpd.Conn) (err error) {
 			counts.Refused = 1
 			err = deny(reasonRate, 421, mail.Status{Class: 4, Subject: 7}, "Rate limit exceeded: this client may open %s, try again later", limit)
 		}
-		s.exceeded(Offender{VirtualServer: v.name, Per: "client", Name: name, Action: actions[e.Limit], Limit: limit, key: perClient}, counts)
+		s.reportOffender(Offender{VirtualServer: v.name, Per: "client", Name: name, Action: actions[e.Limit], Limit: limit, key: perClient}, counts)
 	}
 	v.rates.connections.Settle(&ticket, true, time.Now())
 	return err
 }
 
-// reserve asks one meter, and returns the limits that are exceeded.
-func (s *session) reserve(r *rules, per, recipients int) (over []Offender) {
+// reserveAtMeter asks one meter, and returns the limits that are exceeded.
+func (s *session) reserveAtMeter(r *rules, per, recipients int) (over []Offender) {
 	var limits []ratelimit.Limit
 	var actions []string
 	for i := range r.rateLimits {
@@ -225,7 +225,7 @@ func (s *session) holdAboveRate() {
 	if s.metering == nil {
 		return
 	}
-	for _, o := range s.metering.above {
+	for _, o := range s.metering.exceeded {
 		if o.Action != RateHold {
 			continue
 		}
@@ -249,18 +249,18 @@ func (s *session) settleRate(accepted bool) {
 	if !accepted {
 		return
 	}
-	for _, o := range m.above {
+	for _, o := range m.exceeded {
 		reason := reasonRateHold
 		if o.Action == RateDryRun {
 			reason = reasonRateDry
 		}
 		s.v.metrics.refused.WithLabelValues(s.v.name, reason).Inc()
-		s.exceeded(o, &trackingv1.TopCounts{Messages: 1, Recipients: int64(len(s.env.Recipients)), Bytes: s.env.Size})
+		s.reportOffender(o, &trackingv1.TopCounts{Messages: 1, Recipients: int64(len(s.env.Recipients)), Bytes: s.env.Size})
 	}
 }
 
-// exceeded tells the administrator of mail above a limit.
-func (s *session) exceeded(o Offender, counts *trackingv1.TopCounts) {
+// reportOffender tells the administrator of mail above a limit.
+func (s *session) reportOffender(o Offender, counts *trackingv1.TopCounts) {
 	s.v.deps.Top(trackingv1.TopTableKind_TOP_TABLE_KIND_LIMITS, fmt.Sprintf("%s %s: %s (%s)", o.Per, o.Name, o.Limit, o.Action), counts)
 	if s.v.rates.offenders[o.key].note(o, time.Now()) {
 		s.log.Warn("rate_limit_exceeded", zap.String("per", o.Per), zap.String("account", s.client.account),

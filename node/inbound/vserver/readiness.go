@@ -13,30 +13,30 @@ type Readiness struct {
 	Clients, Nodes string
 }
 
-// gate is a virtual server as a new connection would find it.
-type gate struct {
-	name    string
-	stopped bool
-	open    *virtual // nil: nothing listens
+// listenState is a virtual server as a new connection would find it.
+type listenState struct {
+	name      string
+	stopped   bool
+	listening *virtual // nil: nothing listens
 }
 
-// noteGates records what listens. Readiness reads that record without the Set's lock, which is held
+// publishListenStates records what listens. Readiness reads that record without the Set's lock, which is held
 // while files are read from a disk that may hang.
-func (s *Set) noteGates(all []directory.VirtualServer) {
-	gates := make([]gate, len(all))
-	for i, e := range all {
-		gates[i] = gate{name: e.Name, stopped: s.status[e.Name].State == StateStopped}
-		if v := s.running[e.GUID]; v != nil && len(v.listeners) > 0 {
-			gates[i].open = v
+func (s *Set) publishListenStates(all []directory.VirtualServer) {
+	gates := make([]listenState, len(all))
+	for i, settings := range all {
+		gates[i] = listenState{name: settings.Name, stopped: s.status[settings.Name].State == StateStopped}
+		if v := s.running[settings.GUID]; v != nil && len(v.listeners) > 0 {
+			gates[i].listening = v
 		}
 	}
-	s.gates.Store(&gates)
+	s.listenStates.Store(&gates)
 }
 
 // Readiness has an entry for each virtual server of the node. It reads the rules and asks the
 // dependencies by which sessions refuse. The caller knows the spool and the back pressure itself.
 func (s *Set) Readiness() []Readiness {
-	gates := s.gates.Load()
+	gates := s.listenStates.Load()
 	if gates == nil {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (s *Set) Readiness() []Readiness {
 	for i, g := range *gates {
 		why := s.refusesAll(g)
 		all[i] = Readiness{VirtualServer: g.name, Clients: why, Nodes: why}
-		if s.deps.drained() {
+		if s.deps.isDrained() {
 			all[i].Clients = "the node is drained"
 		}
 	}
@@ -52,14 +52,14 @@ func (s *Set) Readiness() []Readiness {
 }
 
 // refusesAll says why a virtual server refuses both clients and nodes, or is empty.
-func (s *Set) refusesAll(g gate) string {
+func (s *Set) refusesAll(g listenState) string {
 	switch {
-	case g.open == nil && g.stopped:
+	case g.listening == nil && g.stopped:
 		return phrase.VirtualServerStopped
-	case g.open == nil:
+	case g.listening == nil:
 		return phrase.VirtualServerFailed
 	}
-	r := g.open.rules.Load()
+	r := g.listening.rules.Load()
 	switch {
 	case !s.deps.Directory.Config().HasOrganization():
 		return "the configuration is missing"

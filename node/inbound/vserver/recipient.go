@@ -12,18 +12,18 @@ import (
 
 type recipientRules struct {
 	refused addressSet
-	// unknown recipients of domains that are ours alone are let in: another host
+	// acceptUnknown recipients of domains that are ours alone are let in: another host
 	// takes them, or a report tells their senders later.
-	unknown bool
-	tarpit  time.Duration
+	acceptUnknown bool
+	tarpit        time.Duration
 }
 
 func newRecipientRules(v *directoryv1.VirtualServer) recipientRules {
 	f := v.GetRecipientFilter()
 	return recipientRules{
-		refused: newAddressSet(f.GetRefused()),
-		unknown: f.GetAcceptUnknown() || v.GetUnresolvedHost() != "",
-		tarpit:  f.GetTarpit().AsDuration(),
+		refused:       newAddressSet(f.GetRefused()),
+		acceptUnknown: f.GetAcceptUnknown() || v.GetUnresolvedHost() != "",
+		tarpit:        f.GetTarpit().AsDuration(),
 	}
 }
 
@@ -42,14 +42,14 @@ func (r *rules) accept(dir Directory, c client, a mail.Address) error {
 
 // filterRecipient applies recipientFilter.refused. The engine lets only postmaster come without a domain.
 func (r *rules) filterRecipient(dir Directory, c client, a mail.Address) error {
-	if a.Domain == "" || !c.stranger() {
+	if a.Domain == "" || !c.isStranger() {
 		return nil
 	}
 	switch refused, err := r.recipient.refused.covers(dir, a); {
 	case err != nil:
-		return directoryDown(err)
+		return denyDirectoryDown(err)
 	case refused:
-		return recipientDenied(a)
+		return denyFilteredRecipient(a)
 	}
 	return nil
 }
@@ -60,7 +60,7 @@ func (r *rules) controlRelay(dir Directory, conf *directory.Configuration, c cli
 	if ours, _ := conf.Domain(a.Domain); ours || a.Domain == "" {
 		return nil
 	}
-	if isPostmaster(a) && isServer(conf, a.Domain) {
+	if isPostmaster(a) && isServerName(conf, a.Domain) {
 		return nil // RFC 5321 section 4.5.1: where reports come from, somebody answers
 	}
 	allowed, unsure := r.relay.allows(c, a.Domain)
@@ -69,13 +69,13 @@ func (r *rules) controlRelay(dir Directory, conf *directory.Configuration, c cli
 	}
 	switch o, found, err := conf.Find(a, dir.Lookup); {
 	case err != nil:
-		return directoryDown(err)
+		return denyDirectoryDown(err)
 	case found && o.GetRecipient().GetContact() == nil: // a contact leads outside, so to send to it is to relay
 		return nil
 	case unsure != nil:
-		return hostUnknown(451, unsure)
+		return denyNameLookupFailed(451, unsure)
 	}
-	return relayDenied(a)
+	return denyRelay(a)
 }
 
 // requireKnown refuses an address that nobody has in a domain that is ours alone.
@@ -94,17 +94,17 @@ func (r *rules) requireKnown(dir Directory, conf *directory.Configuration, c cli
 	}
 	switch _, found, err := conf.Find(a, dir.Lookup); {
 	case err != nil:
-		return directoryDown(err)
-	case found || r.recipient.unknown || isPostmaster(a):
+		return denyDirectoryDown(err)
+	case found || r.recipient.acceptUnknown || isPostmaster(a):
 		return nil
 	case c.revision > conf.Revision(): // the node before knew the recipient, by a catalog newer than this one
-		return catalogBehind(a)
+		return denyCatalogBehind(a)
 	}
-	return unknownUser(a)
+	return denyUnknownUser(a)
 }
 
-// owner is the recipient whose own an address is; see [directory.Configuration.Holder].
-func owner(dir Directory, a mail.Address) (o *directory.Object, key string, err error) {
+// holderOf is the recipient whose own an address is; see [directory.Configuration.Holder].
+func holderOf(dir Directory, a mail.Address) (o *directory.Object, key string, err error) {
 	return dir.Config().Holder(a, dir.Lookup)
 }
 
@@ -126,7 +126,7 @@ func (s *session) isOwnLiteral(domain string) bool {
 	return err == nil && ip.Unmap() == own.Addr().Unmap().WithZone("")
 }
 
-func isServer(conf *directory.Configuration, domain string) bool {
+func isServerName(conf *directory.Configuration, domain string) bool {
 	_, ok := conf.ServerByDomain(domain)
 	return ok
 }

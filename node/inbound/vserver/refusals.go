@@ -22,12 +22,12 @@ const (
 func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 	var env *mail.Envelope
 	if s := sessionOf(c); s != nil {
-		env, s.ended = cmp.Or(s.env, s.ended), nil
+		env, s.endedEnv = cmp.Or(s.env, s.endedEnv), nil
 	}
-	if x.Code < 400 && x.Code != 0 || isSequel(x, env) {
+	if x.Code < 400 && x.Code != 0 || followsEarlierRefusal(x, env) {
 		return
 	}
-	e := v.refusal(c, cmp.Or(x.Verb, "CONNECT"))
+	e := v.newRefusalEvent(c, cmp.Or(x.Verb, "CONNECT"))
 	switch x.Verb {
 	case "VRFY", "EXPN", "ETRN", "ATRN", "TURN", "X-LINK2STATE":
 		return // the client has brought no mail
@@ -35,7 +35,7 @@ func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 		e.Peer = peerOf(c, x.Argument)
 	case "AUTH":
 		if s := sessionOf(c); s != nil {
-			e.Account, s.tried = cmp.Or(e.Account, clipped(s.tried)), ""
+			e.Account, s.attemptedName = cmp.Or(e.Account, clip(s.attemptedName)), ""
 		}
 	case "MAIL":
 		e.Sender = pathOf(x.Argument)
@@ -49,12 +49,12 @@ func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 			describeRefused(&e, env)
 		}
 	}
-	e.Detail = clipped(oneLine(x))
+	e.Detail = clip(oneLine(x))
 	if r, ok := mail.ParseReply(e.Detail); ok && !r.Status.IsZero() {
 		e.Status = r.Status.String()
 	}
 	if x.Code == 0 {
-		e.Detail = clipped(x.Reply)
+		e.Detail = clip(x.Reply)
 	}
 	e.Setting = v.settingOf(c, x.Err, x.Limit)
 	if d, ok := errors.AsType[*denial](x.Err); ok && d.check != "" { // a console of an older version looks for the check here
@@ -63,16 +63,16 @@ func (v *virtual) trackRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 	if x.Lacks != 0 {
 		e.Setting = settingOldDevices
 		e.Detail += "; " + v.cureFor(x.Lacks)
-		v.refusedOldDevice(c, x)
+		v.logOldDeviceRefusal(c, x)
 	}
 	v.countRefusedDevice(c, x, &e)
 	v.recordRefused(c, x, &e)
 	v.deps.Refused(e)
 }
 
-// isSequel says whether a refusal only follows from an earlier one that is recorded, as with a client
+// followsEarlierRefusal says whether a refusal only follows from an earlier one that is recorded, as with a client
 // that uses pipelining or ignores replies.
-func isSequel(x smtpd.Exchange, env *mail.Envelope) bool {
+func followsEarlierRefusal(x smtpd.Exchange, env *mail.Envelope) bool {
 	content := x.Verb == "DATA" || x.Verb == "BDAT"
 	return x.AfterRefusal && x.Lacks == 0 && (x.Code == 503 || content && (env == nil || len(env.Recipients) == 0))
 }
@@ -88,14 +88,14 @@ func oneLine(x smtpd.Exchange) string {
 
 // trackDropped tells message tracking of a message that is thrown away without a refusal.
 func (s *session) trackDropped(setting, why string) {
-	e := s.v.refusal(s.conn, "DATA")
+	e := s.v.newRefusalEvent(s.conn, "DATA")
 	describeRefused(&e, s.env)
 	e.Setting = setting
 	e.Detail = why
 	s.v.deps.Refused(e)
 }
 
-func (v *virtual) refusal(c *smtpd.Conn, command string) mail.Event {
+func (v *virtual) newRefusalEvent(c *smtpd.Conn, command string) mail.Event {
 	e := mail.Event{
 		Kind: mail.EventRefuse, Source: cmp.Or(apiOf(c), "SMTP"), Command: command, VirtualServer: v.name,
 		Peer: peerOf(c, c.Hostname()), Account: accountOf(c),
@@ -116,9 +116,9 @@ func describeRefused(e *mail.Event, env *mail.Envelope) {
 // peerOf names a client as RECEIVE events do.
 func peerOf(c *smtpd.Conn, hello string) string {
 	if a := addrPort(c.RemoteAddr()).Addr(); a.IsValid() {
-		return strings.TrimSpace(clipped(hello) + " [" + a.String() + "]")
+		return strings.TrimSpace(clip(hello) + " [" + a.String() + "]")
 	}
-	return clipped(hello)
+	return clip(hello)
 }
 
 // pathOf is the address in the argument of MAIL or RCPT, even if its syntax is the reason for the refusal.
@@ -131,11 +131,11 @@ func pathOf(argument string) string {
 	}
 	path, _, _ = strings.Cut(path, end)
 	path = path[strings.LastIndexByte(path, '<')+1:] // old devices put a display name before it
-	return clipped(path)
+	return clip(path)
 }
 
-// clipped copies the text, so that the event does not keep a long line in memory.
-func clipped(s string) string { return strings.Clone(s[:min(len(s), maxRefusalText)]) }
+// clip copies the text, so that the event does not keep a long line in memory.
+func clip(s string) string { return strings.Clone(s[:min(len(s), maxRefusalText)]) }
 
 // sessionOf is nil before HELO.
 func sessionOf(c *smtpd.Conn) *session {

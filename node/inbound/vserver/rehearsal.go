@@ -27,26 +27,26 @@ type Rehearsal struct {
 // Resolver if there is one. Rate limits and the tarpit are left out, because they depend on the
 // clock. Without a resolver, so are block lists and the checks that need DNS. Policy services are never
 // asked, because they remember what they are asked.
-func Rehearse(e directory.VirtualServer, deps Deps) *Rehearsal {
-	return newRehearsal(e, deps, func(r *rules) { r.restrictions = rehearsable(r.restrictions, deps.Resolver != nil) })
+func Rehearse(settings directory.VirtualServer, deps Deps) *Rehearsal {
+	return newRehearsal(settings, deps, func(r *rules) { r.checks = rehearsableChecks(r.checks, deps.Resolver != nil) })
 }
 
 // newRehearsal lets adapt change the rules before they hold.
-func newRehearsal(e directory.VirtualServer, deps Deps, adapt func(*rules)) *Rehearsal {
-	e.Spec = proto.CloneOf(e.Spec)
-	e.Spec.RateLimits = nil
+func newRehearsal(settings directory.VirtualServer, deps Deps, adapt func(*rules)) *Rehearsal {
+	settings.Spec = proto.CloneOf(settings.Spec)
+	settings.Spec.RateLimits = nil
 	if deps.Resolver == nil {
-		e.Spec.BlockLists = nil
+		settings.Spec.BlockLists = nil
 	}
-	v := newVirtual(deps.withDefaults(), newMetrics(nil, nil), nil, e.Name)
-	r := newRules(e, deps.Directory.Config())
-	r.recipient.tarpit, r.reverse = 0, false
+	v := newVirtual(deps.withDefaults(), newMetrics(nil, nil), nil, settings.Name)
+	r := newRules(settings, deps.Directory.Config())
+	r.recipient.tarpit, r.reverseLookup = 0, false
 	adapt(r)
 	v.rules.Store(r)
-	engine := r.engine(e.Spec)
-	engine.Old = oldDialogue(r.old)
+	engine := r.engineConfig(settings.Spec)
+	engine.Old = oldDialogue(r.oldDevices)
 	v.engine.SetConfig(engine)
-	return &Rehearsal{v: v, spec: e}
+	return &Rehearsal{v: v, spec: settings}
 }
 
 // Attempt is what a client does up to its last RCPT.
@@ -92,29 +92,29 @@ type Answer struct {
 }
 
 // Try answers an attempt.
-func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
-	local := h.bind(a.Binding)
+func (rehearsal *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
+	local := rehearsal.bind(a.Binding)
 	known := smtpd.Forwarded{Name: a.Name, NameUnavailable: a.NameKnown}
-	if h.v.untold = h.v.untold[:0]; a.Hello == "" { // Postfix logs it only with refusals
-		h.v.untold = append(h.v.untold, filter.Helo)
+	if rehearsal.v.unknownFields = rehearsal.v.unknownFields[:0]; a.Hello == "" { // Postfix logs it only with refusals
+		rehearsal.v.unknownFields = append(rehearsal.v.unknownFields, filter.Helo)
 	}
-	if a.Name == "" && !a.NameKnown && h.v.deps.Resolver == nil {
-		h.v.untold = append(h.v.untold, filter.ClientName)
+	if a.Name == "" && !a.NameKnown && rehearsal.v.deps.Resolver == nil {
+		rehearsal.v.unknownFields = append(rehearsal.v.unknownFields, filter.ClientName)
 	}
 	if a.Name == "" { // a log has only the names that resolve back to their address
-		h.v.untold = append(h.v.untold, filter.ReverseName)
+		rehearsal.v.unknownFields = append(rehearsal.v.unknownFields, filter.ReverseName)
 	}
-	dialogue := &h.dialogue
-	refused := h.v.engine.Rehearse(ctx, dialogue, netip.AddrPortFrom(a.Client, 0), local, known, a.Hello)
+	dialogue := &rehearsal.dialogue
+	refused := rehearsal.v.engine.Rehearse(ctx, dialogue, netip.AddrPortFrom(a.Client, 0), local, known, a.Hello)
 	if refused != nil {
-		return Answer{Refused: h.refusalOf(refused)}
+		return Answer{Refused: rehearsal.refusalOf(refused)}
 	}
 	s := sessionOf(dialogue.Conn())
 	if a.TLS || s.rules().implicitTLS {
 		s.cipher = "TLS"
 	}
 	if a.SignedIn || a.Account != "" {
-		if refused := h.signIn(s, a.Mechanism, a.Account); refused != nil {
+		if refused := rehearsal.signIn(s, a.Mechanism, a.Account); refused != nil {
 			return Answer{Refused: refused}
 		}
 	}
@@ -123,15 +123,15 @@ func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 		utf8 = utf8 || !mail.IsASCII(to)
 	}
 	if refused = dialogue.Mail(a.Sender, a.Size, utf8); refused != nil {
-		return Answer{Refused: h.refusalOf(refused)}
+		return Answer{Refused: rehearsal.refusalOf(refused)}
 	}
 	answer := Answer{Envelope: s.env, Recipients: make([]*Refusal, len(a.Recipients))}
 	for i, to := range a.Recipients {
-		answer.Recipients[i] = h.refusalOf(dialogue.Rcpt(to))
+		answer.Recipients[i] = rehearsal.refusalOf(dialogue.Rcpt(to))
 	}
 	if s.filter != nil { // it would take the content first
 		dropped := Refusal{mail.Reply{Code: 250, Lines: []string{"dropped by message filter " + s.filter.name}}, reasonFilter, s.filter.setting()}
-		if s.filter.verdict() != nil {
+		if s.filter.denial() != nil {
 			dropped.Reply = mail.Reply{Code: 554, Lines: []string{"refused by message filter " + s.filter.name}}
 		}
 		return Answer{Refused: &dropped}
@@ -140,32 +140,32 @@ func (h *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 }
 
 // bind makes the session see one binding, and returns its address.
-func (h *Rehearsal) bind(binding string) netip.AddrPort {
-	if bound := h.v.bound.Load(); bound != nil && (*bound)[0].binding == binding {
+func (rehearsal *Rehearsal) bind(binding string) netip.AddrPort {
+	if bound := rehearsal.v.bound.Load(); bound != nil && (*bound)[0].binding == binding {
 		return (*bound)[0].at
 	}
 	at, err := netip.ParseAddrPort(binding)
 	if err != nil {
 		at = netip.AddrPortFrom(netip.IPv4Unspecified(), directory.PortSMTP)
 	}
-	h.v.bound.Store(&[]boundAddress{{binding, at}})
+	rehearsal.v.bound.Store(&[]boundAddress{{binding, at}})
 	return at
 }
 
 // signIn is AUTH with the right password. Other servers log a name with its realm or its Windows
 // domain, which the client need not have sent, so the bare name is tried too.
-func (h *Rehearsal) signIn(s *session, mechanism, name string) *Refusal {
-	r, conf := s.rules(), h.v.deps.Directory.Config()
+func (rehearsal *Rehearsal) signIn(s *session, mechanism, name string) *Refusal {
+	r, conf := s.rules(), rehearsal.v.deps.Directory.Config()
 	switch {
 	case mechanism == winauth.GSSAPI || mechanism == winauth.NTLM:
-		return h.signInWithWindows(s, mechanism, name)
+		return rehearsal.signInWithWindows(s, mechanism, name)
 	case name == "" && len(s.windowsMechanisms()) > 0: // the log does not tell the mechanism either
 		s.login(user{name: "unknown", sendAs: []string{directory.AnySender}}, credential{})
 		return nil
 	case r.noBasic:
-		return failedSignIn(reasonCredentials, "AUTH with a password is not offered")
+		return signInRefusal(reasonCredentials, "AUTH with a password is not offered")
 	case s.cipher == "" && !r.basicInClear:
-		return failedSignIn(reasonTLS, "AUTH is not offered without TLS")
+		return signInRefusal(reasonTLS, "AUTH is not offered without TLS")
 	case name == "":
 		s.login(user{name: "unknown", sendAs: []string{directory.AnySender}}, credential{})
 		return nil
@@ -177,23 +177,23 @@ func (h *Rehearsal) signIn(s *session, mechanism, name string) *Refusal {
 	switch {
 	case known && !account.Spec.GetDisabled():
 		s.loginAs(account)
-	case !known && (r.dovecot != "" || h.spec.Spec.GetAuthentication().GetLdap() != nil):
+	case !known && (r.dovecotSocket != "" || rehearsal.spec.Spec.GetAuthentication().GetLdap() != nil):
 		s.login(user{name: name}, credential{})
 	default:
-		return failedSignIn(reasonCredentials, "there is no enabled Account "+name)
+		return signInRefusal(reasonCredentials, "there is no enabled Account "+name)
 	}
 	return nil
 }
 
-func failedSignIn(reason, text string) *Refusal {
+func signInRefusal(reason, text string) *Refusal {
 	return &Refusal{Reply: mail.Reply{Code: 535, Status: mail.Status{Class: 5, Subject: 7, Detail: 8}, Lines: []string{text}}, Reason: reason}
 }
 
-func (h *Rehearsal) refusalOf(r *smtpd.Refusal) *Refusal {
+func (rehearsal *Rehearsal) refusalOf(r *smtpd.Refusal) *Refusal {
 	if r == nil {
 		return nil
 	}
-	out := &Refusal{Reply: r.Reply, Setting: h.v.settingOf(h.dialogue.Conn(), r.Err, r.Limit)}
+	out := &Refusal{Reply: r.Reply, Setting: rehearsal.v.settingOf(rehearsal.dialogue.Conn(), r.Err, r.Limit)}
 	if d, ok := errors.AsType[*denial](r.Err); ok {
 		out.Reason = d.reason
 	}

@@ -10,15 +10,15 @@ import (
 // relayRules say who may send to domains that are not ours.
 // By default only authenticated users may.
 type relayRules struct {
-	list      clientList
-	allExcept bool
-	usersMay  bool
-	only      bool // strangers who may not relay are refused for our own domains too
-	scanner   directoryv1.Scanner
-	// anyTo are patterns of domains that anybody may relay to, by connectors
+	list             clientList
+	allExcept        bool
+	usersMayRelay    bool
+	onlyRelayClients bool // strangers who may not relay are refused for our own domains too
+	scanner          directoryv1.Scanner
+	// openDomains are patterns of domains that anybody may relay to, by connectors
 	// with allow_relay: "*", "*.example.com" or "example.com", as DomainKey
 	// writes domains.
-	anyTo []string
+	openDomains []string
 }
 
 func newRelayRules(v directory.VirtualServer, conf *directory.Configuration) relayRules {
@@ -26,10 +26,10 @@ func newRelayRules(v directory.VirtualServer, conf *directory.Configuration) rel
 	r := relayRules{
 		// The directory refuses all_except without force; should one stand there
 		// all the same, an open relay is the worse mistake.
-		allExcept: p.GetAllExcept() && p.GetForce(),
-		usersMay:  !p.GetAuthenticatedMayNot(),
-		only:      p.GetOnly(),
-		scanner:   p.GetScanner(),
+		allExcept:        p.GetAllExcept() && p.GetForce(),
+		usersMayRelay:    !p.GetAuthenticatedMayNot(),
+		onlyRelayClients: p.GetOnly(),
+		scanner:          p.GetScanner(),
 	}
 	// all_except without force has no clients that may relay either.
 	if p.GetAllExcept() == r.allExcept {
@@ -37,25 +37,25 @@ func newRelayRules(v directory.VirtualServer, conf *directory.Configuration) rel
 	}
 	for _, c := range conf.SMTPConnectors() {
 		if c.Spec.GetAllowRelay() && !c.Spec.GetDisabled() {
-			r.open(c.Spec.GetAddressSpaces(), c.Spec.GetForceOpenRelay())
+			r.addOpenDomains(c.Spec.GetAddressSpaces(), c.Spec.GetForceOpenRelay())
 		}
 	}
 	for _, c := range conf.ForeignConnectors() {
 		if c.Spec.GetAllowRelay() && !c.Spec.GetDisabled() {
-			r.open(c.Spec.GetAddressSpaces(), false)
+			r.addOpenDomains(c.Spec.GetAddressSpaces(), false)
 		}
 	}
 	return r
 }
 
-// open lets any client send to the SMTP address spaces of a connector. The space "*" needs force.
-func (r *relayRules) open(spaces []*directoryv1.AddressSpace, force bool) {
+// addOpenDomains lets any client send to the SMTP address spaces of a connector. The space "*" needs force.
+func (r *relayRules) addOpenDomains(spaces []*directoryv1.AddressSpace, force bool) {
 	for _, s := range spaces {
 		if t := s.GetType(); t != "" && !strings.EqualFold(t, directory.TypeSMTP) {
 			continue
 		}
 		if pattern := spacePattern(s.GetPattern()); pattern != "*" || force {
-			r.anyTo = append(r.anyTo, pattern)
+			r.openDomains = append(r.openDomains, pattern)
 		}
 	}
 }
@@ -86,11 +86,11 @@ func (r *relayRules) trusts(c client) (bool, error) {
 
 // allows says whether the client may relay to a domain that is not ours.
 func (r *relayRules) allows(c client, domain string) (bool, error) {
-	if c.node || c.account != "" && r.usersMay {
+	if c.isNode || c.account != "" && r.usersMayRelay {
 		return true, nil
 	}
 	domain = directory.DomainKey(domain)
-	for _, p := range r.anyTo {
+	for _, p := range r.openDomains {
 		suffix, wild := strings.CutPrefix(p, "*")
 		if domain == p || wild && strings.HasSuffix(domain, suffix) {
 			return true, nil

@@ -11,7 +11,7 @@ import (
 func TestRelayRules(t *testing.T) {
 	in, out := client{ip: netip.MustParseAddr("::ffff:192.0.2.7")}, client{ip: netip.MustParseAddr("198.51.100.1")}
 	v6 := client{ip: netip.MustParseAddr("2001:db8::1%eth0")}
-	user, node := client{ip: out.ip, account: "alice"}, client{ip: out.ip, node: true}
+	user, node := client{ip: out.ip, account: "alice"}, client{ip: out.ip, isNode: true}
 	for _, c := range []struct {
 		name   string
 		policy *directoryv1.RelayPolicy

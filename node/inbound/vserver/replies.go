@@ -90,21 +90,21 @@ func deny(reason string, code int, s mail.Status, format string, args ...any) *d
 
 // These replies keep the wording of Exchange 2000 where it has one.
 
-// relayDenied spells phrase.UnableToRelay out, because the reference of replies is made from these texts.
-func relayDenied(a mail.Address) error {
+// denyRelay spells phrase.UnableToRelay out, because the reference of replies is made from these texts.
+func denyRelay(a mail.Address) error {
 	return deny(reasonRelay, 550, mail.StatusNoPermission, "Unable to relay for %s", a)
 }
 
-func unknownUser(a mail.Address) error {
+func denyUnknownUser(a mail.Address) error {
 	return deny(reasonUnknown, 550, mail.StatusUnknownUser, "User unknown: %s", a)
 }
 
-// ambiguous is RFC 5321 section 3.5.1: the possibilities, one a line.
-func ambiguous(who []string) error {
+// denyAmbiguousUser is RFC 5321 section 3.5.1: the possibilities, one a line.
+func denyAmbiguousUser(who []string) error {
 	return deny(reasonUnknown, 553, mail.Status{Class: 5, Subject: 1, Detail: 4}, "User ambiguous\n%s", strings.Join(who, "\n"))
 }
 
-func foreseen(o mail.Outcome) error {
+func denyByPrecheck(o mail.Outcome) error {
 	code := 550
 	if o.Status == mail.StatusTooLarge || o.Status == mail.StatusTooBigForHost || o.Status == mail.StatusMailboxFull {
 		code = 552 // RFC 5321 section 4.2.3: storage allocation
@@ -112,137 +112,137 @@ func foreseen(o mail.Outcome) error {
 	return deny(reasonPermanentFailure, code, o.Status, "%s", o.Text)
 }
 
-func recipientDenied(a mail.Address) error {
+func denyFilteredRecipient(a mail.Address) error {
 	return deny(reasonRecipient, 550, mail.StatusNoPermission, "%s takes no mail from outside", a)
 }
 
-func catalogBehind(a mail.Address) error {
+func denyCatalogBehind(a mail.Address) error {
 	return deny(reasonDirectory, 451, mail.StatusDirectory, "%s is not in the directory as this server knows it yet, try again later", a)
 }
 
-// directoryDown carries its cause for the log; the client is not told.
-func directoryDown(cause error) error {
+// denyDirectoryDown carries its cause for the log; the client is not told.
+func denyDirectoryDown(cause error) error {
 	d := deny(reasonDirectory, 451, mail.StatusDirectory, "Directory lookup failed, try again later")
 	d.cause = cause
 	return d
 }
 
-// hostUnknown is for rules that need the client's name while DNS is silent.
-func hostUnknown(code int, cause error) error {
+// denyNameLookupFailed is for rules that need the client's name while DNS is silent.
+func denyNameLookupFailed(code int, cause error) error {
 	d := deny(reasonDNS, code, mail.StatusDirectory, "The name of your address cannot be found out now, try again later")
 	d.cause = cause
 	return d
 }
 
-func notReady() error {
+func denyNotReady() error {
 	return deny(reasonStarting, 421, mail.StatusNotAccepting, "Service not available: the directory has not been read yet")
 }
 
-func paused() error {
+func denyPaused() error {
 	return deny(reasonPaused, 421, mail.StatusNotAccepting, "Service paused, try again later")
 }
 
-// notAdmitted is RFC 5321 section 3.1.
-func notAdmitted() error {
+// denyConnection is RFC 5321 section 3.1.
+func denyConnection() error {
 	return deny(reasonConnection, 554, mail.StatusNoPermission, "Connections from your address are not allowed")
 }
 
-func notListed() error {
+func denyUnlistedClient() error {
 	return deny(reasonClients, 554, mail.StatusNoPermission, "No virtual server on this port has your address among its clients")
 }
 
-func notRunning() error {
+func denyNotRunning() error {
 	return deny(reasonStopped, 421, mail.StatusNotAccepting, "Service stopped, try again later")
 }
 
-func unknownProxy(cause error) error {
+func denyUnknownProxy(cause error) error {
 	d := deny(reasonProxy, 421, mail.StatusNotAccepting, "Service not available through this proxy")
 	d.cause = cause
 	return d
 }
 
-func blocked(text string) error {
+func denyBlockListed(text string) error {
 	return deny(reasonBlockList, 550, mail.StatusNoPermission, "%s", text)
 }
 
-func noRoom() error {
+func denyNoRoom() error {
 	return deny(reasonRoom, 452, mail.StatusSystemFull, "Insufficient system resources")
 }
 
-func noSecondCopy() error {
+func denyNoSecondCopy() error {
 	return deny(reasonSecondCopy, 451, mail.StatusNotAccepting, "No second copy can be stored, try again later")
 }
 
-// drained sends clients to another server (RFC 3463 section 3.4: X.3.2 system not
+// denyDrained sends clients to another server (RFC 3463 section 3.4: X.3.2 system not
 // accepting network messages); 421 ends the connection (RFC 5321 section 3.8).
-func drained() error {
+func denyDrained() error {
 	return deny(reasonDrained, 421, mail.StatusNotAccepting, "This server takes no new mail, try another one or later")
 }
 
-// needTLS is RFC 3207 section 4.
-func needTLS() error {
+// denyWithoutTLS is RFC 3207 section 4.
+func denyWithoutTLS() error {
 	return deny(reasonTLS, 530, mail.Status{Class: 5, Subject: 7}, "Must issue a STARTTLS command first")
 }
 
-// needAuth is RFC 4954 section 6.
-func needAuth() error {
+// denyWithoutAuth is RFC 4954 section 6.
+func denyWithoutAuth() error {
 	return deny(reasonAuth, 530, mail.Status{Class: 5, Subject: 7}, "Authentication required")
 }
 
-func senderDenied(by *messageFilter, hangUp bool) error {
+func denyFilteredSender(by *messageFilter, hangUp bool) error {
 	d := deny(reasonFilter, 554, mail.Status{Class: 5, Subject: 1}, "Sender denied")
 	d.hangUp = hangUp
 	d.setting = by.setting()
 	return d
 }
 
-// ownDomain is RFC 6409 section 6.1's code for a sender that is not the client's.
-func ownDomain(a mail.Address) error {
+// denyOwnDomain is RFC 6409 section 6.1's code for a sender that is not the client's.
+func denyOwnDomain(a mail.Address) error {
 	return deny(reasonOwnDomain, 550, mail.StatusNoPermission, "%s is a sender of this organization: authenticate", a)
 }
 
-// takesNoMail is RFC 7505 section 4.2.
-func takesNoMail(a mail.Address) error {
+// denyNullMX is RFC 7505 section 4.2.
+func denyNullMX(a mail.Address) error {
 	return deny(reasonNullMX, 550, mail.StatusSenderNullMX, "The domain %s takes no mail, so nothing could be sent back", a.Domain)
 }
 
-func senderNotYours(account string, a mail.Address) error {
+func denySendAs(account string, a mail.Address) error {
 	return deny(reasonSendAs, 550, mail.StatusNoPermission, "Account %s does not have permission to send as %s", account, a)
 }
 
-func badAddress(s mail.Status) error {
+func denyBadAddress(s mail.Status) error {
 	return deny(reasonSyntax, 501, s, "Address cannot be read")
 }
 
-func sessionFull() error {
+func denySessionFull() error {
 	return deny(reasonSession, 421, mail.Status{Class: 4, Subject: 7}, "Session size limit reached, open another connection")
 }
 
-func badPassport() error {
+func denyBadPassport() error {
 	return deny(reasonSyntax, 501, mail.Status{Class: 5, Subject: 5, Detail: 4}, "XPOSTROAD cannot be read")
 }
 
-// badCredentials is RFC 4954 section 6.
-func badCredentials() error {
+// denyBadCredentials is RFC 4954 section 6.
+func denyBadCredentials() error {
 	return deny(reasonCredentials, 535, mail.Status{Class: 5, Subject: 7, Detail: 8}, "Authentication credentials invalid")
 }
 
-// revoked ends the connection, since AUTH cannot be given twice (RFC 4954 section 4). The client
+// denyRevoked ends the connection, since AUTH cannot be given twice (RFC 4954 section 4). The client
 // keeps its mail and signs in again.
-func revoked() error {
+func denyRevoked() error {
 	return deny(reasonAuth, 421, mail.Status{Class: 4, Subject: 7}, "The account or its password has changed, connect and sign in again")
 }
 
-// cannotAuthenticate is RFC 4954 section 4.7.
-func cannotAuthenticate(cause error) error {
+// denyAuthUnavailable is RFC 4954 section 4.7.
+func denyAuthUnavailable(cause error) error {
 	d := deny(reasonCredentials, 454, mail.Status{Class: 4, Subject: 7}, "Temporary authentication failure")
 	d.cause = cause
 	return d
 }
 
-// answered turns an error of the Submitter into a reply. Errors in no SMTP
+// submitDenial turns an error of the Submitter into a reply. Errors in no SMTP
 // words stay as they are: the engine says 451 and logs them.
-func answered(err error) error {
+func submitDenial(err error) error {
 	var words interface{ Reply() mail.Reply }
 	if !errors.As(err, &words) {
 		return err

@@ -17,7 +17,7 @@ func (r refused) Reply() mail.Reply { return mail.Reply(r) }
 func TestReasonsOfRefusedMessages(t *testing.T) {
 	for status, want := range map[mail.Status]string{mail.StatusForwardingLoop: "loop", mail.StatusTooLarge: "content"} {
 		var d *denial
-		if err := answered(refused{Code: 554, Status: status, Lines: []string{"no"}}); !errors.As(err, &d) || d.reason != want || d.Code != 554 {
+		if err := submitDenial(refused{Code: 554, Status: status, Lines: []string{"no"}}); !errors.As(err, &d) || d.reason != want || d.Code != 554 {
 			t.Errorf("%s: %+v", status, d)
 		}
 	}

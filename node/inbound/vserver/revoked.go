@@ -14,8 +14,8 @@ import (
 type credential struct {
 	account *directory.Account // as it was at that time
 	// Dovecot tells nobody of a new password, so the session keeps its question and asks it again.
-	dovecot *dovecotRequest
-	checked time.Time
+	dovecot   *dovecotRequest
+	checkedAt time.Time
 	// principal is the name that Kerberos or NTLM has proven.
 	principal string
 }
@@ -27,30 +27,30 @@ const recheckAfter = time.Minute
 // stolen the old one, and that must include the connections that are open.
 func (s *session) Revoked() error {
 	c := &s.credential
-	if c.account != nil && !s.holds(*c.account) || c.dovecot != nil && !s.holdsWithDovecot() || s.user.ldap != nil && !s.holdsWithLDAP() ||
-		c.principal != "" && !s.holdsPrincipal() {
-		return s.v.refuse(s.log, "smtp_session_revoked", revoked(), zap.String("account", s.client.account))
+	if c.account != nil && !s.accountStillValid(*c.account) || c.dovecot != nil && !s.dovecotStillAccepts() || s.user.ldap != nil && !s.ldapStillAccepts() ||
+		c.principal != "" && !s.principalStillValid() {
+		return s.v.refuse(s.log, "smtp_session_revoked", denyRevoked(), zap.String("account", s.client.account))
 	}
 	return nil
 }
 
-// holds says whether an Account is still enabled and has the same password.
-func (s *session) holds(then directory.Account) bool {
+// accountStillValid says whether an Account is still enabled and has the same password.
+func (s *session) accountStillValid(then directory.Account) bool {
 	now, ok := s.v.deps.Directory.Config().Account(then.Name)
 	return ok && !now.Spec.GetDisabled() && bytes.Equal(now.Spec.GetKeys().GetStoredKey(), then.Spec.GetKeys().GetStoredKey())
 }
 
-// holdsWithDovecot says whether Dovecot still takes the password. A Dovecot that does not answer
+// dovecotStillAccepts says whether Dovecot still takes the password. A Dovecot that does not answer
 // ends no session.
-func (s *session) holdsWithDovecot() bool {
-	c, socket := &s.credential, s.rules().dovecot
+func (s *session) dovecotStillAccepts() bool {
+	c, socket := &s.credential, s.rules().dovecotSocket
 	if socket == "" {
 		return false
 	}
-	if time.Since(c.checked) < recheckAfter {
+	if time.Since(c.checkedAt) < recheckAfter {
 		return true
 	}
-	_, err := dovecot{socket}.check(s.conn.Context(), *c.dovecot)
-	c.checked = time.Now()
+	_, err := dovecot{socket}.authenticate(s.conn.Context(), *c.dovecot)
+	c.checkedAt = time.Now()
 	return !errors.Is(err, errDovecotRefused)
 }

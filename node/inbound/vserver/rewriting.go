@@ -91,18 +91,18 @@ func (s *session) serverName(conf *directory.Configuration) string {
 	return self.Name
 }
 
-// ahead describes a transaction whose content has not come yet.
-func (s *session) ahead(conf *directory.Configuration, e *mail.Envelope, to ...mail.Address) rewrite.Message {
+// beforeContent describes a transaction whose content has not come yet.
+func (s *session) beforeContent(conf *directory.Configuration, e *mail.Envelope, to ...mail.Address) rewrite.Message {
 	m := Rewritable(conf, s.serverName(conf), e, to, nil)
 	m.Unknown = []filter.Field{filter.Size, filter.MessageID, filter.Priority, filter.Authentication}
-	m.Unknown = append(m.Unknown, s.v.untold...)
+	m.Unknown = append(m.Unknown, s.v.unknownFields...)
 	return m
 }
 
 // arrivalRules are the rewrite rules if any can apply to this transaction. Mail from a node or a
 // scanner has met them before.
 func (s *session) arrivalRules(conf *directory.Configuration) rewrite.Set {
-	if set := conf.Rewrites(); set.Has(rewrite.Arrival) && !s.client.node && !s.env.Scanned {
+	if set := conf.Rewrites(); set.Has(rewrite.Arrival) && !s.client.isNode && !s.env.Scanned {
 		return set
 	}
 	return nil
@@ -116,7 +116,7 @@ func (s *session) expectedEnvelope() *mail.Envelope {
 	if set == nil || !s.env.Ours() {
 		return s.env
 	}
-	res := set.Apply(rewrite.Arrival, s.ahead(conf, s.env))
+	res := set.Apply(rewrite.Arrival, s.beforeContent(conf, s.env))
 	if slices.ContainsFunc(res.Open, (*rewrite.Rule).ChangesSender) {
 		return nil
 	}
@@ -130,14 +130,14 @@ func deniedFor(err error, reason string) bool {
 	return ok && d.reason == reason
 }
 
-// rewriting is the step that applies the arrival rules; nil: none can match, so the message streams.
-func (s *session) rewriting() contentStep {
+// rewriteStep is the step that applies the arrival rules; nil: none can match, so the message streams.
+func (s *session) rewriteStep() contentStep {
 	conf := s.v.deps.Directory.Config()
 	set := s.arrivalRules(conf)
 	if set == nil {
 		return nil
 	}
-	if res := set.Apply(rewrite.Arrival, s.ahead(conf, s.env)); len(res.Applied)+len(res.Open) == 0 {
+	if res := set.Apply(rewrite.Arrival, s.beforeContent(conf, s.env)); len(res.Applied)+len(res.Open) == 0 {
 		return nil
 	}
 	return func(_ *mail.Submission, d *draft.Draft) error {
@@ -146,25 +146,25 @@ func (s *session) rewriting() contentStep {
 	}
 }
 
-// mayBecome refuses an address that the account may use, but that a rule turns into one that it may
+// requireOwnRewrites refuses an address that the account may use, but that a rule turns into one that it may
 // not use. field is where the address stands. A rule may change the domain alone, unless the new
 // address belongs to somebody else.
-func (s *session) mayBecome(r *rules, sender mail.Address, field string, a mail.Address) error {
+func (s *session) requireOwnRewrites(r *rules, sender mail.Address, field string, a mail.Address) error {
 	dir := s.v.deps.Directory
 	conf := dir.Config()
 	if conf.Rewrites() == nil {
 		return nil
 	}
 	e := &mail.Envelope{From: sender, Account: s.client.account, ClientHost: s.client.ip.String(), VirtualServer: r.guid}
-	for _, step := range conf.Rewrites().Derived(s.ahead(conf, e), field, a) {
+	for _, step := range conf.Rewrites().Derived(s.beforeContent(conf, e), field, a) {
 		may, err := r.maySendAs(dir, s.user, step.New)
 		if err == nil && !may && strings.EqualFold(a.Local, step.New.Local) {
 			var holder *directory.Object
-			holder, _, err = owner(dir, step.New)
+			holder, _, err = holderOf(dir, step.New)
 			may = holder == nil || s.user.owns(holder)
 		}
 		if err != nil {
-			return directoryDown(err)
+			return denyDirectoryDown(err)
 		} else if !may {
 			return bySetting(r.sendAsSetting(s.user), deny(reasonSendAs, 550, mail.StatusNoPermission,
 				"Account %s does not have permission to send as %s, to which rule %s rewrites %s; "+

@@ -56,7 +56,7 @@ func TestForecastHasTheRewrittenSender(t *testing.T) {
 	for match, want := range map[string]string{"client = 127.0.0.1": "bob@example.test", "client = 10.0.0.1": "scan@mfp3.local", "header = X-Scan": ""} {
 		foreseen := make(chan string, 1)
 		s := newSite(t, ", relay: {networks: [127.0.0.1]}", rewriteRule("match: "+match+", addresses: [{to: bob@example.test}]"), func(d *Deps) {
-			d.Precheck = func(e *mail.Envelope, _ int64) Forecast { foreseen <- e.From.String(); return nil }
+			d.Precheck = func(e *mail.Envelope, _ int64) Precheck { foreseen <- e.From.String(); return nil }
 		})
 		p := s.connect()
 		p.begin()

@@ -26,39 +26,39 @@ const (
 // rules are a virtual server's settings in the form in which they are asked
 // for. They are immutable: another configuration makes new ones.
 type rules struct {
-	guid     mail.GUID
-	fqdn     string
-	daemon   string // its name for milters
-	hopCount int
-	verify   bool // VRFY answers
-	paused   bool
-	reverse  bool // look up each client's name
-	strict   bool // the organisation is
+	guid             mail.GUID
+	fqdn             string
+	milterDaemonName string // its name for milters
+	hopCount         int
+	answersVRFY      bool // VRFY answers
+	paused           bool
+	reverseLookup    bool // look up each client's name
+	strict           bool // the organisation is
 
-	listed  bool // it serves only the clients in a list
-	clients []netip.Prefix
-	old     *directoryv1.OldDevices
+	onlyListedClients bool // it serves only the clients in a list
+	clients           []netip.Prefix
+	oldDevices        *directoryv1.OldDevices
 
 	admission  admission
 	senderAuth senderAuthentication
 
-	implicitTLS  bool
-	tlsRequired  bool
-	authRequired bool
-	noBasic      bool
-	noIntegrated bool
-	basicInClear bool
-	dovecot      string
-	ldap         *ldapRules // nil: none
-	windows      *directoryv1.WindowsAuthentication
+	implicitTLS   bool
+	tlsRequired   bool
+	authRequired  bool
+	noBasic       bool
+	noIntegrated  bool
+	basicInClear  bool
+	dovecotSocket string
+	ldap          *ldapRules // nil: none
+	windows       *directoryv1.WindowsAuthentication
 	// channelBinding offers SCRAM-SHA-256-PLUS.
 	channelBinding bool
 
-	maxMessageSize   int64 // octets; 0: no limit
-	organizationSize int64 // is one of the limits of which maxMessageSize is the smaller
-	maxSessionSize   int64
+	maxMessageSize      int64 // octets; 0: no limit
+	organizationMaxSize int64 // is one of the limits of which maxMessageSize is the smaller
+	maxSessionSize      int64
 	// Recipients of one message, and of one message of a sender.
-	maxRecipients, senderRecipients int
+	maxRecipients, organizationMaxRecipients int
 
 	rateLimits []rateLimit
 
@@ -66,11 +66,11 @@ type rules struct {
 	filters      filters
 	sender       senderRules
 	recipient    recipientRules
-	lists        blockLists
-	names        displayNames
-	restrictions []restriction
+	blockLists   blockLists
+	displayNames displayNames
+	checks       []check
 
-	server      string
+	serverName  string
 	mailRules   mailrule.Rules
 	fieldLimits func() mailrule.FieldLimits
 
@@ -82,46 +82,46 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 	server, _ := conf.Server(v.Spec.GetServer())
 	auth := v.Spec.GetAuthentication()
 	r := &rules{
-		guid:           v.GUID,
-		daemon:         v.Spec.GetMilterDaemonName(),
-		fqdn:           cmp.Or(v.Spec.GetFqdn(), server.Spec.GetFqdn(), server.Name),
-		hopCount:       cmp.Or(int(v.Spec.GetHopCount()), directory.DefaultHopCount),
-		verify:         v.Spec.GetVerifyRecipients(),
-		paused:         v.Spec.GetState() == directoryv1.RunState_RUN_STATE_PAUSED,
-		reverse:        v.Spec.GetReverseLookup(),
-		strict:         conf.Strict(),
-		listed:         len(v.Spec.GetClients()) > 0,
-		clients:        parseNetworks(directory.ClientNetworks(v.Spec)),
-		old:            v.Spec.GetOldDevices(),
-		admission:      newAdmission(v),
-		senderAuth:     newSenderAuthentication(v.Spec.GetSenderAuthentication(), conf),
-		implicitTLS:    v.Spec.GetTls().GetImplicit(),
-		tlsRequired:    v.Spec.GetTls().GetRequired(),
-		authRequired:   auth.GetRequired(),
-		noBasic:        auth.GetNoBasic(),
-		noIntegrated:   auth.GetNoIntegrated(),
-		basicInClear:   auth.GetBasicInClear(),
-		dovecot:        auth.GetDovecotSocket(),
-		ldap:           newLDAPRules(v, conf),
-		windows:        auth.GetWindows(),
-		rateLimits:     newRateLimits(v.Spec.GetRateLimits()),
-		channelBinding: auth.GetChannelBinding(),
-		maxMessageSize: smaller(v.Spec.GetLimits().GetMaxMessageSize(), conf.Organization().Spec.GetMaxMessageSize()),
-		maxSessionSize: v.Spec.GetLimits().GetMaxSessionSize(),
-		maxRecipients:  cmp.Or(int(v.Spec.GetLimits().GetMaxRecipients()), defaultMaxRecipients),
+		guid:              v.GUID,
+		milterDaemonName:  v.Spec.GetMilterDaemonName(),
+		fqdn:              cmp.Or(v.Spec.GetFqdn(), server.Spec.GetFqdn(), server.Name),
+		hopCount:          cmp.Or(int(v.Spec.GetHopCount()), directory.DefaultHopCount),
+		answersVRFY:       v.Spec.GetVerifyRecipients(),
+		paused:            v.Spec.GetState() == directoryv1.RunState_RUN_STATE_PAUSED,
+		reverseLookup:     v.Spec.GetReverseLookup(),
+		strict:            conf.Strict(),
+		onlyListedClients: len(v.Spec.GetClients()) > 0,
+		clients:           parseNetworks(directory.ClientNetworks(v.Spec)),
+		oldDevices:        v.Spec.GetOldDevices(),
+		admission:         newAdmission(v),
+		senderAuth:        newSenderAuthentication(v.Spec.GetSenderAuthentication(), conf),
+		implicitTLS:       v.Spec.GetTls().GetImplicit(),
+		tlsRequired:       v.Spec.GetTls().GetRequired(),
+		authRequired:      auth.GetRequired(),
+		noBasic:           auth.GetNoBasic(),
+		noIntegrated:      auth.GetNoIntegrated(),
+		basicInClear:      auth.GetBasicInClear(),
+		dovecotSocket:     auth.GetDovecotSocket(),
+		ldap:              newLDAPRules(v, conf),
+		windows:           auth.GetWindows(),
+		rateLimits:        newRateLimits(v.Spec.GetRateLimits()),
+		channelBinding:    auth.GetChannelBinding(),
+		maxMessageSize:    stricterLimit(v.Spec.GetLimits().GetMaxMessageSize(), conf.Organization().Spec.GetMaxMessageSize()),
+		maxSessionSize:    v.Spec.GetLimits().GetMaxSessionSize(),
+		maxRecipients:     cmp.Or(int(v.Spec.GetLimits().GetMaxRecipients()), defaultMaxRecipients),
 
-		organizationSize: conf.Organization().Spec.GetMaxMessageSize(),
-		senderRecipients: directory.MaxRecipients(conf.Organization().Spec),
-		relay:            newRelayRules(v, conf),
-		filters:          newFilters(v.Spec.GetFiltering(), conf),
-		sender:           newSenderRules(v.Spec.GetSenderPolicy()),
-		recipient:        newRecipientRules(v.Spec),
-		lists:            newBlockLists(v.Spec.GetBlockLists()),
-		restrictions:     newRestrictions(v.Spec.GetChecks()),
-		server:           server.Name,
-		mailRules:        mailrule.Of(conf, server.Name),
-		fieldLimits:      sync.OnceValue(func() mailrule.FieldLimits { return mailrule.FieldLimitsOf(conf) }),
-		names:            newDisplayNames(v.Spec.GetDisplayNames()),
+		organizationMaxSize:       conf.Organization().Spec.GetMaxMessageSize(),
+		organizationMaxRecipients: directory.MaxRecipients(conf.Organization().Spec),
+		relay:                     newRelayRules(v, conf),
+		filters:                   newFilters(v.Spec.GetFiltering(), conf),
+		sender:                    newSenderRules(v.Spec.GetSenderPolicy()),
+		recipient:                 newRecipientRules(v.Spec),
+		blockLists:                newBlockLists(v.Spec.GetBlockLists()),
+		checks:                    newChecks(v.Spec.GetChecks()),
+		serverName:                server.Name,
+		mailRules:                 mailrule.Of(conf, server.Name),
+		fieldLimits:               sync.OnceValue(func() mailrule.FieldLimits { return mailrule.FieldLimitsOf(conf) }),
+		displayNames:              newDisplayNames(v.Spec.GetDisplayNames()),
 	}
 	r.fullOrder = newOrder(r)
 	r.order = r.fullOrder.withoutUnset()
@@ -130,11 +130,11 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 
 // inClients says whether the field clients lets a client in.
 func (r *rules) inClients(ip netip.Addr) bool {
-	return !r.listed || inNetworks(r.clients, ip) || r.relay.list.devices.Lists(ip)
+	return !r.onlyListedClients || inNetworks(r.clients, ip) || r.relay.list.devices.Lists(ip)
 }
 
-// engine is the part of the settings that the protocol engine keeps itself.
-func (r *rules) engine(v *directoryv1.VirtualServer) smtpd.Config {
+// engineConfig is the part of the settings that the protocol engine keeps itself.
+func (r *rules) engineConfig(v *directoryv1.VirtualServer) smtpd.Config {
 	l, p := v.GetLimits(), v.GetProtocol()
 	timeout := cmp.Or(l.GetTimeout().AsDuration(), defaultTimeout)
 	c := smtpd.Config{
@@ -147,7 +147,7 @@ func (r *rules) engine(v *directoryv1.VirtualServer) smtpd.Config {
 		AllowInsecureAuth:        v.GetAuthentication().GetBasicInClear(),
 		Proxies:                  parseNetworks(p.GetProxyNetworks()),
 		XClients:                 parseNetworks(p.GetXclientNetworks()),
-		Without:                  without(p.GetWithout()),
+		Without:                  extensionsNamed(p.GetWithout()),
 		StrictPaths:              p.GetStrictPaths(),
 		StrictHello:              p.GetStrictHello(),
 		MaxHeaderSize:            int(l.GetMaxHeaderSize()),
@@ -183,8 +183,8 @@ func (r *rules) engine(v *directoryv1.VirtualServer) smtpd.Config {
 	return c
 }
 
-// without reads EHLO keywords.
-func without(keywords []string) smtpd.Extensions {
+// extensionsNamed reads EHLO keywords.
+func extensionsNamed(keywords []string) smtpd.Extensions {
 	named := map[string]smtpd.Extensions{
 		"PIPELINING":  smtpd.ExtPipelining,
 		"DSN":         smtpd.ExtDSN,
@@ -206,8 +206,8 @@ func without(keywords []string) smtpd.Extensions {
 	return e
 }
 
-// smaller is the stricter of two limits, of which 0 means none.
-func smaller(a, b int64) int64 {
+// stricterLimit is the stricter of two limits, of which 0 means none.
+func stricterLimit(a, b int64) int64 {
 	if a == 0 || b != 0 && b < a {
 		return b
 	}
@@ -217,13 +217,13 @@ func smaller(a, b int64) int64 {
 // client is what the rules need to know of the other end.
 type client struct {
 	ip      netip.Addr
-	host    *host  // its name, when it is asked for; nil: it has none
-	account string // "" if not authenticated as a user
-	node    bool
+	host    *hostLookup // its name, when it is asked for; nil: it has none
+	account string      // "" if not authenticated as a user
+	isNode  bool
 	// revision of the directory that the node had when it sent the message.
 	revision int64
 	supposed *suppositions // nil except in [Inquire]
 }
 
-// stranger is who has not said who he is.
-func (c client) stranger() bool { return !c.node && c.account == "" }
+// isStranger is who has not said who he is.
+func (c client) isStranger() bool { return !c.isNode && c.account == "" }

@@ -55,17 +55,17 @@ func (s addressSet) covers(dir Directory, a mail.Address) (bool, error) {
 	if has := s.has(a); has || len(s) == 0 {
 		return has, nil
 	}
-	_, key, err := owner(dir, a)
+	_, key, err := holderOf(dir, a)
 	return s[key], err
 }
 
 // messageFilter is one MessageFilter of the directory.
 type messageFilter struct {
-	name    string
-	senders addressSet
-	blank   bool
-	action  directoryv1.FilterAction
-	archive bool
+	name         string
+	senders      addressSet
+	blankSenders bool
+	action       directoryv1.FilterAction
+	archive      bool
 }
 
 // filters are the message filters of a virtual server. Unlike in Exchange 2000, they apply
@@ -94,7 +94,7 @@ func newFilters(u *directoryv1.FilterUse, conf *directory.Configuration) filters
 			continue
 		}
 		f.list = append(f.list, messageFilter{
-			name: m.Name, senders: newAddressSet(m.Spec.GetSenders()), blank: m.Spec.GetBlankSenders(),
+			name: m.Name, senders: newAddressSet(m.Spec.GetSenders()), blankSenders: m.Spec.GetBlankSenders(),
 			action: m.Spec.GetAction(), archive: m.Spec.GetArchive(),
 		})
 	}
@@ -107,25 +107,25 @@ func (f *filters) match(dir Directory, sender mail.Address, binding string) (*me
 		return nil, nil
 	}
 	if f.supposed.lacks(filter.Sender) {
-		return f.supposed.catching(f.list), nil
+		return f.supposed.catchingFilter(f.list), nil
 	}
-	key, err := untagged(dir, sender)
+	key, err := untaggedKey(dir, sender)
 	if err != nil {
 		return nil, err
 	}
 	for i := range f.list {
-		if m := &f.list[i]; m.senders.has(sender) || m.senders[key] || m.blank && sender.IsZero() {
+		if m := &f.list[i]; m.senders.has(sender) || m.senders[key] || m.blankSenders && sender.IsZero() {
 			return m, nil
 		}
 	}
 	return nil, nil
 }
 
-// untagged is the key of a sender without its tag. What a "+" means in the domains of others
+// untaggedKey is the key of a sender without its tag. What a "+" means in the domains of others
 // is theirs to say (RFC 5321 section 2.3.11).
-func untagged(dir Directory, a mail.Address) (string, error) {
+func untaggedKey(dir Directory, a mail.Address) (string, error) {
 	if ours, _ := dir.Config().Domain(a.Domain); ours {
-		_, key, err := owner(dir, a)
+		_, key, err := holderOf(dir, a)
 		return key, err
 	}
 	return a.Key(), nil
@@ -134,46 +134,46 @@ func untagged(dir Directory, a mail.Address) (string, error) {
 // setting is the filter's name as a refusal gives it.
 func (m *messageFilter) setting() string { return "MessageFilter " + m.name }
 
-// verdict is what the client is told; nil lets it believe that all is well.
-func (m *messageFilter) verdict() error {
+// denial is what the client is told; nil lets it believe that all is well.
+func (m *messageFilter) denial() error {
 	switch m.action {
 	case directoryv1.FilterAction_FILTER_ACTION_SILENT:
 		return nil
 	case directoryv1.FilterAction_FILTER_ACTION_DISCONNECT:
-		return senderDenied(m, true)
+		return denyFilteredSender(m, true)
 	}
-	return senderDenied(m, false)
+	return denyFilteredSender(m, false)
 }
 
-// takes says whether the message is taken to its end first.
-func (m *messageFilter) takes() bool { return m.archive || m.verdict() == nil }
+// needsContent says whether the message is taken to its end first.
+func (m *messageFilter) needsContent() bool { return m.archive || m.denial() == nil }
 
 // senderRules say under whose address a client may send.
 type senderRules struct {
-	refuseOwn bool // strangers with own domains
-	ownFrom   clientList
-	ownOnly   bool // accounts with the addresses of others
-	anyone    bool // accounts without sendAs have every address
-	nullMX    bool // strangers from domains that take no mail
-	primary   bool // other addresses of a mailbox become its primary one
+	refuseOwnDomains  bool // strangers with own domains
+	ownDomainsFrom    clientList
+	ownAddressesOnly  bool // accounts with the addresses of others
+	anyAddress        bool // accounts without sendAs have every address
+	refuseNullMX      bool // strangers from domains that take no mail
+	usePrimaryAddress bool // other addresses of a mailbox become its primary one
 
 	supposed *suppositions // nil except in [Inquire]
 }
 
 func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
 	return senderRules{
-		refuseOwn: p.GetRefuseOwnDomains(),
-		ownFrom:   newClientList(p.GetOwnDomainsFrom(), nil),
-		ownOnly:   p.GetOwnAddressesOnly(),
-		anyone:    p.GetAnyAddress(),
-		nullMX:    p.GetRefuseNullMx(),
-		primary:   p.GetUsePrimaryAddress(),
+		refuseOwnDomains:  p.GetRefuseOwnDomains(),
+		ownDomainsFrom:    newClientList(p.GetOwnDomainsFrom(), nil),
+		ownAddressesOnly:  p.GetOwnAddressesOnly(),
+		anyAddress:        p.GetAnyAddress(),
+		refuseNullMX:      p.GetRefuseNullMx(),
+		usePrimaryAddress: p.GetUsePrimaryAddress(),
 	}
 }
 
-// forged reports whether an untrusted client uses a sender in one of our domains.
-func (r *rules) forged(conf *directory.Configuration, c client, sender mail.Address) bool {
-	if !r.sender.refuseOwn || sender.IsZero() {
+// forgesOwnDomain reports whether an untrusted client uses a sender in one of our domains.
+func (r *rules) forgesOwnDomain(conf *directory.Configuration, c client, sender mail.Address) bool {
+	if !r.sender.refuseOwnDomains || sender.IsZero() {
 		return false
 	}
 	ours, shared := conf.Domain(sender.Domain)
@@ -183,17 +183,17 @@ func (r *rules) forged(conf *directory.Configuration, c client, sender mail.Addr
 	if !ours || shared {
 		return false // in a shared domain the other system's users are outside
 	}
-	if listed, _ := r.sender.ownFrom.has(c); listed {
+	if listed, _ := r.sender.ownDomainsFrom.has(c); listed {
 		return false
 	}
 	trusted, _ := r.relay.trusts(c)
 	return !trusted
 }
 
-// unreachable says whether a stranger's sender is in a domain that takes no mail, so
+// senderHasNullMX says whether a stranger's sender is in a domain that takes no mail, so
 // that no report could reach him (RFC 7505 section 4.2). While DNS is silent nobody is.
-func (r *rules) unreachable(ctx context.Context, dns Resolver, c client, sender mail.Address) bool {
-	if !r.sender.nullMX || sender.IsZero() || dns == nil {
+func (r *rules) senderHasNullMX(ctx context.Context, dns Resolver, c client, sender mail.Address) bool {
+	if !r.sender.refuseNullMX || sender.IsZero() || dns == nil {
 		return false
 	}
 	if trusted, _ := r.relay.trusts(c); trusted {
@@ -219,15 +219,15 @@ func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error
 	if len(u.sendAs) > 0 {
 		return SendAsCovers(dir, u.sendAs, a)
 	}
-	if !r.sender.ownOnly && (!r.strict || r.sender.anyone) {
+	if !r.sender.ownAddressesOnly && (!r.strict || r.sender.anyAddress) {
 		return true, nil
 	}
-	o, _, err := owner(dir, a)
+	o, _, err := holderOf(dir, a)
 	if err != nil {
 		return false, err
 	}
 	if u.ldap != nil {
-		return u.ldap.has(a, o), nil
+		return u.ldap.ownsAddress(a, o), nil
 	}
 	if o == nil { // such as a user of Dovecot in a shared domain, who signs in with the address
 		return r.strict && u.recipient == "" && strings.Contains(u.name, "@") && directory.AddressKey(u.name) == a.Key(), nil
@@ -240,7 +240,7 @@ func (r *rules) sendAsSetting(u user) string {
 	switch {
 	case len(u.sendAs) > 0:
 		return "sendAs"
-	case r.sender.ownOnly:
+	case r.sender.ownAddressesOnly:
 		return "senderPolicy.ownAddressesOnly"
 	}
 	return "security"

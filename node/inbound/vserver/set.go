@@ -24,30 +24,30 @@ import (
 
 // Set runs the virtual servers of one node. It is safe for many goroutines.
 type Set struct {
-	deps    Deps
-	metrics *metrics
-	guard   *smtpd.AuthGuard
-	crowd   crowd
+	deps        Deps
+	metrics     *metrics
+	guard       *smtpd.AuthGuard
+	connections connectionLimit
 
 	rates     *rates
 	passwords *ldap.Passwords
 	windows   *winauth.Acceptor
 
-	accepting sync.WaitGroup // sockets
-	wg        sync.WaitGroup // PROXY headers, and the ends of removed virtual servers
+	accepting  sync.WaitGroup // sockets
+	background sync.WaitGroup // PROXY headers, and the ends of removed virtual servers
 	// stopping ends when Shutdown begins, and ending when its time is up.
-	stopping, ending context.Context
-	stop, cut        context.CancelFunc
+	stopping, graceOver context.Context
+	stop, endGrace      context.CancelFunc
 
 	mu      sync.Mutex
 	running map[directory.GUID]*virtual
 	leaving []*virtual // stopped, but their last connections may still be open
 	faults  []*Fault
-	sockets map[place]*socket
+	sockets map[socketKey]*socket
 	status  map[string]*Status // by name
 	closed  bool
 
-	gates atomic.Pointer[[]gate]
+	listenStates atomic.Pointer[[]listenState]
 }
 
 // Fault is what keeps a virtual server, or one of its bindings, from working.
@@ -88,11 +88,11 @@ type Address struct {
 func NewSet(deps Deps) *Set {
 	s := &Set{deps: deps.withDefaults(), guard: smtpd.NewAuthGuard(), running: map[directory.GUID]*virtual{}, status: map[string]*Status{}}
 	s.rates, s.passwords, s.windows = newRates(), ldap.NewPasswords(), winauth.NewAcceptor()
-	s.crowd.max = int64(s.deps.MaxConnections)
+	s.connections.max = int64(s.deps.MaxConnections)
 	s.metrics = newMetrics(s, deps.Metrics)
-	s.sockets = map[place]*socket{}
+	s.sockets = map[socketKey]*socket{}
 	s.stopping, s.stop = context.WithCancel(context.Background())
-	s.ending, s.cut = context.WithCancel(context.Background())
+	s.graceOver, s.endGrace = context.WithCancel(context.Background())
 	return s
 }
 
@@ -124,28 +124,28 @@ func (s *Set) Update() {
 	self, _ := conf.ServerByGUID(s.deps.Self)
 	all := conf.VirtualServersOf(self.Name)
 	var wanted []directory.VirtualServer
-	for _, e := range all {
-		if e.Spec.GetState() != directoryv1.RunState_RUN_STATE_STOPPED {
-			wanted = append(wanted, e)
+	for _, settings := range all {
+		if settings.Spec.GetState() != directoryv1.RunState_RUN_STATE_STOPPED {
+			wanted = append(wanted, settings)
 		}
 	}
 	s.remove(wanted)
 	plans, prepared := s.prepare(wanted, conf)
 	s.bind(plans)
 	for _, p := range plans {
-		if !p.stays {
+		if !p.keepsOldSettings {
 			prepared[p]()
 		}
 	}
 	s.bindAPI()
-	s.share(all, conf) // only now, so that the first client of a socket finds the rules that belong there
+	s.publishDispatchTables(all, conf) // only now, so that the first client of a socket finds the rules that belong there
 	for _, f := range s.faults {
 		if !slices.ContainsFunc(before, f.same) {
 			s.deps.Logger.Error("virtual_server_fault", zap.String("virtual_server", f.VirtualServer),
 				zap.String("binding", f.Binding), zap.Error(f.Err))
 		}
 	}
-	s.judge(all)
+	s.updateStatus(all)
 }
 
 func (f *Fault) same(g *Fault) bool {
@@ -157,15 +157,15 @@ func (f *Fault) same(g *Fault) bool {
 func (s *Set) remove(wanted []directory.VirtualServer) {
 	s.leaving = slices.DeleteFunc(s.leaving, func(v *virtual) bool { return v.engine.Connections() == 0 })
 	for guid, v := range s.running {
-		if slices.ContainsFunc(wanted, func(e directory.VirtualServer) bool { return e.GUID == guid }) {
+		if slices.ContainsFunc(wanted, func(settings directory.VirtualServer) bool { return settings.GUID == guid }) {
 			continue
 		}
 		v.listenOn(nil)
 		s.closeAPI(v, nil)
 		delete(s.running, guid)
 		s.leaving = append(s.leaving, v)
-		s.wg.Go(func() {
-			ctx, cancel := context.WithTimeout(s.ending, removalGrace)
+		s.background.Go(func() {
+			ctx, cancel := context.WithTimeout(s.graceOver, removalGrace)
 			defer cancel()
 			v.engine.Shutdown(ctx)
 			v.close()
@@ -179,46 +179,46 @@ const removalGrace = time.Minute
 
 // prepare reads the settings of all; where they cannot work a new one stays out, and
 // an old one keeps its rules.
-func (s *Set) prepare(wanted []directory.VirtualServer, conf *directory.Configuration) (plans []*plan, apply map[*plan]func()) {
-	apply = map[*plan]func(){}
-	for _, e := range wanted {
-		p := &plan{v: s.running[e.GUID], settings: e}
+func (s *Set) prepare(wanted []directory.VirtualServer, conf *directory.Configuration) (plans []*listenPlan, apply map[*listenPlan]func()) {
+	apply = map[*listenPlan]func(){}
+	for _, settings := range wanted {
+		p := &listenPlan{v: s.running[settings.GUID], settings: settings}
 		if p.v == nil {
-			p.v = newVirtual(s.deps, s.metrics, s.guard, e.Name)
+			p.v = newVirtual(s.deps, s.metrics, s.guard, settings.Name)
 			p.v.rates, p.v.passwords, p.v.windows = s.rates, s.passwords, s.windows
 		}
 		var err error
-		if apply[p], err = p.v.prepare(e, conf); err != nil {
-			s.faults = append(s.faults, &Fault{VirtualServer: e.Name, Err: err})
-			if s.running[e.GUID] == nil {
+		if apply[p], err = p.v.prepare(settings, conf); err != nil {
+			s.faults = append(s.faults, &Fault{VirtualServer: settings.Name, Err: err})
+			if s.running[settings.GUID] == nil {
 				continue
 			}
-			p.settings, p.stays = p.v.applied, true
+			p.settings, p.keepsOldSettings = p.v.applied, true
 		}
-		plans, s.running[e.GUID] = append(plans, p), p.v
+		plans, s.running[settings.GUID] = append(plans, p), p.v
 	}
 	return plans, apply
 }
 
 // Periods of Run.
 const (
-	// retryFaults is how often a port that was taken is tried again.
-	retryFaults = 10 * time.Second
-	// lookAtFiles is how often certificate files are looked at, also those that
+	// portRetryInterval is how often a port that was taken is tried again.
+	portRetryInterval = 10 * time.Second
+	// filePollInterval is how often certificate files are looked at, also those that
 	// could not be read.
-	lookAtFiles = time.Second
+	filePollInterval = time.Second
 )
 
 // Run tries faulty virtual servers again until ctx ends (a port gets free, a
 // certificate file appears), and reads certificates again that have changed.
 func (s *Set) Run(ctx context.Context) error {
 	var looks time.Duration
-	pace.Every(ctx, lookAtFiles, func() {
+	pace.Every(ctx, filePollInterval, func() {
 		s.renewCertificates()
-		s.lookAtLogs()
-		looks += lookAtFiles
+		s.pollLogFaults()
+		looks += filePollInterval
 		// A missing file is looked for each time, and a port that is taken less often.
-		if slices.ContainsFunc(s.Faults(), func(f *Fault) bool { return f.Binding == "" || looks%retryFaults == 0 }) {
+		if slices.ContainsFunc(s.Faults(), func(f *Fault) bool { return f.Binding == "" || looks%portRetryInterval == 0 }) {
 			s.Update()
 		}
 	})
@@ -239,34 +239,34 @@ func (s *Set) renewCertificates() {
 			v.log.Info("certificate_renewed", zap.Int("certificates", len(v.certs.files)))
 		}
 		if err == nil {
-			err = v.certs.invalid(time.Now())
+			err = v.certs.validityError(time.Now())
 		}
-		if text := textOf(err); text != textOf(v.certFault) {
+		if text := errorText(err); text != errorText(v.certFault) {
 			v.certFault = err
 			if err != nil {
 				v.log.Error("certificate_fault", zap.Error(err))
 			}
-			s.judgeRunning()
+			s.refreshStatus()
 		}
 	}
 }
 
-// lookAtLogs brings protocol logs that fail, or work again, into the states.
-func (s *Set) lookAtLogs() {
+// pollLogFaults brings protocol logs that fail, or work again, into the states.
+func (s *Set) pollLogFaults() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	changed := false
 	for _, v := range s.running {
-		if text := textOf(v.writeFault()); text != v.logSaid {
-			v.logSaid, changed = text, true
+		if text := errorText(v.writeFault()); text != v.reportedWriteFault {
+			v.reportedWriteFault, changed = text, true
 		}
 	}
 	if changed {
-		s.judgeRunning()
+		s.refreshStatus()
 	}
 }
 
-func textOf(err error) string {
+func errorText(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -303,8 +303,8 @@ func (s *Set) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true
 	list := slices.Collect(maps.Values(s.running))
-	for at, k := range s.sockets {
-		if l, kept := k.Listener.(interface{ Leave() }); kept {
+	for at, sock := range s.sockets {
+		if l, kept := sock.Listener.(interface{ Leave() }); kept {
 			l.Leave()
 		}
 		s.closeSocket(at)
@@ -315,8 +315,8 @@ func (s *Set) Shutdown(ctx context.Context) error {
 	s.mu.Unlock()
 	s.stop()
 	s.accepting.Wait()
-	defer s.cut()
-	defer context.AfterFunc(ctx, s.cut)()
+	defer s.endGrace()
+	defer context.AfterFunc(ctx, s.endGrace)()
 	errs := make([]error, len(list))
 	var wg sync.WaitGroup
 	for i, v := range list {
@@ -326,6 +326,6 @@ func (s *Set) Shutdown(ctx context.Context) error {
 		})
 	}
 	wg.Wait()
-	s.wg.Wait()
+	s.background.Wait()
 	return errors.Join(errs...)
 }

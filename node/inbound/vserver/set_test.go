@@ -201,12 +201,12 @@ func TestFaultsAreTriedAgain(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- s.Run(ctx) }()
-		<-time.After(3 * retryFaults / 2)
+		<-time.After(3 * portRetryInterval / 2)
 		if len(s.Faults()) != 1 {
 			t.Fatalf("faults %v", s.Faults())
 		}
 		p.set(":25", false)
-		<-time.After(retryFaults)
+		<-time.After(portRetryInterval)
 		if len(s.Faults()) != 0 || bindings(s) != "vs0 :25" {
 			t.Errorf("faults %v, listening %s", s.Faults(), bindings(s))
 		}

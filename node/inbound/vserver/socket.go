@@ -21,135 +21,135 @@ import (
 // socket is a listening socket. Several virtual servers may share it.
 type socket struct {
 	net.Listener
-	place
-	closed  chan struct{}
-	sharing atomic.Pointer[sharing] // nil until the socket is served
+	socketKey
+	closed chan struct{}
+	table  atomic.Pointer[dispatchTable] // nil until the socket is served
 }
 
-// sharing says which virtual server gets a connection to a socket. It is immutable.
-type sharing struct {
+// dispatchTable says which virtual server gets a connection to a socket. It is immutable.
+type dispatchTable struct {
 	chooser *directory.Chooser
-	shares  []share // in the order of the chooser; those that run come first
-	// nodes takes the mail of other nodes while the virtual server for their address does not. It
+	claims  []claim // in the order of the chooser; those that run come first
+	// nodeFallback takes the mail of other nodes while the virtual server for their address does not. It
 	// is nil where no nodes deliver.
-	nodes *virtual
+	nodeFallback *virtual
 }
 
-// share is the claim of one virtual server to clients.
-type share struct {
+// claim is the claim of one virtual server to clients.
+type claim struct {
 	directory.VirtualServer
 	v       *virtual // nil if it is stopped, or cannot work with these settings
 	proxies []netip.Prefix
 }
 
-// share tells each socket of its virtual servers, and serves the sockets that are new. Virtual
+// publishDispatchTables tells each socket of its virtual servers, and serves the sockets that are new. Virtual
 // servers that do not run keep their clients, who would otherwise come under other rules.
-func (s *Set) share(all []directory.VirtualServer, conf *directory.Configuration) {
+func (s *Set) publishDispatchTables(all []directory.VirtualServer, conf *directory.Configuration) {
 	self, _ := conf.ServerByGUID(s.deps.Self)
-	for _, k := range s.sockets {
-		var running, absent []share
-		for _, e := range all {
-			v := s.running[e.GUID]
-			listens := v != nil && slices.Contains(slices.Collect(maps.Values(v.listeners)), k)
+	for _, sock := range s.sockets {
+		var running, absent []claim
+		for _, settings := range all {
+			v := s.running[settings.GUID]
+			listens := v != nil && slices.Contains(slices.Collect(maps.Values(v.listeners)), sock)
 			if listens {
-				running = append(running, share{VirtualServer: v.applied, v: v})
+				running = append(running, claim{VirtualServer: v.applied, v: v})
 			}
-			wants := slices.ContainsFunc(directory.Bindings(e.Spec), func(b string) bool { return directory.Overlap(directory.ParseBinding(b), k.at) })
-			if wants && k.owner == nil && (!listens || v.applied.Spec != e.Spec) {
-				absent = append(absent, share{VirtualServer: e})
+			wants := slices.ContainsFunc(directory.Bindings(settings.Spec), func(b string) bool { return directory.Overlap(directory.ParseBinding(b), sock.at) })
+			if wants && sock.owner == nil && (!listens || v.applied.Spec != settings.Spec) {
+				absent = append(absent, claim{VirtualServer: settings})
 			}
 		}
-		nodePort := len(conf.Servers()) > 1 && directory.NodeBinding(self.Spec).Port() == k.at.Port()
-		if k.sharing.Swap(newSharing(append(running, absent...), nodePort)) == nil {
-			s.accepting.Go(func() { s.serve(k) })
+		nodePort := len(conf.Servers()) > 1 && directory.NodeBinding(self.Spec).Port() == sock.at.Port()
+		if sock.table.Swap(newDispatchTable(append(running, absent...), nodePort)) == nil {
+			s.accepting.Go(func() { s.serve(sock) })
 		}
 	}
 }
 
-func newSharing(shares []share, nodePort bool) *sharing {
-	t := &sharing{shares: shares}
+func newDispatchTable(shares []claim, nodePort bool) *dispatchTable {
+	table := &dispatchTable{claims: shares}
 	var list []directory.VirtualServer
-	for i, sh := range shares {
-		list = append(list, sh.VirtualServer)
-		shares[i].proxies = parseNetworks(sh.Spec.GetProtocol().GetProxyNetworks())
-		if nodePort && sh.serves() && len(sh.Spec.GetClients()) == 0 && directory.TakesNodes(sh.Spec) {
-			t.nodes = sh.v
+	for i, candidate := range shares {
+		list = append(list, candidate.VirtualServer)
+		shares[i].proxies = parseNetworks(candidate.Spec.GetProtocol().GetProxyNetworks())
+		if nodePort && candidate.serves() && len(candidate.Spec.GetClients()) == 0 && directory.TakesNodes(candidate.Spec) {
+			table.nodeFallback = candidate.v
 		}
 	}
-	t.chooser = directory.NewChooser(list)
-	return t
+	table.chooser = directory.NewChooser(list)
+	return table
 }
 
-func (sh *share) serves() bool { return sh.v != nil && !sh.v.rules.Load().paused }
+func (candidate *claim) serves() bool { return candidate.v != nil && !candidate.v.rules.Load().paused }
 
-func (sh *share) whyNot() error {
+func (candidate *claim) stateDenial() error {
 	switch {
-	case sh.v != nil:
-		return bySetting("state", paused())
-	case sh.Spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED:
-		return bySetting("state", notRunning())
+	case candidate.v != nil:
+		return bySetting("state", denyPaused())
+	case candidate.Spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED:
+		return bySetting("state", denyNotRunning())
 	}
-	return notRunning()
+	return denyNotRunning()
 }
 
 // serve accepts connections until the socket is closed. A socket that ends by itself leaves a
 // fault, so that Run opens it again.
-func (s *Set) serve(k *socket) {
-	err := smtpd.Accept(k.Listener, k.closed, s.deps.Logger, func(c net.Conn) { s.arrive(k, c) })
+func (s *Set) serve(sock *socket) {
+	err := smtpd.Accept(sock.Listener, sock.closed, s.deps.Logger, func(c net.Conn) { s.arrive(sock, c) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.sockets[k.place] != k || s.closed {
+	if s.sockets[sock.socketKey] != sock || s.closed {
 		return
 	}
-	s.closeSocket(k.place)
+	s.closeSocket(sock.socketKey)
 	for _, v := range s.running {
 		for binding, on := range v.listeners {
-			if on == k {
+			if on == sock {
 				delete(v.listeners, binding)
 				s.faults = append(s.faults, &Fault{VirtualServer: v.name, Binding: binding, Err: err})
 				v.log.Error("smtp_listener_failed", zap.String("binding", binding), zap.Error(err))
 			}
 		}
-		v.rebound()
+		v.publishBindings()
 	}
-	s.judgeRunning()
+	s.refreshStatus()
 }
 
 // arrive hands a new connection to its virtual server. It does not wait for the client.
-func (s *Set) arrive(k *socket, c net.Conn) {
-	t := k.sharing.Load()
-	c, room := s.crowd.count(c)
-	if sole := &t.shares[0]; room && len(t.shares) == 1 && len(sole.Spec.GetClients()) == 0 {
-		s.start(sole, sole.v, c, smtpd.Terms{})
+func (s *Set) arrive(sock *socket, c net.Conn) {
+	table := sock.table.Load()
+	c, room := s.connections.admit(c)
+	if sole := &table.claims[0]; room && len(table.claims) == 1 && len(sole.Spec.GetClients()) == 0 {
+		s.startSession(sole, sole.v, c, smtpd.Terms{})
 		return
 	}
-	local, peer := k.at, addrPort(c.RemoteAddr())
+	local, peer := sock.at, addrPort(c.RemoteAddr())
 	if !local.Addr().IsValid() {
 		local = netip.AddrPortFrom(addrPort(c.LocalAddr()).Addr(), local.Port())
 	}
 	if !room {
-		sh, _ := t.choose(local, peer.Addr())
-		s.turnAwayCrowd(sh, c)
+		candidate, _ := table.choose(local, peer.Addr())
+		s.turnAwayOverLimit(candidate, c)
 		return
 	}
-	if !t.isProxy(local, peer.Addr()) {
-		s.dispatch(t, c, local, peer, false)
+	if !table.isProxy(local, peer.Addr()) {
+		s.dispatch(table, c, local, peer, false)
 		return
 	}
-	s.wg.Go(func() {
+	s.background.Go(func() {
 		c, client, err := smtpd.PeekProxy(s.stopping, c)
 		if err != nil {
 			s.deps.Logger.Warn("smtp_proxy_header_failed", zap.Stringer("proxy", peer), zap.Error(err))
 			c.Close()
 			return
 		}
-		s.dispatch(k.sharing.Load(), c, local, client, true)
+		s.dispatch(sock.table.Load(), c, local, client, true)
 	})
 }
 
-func (t *sharing) isProxy(local netip.AddrPort, peer netip.Addr) bool {
-	for i, sh := range t.shares {
-		if inNetworks(sh.proxies, peer) && t.chooser.Listens(i, local) {
+func (table *dispatchTable) isProxy(local netip.AddrPort, peer netip.Addr) bool {
+	for i, candidate := range table.claims {
+		if inNetworks(candidate.proxies, peer) && table.chooser.Listens(i, local) {
 			return true
 		}
 	}
@@ -157,67 +157,67 @@ func (t *sharing) isProxy(local netip.AddrPort, peer netip.Addr) bool {
 }
 
 // choose finds the share of a client. For a client that no share lists, it finds one that can refuse it.
-func (t *sharing) choose(local netip.AddrPort, client netip.Addr) (_ *share, listed bool) {
-	if i, _ := t.chooser.Choose(local, client); i >= 0 {
-		return &t.shares[i], true
+func (table *dispatchTable) choose(local netip.AddrPort, client netip.Addr) (_ *claim, listed bool) {
+	if i, _ := table.chooser.Choose(local, client); i >= 0 {
+		return &table.claims[i], true
 	}
-	for i := range t.shares {
-		if t.chooser.Listens(i, local) {
-			return &t.shares[i], false
+	for i := range table.claims {
+		if table.chooser.Listens(i, local) {
+			return &table.claims[i], false
 		}
 	}
-	return &t.shares[0], false
+	return &table.claims[0], false
 }
 
-func (s *Set) dispatch(t *sharing, c net.Conn, local, client netip.AddrPort, proxied bool) {
-	sh, listed := t.choose(local, client.Addr())
+func (s *Set) dispatch(table *dispatchTable, c net.Conn, local, client netip.AddrPort, proxied bool) {
+	candidate, listed := table.choose(local, client.Addr())
 	switch peer := addrPort(c.RemoteAddr()).Addr(); {
-	case proxied && !inNetworks(sh.proxies, peer):
+	case proxied && !inNetworks(candidate.proxies, peer):
 		// The proxy of one virtual server must not be able to claim the clients of another.
-		cause := fmt.Errorf("the client came through the proxy %s; add the proxy to protocol.proxyNetworks of %s", peer, sh.Name)
-		s.turnAway(sh, c, client, bySetting("protocol.proxyNetworks", unknownProxy(cause)))
-	case listed && !sh.serves() && t.nodes != nil && directory.TakesNodes(sh.Spec) && !proxied:
-		s.start(sh, t.nodes, c, smtpd.Terms{NodesOnly: func() error { return s.refused(sh, client, sh.whyNot()) }})
-	case sh.v == nil:
-		s.turnAway(sh, c, client, sh.whyNot())
+		cause := fmt.Errorf("the client came through the proxy %s; add the proxy to protocol.proxyNetworks of %s", peer, candidate.Name)
+		s.turnAway(candidate, c, client, bySetting("protocol.proxyNetworks", denyUnknownProxy(cause)))
+	case listed && !candidate.serves() && table.nodeFallback != nil && directory.TakesNodes(candidate.Spec) && !proxied:
+		s.startSession(candidate, table.nodeFallback, c, smtpd.Terms{NodesOnly: func() error { return s.logRefusal(candidate, client, candidate.stateDenial()) }})
+	case candidate.v == nil:
+		s.turnAway(candidate, c, client, candidate.stateDenial())
 	case !listed:
-		s.start(sh, sh.v, c, smtpd.Terms{Refusal: s.refused(sh, client, bySetting("clients", notListed()))})
+		s.startSession(candidate, candidate.v, c, smtpd.Terms{Refusal: s.logRefusal(candidate, client, bySetting("clients", denyUnlistedClient()))})
 	default:
-		s.start(sh, sh.v, c, smtpd.Terms{})
+		s.startSession(candidate, candidate.v, c, smtpd.Terms{})
 	}
 }
 
-func (s *Set) start(sh *share, v *virtual, c net.Conn, terms smtpd.Terms) {
+func (s *Set) startSession(candidate *claim, v *virtual, c net.Conn, terms smtpd.Terms) {
 	if !v.engine.Start(c, terms) {
-		s.turnAway(sh, c, addrPort(c.RemoteAddr()), notRunning())
+		s.turnAway(candidate, c, addrPort(c.RemoteAddr()), denyNotRunning())
 	}
 }
 
-// refused counts and logs the refusal of a connection, and returns err.
-func (s *Set) refused(sh *share, client netip.AddrPort, err error) error {
-	log := s.deps.Logger.With(zap.String("virtual_server", sh.Name))
-	return s.metrics.refuse(sh.Name, log, "smtp_connection_refused", err, zap.Stringer("client", client))
+// logRefusal counts and logs the refusal of a connection, and returns err.
+func (s *Set) logRefusal(candidate *claim, client netip.AddrPort, err error) error {
+	log := s.deps.Logger.With(zap.String("virtual_server", candidate.Name))
+	return s.metrics.refuse(candidate.Name, log, "smtp_connection_refused", err, zap.Stringer("client", client))
 }
 
 // turnAway refuses a connection that no protocol engine takes.
-func (s *Set) turnAway(sh *share, c net.Conn, client netip.AddrPort, err error) {
+func (s *Set) turnAway(candidate *claim, c net.Conn, client netip.AddrPort, err error) {
 	d, _ := errors.AsType[*denial](err)
 	status := fmt.Sprintf("%d.%d.%d", d.EnhancedCode[0], d.EnhancedCode[1], d.EnhancedCode[2])
 	reply := fmt.Sprintf("%d %s %s", d.Code, status, d.Message)
-	s.refused(sh, client, err)
-	e := mail.Event{Kind: mail.EventRefuse, Source: "SMTP", Command: "CONNECT", VirtualServer: sh.Name, Status: status, Detail: reply}
+	s.logRefusal(candidate, client, err)
+	e := mail.Event{Kind: mail.EventRefuse, Source: "SMTP", Command: "CONNECT", VirtualServer: candidate.Name, Status: status, Detail: reply}
 	e.Setting = d.setting
 	e.Tally.Client = client.Addr().Unmap().String()
 	e.Peer = "[" + e.Tally.Client + "]"
 	s.deps.Refused(e)
-	sh.sayAndClose(c, reply+"\r\n")
+	candidate.sayAndClose(c, reply+"\r\n")
 }
 
 // sayAndClose does not wait for the client, because a short reply fits into the buffer of a new
 // socket. A client that begins with TLS would not understand the reply.
-func (sh *share) sayAndClose(c net.Conn, reply string) {
+func (candidate *claim) sayAndClose(c net.Conn, reply string) {
 	defer c.Close()
-	if sh.Spec.GetTls().GetImplicit() {
+	if candidate.Spec.GetTls().GetImplicit() {
 		return
 	}
 	c.SetWriteDeadline(time.Now().Add(time.Second))

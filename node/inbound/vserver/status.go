@@ -45,8 +45,8 @@ func (s *Set) Status() []Status {
 			if v.name != list[i].Name {
 				continue
 			}
-			for b, k := range v.listeners {
-				list[i].Addresses = append(list[i].Addresses, k.addressOf(b).String())
+			for b, sock := range v.listeners {
+				list[i].Addresses = append(list[i].Addresses, sock.addressOf(b).String())
 			}
 			for _, l := range v.api {
 				list[i].Addresses = append(list[i].Addresses, "https://"+l.Addr().String())
@@ -63,44 +63,44 @@ func (s *Set) Status() []Status {
 	return list
 }
 
-// judge brings the states up to date.
-func (s *Set) judge(all []directory.VirtualServer) {
+// updateStatus brings the states up to date.
+func (s *Set) updateStatus(all []directory.VirtualServer) {
 	for name := range s.status {
-		if !slices.ContainsFunc(all, func(e directory.VirtualServer) bool { return e.Name == name }) {
+		if !slices.ContainsFunc(all, func(settings directory.VirtualServer) bool { return settings.Name == name }) {
 			delete(s.status, name)
 		}
 	}
-	for _, e := range all {
-		state, reason := s.stateOf(e)
-		old := s.status[e.Name]
+	for _, settings := range all {
+		state, reason := s.stateOf(settings)
+		old := s.status[settings.Name]
 		switch {
 		case old == nil:
-			s.status[e.Name] = &Status{Name: e.Name, State: state, Reason: reason, Since: time.Now()}
+			s.status[settings.Name] = &Status{Name: settings.Name, State: state, Reason: reason, Since: time.Now()}
 		case old.State != state || old.Reason != reason:
-			*old = Status{Name: e.Name, State: state, Reason: reason, Since: time.Now()}
+			*old = Status{Name: settings.Name, State: state, Reason: reason, Since: time.Now()}
 		}
 	}
-	s.noteGates(all)
+	s.publishListenStates(all)
 }
 
-// judgeRunning is judge without a new configuration.
-func (s *Set) judgeRunning() {
+// refreshStatus is judge without a new configuration.
+func (s *Set) refreshStatus() {
 	conf := s.deps.Directory.Config()
 	self, _ := conf.ServerByGUID(s.deps.Self)
-	s.judge(conf.VirtualServersOf(self.Name))
+	s.updateStatus(conf.VirtualServersOf(self.Name))
 }
 
-func (s *Set) stateOf(e directory.VirtualServer) (state, reason string) {
-	if e.Spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED {
+func (s *Set) stateOf(settings directory.VirtualServer) (state, reason string) {
+	if settings.Spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED {
 		return StateStopped, ""
 	}
 	var reasons []string
 	for _, f := range s.faults {
-		if f.VirtualServer == e.Name {
-			reasons = append(reasons, strings.TrimPrefix(f.Error(), "virtual server "+e.Name+": "))
+		if f.VirtualServer == settings.Name {
+			reasons = append(reasons, strings.TrimPrefix(f.Error(), "virtual server "+settings.Name+": "))
 		}
 	}
-	v := s.running[e.GUID]
+	v := s.running[settings.GUID]
 	if v != nil {
 		for _, err := range []error{v.certFault, v.logFault, v.writeFault()} {
 			if err != nil {
@@ -114,7 +114,7 @@ func (s *Set) stateOf(e directory.VirtualServer) (state, reason string) {
 		return StateFailed, reason
 	case reason != "":
 		return StateDegraded, reason
-	case e.Spec.GetState() == directoryv1.RunState_RUN_STATE_PAUSED:
+	case settings.Spec.GetState() == directoryv1.RunState_RUN_STATE_PAUSED:
 		return StatePaused, ""
 	}
 	return StateRunning, ""

@@ -41,7 +41,7 @@ const supposedText = "(supposed)"
 // Questions are answered independently, so some rehearsed dialogues cannot really happen. That can
 // turn a certain answer into "depends", but never the reverse.
 type suppositions struct {
-	untold []filter.Field
+	unknownFields []filter.Field
 	// unknownUser is set if the addresses that the signed-in user may use are not known.
 	unknownUser bool
 
@@ -58,10 +58,10 @@ type supposition struct {
 	facts  []string
 }
 
-// about tells the questions about one setting apart.
-type about struct {
+// questionKey tells the questions about one setting apart.
+type questionKey struct {
 	setting any
-	what    any
+	aspect  any
 }
 
 // suppose answers a question, and gives the same answer when the dialogue asks it again.
@@ -76,7 +76,9 @@ func (s *suppositions) suppose(question any, facts ...string) bool {
 }
 
 // lacks reports whether the dialogue is a rehearsed one that was not told a field.
-func (s *suppositions) lacks(f filter.Field) bool { return s != nil && slices.Contains(s.untold, f) }
+func (s *suppositions) lacks(f filter.Field) bool {
+	return s != nil && slices.Contains(s.unknownFields, f)
+}
 
 // factsOf names the open facts that a condition compares.
 func (s *suppositions) factsOf(match *filter.Filter) (facts []string) {
@@ -114,13 +116,13 @@ func (s *suppositions) onList(l *clientList, ip netip.Addr) bool {
 	listed := l.hasAddress(ip)
 	if s.lacks(filter.Client) {
 		hasDevices := len(l.devices.Ranges()) > 0
-		listed = (len(l.networks) > 0 || hasDevices) && s.suppose(about{l, "address"}, FactClient)
+		listed = (len(l.networks) > 0 || hasDevices) && s.suppose(questionKey{l, "address"}, FactClient)
 	}
-	return listed || len(l.domains) > 0 && s.suppose(about{l, "name"}, FactDNS)
+	return listed || len(l.domains) > 0 && s.suppose(questionKey{l, "name"}, FactDNS)
 }
 
-// catching returns the message filter that catches a sender who is not known, or nil.
-func (s *suppositions) catching(filters []messageFilter) *messageFilter {
+// catchingFilter returns the message filter that catches a sender who is not known, or nil.
+func (s *suppositions) catchingFilter(filters []messageFilter) *messageFilter {
 	for i := range filters {
 		if s.suppose(&filters[i], FactSender) {
 			return &filters[i]
@@ -142,9 +144,9 @@ func (s *suppositions) excusesSender() bool {
 	return facts != nil && !s.suppose("foreign sender", facts...)
 }
 
-// listing returns the block list that has the client, or nil.
-func (s *suppositions) listing(lists []blockList) *blockList {
-	i := slices.IndexFunc(lists, func(l blockList) bool { return !l.dry })
+// blockingList returns the block list that has the client, or nil.
+func (s *suppositions) blockingList(lists []blockList) *blockList {
+	i := slices.IndexFunc(lists, func(l blockList) bool { return !l.dryRun })
 	if s == nil || i < 0 || !s.suppose("block lists", FactDNS) {
 		return nil
 	}
@@ -153,31 +155,31 @@ func (s *suppositions) listing(lists []blockList) *blockList {
 
 // matches decides the condition of a check that an open fact leaves unknown. A check that can neither
 // refuse nor permit is only noted, because each such question would double the number of dialogues.
-func (s *suppositions) matches(r *restriction) bool {
-	verb := r.action.Verb
-	refuses := len(r.defects) > 0 || r.action.Code != 0 || verb == access.Discard
-	if verb == access.OK || r.service != nil || refuses && !r.dry {
-		return s.suppose(r, s.factsOf(r.match)...)
+func (s *suppositions) matches(chk *check) bool {
+	verb := chk.action.Verb
+	refuses := len(chk.defects) > 0 || chk.action.Code != 0 || verb == access.Discard
+	if verb == access.OK || chk.service != nil || refuses && !chk.dryRun {
+		return s.suppose(chk, s.factsOf(chk.match)...)
 	}
 	if verb != access.Dunno || refuses {
-		s.actions[r.name] = false
+		s.actions[chk.name] = false
 	}
 	return false
 }
 
-// met notes the finding of a check.
-func (s *suppositions) met(r *restriction, f finding) {
+// noteFinding notes the finding of a check.
+func (s *suppositions) noteFinding(chk *check, f finding) {
 	if s == nil || f.Verb == "" || f.Verb == access.Dunno {
 		return
 	}
-	s.actions[r.name] = true
-	if f.Verb == access.Discard && !r.dry {
-		s.discardedBy = r.name
+	s.actions[chk.name] = true
+	if f.Verb == access.Discard && !chk.dryRun {
+		s.discardedBy = chk.name
 	}
 }
 
 // defect tests for a defect that an open fact decides. It reports false if the session can test for itself.
-func (s *suppositions) defect(r *restriction, d directoryv1.Defect) (_ finding, open bool) {
+func (s *suppositions) defect(chk *check, d directoryv1.Defect) (_ finding, open bool) {
 	if s == nil {
 		return finding{}, false
 	}
@@ -185,9 +187,9 @@ func (s *suppositions) defect(r *restriction, d directoryv1.Defect) (_ finding, 
 	switch {
 	case facts == nil:
 		return finding{}, false
-	case r.dry:
-		s.actions[r.name] = false
-	case s.suppose(about{r, d}, facts...):
+	case chk.dryRun:
+		s.actions[chk.name] = false
+	case s.suppose(questionKey{chk, d}, facts...):
 		return supposedRefusal(), true
 	}
 	return finding{}, true
@@ -221,18 +223,18 @@ func (s *suppositions) factsOfDefect(d directoryv1.Defect) []string {
 }
 
 // policy stands in for a policy service, which may refuse the mail, permit it or do neither.
-func (s *suppositions) policy(r *restriction) finding {
+func (s *suppositions) policy(chk *check) finding {
 	switch {
-	case s.suppose(about{r, "refuses"}, FactPolicy):
+	case s.suppose(questionKey{chk, "refuses"}, FactPolicy):
 		return supposedRefusal()
-	case s.suppose(about{r, "permits"}, FactPolicy):
+	case s.suppose(questionKey{chk, "permits"}, FactPolicy):
 		return finding{Action: access.Action{Verb: access.OK}}
 	}
 	return finding{}
 }
 
 func supposedRefusal() finding {
-	return refusing(reasonCheck, 550, mail.StatusNoPermission, supposedText)
+	return rejectFinding(reasonCheck, 550, mail.StatusNoPermission, supposedText)
 }
 
 // supposedDNS asks nobody. Names of clients and block lists are supposed where they count, so it has none.
@@ -243,11 +245,11 @@ func (supposedDNS) Addrs(context.Context, string) ([]netip.Addr, error)  { retur
 func (supposedDNS) Listed(context.Context, string) ([]netip.Addr, error) { return nil, nil }
 
 func (d supposedDNS) NullMX(_ context.Context, domain string) (bool, error) {
-	return d.suppose(about{"null MX", domain}, FactDNS), nil
+	return d.suppose(questionKey{"null MX", domain}, FactDNS), nil
 }
 
 func (d supposedDNS) Records(_ context.Context, name string, _ uint16) ([]string, bool, error) {
-	if d.suppose(about{"no records", name}, FactDNS) {
+	if d.suppose(questionKey{"no records", name}, FactDNS) {
 		return nil, false, nil
 	}
 	return []string{name}, true, nil

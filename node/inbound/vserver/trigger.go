@@ -28,17 +28,17 @@ type Triggers interface {
 	Stopped(connectors []mail.GUID, domain func(string) bool) bool
 }
 
-// stopped refuses for now what would otherwise be answered as if there were no mail.
-func stopped(code int, text string) error {
+// denyStoppedMail refuses for now what would otherwise be answered as if there were no mail.
+func denyStoppedMail(code int, text string) error {
 	s := mail.StatusNotAccepting
 	return &smtp.SMTPError{
 		Code: code, EnhancedCode: smtp.EnhancedCode{int(s.Class), int(s.Subject), int(s.Detail)}, Message: text + " is stopped for the time being",
 	}
 }
 
-// triggerable are the remote-triggered connectors whose mail the client may ask
+// triggerableConnectors are the remote-triggered connectors whose mail the client may ask
 // for: by its account, or, for ETRN alone, by where it is.
-func (s *session) triggerable(etrn bool) []directory.SMTPConnector {
+func (s *session) triggerableConnectors(etrn bool) []directory.SMTPConnector {
 	if s.v.deps.Triggers == nil {
 		return nil
 	}
@@ -60,8 +60,8 @@ func (s *session) triggerable(etrn bool) []directory.SMTPConnector {
 	return list
 }
 
-// serves says whether one of the connectors has the domain in its address spaces.
-func serves(list []directory.SMTPConnector, domain string) bool {
+// anyServesDomain says whether one of the connectors has the domain in its address spaces.
+func anyServesDomain(list []directory.SMTPConnector, domain string) bool {
 	for _, c := range list {
 		for _, a := range c.Spec.GetAddressSpaces() {
 			if t := a.GetType(); t != "" && !strings.EqualFold(t, directory.TypeSMTP) {
@@ -84,19 +84,19 @@ func guids(list []directory.SMTPConnector) []mail.GUID {
 	return out
 }
 
-func (s *session) StartsQueues() bool { return len(s.triggerable(true)) > 0 }
+func (s *session) StartsQueues() bool { return len(s.triggerableConnectors(true)) > 0 }
 
 // StartQueue implements smtpd.QueueStarter (RFC 1985 section 5.3): a domain,
 // "@domain" with all below it, "#" with a connector's name.
 func (s *session) StartQueue(node string) (int, error) {
-	list := s.triggerable(true)
+	list := s.triggerableConnectors(true)
 	domain := func(string) bool { return true }
 	if name, ok := strings.CutPrefix(node, "#"); ok {
 		list = slices.DeleteFunc(list, func(c directory.SMTPConnector) bool { return !strings.EqualFold(c.Name, name) })
 	} else {
 		apex, below := strings.CutPrefix(node, "@")
 		key := directory.DomainKey(apex)
-		if !serves(list, key) {
+		if !anyServesDomain(list, key) {
 			list = nil
 		}
 		domain = func(d string) bool { return d == key || below && strings.HasSuffix(d, "."+key) }
@@ -109,7 +109,7 @@ func (s *session) StartQueue(node string) (int, error) {
 	n := s.v.deps.Triggers.Start(guids(list), domain)
 	if n == 0 && s.v.deps.Triggers.Stopped(guids(list), domain) {
 		s.log.Info("smtp_asked_for_stopped", zap.String("node", node), zap.String("account", s.client.account))
-		return 0, stopped(458, "Unable to queue messages for node "+node+": its mail")
+		return 0, denyStoppedMail(458, "Unable to queue messages for node "+node+": its mail")
 	}
 	s.log.Info("smtp_queue_started", zap.String("node", node), zap.String("account", s.client.account), zap.Int("messages", n))
 	return n, nil
@@ -122,18 +122,18 @@ func (s *session) OffersATRN() bool {
 }
 
 // AllowsATRN implements smtpd.Turner (RFC 2645 section 4: after AUTH).
-func (s *session) AllowsATRN() bool { return len(s.triggerable(false)) > 0 }
+func (s *session) AllowsATRN() bool { return len(s.triggerableConnectors(false)) > 0 }
 
-func (s *session) AllowsTURN() bool { return len(s.triggerable(false)) > 0 }
+func (s *session) AllowsTURN() bool { return len(s.triggerableConnectors(false)) > 0 }
 
 // Turn implements smtpd.Turner. Without domains it is all that the account may
 // have (RFC 2645 section 5.2.1).
 func (s *session) Turn(domains []string) (smtpd.Reversal, error) {
-	list := s.triggerable(false)
+	list := s.triggerableConnectors(false)
 	keys := make(map[string]bool, len(domains))
 	for _, d := range domains {
 		key := directory.DomainKey(d)
-		if !serves(list, key) {
+		if !anyServesDomain(list, key) {
 			return nil, &smtp.SMTPError{
 				Code: 450, EnhancedCode: smtp.EnhancedCode{4, 7, 1}, Message: "ATRN request refused: mail for " + d + " is not yours to ask for",
 			}
@@ -144,7 +144,7 @@ func (s *session) Turn(domains []string) (smtpd.Reversal, error) {
 	hand, ok := s.v.deps.Triggers.Hand(guids(list), domain)
 	if !ok && s.v.deps.Triggers.Stopped(guids(list), domain) {
 		s.log.Info("smtp_asked_for_stopped", zap.Strings("domains", domains), zap.String("account", s.client.account))
-		return nil, stopped(451, "Unable to process the request now: your mail")
+		return nil, denyStoppedMail(451, "Unable to process the request now: your mail")
 	}
 	if !ok {
 		return nil, &smtp.SMTPError{Code: 453, EnhancedCode: smtp.EnhancedCode{4, 2, 0}, Message: "You have no mail"}

@@ -19,7 +19,7 @@ var ErrNotRunning = errors.New("the virtual server does not run")
 // before MAIL (TLS, AUTH), is not asked of whom we called. It returns how many
 // messages were taken, after the end of the connection.
 func (s *Set) ServeTurned(ctx context.Context, name string, conn net.Conn) (int, error) {
-	v := s.named(name)
+	v := s.runningByName(name)
 	if v == nil {
 		conn.Close()
 		return 0, fmt.Errorf("%w: %q; start it, or name another one in dequeue.virtualServer", ErrNotRunning, name)
@@ -27,7 +27,7 @@ func (s *Set) ServeTurned(ctx context.Context, name string, conn net.Conn) (int,
 	return v.engine.ServeTurned(ctx, conn), nil
 }
 
-func (s *Set) named(name string) *virtual {
+func (s *Set) runningByName(name string) *virtual {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := make([]*virtual, 0, len(s.running))

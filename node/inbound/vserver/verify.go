@@ -17,21 +17,21 @@ func (s verifyingSession) Verify(arg string) (string, error) {
 	}
 	a, err := mail.ParseAddress(arg)
 	if err != nil {
-		return "", badAddress(mail.StatusBadSyntax)
+		return "", denyBadAddress(mail.StatusBadSyntax)
 	}
-	text, found, err := s.introduce(a)
+	text, found, err := s.describeRecipient(a)
 	if err != nil || found {
 		return text, err
 	}
 	// Nobody has the address, but a catch-all or the postmaster may get its mail.
 	conf := s.v.deps.Directory.Config()
 	if _, found, err = conf.Find(a, s.v.deps.Directory.Lookup); err != nil {
-		return "", directoryDown(err)
+		return "", denyDirectoryDown(err)
 	}
 	if ours, _ := conf.Domain(a.Domain); found || ours && isPostmaster(a) {
 		return "<" + a.String() + ">", nil
 	}
-	return "", unknownUser(a)
+	return "", denyUnknownUser(a)
 }
 
 // verifyName looks for a user name in the domains that are ours (RFC 5321 section
@@ -45,9 +45,9 @@ func (s verifyingSession) verifyName(name string) (string, error) {
 	for _, domain := range conf.Domains() {
 		a, err := mail.ParseAddress(name + "@" + domain)
 		if err != nil {
-			return "", badAddress(mail.StatusBadSyntax)
+			return "", denyBadAddress(mail.StatusBadSyntax)
 		}
-		text, ok, err := s.introduce(a)
+		text, ok, err := s.describeRecipient(a)
 		if err != nil {
 			return "", err
 		}
@@ -57,18 +57,18 @@ func (s verifyingSession) verifyName(name string) (string, error) {
 	}
 	switch len(found) {
 	case 0:
-		return "", unknownUser(mail.Address{Local: name})
+		return "", denyUnknownUser(mail.Address{Local: name})
 	case 1:
 		return found[0], nil
 	}
-	return "", ambiguous(found)
+	return "", denyAmbiguousUser(found)
 }
 
-// introduce is "Full Name <address>" (RFC 5321 section 3.5.1).
-func (s verifyingSession) introduce(a mail.Address) (text string, found bool, err error) {
-	o, _, err := owner(s.v.deps.Directory, a)
+// describeRecipient is "Full Name <address>" (RFC 5321 section 3.5.1).
+func (s verifyingSession) describeRecipient(a mail.Address) (text string, found bool, err error) {
+	o, _, err := holderOf(s.v.deps.Directory, a)
 	if err != nil {
-		return "", false, directoryDown(err)
+		return "", false, denyDirectoryDown(err)
 	}
 	if o == nil {
 		return "", false, nil

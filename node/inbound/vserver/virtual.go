@@ -24,44 +24,44 @@ import (
 // virtual is one running virtual server: its rules, the engine, and the
 // listeners that feed it. Its fields but the atomic ones belong to the Set's lock.
 type virtual struct {
-	deps     Deps
-	metrics  *metrics
-	name     string
-	log      *zap.Logger
-	rules    atomic.Pointer[rules]
-	engine   *smtpd.Server
-	guard    *smtpd.AuthGuard // the node's
-	nodes    nodeAddresses
-	untold   []filter.Field // that a rehearsal does not know of its client
-	supposed *suppositions  // nil except in [Inquire]
-	policies policy.Client
-	patient  patientClients
+	deps          Deps
+	metrics       *metrics
+	name          string
+	log           *zap.Logger
+	rules         atomic.Pointer[rules]
+	engine        *smtpd.Server
+	guard         *smtpd.AuthGuard // the node's
+	nodes         nodeAddresses
+	unknownFields []filter.Field // that a rehearsal does not know of its client
+	supposed      *suppositions  // nil except in [Inquire]
+	policies      policy.Client
+	patient       patientClients
 	// These belong to the node too, and are nil in a rehearsal.
 	rates     *rates
 	passwords *ldap.Passwords
 	windows   *winauth.Acceptor
 
-	listeners map[string]*socket             // by binding
-	applied   directory.VirtualServer        // the settings that hold
-	bound     atomic.Pointer[[]boundAddress] // listeners, for sessions
-	certs     *certificates                  // own ones; nil: the node's
-	acme      []string                       // host names with certificates by ACME
-	startTLS  bool                           // is offered
-	certFault error                          // why they could not be read again
-	logFault  error                          // why there is no protocol log
-	logSaid   string                         // what the status says of one that cannot be written
+	listeners          map[string]*socket             // by binding
+	applied            directory.VirtualServer        // the settings that hold
+	bound              atomic.Pointer[[]boundAddress] // listeners, for sessions
+	certs              *certificates                  // own ones; nil: the node's
+	acme               []string                       // host names with certificates by ACME
+	startTLS           bool                           // is offered
+	certFault          error                          // why they could not be read again
+	logFault           error                          // why there is no protocol log
+	reportedWriteFault string                         // what the status says of one that cannot be written
 
 	api            map[string]*apiListener // by binding
 	apiCertificate atomic.Pointer[func(*tls.ClientHelloInfo) (*tls.Certificate, error)]
 
-	protocol atomic.Pointer[w3clog.Log]
-	logged   w3clog.Config // of protocol
-	outbound atomic.Pointer[outboundLog]
+	protocolLog    atomic.Pointer[w3clog.Log]
+	protocolConfig w3clog.Config // of protocol
+	outbound       atomic.Pointer[outboundLog]
 }
 
 // close ends what outlives connections.
 func (v *virtual) close() {
-	v.shutLog(v.protocol.Swap(nil))
+	v.closeLog(v.protocolLog.Swap(nil))
 	v.closeOutbound()
 	v.policies.Close()
 }
@@ -86,26 +86,26 @@ func newVirtual(deps Deps, m *metrics, guard *smtpd.AuthGuard, name string) *vir
 
 // prepare reads the settings. Nothing changes before apply is called; on an error there
 // is nothing to apply.
-func (v *virtual) prepare(e directory.VirtualServer, conf *directory.Configuration) (apply func(), err error) {
-	r := newRules(e, conf)
-	c := r.engine(e.Spec)
-	certs, err := v.certificatesOf(e.Spec.GetTls())
+func (v *virtual) prepare(settings directory.VirtualServer, conf *directory.Configuration) (apply func(), err error) {
+	r := newRules(settings, conf)
+	c := r.engineConfig(settings.Spec)
+	certs, err := v.certificatesOf(settings.Spec.GetTls())
 	if err != nil {
 		return nil, err
 	}
 	var acme []string
 	if v.deps.ACME != nil {
-		acme = conf.ACMENames(e.Spec)
+		acme = conf.ACMENames(settings.Spec)
 	}
 	c.TLS, c.AuthGuard = v.tlsConfig(certs, acme), v.guard
-	if c.TLS != nil && e.Spec.GetTls().GetOnlyTls13() {
+	if c.TLS != nil && settings.Spec.GetTls().GetOnlyTls13() {
 		c.TLS = c.TLS.Clone()
 		c.TLS.MinVersion = tls.VersionTLS13
 	}
-	if c.TLS == nil && len(e.Spec.GetApi().GetBindings()) > 0 {
+	if c.TLS == nil && len(settings.Spec.GetApi().GetBindings()) > 0 {
 		return nil, errors.New("api: needs TLS, but this node has no certificate; write tls.certificateFile and tls.keyFile")
 	}
-	if c.Old, err = v.oldDevices(r.old, r.fqdn, certs, acme); err != nil {
+	if c.Old, err = v.oldDevicesConfig(r.oldDevices, r.fqdn, certs, acme); err != nil {
 		return nil, err
 	}
 	c.Tap, c.VirtualServer = v.deps.Inbound, v.name
@@ -120,12 +120,12 @@ func (v *virtual) prepare(e directory.VirtualServer, conf *directory.Configurati
 		v.acme = acme
 		v.apiCertificate.Store(new(v.certificateFor(certs, acme)))
 		v.startTLS = c.TLS != nil && !r.implicitTLS && c.Without&smtpd.ExtSTARTTLS == 0
-		v.applied = e
+		v.applied = settings
 		// Rules hold for open connections from their next command on, what the engine
 		// keeps for new connections.
 		v.rules.Store(r)
 		v.engine.SetConfig(c)
-		v.follow(e.Spec.GetProtocolLog())
+		v.updateProtocolLogs(settings.Spec.GetProtocolLog())
 	}, nil
 }
 
@@ -162,8 +162,8 @@ func (v *virtual) tlsConfig(own *certificates, acme []string) *tls.Config {
 func (v *virtual) certificateFor(own *certificates, acme []string) func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	cluster := v.deps.TLS
 	return func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		if all := v.public(own, acme); cluster == nil || len(all) > 0 && !v.deps.ForNode(hello) {
-			return choose(all, hello), nil
+		if all := v.ownCertificates(own, acme); cluster == nil || len(all) > 0 && !v.deps.ForNode(hello) {
+			return chooseCertificate(all, hello), nil
 		}
 		if cluster.GetCertificate != nil {
 			return cluster.GetCertificate(hello)
@@ -175,18 +175,18 @@ func (v *virtual) certificateFor(own *certificates, acme []string) func(*tls.Cli
 // clientOf is what is known of a client before it has said anything.
 func (v *virtual) clientOf(c *smtpd.Conn) client {
 	ip := c.ClientIP()
-	h := &host{ctx: c.Context(), dns: v.deps.Resolver, ip: ip}
+	h := &hostLookup{ctx: c.Context(), dns: v.deps.Resolver, ip: ip}
 	// Who may forward connections has looked, and would have found the same.
 	if f := c.Forwarded(); f.Name != "" || f.NameUnavailable {
-		h.asked, h.found = true, mail.DomainKey(f.Name)
-		h.reverse = h.found
+		h.done, h.verifiedName = true, mail.DomainKey(f.Name)
+		h.reverseName = h.verifiedName
 	}
 	return client{ip: ip, host: h, supposed: v.supposed}
 }
 
 func (v *virtual) NewSession(c *smtpd.Conn) (smtpd.Session, error) {
 	s := newSession(v, c)
-	if s.rules().verify {
+	if s.rules().answersVRFY {
 		return verifyingSession{s}, nil
 	}
 	return s, nil
@@ -215,8 +215,8 @@ func (v *virtual) bindingAt(local net.Addr) string {
 	return found
 }
 
-// rebound tells sessions of a change of the listeners.
-func (v *virtual) rebound() {
+// publishBindings tells sessions of a change of the listeners.
+func (v *virtual) publishBindings() {
 	var list []boundAddress
 	for b, l := range v.listeners {
 		if at, err := netip.ParseAddrPort(l.addressOf(b).String()); err == nil {

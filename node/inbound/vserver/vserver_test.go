@@ -139,14 +139,14 @@ func TestSlowedFromOutside(t *testing.T) {
 			slow   bool
 			want   time.Duration
 		}{
-			"stranger":         {client{}, true, slowFor},
+			"stranger":         {client{}, true, strangerDelay},
 			"account":          {client{account: "ada"}, true, 0},
-			"node":             {client{node: true}, true, 0},
+			"node":             {client{isNode: true}, true, 0},
 			"nothing is short": {client{}, false, 0},
 		} {
 			s := &session{client: c.client, v: &virtual{deps: Deps{Slow: func() bool { return c.slow }}}}
 			begun := time.Now()
-			s.slow(t.Context())
+			s.delayIfStranger(t.Context())
 			if got := time.Since(begun); got != c.want {
 				t.Errorf("%s waited %s, want %s", name, got, c.want)
 			}

@@ -57,9 +57,9 @@ func (w windowsSignIn) Next(response []byte) (challenge []byte, done bool, err e
 	fields := []zap.Field{zap.String("account", w.Principal), zap.String("source", "windows")}
 	_, byDomain := errors.AsType[winauth.Refusal](err)
 	if _, byLDAP := errors.AsType[ldap.Refusal](err); byDomain || byLDAP {
-		return nil, false, w.s.v.refuse(w.s.log, "smtp_auth_failed", badCredentials(), append(fields, zap.String("cause", err.Error()))...)
+		return nil, false, w.s.v.refuse(w.s.log, "smtp_auth_failed", denyBadCredentials(), append(fields, zap.String("cause", err.Error()))...)
 	}
-	return nil, false, w.s.v.refuse(w.s.log, "smtp_auth_failed", cannotAuthenticate(err), fields...)
+	return nil, false, w.s.v.refuse(w.s.log, "smtp_auth_failed", denyAuthUnavailable(err), fields...)
 }
 
 // loginPrincipal signs a proven principal in as the Account that lists it, or else as the user of the
@@ -88,13 +88,13 @@ func (s *session) loginPrincipal(principal string) error {
 	}
 	u, err := s.userOfEntry(&ldapUser{found, l.source, ldap.LoginOf(principal)})
 	if err == nil {
-		s.login(u, credential{principal: principal, checked: time.Now()})
+		s.login(u, credential{principal: principal, checkedAt: time.Now()})
 	}
 	return err
 }
 
-// holdsPrincipal says whether the principal still signs in as the same Account, or as none.
-func (s *session) holdsPrincipal() bool {
+// principalStillValid says whether the principal still signs in as the same Account, or as none.
+func (s *session) principalStillValid() bool {
 	c := &s.credential
 	now, listed := s.v.deps.Directory.Config().AccountOfPrincipal(c.principal)
 	return s.rules().windows != nil && listed == (c.account != nil) && (!listed || now.Name == c.account.Name)
@@ -102,22 +102,22 @@ func (s *session) holdsPrincipal() bool {
 
 // signInWithWindows is AUTH with a valid ticket or response. Exchange logs DOMAIN\NAME for Kerberos
 // too, so principals are compared without their domains.
-func (h *Rehearsal) signInWithWindows(s *session, mechanism, name string) *Refusal {
+func (rehearsal *Rehearsal) signInWithWindows(s *session, mechanism, name string) *Refusal {
 	if !slices.Contains(s.windowsMechanisms(), mechanism) {
-		return failedSignIn(reasonWindows, "AUTH "+mechanism+" is not offered on this connection")
+		return signInRefusal(reasonWindows, "AUTH "+mechanism+" is not offered on this connection")
 	}
-	for _, a := range h.v.deps.Directory.Config().Accounts() {
+	for _, a := range rehearsal.v.deps.Directory.Config().Accounts() {
 		if !slices.ContainsFunc(a.Spec.GetPrincipals(), func(p string) bool { return strings.EqualFold(winauth.UserOf(p), winauth.UserOf(name)) }) {
 			continue
 		}
 		if a.Spec.GetDisabled() {
-			return failedSignIn(reasonWindows, "Account/"+a.Name+" is locked")
+			return signInRefusal(reasonWindows, "Account/"+a.Name+" is locked")
 		}
 		s.loginAs(a)
 		return nil
 	}
 	if isComputer := strings.HasSuffix(winauth.UserOf(name), "$"); isComputer || s.rules().ldap == nil {
-		return failedSignIn(reasonWindows, "no enabled Account lists "+name+" in principals")
+		return signInRefusal(reasonWindows, "no enabled Account lists "+name+" in principals")
 	}
 	s.login(user{name: winauth.UserOf(name)}, credential{})
 	return nil

@@ -25,7 +25,7 @@ func (v *virtual) settingOf(c *smtpd.Conn, err error, limit smtpd.Limit) string 
 	case smtpd.LimitMessages:
 		return "limits.maxMessagesPerConnection"
 	case smtpd.LimitMessageSize:
-		if r.maxMessageSize == r.organizationSize {
+		if r.maxMessageSize == r.organizationMaxSize {
 			return "Organization maxMessageSize"
 		}
 		return "limits.maxMessageSize"

@@ -21,7 +21,7 @@ type Strangers struct {
 // StrangersAt reads the rules of a virtual server.
 func StrangersAt(v directory.VirtualServer, conf *directory.Configuration) Strangers {
 	r := newRules(v, conf)
-	return Strangers{r, conf, routedAddresses(conf, r.relay.anyTo)}
+	return Strangers{r, conf, routedAddresses(conf, r.relay.openDomains)}
 }
 
 // routedAddresses has each form of sender-specified routing, at one domain of each kind: ours alone,
@@ -44,13 +44,13 @@ func routedAddresses(conf *directory.Configuration, relayed []string) (list []ma
 
 // MaySend says whether the client at an address may connect and begin a message.
 func (s Strangers) MaySend(ip netip.Addr) bool {
-	if relay := &s.rules.relay; relay.only && len(relay.anyTo) == 0 {
+	if relay := &s.rules.relay; relay.onlyRelayClients && len(relay.openDomains) == 0 {
 		if trusted, _ := relay.trusts(client{ip: ip}); !trusted {
 			return false
 		}
 	}
 	c := client{ip: ip}
-	admitted := s.rules.admission.control(c) == nil && s.rules.admission.byPreset(c) == nil
+	admitted := s.rules.admission.byConnectionControl(c) == nil && s.rules.admission.byPreset(c) == nil
 	return admitted && s.rules.inClients(ip) && !s.rules.authRequired
 }
 
@@ -65,7 +65,7 @@ func (s Strangers) MayRelay(ip netip.Addr, domain string) bool {
 func (s Strangers) MayRoute(ip netip.Addr) bool {
 	dir, c := withoutRecipients{s.conf}, client{ip: ip}
 	return s.MaySend(ip) && slices.ContainsFunc(s.routed, func(a mail.Address) bool {
-		return s.rules.acceptRouting(dir, c, a) == nil && s.rules.accept(dir, c, a) == nil
+		return s.rules.controlSenderRouting(dir, c, a) == nil && s.rules.accept(dir, c, a) == nil
 	})
 }
 

@@ -6,13 +6,13 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// senderRouted says whether a recipient has sender-specified routing: a second address in its local
+// hasSenderRouting says whether a recipient has sender-specified routing: a second address in its local
 // part, as in eve%other.test@firm.test, other.test!eve@firm.test and "eve@other.test"@firm.test.
 // A host behind us that trusts us would relay such mail to that address.
 //
 // An address that a recipient has exactly is the administrator's choice, not the sender's. A tag, a
 // catch-all and SRS pass the sender's text on, so they make no exception.
-func senderRouted(dir Directory, a mail.Address) (bool, error) {
+func hasSenderRouting(dir Directory, a mail.Address) (bool, error) {
 	if !strings.ContainsAny(a.Local, "%!@") {
 		return false, nil
 	}
@@ -20,11 +20,11 @@ func senderRouted(dir Directory, a mail.Address) (bool, error) {
 	return !listed, err
 }
 
-// acceptRouting refuses sender-specified routing to a client that may not relay to every domain,
+// controlSenderRouting refuses sender-specified routing to a client that may not relay to every domain,
 // as Postfix does without allow_untrusted_routing.
-func (r *rules) acceptRouting(dir Directory, c client, a mail.Address) error {
-	if routed, err := senderRouted(dir, a); err != nil {
-		return directoryDown(err)
+func (r *rules) controlSenderRouting(dir Directory, c client, a mail.Address) error {
+	if routed, err := hasSenderRouting(dir, a); err != nil {
+		return denyDirectoryDown(err)
 	} else if !routed {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (r *rules) acceptRouting(dir Directory, c client, a mail.Address) error {
 	case allowed:
 		return nil
 	case unsure != nil:
-		return hostUnknown(451, unsure)
+		return denyNameLookupFailed(451, unsure)
 	}
 	return deny(reasonRouting, 550, mail.StatusNoPermission, "Unable to relay for %s: sender-specified routing is not allowed", a)
 }

@@ -21,7 +21,7 @@ const (
 // larger limit, so that neither a burst nor a neighbour in its /64 keeps it out.
 func (v *virtual) connectionsPerClient(r *rules, c smtpd.Config, conf *directory.Configuration) func(netip.Addr) int {
 	// Half of the virtual server and a quarter of the process leave room for others.
-	trusted := smaller(smaller(trustedConnections, int64(c.MaxConnections+1)/2), int64(v.deps.MaxConnections+3)/4)
+	trusted := stricterLimit(stricterLimit(trustedConnections, int64(c.MaxConnections+1)/2), int64(v.deps.MaxConnections+3)/4)
 	configured := map[netip.Addr]bool{}
 	for _, s := range conf.Servers() {
 		if at, err := netip.ParseAddrPort(directory.SMTPAddress(s.Spec)); err == nil {

@@ -19,7 +19,7 @@ func sendToChecks(t *testing.T, checks string, each time.Duration, message, want
 	s := newSite(t, "", "", func(d *Deps) {
 		d.Data = t.TempDir()
 		d.searches = newSearchLane()
-		d.searches.each = each
+		d.searches.timePerSearch = each
 	})
 	s.book.set(t, strings.Replace(base, "maxMessageSize: 5000", "maxMessageSize: 10000000", 1)+fmt.Sprintf(anyVirtualServer, ", checks: ["+checks+"]"))
 	s.set.Update()
@@ -62,7 +62,7 @@ func TestLongSearchesTakeTurns(t *testing.T) {
 			for range searches {
 				go func() {
 					clock := lane.begin(t.Context())
-					for !clock.over() {
+					for !clock.mustStop() {
 						time.Sleep(time.Millisecond) // stands for the search
 					}
 					clock.end()

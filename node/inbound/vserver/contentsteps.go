@@ -15,15 +15,15 @@ import (
 // contentStep judges a whole message, and may change it and its envelope. An error refuses it.
 type contentStep func(*mail.Submission, *draft.Draft) error
 
-// checked holds the whole message until all steps have seen it. The caller closes the draft.
-func (s *session) checked(steps []contentStep, sub *mail.Submission, content io.Reader) (*draft.Draft, error) {
+// runContentSteps holds the whole message until all steps have seen it. The caller closes the draft.
+func (s *session) runContentSteps(steps []contentStep, sub *mail.Submission, content io.Reader) (*draft.Draft, error) {
 	d, err := draft.Read(content, s.v.deps.Data)
 	if err != nil {
-		return nil, notHeld(err)
+		return nil, draftDenial(err)
 	}
 	if d.Header.Size() > header.MaxSize {
 		d.Close()
-		return nil, notHeld(header.ErrTooLarge)
+		return nil, draftDenial(header.ErrTooLarge)
 	}
 	for _, step := range steps {
 		if err := step(sub, d); err != nil {
@@ -34,9 +34,9 @@ func (s *session) checked(steps []contentStep, sub *mail.Submission, content io.
 	return d, nil
 }
 
-// notHeld gives an error of draft.Read the reply that the Submitter has for the same trouble.
+// draftDenial gives an error of draft.Read the reply that the Submitter has for the same trouble.
 // Errors of the content stay as they are: the engine knows their replies.
-func notHeld(err error) error {
+func draftDenial(err error) error {
 	var d *denial
 	switch {
 	case errors.Is(err, header.ErrTooLarge):
@@ -52,10 +52,10 @@ func notHeld(err error) error {
 	return d
 }
 
-// ownNames puts primary addresses and display names into a message that is held for checks.
-func (s *session) ownNames(_ *mail.Submission, d *draft.Draft) (err error) {
-	if r := s.rules(); s.primary || r.names.concern(s.client, s.trusted) {
-		d.Header, _, err = header.Read(s.rewritten(r, bytes.NewReader(append(d.Header.Bytes(), "\r\n"...))))
+// applyDirectoryNames puts primary addresses and display names into a message that is held for checks.
+func (s *session) applyDirectoryNames(_ *mail.Submission, d *draft.Draft) (err error) {
+	if r := s.rules(); s.usesPrimary || r.displayNames.appliesTo(s.client, s.trusted) {
+		d.Header, _, err = header.Read(s.withDirectoryNames(r, bytes.NewReader(append(d.Header.Bytes(), "\r\n"...))))
 	}
 	return err
 }

@@ -28,7 +28,7 @@ func TestCrowd(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := newReader(c)
-		if l, _ := r.ReadString('\n'); l != crowdedReply {
+		if l, _ := r.ReadString('\n'); l != tooManyConnectionsReply {
 			t.Errorf("%s: %q", binding, l)
 		}
 		if _, err := r.ReadByte(); err == nil {
@@ -39,9 +39,9 @@ func TestCrowd(t *testing.T) {
 	one.begin()
 	two.begin()
 	two.say("QUIT", "221")
-	for deadline := time.Now().Add(10 * time.Second); s.crowd.open.Load() != 1; runtime.Gosched() {
+	for deadline := time.Now().Add(10 * time.Second); s.connections.open.Load() != 1; runtime.Gosched() {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d connections are counted", s.crowd.open.Load())
+			t.Fatalf("%d connections are counted", s.connections.open.Load())
 		}
 	}
 	dial(t, p.at(":26")).begin()
@@ -61,7 +61,7 @@ func TestCrowdUnderTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer first.Close()
-	for deadline := time.Now().Add(10 * time.Second); s.set.crowd.open.Load() != 1; runtime.Gosched() {
+	for deadline := time.Now().Add(10 * time.Second); s.set.connections.open.Load() != 1; runtime.Gosched() {
 		if time.Now().After(deadline) {
 			t.Fatal("the first connection is not counted")
 		}
@@ -77,7 +77,7 @@ func TestCrowdUnderTLS(t *testing.T) {
 }
 
 func TestCrowdedReplyIsOneLine(t *testing.T) {
-	if strings.Index(crowdedReply, "\r\n") != len(crowdedReply)-2 {
-		t.Errorf("%q", crowdedReply)
+	if strings.Index(tooManyConnectionsReply, "\r\n") != len(tooManyConnectionsReply)-2 {
+		t.Errorf("%q", tooManyConnectionsReply)
 	}
 }

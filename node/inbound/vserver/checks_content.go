@@ -25,28 +25,28 @@ const (
 
 // partSearch has the verdicts of the comparisons of mime-header and body-line for one message.
 type partSearch struct {
-	fields     map[filter.Field]*filter.LineSearch
-	unreadable error // why the parts could not be read
-	late       bool  // the time ran out
+	fields   map[filter.Field]*filter.LineSearch
+	readErr  error // why the parts could not be read
+	timedOut bool  // the time ran out
 }
 
-func (in *inspection) partsOf(r *restriction) *partSearch {
-	if r.dry {
-		return &in.dryParts
+func (run *checkRun) searchFor(chk *check) *partSearch {
+	if chk.dryRun {
+		return &run.dryParts
 	}
-	return &in.parts
+	return &run.parts
 }
 
 // JudgeLines implements filter.LinesRecord.
-func (in *inspection) JudgeLines(c filter.Compare) filter.Verdict {
-	if v := in.parts.judge(c); v != filter.Unknown {
+func (run *checkRun) JudgeLines(c filter.Compare) filter.Verdict {
+	if v := run.parts.judge(c); v != filter.Unknown {
 		return v
 	}
-	return in.dryParts.judge(c)
+	return run.dryParts.judge(c)
 }
 
 func (p *partSearch) judge(c filter.Compare) filter.Verdict {
-	if s := p.fields[c.Field]; s != nil && p.unreadable == nil {
+	if s := p.fields[c.Field]; s != nil && p.readErr == nil {
 		return s.Judge(c)
 	}
 	return filter.Unknown
@@ -55,27 +55,27 @@ func (p *partSearch) judge(c filter.Compare) filter.Verdict {
 // failure is the refusal by a check that the search has left undecided. Such mail must not pass, or
 // a sender could hide an attachment behind many others.
 func (p *partSearch) failure() (_ finding, failed bool) {
-	if p.unreadable != nil {
-		return refusing(reasonContent, 554, mail.Status{Class: 5, Subject: 6}, "The attachments cannot be checked: "+p.unreadable.Error()), true
+	if p.readErr != nil {
+		return rejectFinding(reasonContent, 554, mail.Status{Class: 5, Subject: 6}, "The attachments cannot be checked: "+p.readErr.Error()), true
 	}
-	return refusing(reasonContent, 451, mail.Status{Class: 4, Subject: 3, Detail: 2},
-		"The content could not be checked in time; try again later, or send fewer attachments"), p.late
+	return rejectFinding(reasonContent, 451, mail.Status{Class: 4, Subject: 3, Detail: 2},
+		"The content could not be checked in time; try again later, or send fewer attachments"), p.timedOut
 }
 
 // searchParts decides the comparisons of mime-header and body-line in the checks that may match.
-func (in *inspection) searchParts(d *draft.Draft) error {
+func (run *checkRun) searchParts(d *draft.Draft) error {
 	wanted := map[*partSearch][]filter.Compare{}
-	for i := range in.restrictions {
-		if r := &in.restrictions[i]; r.readsParts && r.match.Judge(in) != filter.No {
-			p := in.partsOf(r)
-			wanted[p] = append(wanted[p], r.match.Comparisons()...)
+	for i := range run.checks {
+		if chk := &run.checks[i]; chk.readsContent && chk.match.Judge(run) != filter.No {
+			p := run.searchFor(chk)
+			wanted[p] = append(wanted[p], chk.match.Comparisons()...)
 		}
 	}
 	for p, list := range wanted {
-		clock := in.s.v.deps.searches.begin(in.s.conn.Context())
+		clock := run.s.v.deps.searches.begin(run.s.conn.Context())
 		p.search(d, list, clock)
-		if errors.As(p.unreadable, new(*fs.PathError)) {
-			return notHeld(p.unreadable)
+		if errors.As(p.readErr, new(*fs.PathError)) {
+			return draftDenial(p.readErr)
 		}
 	}
 	return nil
@@ -83,7 +83,7 @@ func (in *inspection) searchParts(d *draft.Draft) error {
 
 func (p *partSearch) search(d *draft.Draft, list []filter.Compare, clock *searchClock) {
 	defer clock.end()
-	limit := filter.NewLimit(clock.over)
+	limit := filter.NewLimit(clock.mustStop)
 	byField := map[filter.Field][]filter.Compare{}
 	for _, c := range list {
 		byField[c.Field] = append(byField[c.Field], c)
@@ -92,20 +92,20 @@ func (p *partSearch) search(d *draft.Draft, list []filter.Compare, clock *search
 	read := func(f filter.Field, lines func(io.Reader, func(string)) error) {
 		s := filter.NewLineSearch(byField[f], limit)
 		p.fields[f] = s
-		p.unreadable = lines(d.Reader(), s.Add)
+		p.readErr = lines(d.Reader(), s.Add)
 		s.End()
 	}
 	read(filter.MIMEHeader, recode.MIMEFields)
-	if p.unreadable == nil && byField[filter.BodyLine] != nil {
+	if p.readErr == nil && byField[filter.BodyLine] != nil {
 		read(filter.BodyLine, recode.BodyLines)
 	}
-	p.late = limit.Reached()
+	p.timedOut = limit.Reached()
 }
 
 // searchLane makes the long searches of a node take turns, so that together they occupy one processor at most.
 type searchLane struct {
-	turn chan struct{}
-	each time.Duration // the time for one search
+	turn          chan struct{}
+	timePerSearch time.Duration // the time for one search
 }
 
 func newSearchLane() *searchLane { return &searchLane{make(chan struct{}, 1), maxSearch} }
@@ -121,13 +121,13 @@ type searchClock struct {
 }
 
 func (l *searchLane) begin(ctx context.Context) *searchClock {
-	c := &searchClock{lane: l, left: l.each, began: time.Now()}
+	c := &searchClock{lane: l, left: l.timePerSearch, began: time.Now()}
 	c.ctx, c.cancel = context.WithTimeout(ctx, maxSearchWait)
 	return c
 }
 
-// over says whether the search must end. At the end of a turn it waits for the next one.
-func (c *searchClock) over() bool {
+// mustStop says whether the search must end. At the end of a turn it waits for the next one.
+func (c *searchClock) mustStop() bool {
 	used := time.Since(c.began)
 	if used < min(searchTurn, c.left) {
 		return false

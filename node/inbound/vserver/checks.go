@@ -18,13 +18,13 @@ const (
 	stageEnd  = directoryv1.CheckStage_CHECK_STAGE_END
 )
 
-// restriction is an entry of a virtual server's checks. It has defects, a service or an action.
-type restriction struct {
-	name  string // "checks[2]"
-	match *filter.Filter
-	stage directoryv1.CheckStage
-	list  string
-	dry   bool
+// check is an entry of a virtual server's checks. It has defects, a service or an action.
+type check struct {
+	name   string // "checks[2]"
+	match  *filter.Filter
+	stage  directoryv1.CheckStage
+	list   string
+	dryRun bool
 
 	defects []directoryv1.Defect
 	zone    blockList
@@ -34,29 +34,29 @@ type restriction struct {
 	weighted      blockLists
 	threshold     int
 	senderDomains []string
-	readsParts    bool
+	readsContent  bool
 
 	service *policyService
 	action  access.Action
 }
 
-func newRestrictions(checks []*directoryv1.Check) (all []restriction) {
+func newChecks(checks []*directoryv1.Check) (all []check) {
 	for i, k := range checks {
-		r := restriction{
-			name: fmt.Sprintf("checks[%d]", i), stage: cmp.Or(k.GetStage(), stageRcpt), list: k.GetList(), dry: k.GetDryRun(),
-			defects: k.GetRefuse(), zone: newList(k.GetZone(), k.GetAnswers()), code: int(k.GetCode()), reply: k.GetReply(),
+		chk := check{
+			name: fmt.Sprintf("checks[%d]", i), stage: cmp.Or(k.GetStage(), stageRcpt), list: k.GetList(), dryRun: k.GetDryRun(),
+			defects: k.GetRefuse(), zone: newBlockList(k.GetZone(), k.GetAnswers()), code: int(k.GetCode()), reply: k.GetReply(),
 			weighted: weightedLists(k.GetZones()), threshold: max(int(k.GetThreshold()), 1),
-			senderDomains: k.GetSenderDomains(), readsParts: directory.ReadsContent(k),
+			senderDomains: k.GetSenderDomains(), readsContent: directory.ReadsContent(k),
 			service: newPolicyService(k.GetPolicyService()),
 		}
 		var err error
-		if r.match, err = directory.CheckFilter(k); err == nil {
-			r.action, err = access.Parse(cmp.Or(k.GetAction(), string(access.Dunno)))
+		if chk.match, err = directory.CheckFilter(k); err == nil {
+			chk.action, err = access.Parse(cmp.Or(k.GetAction(), string(access.Dunno)))
 		}
 		if err != nil { // only a newer version can have stored it, and the mail waits for that version
-			r.defects, r.service, r.action = nil, nil, misconfigured()
+			chk.defects, chk.service, chk.action = nil, nil, misconfiguredAction()
 		}
-		all = append(all, r)
+		all = append(all, chk)
 	}
 	return all
 }
@@ -64,7 +64,7 @@ func newRestrictions(checks []*directoryv1.Check) (all []restriction) {
 func weightedLists(zones []*directoryv1.WeightedList) blockLists {
 	all := blockLists{timeout: defaultListTimeout}
 	for _, z := range zones {
-		l := newList(z.GetZone(), z.GetAnswers())
+		l := newBlockList(z.GetZone(), z.GetAnswers())
 		l.weight = cmp.Or(int(z.GetWeight()), 1)
 		all.lists = append(all.lists, l)
 	}
@@ -90,15 +90,15 @@ func RefusesWith(k *directoryv1.Check, reply string) bool {
 	return slices.ContainsFunc(k.GetRefuse(), func(d directoryv1.Defect) bool { return words[d] != "" && strings.Contains(reply, words[d]) })
 }
 
-// rehearsable leaves out what a rehearsal cannot ask: policy services, and DNS unless it has a resolver.
-func rehearsable(all []restriction, withDNS bool) []restriction {
+// rehearsableChecks leaves out what a rehearsal cannot ask: policy services, and DNS unless it has a resolver.
+func rehearsableChecks(all []check, withDNS bool) []check {
 	for i := range all {
-		r := &all[i]
-		r.service = nil
-		if !withDNS && r.action.Verb == access.OK { // the client may be on the allow list
-			r.zone = blockList{}
+		chk := &all[i]
+		chk.service = nil
+		if !withDNS && chk.action.Verb == access.OK { // the client may be on the allow list
+			chk.zone = blockList{}
 		}
-		r.defects = slices.DeleteFunc(slices.Clone(r.defects), func(d directoryv1.Defect) bool { return !withDNS && needsDNS(d) })
+		chk.defects = slices.DeleteFunc(slices.Clone(chk.defects), func(d directoryv1.Defect) bool { return !withDNS && needsDNS(d) })
 	}
 	return all
 }
