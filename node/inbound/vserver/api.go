@@ -12,15 +12,21 @@ import (
 	"github.com/postroad/postroad/node/inbound/smtpd"
 )
 
+// This file runs the listeners of the mail API, by which programs submit mail over HTTPS or gRPC. A request passes
+// through the same protocol engine and the same rules as an SMTP session of its virtual server. A binding is a
+// configured listening address, such as ":443". The functions that open and close listeners need the Set's lock.
+
 // apiListener serves one of the api.bindings of a virtual server.
 type apiListener struct {
 	net.Listener
 	server *httpd.Server
+	// closed is closed before the listener, and tells the accept loop that the end is intended.
 	closed chan struct{}
 }
 
-// bindAPI gives each virtual server the api.bindings of the settings that hold. A port can move from
-// one virtual server to another, so all closing comes first.
+// bindAPI opens and closes listeners until each running virtual server has the api.bindings of its applied settings. A
+// port can move from one virtual server to another, so all closing comes first. A binding that cannot be opened is
+// recorded as a fault.
 func (s *Set) bindAPI() {
 	for _, v := range s.running {
 		s.closeAPI(v, v.applied.Spec.GetApi().GetBindings())
@@ -37,6 +43,8 @@ func (s *Set) bindAPI() {
 	}
 }
 
+// openAPI listens on a binding and starts a goroutine that accepts its connections. If the listener ends by itself, the
+// goroutine records a fault, so that [Set.Run] opens it again.
 func (s *Set) openAPI(v *virtual, binding string) error {
 	socket, err := s.deps.Listen(binding)
 	if err != nil {
@@ -56,7 +64,7 @@ func (s *Set) openAPI(v *virtual, binding string) error {
 		err := smtpd.Accept(socket, l.closed, v.log, func(c net.Conn) { s.arriveAtAPI(v, l, c) })
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if v.api[binding] == l { // The socket has ended by itself, and the fault makes Run open it again.
+		if v.api[binding] == l { // Nobody has called closeAPIListener, so the socket has failed.
 			s.closeAPIListener(v, binding)
 			s.faults = append(s.faults, &Fault{VirtualServer: v.name, Binding: binding, API: true, Err: err})
 			s.refreshStatus()
@@ -65,8 +73,8 @@ func (s *Set) openAPI(v *virtual, binding string) error {
 	return nil
 }
 
-// arriveAtAPI holds a connection to the limits of SMTP connections. One that is refused gets no
-// answer, because an answer would cost a TLS handshake.
+// arriveAtAPI hands a new connection to the API server, if the connection limits of the node and of the virtual server
+// allow it. A refused connection is closed without an answer, because an answer would cost a TLS handshake.
 func (s *Set) arriveAtAPI(v *virtual, l *apiListener, c net.Conn) {
 	c, room := s.connections.admit(c)
 	if !room {
@@ -78,7 +86,7 @@ func (s *Set) arriveAtAPI(v *virtual, l *apiListener, c net.Conn) {
 	c.Close()
 }
 
-// closeAPI closes all bindings of the API except those to keep.
+// closeAPI closes the API listeners of a virtual server, except those whose bindings are in keep.
 func (s *Set) closeAPI(v *virtual, keep []string) {
 	for binding := range v.api {
 		if !slices.Contains(keep, binding) {
@@ -87,12 +95,13 @@ func (s *Set) closeAPI(v *virtual, keep []string) {
 	}
 }
 
-// closeAPIListener frees the port at once, and lets the requests under way finish.
+// closeAPIListener closes a listener at once, and gives the requests under way removalGrace to finish. During the
+// node's shutdown it first calls the listener's Leave, if there is one, which keeps the port open for the next process.
 func (s *Set) closeAPIListener(v *virtual, binding string) {
 	l := v.api[binding]
 	delete(v.api, binding)
-	if kept, able := l.Listener.(interface{ Leave() }); able && s.closed {
-		kept.Leave()
+	if inheritable, ok := l.Listener.(interface{ Leave() }); ok && s.closed {
+		inheritable.Leave()
 	}
 	close(l.closed)
 	l.Close()
@@ -104,7 +113,7 @@ func (s *Set) closeAPIListener(v *virtual, binding string) {
 	})
 }
 
-// apiOf is "HTTP" or "GRPC", or "" for a client that speaks SMTP.
+// apiOf returns "HTTP" or "GRPC" for a request of the mail API, and "" for a client that speaks SMTP.
 func apiOf(c *smtpd.Conn) string {
 	if q := c.Request(); q != nil {
 		return q.Protocol

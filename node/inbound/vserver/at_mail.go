@@ -12,18 +12,31 @@ import (
 	"github.com/postroad/postroad/node/mail/rewrite"
 )
 
+// This file answers the MAIL command. Each method with a *rules parameter is an entry of mailOrder in order.go. It
+// returns nil to pass the command on to the next entry, or the refusal. Some entries never refuse, and only prepare the
+// transaction for later ones.
+//
+// A node is another server of this cluster that has signed in with its certificate. A stranger is a client that is
+// neither a node nor signed in as a user. A trusted client may relay because of its address or host name. A turned
+// connection is one that this node opened to fetch mail from a provider (ATRN).
+
 // mailCommand is the MAIL command that the entries of mailOrder are deciding on.
 type mailCommand struct {
-	from    string // as the client wrote it
+	// from is the sender as the client wrote it.
+	from    string
 	options *smtp.MailOptions
 
-	sender       mail.Address
-	senderParsed bool           // sender has the address
-	usesPrimary  bool           // senders get their primary addresses
-	filter       *messageFilter // takes the message before it drops or refuses it
+	sender mail.Address
+	// senderParsed is true once sender is set. The zero sender is valid, since it is the null sender of bounces.
+	senderParsed bool
+	// usesPrimary is true if an alias of the sender's mailbox is replaced by its primary address.
+	usesPrimary bool
+	// filter is the message filter that has caught the sender but acts only after the content, or nil.
+	filter *messageFilter
 }
 
-// Mail opens a transaction.
+// Mail opens a transaction if all entries of mailOrder pass. Otherwise it undoes what the entries have begun, and logs
+// the refusal. The log event tells a refusal of the sender from a refusal that would have met any sender.
 func (s *session) Mail(from string, opts *smtp.MailOptions) error {
 	r := s.rules()
 	s.mail = mailCommand{from: from, options: opts}
@@ -45,6 +58,7 @@ func (s *session) Mail(from string, opts *smtp.MailOptions) error {
 	return s.v.refuse(s.log, "smtp_sender_refused", err, zap.String("sender", from))
 }
 
+// needRoom defers mail while the node is short of disk space, memory or room in its queues.
 func (s *session) needRoom(*rules) error {
 	if s.v.deps.Full() {
 		return denyNoRoom()
@@ -52,6 +66,8 @@ func (s *session) needRoom(*rules) error {
 	return nil
 }
 
+// needSecondCopy defers mail if the virtual server requires a copy of each message on another node, and no node can
+// store one.
 func (s *session) needSecondCopy(r *rules) error {
 	if s.v.deps.Copies != nil && !s.v.deps.Copies(r.guid) {
 		return denyNoSecondCopy()
@@ -59,7 +75,8 @@ func (s *session) needSecondCopy(r *rules) error {
 	return nil
 }
 
-// refuseWhilePaused is for requests of the mail API. An SMTP client that was connected before the pause may go on.
+// refuseWhilePaused refuses requests of the mail API while the virtual server is paused. An SMTP client that connected
+// before the pause may go on.
 func (s *session) refuseWhilePaused(r *rules) error {
 	if r.paused && !s.client.isNode && s.conn.Request() != nil {
 		return denyPaused()
@@ -67,6 +84,7 @@ func (s *session) refuseWhilePaused(r *rules) error {
 	return nil
 }
 
+// refuseWhileDrained refuses all clients except nodes while an administrator has drained this node.
 func (s *session) refuseWhileDrained(*rules) error {
 	if !s.client.isNode && s.v.deps.isDrained() {
 		return denyDrained()
@@ -74,9 +92,11 @@ func (s *session) refuseWhileDrained(*rules) error {
 	return nil
 }
 
-// isNodeOrProvider reports whether the client has proven itself by a certificate, or was called by this node.
+// isNodeOrProvider reports whether the client is a node or the provider on a turned connection. The demands for TLS and
+// AUTH and the limit of a session's size apply to neither.
 func (s *session) isNodeOrProvider() bool { return s.client.isNode || s.conn.Turned() }
 
+// requireTLS applies the setting tls.required.
 func (s *session) requireTLS(r *rules) error {
 	if r.tlsRequired && s.cipher == "" && !s.isNodeOrProvider() {
 		return denyWithoutTLS()
@@ -84,6 +104,7 @@ func (s *session) requireTLS(r *rules) error {
 	return nil
 }
 
+// requireSignIn applies the setting authentication.required.
 func (s *session) requireSignIn(r *rules) error {
 	if r.authRequired && s.client.account == "" && !s.isNodeOrProvider() {
 		return denyWithoutAuth()
@@ -91,6 +112,8 @@ func (s *session) requireSignIn(r *rules) error {
 	return nil
 }
 
+// limitSessionSize refuses a further message once the accepted messages of this session have reached
+// limits.maxSessionSize.
 func (s *session) limitSessionSize(r *rules) error {
 	isFull := r.maxSessionSize > 0 && s.acceptedOctets >= r.maxSessionSize
 	if isFull && !s.isNodeOrProvider() {
@@ -99,6 +122,7 @@ func (s *session) limitSessionSize(r *rules) error {
 	return nil
 }
 
+// readSender parses the sender's address for the later entries, and refuses bad syntax.
 func (s *session) readSender(*rules) error {
 	sender, err := parseSender(s.mail.from)
 	if err != nil {
@@ -109,8 +133,9 @@ func (s *session) readSender(*rules) error {
 	return nil
 }
 
-// decideTrust finds out whether the client may relay by its address or its name. A node is known by
-// its certificate, and its mail must not wait for DNS.
+// decideTrust records whether the client is trusted, and whether missing header fields will be added to its message,
+// which is done for users and trusted clients. A node is not looked up: it is known by its certificate, and its mail
+// must not wait for DNS. A failed lookup leaves the client untrusted.
 func (s *session) decideTrust(r *rules) error {
 	s.trusted = false
 	if !s.client.isNode {
@@ -120,22 +145,25 @@ func (s *session) decideTrust(r *rules) error {
 	return nil
 }
 
-// strangerDelay is how long MAIL of a client from outside waits while the node is short
-// of something.
+// strangerDelay is how long the MAIL command of an untrusted stranger waits while the node is short of resources.
 const strangerDelay = 5 * time.Second
 
+// slowDownStrangers is the entry for delayIfStranger. It never refuses.
 func (s *session) slowDownStrangers(*rules) error {
 	s.delayIfStranger(s.conn.Context())
 	return nil
 }
 
+// delayIfStranger makes an untrusted stranger wait while the node is short of resources, so that the organisation's own
+// mail goes first.
 func (s *session) delayIfStranger(ctx context.Context) {
 	if s.client.isStranger() && !s.trusted && s.v.deps.Slow() {
 		pace.Sleep(ctx, strangerDelay)
 	}
 }
 
-// filterSender passes the mail of a node, which has asked about its own client's sender already.
+// filterSender applies the MessageFilter objects, which catch mail by its sender. A filter that archives the message or
+// drops it in silence needs the content, so it is only remembered here. Mail from a node was filtered where it entered.
 func (s *session) filterSender(r *rules) error {
 	if s.client.isNode {
 		return nil
@@ -155,6 +183,8 @@ func (s *session) filterSender(r *rules) error {
 	return nil
 }
 
+// refuseOwnDomains refuses a stranger whose sender address claims one of the organisation's domains
+// (senderPolicy.refuseOwnDomains).
 func (s *session) refuseOwnDomains(r *rules) error {
 	if s.client.isStranger() && r.forgesOwnDomain(s.v.deps.Directory.Config(), s.client, s.mail.sender) {
 		return denyOwnDomain(s.mail.sender)
@@ -162,6 +192,7 @@ func (s *session) refuseOwnDomains(r *rules) error {
 	return nil
 }
 
+// refuseNullMX refuses a stranger whose sender's domain has declared that it takes no mail (senderPolicy.refuseNullMx).
 func (s *session) refuseNullMX(r *rules) error {
 	if !s.client.isStranger() || s.conn.Turned() {
 		return nil
@@ -172,7 +203,8 @@ func (s *session) refuseNullMX(r *rules) error {
 	return nil
 }
 
-// requireOwnSender refuses a sender address that the signed-in user may not use.
+// requireOwnSender refuses a sender address that the signed-in user may not use, or that a rewrite rule would turn into
+// such an address.
 func (s *session) requireOwnSender(r *rules) error {
 	if s.client.isNode || s.client.account == "" {
 		return nil
@@ -196,6 +228,8 @@ func (s *session) requireOwnSender(r *rules) error {
 	return bySetting(r.sendAsSetting(s.user), err)
 }
 
+// usePrimaryAddress replaces the sender by the primary address of its mailbox (senderPolicy.usePrimaryAddress). It
+// applies only to users and trusted clients.
 func (s *session) usePrimaryAddress(r *rules) (err error) {
 	s.mail.usesPrimary = r.sender.usePrimaryAddress && s.completesHeader
 	if !s.mail.usesPrimary {
@@ -208,7 +242,8 @@ func (s *session) usePrimaryAddress(r *rules) (err error) {
 	return nil
 }
 
-// openTransaction makes the envelope, which the entries after it need.
+// openTransaction makes the envelope, which the later entries need, and keeps the results of the earlier entries for
+// the transaction.
 func (s *session) openTransaction(r *rules) error {
 	s.openedWith = r
 	s.env = s.newEnvelope(s.mail.sender, s.mail.options)
@@ -219,9 +254,11 @@ func (s *session) openTransaction(r *rules) error {
 	return nil
 }
 
-// limitMessageRate reserves the message with the recipients that it has so far.
+// limitMessageRate reserves room under the rate limits for the message and the recipients that it has so far.
 func (s *session) limitMessageRate(r *rules) error { return s.reserveRate(r, len(s.env.Recipients)) }
 
+// beginPrecheck prepares the precheck, which tells at RCPT whether mail for a recipient could only bounce. There is
+// none for mail from a node, or if rewrite rules may still change the sender.
 func (s *session) beginPrecheck(*rules) error {
 	if s.v.deps.Precheck == nil || s.client.isNode {
 		return nil
@@ -232,6 +269,7 @@ func (s *session) beginPrecheck(*rules) error {
 	return nil
 }
 
+// lookUpClientName finds the client's verified host name for the Received field, if reverseLookup is set.
 func (s *session) lookUpClientName(r *rules) error {
 	if r.reverseLookup && !s.client.isNode {
 		s.hostName, _ = s.client.host.name()
@@ -239,7 +277,8 @@ func (s *session) lookUpClientName(r *rules) error {
 	return nil
 }
 
-// beginBlockListSearch asks the lists once for each connection. Their answers come while the client sends RCPT.
+// beginBlockListSearch starts to look the client up in the DNS block lists, once for each session. The lookups run in
+// the background, and RCPT waits for their answers.
 func (s *session) beginBlockListSearch(r *rules) error {
 	if s.listSearch != nil || s.trusted || s.conn.Turned() {
 		return nil

@@ -12,6 +12,12 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file answers the RCPT command. Each method whose only parameter is a *rules is an entry of rcptOrder in
+// order.go. It returns nil to pass the recipient on to the next entry, or the refusal.
+//
+// A stranger is a client that is neither signed in as a user nor a node of this cluster. A turned connection is one
+// that this node opened to fetch mail from a provider (ATRN). "Our" domains are those of the organisation.
+
 // rcptCommand is the RCPT command that the entries of rcptOrder are deciding on.
 type rcptCommand struct {
 	mail.Recipient
@@ -21,7 +27,8 @@ type rcptCommand struct {
 	conf *directory.Configuration
 }
 
-// Rcpt adds a recipient to the transaction.
+// Rcpt adds a recipient to the transaction if all entries of rcptOrder pass. Otherwise it tells the milters, logs the
+// refusal, and delays the reply if a tarpit is set.
 func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
 	r := s.rules()
 	if err := s.readRecipient(to, opts); err != nil {
@@ -41,6 +48,8 @@ func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
 	return nil
 }
 
+// readRecipient parses the command into s.rcpt. A recipient at this server's own address literal, such as
+// user@[192.0.2.1], moves to our first domain.
 func (s *session) readRecipient(to string, opts *smtp.RcptOptions) error {
 	a, err := parseRecipient(to)
 	if err != nil {
@@ -59,8 +68,9 @@ func (s *session) readRecipient(to string, opts *smtp.RcptOptions) error {
 	return nil
 }
 
-// serveOnlyRelayClients refuses a recipient, even one of ours, to a client that an inside relay does not
-// work for. A printer would delete its scan after a 250, and the provider would then refuse the sender.
+// serveOnlyRelayClients applies relay.only: a stranger that may not relay is refused for recipients in our own domains
+// too. Otherwise a printer would delete its scan after the 250, and the provider behind this relay would then refuse
+// the sender.
 func (s *session) serveOnlyRelayClients(r *rules) error {
 	if !r.relay.onlyRelayClients || !s.client.isStranger() || s.conn.Turned() {
 		return nil
@@ -74,58 +84,63 @@ func (s *session) serveOnlyRelayClients(r *rules) error {
 	return denyRelay(s.rcpt.Address)
 }
 
+// filterRecipient refuses a stranger's mail for the addresses in recipientFilter.refused.
 func (s *session) filterRecipient(r *rules) error {
 	return r.filterRecipient(s.v.deps.Directory, s.client, s.rcpt.Address)
 }
 
+// controlRelay refuses a recipient outside the organisation unless the client may relay.
 func (s *session) controlRelay(r *rules) error {
 	return r.controlRelay(s.v.deps.Directory, s.rcpt.conf, s.client, s.rcpt.Address)
 }
 
-// requireKnownRecipient refuses an address of ours that nobody has. If the rewrite rules replace the
-// address, it judges the new one instead.
+// requireKnownRecipient refuses an address in our domains that no recipient has. If rewrite rules will replace the
+// address, it records the new address in s.rcpt.expected and judges that one instead.
 func (s *session) requireKnownRecipient(r *rules) error {
-	dir, conf, named := s.v.deps.Directory, s.rcpt.conf, s.rcpt.Address
-	err := r.requireKnown(dir, conf, s.client, named)
-	set := s.arrivalRules(conf)
-	if set == nil || err != nil && !deniedFor(err, reasonUnknown) {
+	dir := s.v.deps.Directory
+	conf := s.rcpt.conf
+	given := s.rcpt.Address
+	err := r.requireKnown(dir, conf, s.client, given)
+	rewrites := s.arrivalRules(conf)
+	lookupFailed := err != nil && !deniedFor(err, reasonUnknown)
+	if rewrites == nil || lookupFailed {
 		return err
 	}
-	s.rcpt.expected = set.Apply(rewrite.Arrival, s.beforeContent(conf, s.env, named)).Recipients[0]
-	if s.rcpt.expected == named {
+
+	s.rcpt.expected = rewrites.Apply(rewrite.Arrival, s.beforeContent(conf, s.env, given)).Recipients[0]
+	if s.rcpt.expected == given {
 		return err
 	}
 	err = r.accept(dir, s.client, s.rcpt.expected)
 	if deniedFor(err, reasonRelay) {
-		return nil // the rules have judged the right to relay: an address that they spell out is like an alias
+		// The rewrite rules have judged the right to relay. An address that they spell out is like an alias.
+		return nil
 	}
 	return err
 }
 
+// refuseSenderRouting refuses addresses such as user%other.example@ours.example, unless the client may relay.
 func (s *session) refuseSenderRouting(r *rules) error {
 	return r.controlSenderRouting(s.v.deps.Directory, s.client, s.rcpt.Address)
 }
 
-// refuseListedClient refuses a recipient to a client that is on a block list. The postmaster is
-// there to hear of mistakes (RFC 5321 section 4.5.1).
+// refuseListedClient waits for the DNS block lists, and refuses the recipient if the client is on one. The postmaster
+// (RFC 5321 section 4.5.1) and the exempt recipients stay reachable, so that a client can report a wrong listing.
 func (s *session) refuseListedClient(r *rules) error {
 	if s.listSearch == nil || isPostmaster(s.rcpt.Address) {
 		return nil
 	}
-	if exempt, err := r.blockLists.exemptRecipients.covers(s.v.deps.Directory, s.rcpt.Address); err != nil {
+	exempt, err := r.blockLists.exemptRecipients.covers(s.v.deps.Directory, s.rcpt.Address)
+	if err != nil {
 		return denyDirectoryDown(err)
-	} else if exempt {
+	}
+	if exempt {
 		return nil
 	}
-	hit, dry := s.listSearch.wait()
-	if !s.dryListsLogged {
-		s.dryListsLogged = true
-		for _, l := range dry {
-			s.v.metrics.refused.WithLabelValues(s.v.name, reasonBlockListDry).Inc()
-			s.log.Info("block_list_would_refuse", zap.String("zone", l.zone))
-		}
-	}
+	hit, dryRunHits := s.listSearch.wait()
+	s.logDryRunLists(dryRunHits)
 	if hit == nil {
+		// For `route explain`, which asks no DNS, a listing may be supposed. A real client gets nil here.
 		hit = s.v.supposed.blockingList(r.blockLists.lists)
 	}
 	if hit == nil {
@@ -134,32 +149,52 @@ func (s *session) refuseListedClient(r *rules) error {
 	return denyBlockListed(hit.replyFor(s.client.ip))
 }
 
-// precheckRecipient refuses a recipient whose mail could only be returned: the client tells its
-// sender, and nobody's forged sender gets a report. A node before has asked already;
-// what has come so far is not refused for what has changed since.
+// logDryRunLists logs and counts the block lists that would have refused the client but for dryRun, once for each
+// transaction.
+func (s *session) logDryRunLists(lists []*blockList) {
+	if s.dryListsLogged {
+		return
+	}
+	s.dryListsLogged = true
+	for _, l := range lists {
+		s.v.metrics.refused.WithLabelValues(s.v.name, reasonBlockListDry).Inc()
+		s.log.Info("block_list_would_refuse", zap.String("zone", l.zone))
+	}
+}
+
+// precheckRecipient refuses a recipient whose mail could only bounce, as with a full mailbox or a missing route. The
+// client then tells its own sender, and no bounce goes to a forged address. Mail from another node has no precheck,
+// because it had one where it entered.
 func (s *session) precheckRecipient(r *rules) error {
 	if s.precheck == nil {
 		return nil
 	}
-	o := s.precheck.Recipient(s.rcpt.expected)
-	if o == nil || o.Result != mail.Failed || o.Status == mail.StatusUnknownUser && r.recipient.acceptUnknown {
+	outcome := s.precheck.Recipient(s.rcpt.expected)
+	if outcome == nil || outcome.Result != mail.Failed {
 		return nil
 	}
-	return denyByPrecheck(*o)
+	if outcome.Status == mail.StatusUnknownUser && r.recipient.acceptUnknown {
+		return nil
+	}
+	return denyByPrecheck(*outcome)
 }
 
+// checkRecipient runs the entries of the setting checks that belong to the RCPT stage. The postmaster without a domain
+// is exempt, so that a client can always report a mistake.
 func (s *session) checkRecipient(*rules) error {
-	if s.rcpt.Address.Domain == "" { // the postmaster is there to hear of mistakes
+	if s.rcpt.Address.Domain == "" {
 		return nil
 	}
 	return s.checkRun.runStage(stageRcpt, s.rcpt.Address)
 }
 
+// limitRecipientRate reserves room under the rate limits for one more recipient.
 func (s *session) limitRecipientRate(r *rules) error {
 	return s.reserveRate(r, len(s.env.Recipients)+1)
 }
 
-// tarpit holds back the answer to a guess.
+// tarpit delays a permanent refusal to an untrusted stranger by recipientFilter.tarpit, which makes it slow to guess
+// addresses.
 func (s *session) tarpit(r *rules, err error) {
 	if r.recipient.tarpit <= 0 || !s.client.isStranger() || s.trusted {
 		return

@@ -17,9 +17,15 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// AuthMechanisms offers EXTERNAL to nodes; the engine takes PLAIN and LOGIN away
-// where there is no TLS. Many clients try only the strongest mechanism of the list, so each one
-// must be able to succeed for every user.
+// This file answers the AUTH command. A user signs in with a password, which is checked against an Account of the
+// organisation's configuration, against Dovecot, or against an LDAP directory (ldap.go). Kerberos and NTLM are in
+// windows.go. A node, which is another server of this cluster, signs in with EXTERNAL and its certificate.
+//
+// The "engine" is package smtpd. Its method Guess counts an attempt at a password, and may delay or refuse it.
+
+// AuthMechanisms lists the mechanisms for the reply to EHLO. EXTERNAL is offered only to nodes. The engine removes
+// PLAIN and LOGIN where passwords would need TLS. Many clients try only the strongest mechanism of the list, so each
+// one must be able to succeed for every user.
 func (s *session) AuthMechanisms() []string {
 	var list []string
 	r := s.rules()
@@ -30,9 +36,11 @@ func (s *session) AuthMechanisms() []string {
 	if r.noBasic {
 		return list
 	}
-	// SCRAM hides the password, but whoever listens can guess it at leisure (RFC 7677 section 4).
-	// It needs keys, which only Accounts have, and the list is given before the user's name is known.
-	if r.dovecotSocket == "" && r.ldap == nil && (s.cipher != "" || r.basicInClear) {
+	// SCRAM needs stored keys, which only Accounts have, and the list is given before the user's name is known.
+	onlyAccounts := r.dovecotSocket == "" && r.ldap == nil
+	// SCRAM hides the password, but an eavesdropper can guess it offline (RFC 7677 section 4).
+	passwordsAllowed := s.cipher != "" || r.basicInClear
+	if onlyAccounts && passwordsAllowed {
 		if r.channelBinding {
 			list = append(list, smtpd.ScramSHA256Plus)
 		}
@@ -41,7 +49,7 @@ func (s *session) AuthMechanisms() []string {
 	return append(list, sasl.Plain, sasl.Login)
 }
 
-// Auth makes the server side of one of the mechanisms.
+// Auth returns the server side of a SASL mechanism. A successful exchange signs the session in.
 func (s *session) Auth(mechanism string) (sasl.Server, error) {
 	switch mechanism {
 	case sasl.External:
@@ -65,8 +73,10 @@ func (s *session) Auth(mechanism string) (sasl.Server, error) {
 	return nil, errors.New("mechanism not offered: " + mechanism)
 }
 
-// authUser checks a password: an Account's, or with the other source if the
-// directory has no such Account. It takes as long for an unknown account.
+// authUser checks a password and signs the user in. A name without an Account goes to the LDAP directory or to Dovecot,
+// if one is configured. An Account can also leave its password to Dovecot. Otherwise the password is checked against
+// the Account's keys, which takes as long if there is no such Account, so that the time does not tell which names
+// exist.
 func (s *session) authUser(name, password string) error {
 	s.attemptedName = name
 	account, known := s.v.deps.Directory.Config().Account(name)
@@ -76,8 +86,10 @@ func (s *session) authUser(name, password string) error {
 	if err := s.conn.Guess(name, password); err != nil {
 		return err
 	}
-	account, known = s.v.deps.Directory.Config().Account(name) // the guess may have waited
-	if socket := s.rules().dovecotSocket; (!known || account.Spec.GetDovecot() && !account.Spec.GetDisabled()) && socket != "" {
+	account, known = s.v.deps.Directory.Config().Account(name) // Guess may have waited, so the Account is read again.
+	leftToDovecot := account.Spec.GetDovecot() && !account.Spec.GetDisabled()
+	asksDovecot := !known || leftToDovecot
+	if socket := s.rules().dovecotSocket; asksDovecot && socket != "" {
 		return s.authDovecot(socket, name, password)
 	}
 	if !directory.VerifyPassword(account.Spec.GetKeys(), password) || account.Spec.GetDisabled() {
@@ -87,12 +99,14 @@ func (s *session) authUser(name, password string) error {
 	return nil
 }
 
-// scramAccounts are the directory's Accounts; their passwords never come here.
+// scramAccounts gives the engine the keys of Accounts during one SCRAM exchange. The password itself is never sent.
 type scramAccounts struct {
-	s       *session
-	account directory.Account // whose keys the proof is checked against
+	s *session
+	// account is the Account whose keys ScramKeys has returned.
+	account directory.Account
 }
 
+// ScramKeys returns the stored keys of an Account. A disabled Account counts as unknown.
 func (a *scramAccounts) ScramKeys(name string) (keys smtpd.ScramKeys, known bool, err error) {
 	a.s.attemptedName = name
 	account, ok := a.s.v.deps.Directory.Config().Account(name)
@@ -104,28 +118,39 @@ func (a *scramAccounts) ScramKeys(name string) (keys smtpd.ScramKeys, known bool
 	return smtpd.ScramKeys{Salt: k.GetSalt(), Iterations: int(k.GetIterations()), StoredKey: k.GetStoredKey(), ServerKey: k.GetServerKey()}, true, nil
 }
 
+// ScramLogin signs the user in after the engine has verified the proof. It refuses if the Account was disabled or got
+// another password during the exchange, or if the client wants to act as somebody else.
 func (a *scramAccounts) ScramLogin(identity, name string) error {
-	if !a.s.accountStillValid(a.account) || identity != "" && !strings.EqualFold(identity, name) {
+	actsForOther := identity != "" && !strings.EqualFold(identity, name)
+	if !a.s.accountStillValid(a.account) || actsForOther {
 		return a.ScramRefuse(name)
 	}
 	a.s.loginAs(a.account)
 	return nil
 }
 
+// ScramRefuse logs a failed exchange and returns its refusal.
 func (a *scramAccounts) ScramRefuse(name string) error {
 	return a.s.v.refuse(a.s.log, "smtp_auth_failed", denyBadCredentials(), zap.String("account", name))
 }
 
+// login records that the client has signed in as a user. The credential is kept so that Revoked can test it again.
 func (s *session) login(u user, by credential) {
-	s.user, s.credential, s.client.account = u, by, u.name
+	s.user = u
+	s.credential = by
+	s.client.account = u.name
 }
 
+// loginAs signs the client in as the user of an Account.
 func (s *session) loginAs(a directory.Account) { s.login(userOf(a), credential{account: &a}) }
 
+// userOf returns the user that an Account describes.
 func userOf(a directory.Account) user {
 	return user{name: a.Name, recipient: a.Spec.GetRecipient(), sendAs: a.Spec.GetSendAs()}
 }
 
+// authDovecot asks Dovecot about a password and signs the user in. A wrong password is refused permanently, and a
+// failure of Dovecot temporarily.
 func (s *session) authDovecot(socket, name, password string) error {
 	local, _ := netip.ParseAddrPort(s.conn.LocalAddr().String())
 	request := dovecotRequest{user: name, password: password, remote: s.client.ip, local: local.Addr(), tls: s.cipher != ""}
@@ -136,10 +161,13 @@ func (s *session) authDovecot(socket, name, password string) error {
 	case err != nil:
 		return s.v.refuse(s.log, "smtp_auth_failed", denyAuthUnavailable(err), zap.String("account", name), zap.String("source", "dovecot"))
 	}
-	u, by := user{name: found}, credential{dovecot: &request, checkedAt: time.Now()}
+	u := user{name: found}
+	by := credential{dovecot: &request, checkedAt: time.Now()}
 	// Dovecot may know a user by several names, so the Account is that of the name in its answer.
 	if a, ok := s.v.deps.Directory.Config().Account(found); ok && a.Spec.GetDovecot() {
-		if u, by.account = userOf(a), &a; a.Spec.GetDisabled() {
+		u = userOf(a)
+		by.account = &a
+		if a.Spec.GetDisabled() {
 			return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), zap.String("account", name), zap.Bool("disabled", true))
 		}
 	}
@@ -147,21 +175,26 @@ func (s *session) authDovecot(socket, name, password string) error {
 	return nil
 }
 
-// authNode takes the certificate's word. The authorization identity is empty
-// or the node's own name (RFC 4422 appendix A).
+// authNode signs the client in as the node that its TLS certificate names. The authorization identity must be empty or
+// that node's name (RFC 4422 appendix A). In an organisation with strict security, the connection then stops counting
+// towards the limit for its address.
 func (s *session) authNode(identity string) error {
 	guid, ok := s.nodeOfCertificate()
 	if !ok {
 		return denyBadCredentials()
 	}
 	server, known := s.v.deps.Directory.Config().ServerByGUID(guid)
-	if identity != "" && !(known && strings.EqualFold(identity, server.Name)) {
+	isOwnName := known && strings.EqualFold(identity, server.Name)
+	if identity != "" && !isOwnName {
 		return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), zap.String("node", guid.String()), zap.String("identity", identity))
 	}
-	s.node, s.client.isNode = guid, true
-	// A message that is cut off was not acknowledged, so it stays with its sender.
+	s.node = guid
+	s.client.isNode = true
+	// The connection is aborted if the certificate is withdrawn, and the watch ends with the connection. A message
+	// that is cut off was not acknowledged, so it stays with its sender.
 	state, _ := s.conn.TLSConnectionState()
-	context.AfterFunc(s.conn.Context(), s.v.deps.Connections.Watch(state.PeerCertificates, s.conn.Abort))
+	stopWatching := s.v.deps.Connections.Watch(state.PeerCertificates, s.conn.Abort)
+	context.AfterFunc(s.conn.Context(), stopWatching)
 	s.v.nodes.note(guid, s.client.ip)
 	if s.rules().strict {
 		s.conn.Exempt()
@@ -169,6 +202,8 @@ func (s *session) authNode(identity string) error {
 	return nil
 }
 
+// nodeOfCertificate returns the node that the client's TLS certificate identifies. It reports false if the client has
+// shown no certificate of this cluster.
 func (s *session) nodeOfCertificate() (mail.GUID, bool) {
 	state, ok := s.conn.TLSConnectionState()
 	if !ok || len(state.PeerCertificates) == 0 {
@@ -177,13 +212,14 @@ func (s *session) nodeOfCertificate() (mail.GUID, bool) {
 	return s.v.deps.Node(state)
 }
 
-// loginServer is the server side of LOGIN, which go-sasl does not have: user name and
-// password, each asked for.
+// loginServer is the server side of the mechanism LOGIN, which go-sasl lacks.
 type loginServer struct {
 	verify func(user, password string) error
-	user   *string
+	// user is nil until the client has sent its name.
+	user *string
 }
 
+// Next implements sasl.Server. It asks for the user name, then for the password, and then verifies both.
 func (l *loginServer) Next(response []byte) (challenge []byte, done bool, err error) {
 	switch {
 	case response == nil:

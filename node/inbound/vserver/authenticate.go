@@ -17,18 +17,26 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file applies SPF, DKIM and DMARC to mail from strangers, which are clients that are neither signed in nor nodes
+// of this cluster. Package authenticate does the lookups. AUTH is another subject, and is in auth.go.
+
 // defaultAuthenticationTimeout is what RFC 7208 section 4.6.4 asks for SPF.
 const defaultAuthenticationTimeout = 20 * time.Second
 
-// senderAuthentication is what a virtual server does about SPF, DKIM and DMARC.
+// senderAuthentication holds a virtual server's settings for SPF, DKIM and DMARC.
 type senderAuthentication struct {
-	authservID string // authserv-id; "": no virtual server of the organisation checks
-	enabled    bool   // this one does
-	harshest   authenticate.Policy
-	exempt     []netip.Prefix
-	timeout    time.Duration
+	// authservID names the organisation in Authentication-Results fields (RFC 8601). It is empty if none of the
+	// organisation's virtual servers authenticates senders.
+	authservID string
+	// enabled is true if this virtual server authenticates senders.
+	enabled bool
+	// harshest is the harshest DMARC policy that is enforced, whatever a domain asks for.
+	harshest authenticate.Policy
+	exempt   []netip.Prefix
+	timeout  time.Duration
 }
 
+// newSenderAuthentication reads the setting senderAuthentication, which may be nil.
 func newSenderAuthentication(p *directoryv1.SenderAuthentication, conf *directory.Configuration) senderAuthentication {
 	a := senderAuthentication{
 		authservID: conf.AuthservID(), enabled: p != nil, exempt: parseNetworks(p.GetExemptNetworks()),
@@ -43,11 +51,14 @@ func newSenderAuthentication(p *directoryv1.SenderAuthentication, conf *director
 	return a
 }
 
-// authenticationStep is the check of this transaction's sender; nil: there is none.
+// authenticationStep returns the step that will process the whole message, or nil if none is needed. If the client's
+// mail is not authenticated here, the step only removes Authentication-Results fields that falsely claim to be ours.
+// Mail from trusted relay clients is left alone, and so is mail that one of our content scanners hands back, because it
+// has the genuine field.
 func (s *session) authenticationStep(r *rules) contentStep {
 	a := &r.senderAuth
 	switch {
-	case a.authservID == "", s.env.Trusted, s.env.Scanned: // a scanner of ours brings the genuine field back
+	case a.authservID == "", s.env.Trusted, s.env.Scanned:
 		return nil
 	case a.enabled && s.client.isStranger() && !inNetworks(a.exempt, s.client.ip):
 		return func(sub *mail.Submission, d *draft.Draft) error { return s.authenticateSender(r, sub, d) }
@@ -58,14 +69,18 @@ func (s *session) authenticationStep(r *rules) contentStep {
 	}
 }
 
+// authenticateSender evaluates SPF, DKIM and DMARC for a message and enforces the result. A message that is not refused
+// gets our Authentication-Results field at the top of its header.
 func (s *session) authenticateSender(r *rules, sub *mail.Submission, d *draft.Draft) error {
-	a, env := &r.senderAuth, sub.Envelope
+	a := &r.senderAuth
+	env := sub.Envelope
 	dns, err := s.v.deps.SenderDNS(r.guid)
 	if err != nil {
 		return err
 	}
 	c := authenticate.Client{Hello: env.ClientName, Sender: env.From}
-	if !s.conn.Turned() { // a provider's address says nothing about the sender
+	// On a turned connection this node fetches mail from a provider, whose address says nothing about the sender.
+	if !s.conn.Turned() {
 		c.IP = s.client.ip
 	}
 	ctx, cancel := context.WithTimeout(s.conn.Context(), a.timeout)
@@ -84,19 +99,21 @@ func (s *session) authenticateSender(r *rules, sub *mail.Submission, d *draft.Dr
 		return bySetting("senderAuthentication", err)
 	}
 	d.Header = slices.Insert(authenticate.RemoveForged(d.Header, a.authservID), 0, report.Field(a.authservID))
-	sub.Above++
+	sub.Above++ // Above counts the fields that stand above this node's Received field.
 	return nil
 }
 
-// enforce applies the milder of the domain's policy and ours. The postmaster is there to hear of
-// mistakes (RFC 5321 section 4.5.1), but naming him opens no way to others.
+// enforce applies the milder of the domain's DMARC policy and ours. It returns the action's name for the log, and the
+// refusal if there is one. To quarantine a message, it writes the reason into the envelope. A message only for the
+// postmaster always passes, so that a sender can report a mistake (RFC 5321 section 4.5.1).
 func (a *senderAuthentication) enforce(v authenticate.Verdict, env *mail.Envelope) (action string, refusal error) {
 	forOthers := slices.ContainsFunc(env.Recipients, func(r mail.Recipient) bool { return !isPostmaster(r.Address) })
-	policy, unknown := min(v.Policy, a.harshest), v.Result == authenticate.TempError
+	policy := min(v.Policy, a.harshest)
+	lookupFailed := v.Result == authenticate.TempError
 	switch {
 	case !forOthers, policy == authenticate.PolicyNone:
 		return "record", nil
-	case unknown:
+	case lookupFailed:
 		return "defer", deny(reasonDNS, 451, mail.StatusDirectory, "Sender cannot be authenticated now, try again later (%s)", v.Explain())
 	case policy == authenticate.PolicyReject:
 		return "refuse", deny(reasonDMARC, 550, mail.Status{Class: 5, Subject: 7, Detail: 26}, "Sender is not authenticated (%s)", v.Explain()) // RFC 7372
@@ -105,7 +122,8 @@ func (a *senderAuthentication) enforce(v authenticate.Verdict, env *mail.Envelop
 	return "quarantine", nil
 }
 
-// noteAuthentication counts all results, and logs the messages that did not pass a policy.
+// noteAuthentication counts the result of each method, and logs the message unless DMARC has passed or the domain has
+// no policy.
 func (s *session) noteAuthentication(r *authenticate.Report, action string) {
 	for method, result := range map[string]authenticate.Result{"spf": r.SPF.Result, "dkim": r.BestDKIM(), "dmarc": r.DMARC.Result} {
 		if result != "" {

@@ -10,54 +10,73 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
-// requireOwnAuthors refuses a message whose header names an author or sender that the account may not
-// use. Otherwise the organisation would sign a colleague's address. It returns the whole content.
+// This file keeps a signed-in user from naming other people as the author of a message. It applies in an organisation
+// with strict security. The envelope sender is judged earlier, at MAIL.
+
+// requireOwnAuthors reads the header, and refuses the message if a field such as From or Sender has an address that the
+// user may not use. Otherwise the organisation would sign a message in a colleague's name. The result is a reader of
+// the whole content, including the header.
 func (s *session) requireOwnAuthors(r *rules, content io.Reader) (io.Reader, error) {
-	var read bytes.Buffer
-	fields, _, err := header.Read(io.TeeReader(content, &read))
+	var consumed bytes.Buffer
+	fields, _, err := header.Read(io.TeeReader(content, &consumed))
 	if errors.Is(err, header.ErrTooLarge) {
 		return nil, deny(reasonContent, 552, mail.StatusTooLarge, "Message header is larger than %d octets", header.MaxSize)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
-	if fields.Values("From") == nil { // the field is made from the envelope sender, and rules then see it
+	if fields.Values("From") == nil {
+		// The missing field will be made from the envelope sender, and rewrite rules for From will then apply to it.
 		if err := s.requireOwnRewrites(r, s.env.From, "FROM", s.env.From); err != nil {
 			return nil, err
 		}
 	}
 	allowed := map[string]bool{}
-	for _, f := range fields {
-		if f.HasBareCR() {
-			return nil, deny(reasonContent, 550, mail.StatusNoPermission,
-				"The header has a CR without LF, which could hide a From field; end each line with CRLF")
-		}
-		if !f.NamesAuthor() {
-			continue
-		}
-		authors, err := header.Authors(f.Unfolded())
-		if err != nil {
-			return nil, deny(reasonSendAs, 550, mail.StatusNoPermission,
-				"The %s header field has no address that can be checked; write it as \"Name\" <address>", f.Name())
-		}
-		for _, a := range authors {
-			if err := s.requireOwnRewrites(r, s.env.From, strings.ToUpper(f.Name()), a); err != nil { // not "sender", which is the envelope's
-				return nil, err
-			}
-			if allowed[a.Key()] {
-				continue
-			}
-			if may, err := r.maySendAs(s.v.deps.Directory, s.user, a); err != nil {
-				return nil, denyDirectoryDown(err)
-			} else if !may {
-				return nil, bySetting(r.sendAsSetting(s.user), denySendAsStrict(s.user, a, f.Name()+" header field"))
-			}
-			allowed[a.Key()] = true
+	for _, field := range fields {
+		if err := s.requireOwnAuthorsIn(r, field, allowed); err != nil {
+			return nil, err
 		}
 	}
-	return io.MultiReader(&read, content), nil
+	return io.MultiReader(&consumed, content), nil
 }
 
-// denySendAsStrict is the refusal of a strict organisation. place says where the address stands.
+// requireOwnAuthorsIn judges one header field. allowed has the keys of the addresses that the user was already found to
+// own, which saves lookups, and the function adds to it.
+func (s *session) requireOwnAuthorsIn(r *rules, field header.RawField, allowed map[string]bool) error {
+	if field.HasBareCR() {
+		return deny(reasonContent, 550, mail.StatusNoPermission,
+			"The header has a CR without LF, which could hide a From field; end each line with CRLF")
+	}
+	if !field.NamesAuthor() {
+		return nil
+	}
+	authors, err := header.Authors(field.Unfolded())
+	if err != nil {
+		return deny(reasonSendAs, 550, mail.StatusNoPermission,
+			"The %s header field has no address that can be checked; write it as \"Name\" <address>", field.Name())
+	}
+	for _, author := range authors {
+		// The field's name is in upper case, because "sender" means the envelope sender to the rewrite rules.
+		if err := s.requireOwnRewrites(r, s.env.From, strings.ToUpper(field.Name()), author); err != nil {
+			return err
+		}
+		if allowed[author.Key()] {
+			continue
+		}
+		may, err := r.maySendAs(s.v.deps.Directory, s.user, author)
+		if err != nil {
+			return denyDirectoryDown(err)
+		}
+		if !may {
+			return bySetting(r.sendAsSetting(s.user), denySendAsStrict(s.user, author, field.Name()+" header field"))
+		}
+		allowed[author.Key()] = true
+	}
+	return nil
+}
+
+// denySendAsStrict builds the refusal of an address that the user may not use, and tells the user how to get the right.
+// place says where the address stands, such as "envelope sender".
 func denySendAsStrict(u user, a mail.Address, place string) error {
 	list := "sendAs of the Account"
 	if u.ldap != nil {

@@ -12,12 +12,19 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// socketKey identifies a socket. Port 0 is another port each time, so such a socket has an owner.
+// This file opens and closes the SMTP sockets when the configuration changes. A binding is a configured listening
+// address, such as ":25" or "192.0.2.1:25". Several virtual servers can share a socket, and a wildcard socket also
+// serves the bindings of single addresses on its port. A virtual server that cannot move to its new bindings keeps its
+// old settings. All functions need the Set's lock.
+
+// socketKey identifies a socket. The address in at is the zero Addr for a wildcard socket.
 type socketKey struct {
-	at    netip.AddrPort
+	at netip.AddrPort
+	// owner is set only for port 0. The system then picks a new port for each socket, so it cannot be shared.
 	owner *virtual
 }
 
+// socketKeyOf returns the key of the socket that a binding of a virtual server asks for.
 func socketKeyOf(v *virtual, binding string) socketKey {
 	p := socketKey{at: directory.ParseBinding(binding)}
 	if p.at.Port() == 0 {
@@ -26,19 +33,22 @@ func socketKeyOf(v *virtual, binding string) socketKey {
 	return p
 }
 
-// wildcard is the place with the same port on all addresses.
+// wildcard returns the key of the socket that listens on the same port at all addresses.
 func (p socketKey) wildcard() socketKey {
 	return socketKey{netip.AddrPortFrom(netip.Addr{}, p.at.Port()), p.owner}
 }
 
-// listenPlan says with which settings a virtual server is going to listen.
+// listenPlan says with which settings a virtual server will listen after the current update.
 type listenPlan struct {
-	v                *virtual
-	settings         directory.VirtualServer
-	keepsOldSettings bool // the settings are the old ones, because the new ones cannot work
-	idle             bool // it is not going to listen at all
+	v        *virtual
+	settings directory.VirtualServer
+	// keepsOldSettings is true if the new settings cannot work, so that settings has the old ones.
+	keepsOldSettings bool
+	// idle is true if the virtual server will not listen at all.
+	idle bool
 }
 
+// bindings returns the bindings on which the virtual server will listen.
 func (p *listenPlan) bindings() []string {
 	if p.idle {
 		return nil
@@ -46,59 +56,73 @@ func (p *listenPlan) bindings() []string {
 	return directory.Bindings(p.settings.Spec)
 }
 
-// moves says whether a virtual server that listens now is going to listen elsewhere.
+// moves reports whether the virtual server listens now and will have other bindings.
 func (p *listenPlan) moves() bool {
 	return len(p.v.listeners) > 0 && !slices.Equal(p.bindings(), directory.Bindings(p.v.applied.Spec))
 }
 
-// isUnchanged says whether a virtual server is going to take the same connections as now.
+// isUnchanged reports whether the virtual server listens now and will keep both its bindings and its list of clients.
 func (p *listenPlan) isUnchanged() bool {
 	return len(p.v.listeners) > 0 && !p.moves() && slices.Equal(p.settings.Spec.GetClients(), p.v.applied.Spec.GetClients())
 }
 
-// fallBack goes back to the old settings. A virtual server is better reached at its old address than
-// nowhere, and settings that were meant for the new address must not hold at the old one.
+// fallBack gives up the new settings. A virtual server that listens keeps all its old settings, and any other stays
+// idle. It is better reached at its old address than nowhere, and settings that were meant for the new address must not
+// apply at the old one.
 func (p *listenPlan) fallBack() {
-	if p.idle = len(p.v.listeners) == 0; !p.idle {
-		p.settings, p.keepsOldSettings = p.v.applied, true
+	p.idle = len(p.v.listeners) == 0
+	if !p.idle {
+		p.settings = p.v.applied
+		p.keepsOldSettings = true
 	}
 }
 
-// bind opens and closes sockets until each virtual server has its bindings, or keeps those that it
-// had. A socket that is still needed stays open, even if it now serves other virtual servers.
+// bind opens and closes sockets until each virtual server has its new bindings, or has fallen back to its old ones. A
+// socket that is still needed stays open, even if it now serves other virtual servers.
 func (s *Set) bind(plans []*listenPlan) {
-	failed := map[socketKey]error{}
-	for {
-		s.resolveTies(plans)
-		s.openSockets(plans, failed)
-		stuck := slices.IndexFunc(plans, func(p *listenPlan) bool {
-			return p.moves() && slices.ContainsFunc(p.bindings(), func(b string) bool { return s.socketFor(p.v, b) == nil })
-		})
-		if stuck < 0 {
-			break
-		}
-		s.noteFaults(plans[stuck], failed)
-		plans[stuck].fallBack()
-	}
+	failed := s.openOrFallBack(plans)
 	used := map[*socket]bool{}
 	for _, p := range plans {
 		s.noteFaults(p, failed)
 		listeners := map[string]*socket{}
-		for _, b := range p.bindings() {
-			if sock := s.socketFor(p.v, b); sock != nil {
-				listeners[b], used[sock] = sock, true
+		for _, binding := range p.bindings() {
+			if sock := s.socketFor(p.v, binding); sock != nil {
+				listeners[binding] = sock
+				used[sock] = true
 			}
 		}
 		p.v.listenOn(listeners)
 	}
-	for at, sock := range s.sockets {
+	for key, sock := range s.sockets {
 		if !used[sock] {
-			s.closeSocket(at)
+			s.closeSocket(key)
 		}
 	}
 }
 
-// resolveTies holds back a virtual server that wants the clients of one that could not move away.
+// openOrFallBack opens the sockets of the plans, and returns the errors of those that cannot be opened. A virtual
+// server that would lack a socket after its move falls back. It then needs its old sockets again, and may be in the way
+// of another, so the work is repeated until no move is stuck.
+func (s *Set) openOrFallBack(plans []*listenPlan) map[socketKey]error {
+	failed := map[socketKey]error{}
+	isStuck := func(p *listenPlan) bool {
+		lacksSocket := func(binding string) bool { return s.socketFor(p.v, binding) == nil }
+		return p.moves() && slices.ContainsFunc(p.bindings(), lacksSocket)
+	}
+	for {
+		s.resolveTies(plans)
+		s.openSockets(plans, failed)
+		stuck := slices.IndexFunc(plans, isStuck)
+		if stuck < 0 {
+			return failed
+		}
+		s.noteFaults(plans[stuck], failed)
+		plans[stuck].fallBack()
+	}
+}
+
+// resolveTies makes a new or changed virtual server fall back if it would claim the same clients at the same binding as
+// one that stays as it is. Such a tie arises when the other virtual server was meant to move away but could not.
 func (s *Set) resolveTies(plans []*listenPlan) {
 	for again := true; again; {
 		again = false
@@ -118,26 +142,32 @@ func (s *Set) resolveTies(plans []*listenPlan) {
 	}
 }
 
-// openSockets opens the sockets that the plans lack. Those for all addresses come first, because
-// such a socket also serves the bindings with a single address, and excludes sockets for them.
+// openSockets opens the sockets that the plans lack, and records the errors in failed. Wildcard sockets come first,
+// because such a socket also serves the single addresses on its port, and the system would refuse further sockets for
+// them.
 func (s *Set) openSockets(plans []*listenPlan, failed map[socketKey]error) {
-	wide := map[socketKey]bool{}
-	for _, everywhere := range []bool{true, false} {
+	openWildcards := map[socketKey]bool{}
+	for _, wildcardPass := range []bool{true, false} {
 		for _, p := range plans {
-			for _, b := range p.bindings() {
-				at := socketKeyOf(p.v, b)
-				if (at == at.wildcard()) != everywhere || wide[at.wildcard()] || failed[at] != nil {
+			for _, binding := range p.bindings() {
+				key := socketKeyOf(p.v, binding)
+				isWildcard := key == key.wildcard()
+				if isWildcard != wildcardPass {
 					continue
 				}
-				if s.sockets[at] == nil {
-					failed[at] = s.openSocket(at, b)
+				if openWildcards[key.wildcard()] || failed[key] != nil {
+					continue
 				}
-				wide[at] = everywhere && failed[at] == nil
+				if s.sockets[key] == nil {
+					failed[key] = s.openSocket(key, binding)
+				}
+				openWildcards[key] = isWildcard && failed[key] == nil
 			}
 		}
 	}
 }
 
+// openSocket listens on a binding. It first closes the sockets whose addresses overlap, which would keep the port busy.
 func (s *Set) openSocket(at socketKey, binding string) error {
 	for other := range s.sockets {
 		if other.owner == at.owner && directory.Overlap(other.at, at.at) {
@@ -151,7 +181,7 @@ func (s *Set) openSocket(at socketKey, binding string) error {
 	return err
 }
 
-// closeSocket leaves the connections open that came in by the socket.
+// closeSocket stops listening. The connections that the socket has accepted stay open.
 func (s *Set) closeSocket(at socketKey) {
 	sock := s.sockets[at]
 	delete(s.sockets, at)
@@ -159,7 +189,8 @@ func (s *Set) closeSocket(at socketKey) {
 	sock.Close()
 }
 
-// socketFor is nil if no open socket serves the binding.
+// socketFor returns the socket that serves a binding, which is its own or the wildcard socket of its port. It returns
+// nil if neither is open.
 func (s *Set) socketFor(v *virtual, binding string) *socket {
 	at := socketKeyOf(v, binding)
 	if sock := s.sockets[at]; sock != nil {
@@ -168,15 +199,18 @@ func (s *Set) socketFor(v *virtual, binding string) *socket {
 	return s.sockets[at.wildcard()]
 }
 
+// noteFaults records a fault for each binding of the plan whose socket could not be opened, unless it is recorded
+// already.
 func (s *Set) noteFaults(p *listenPlan, failed map[socketKey]error) {
-	for _, b := range p.bindings() {
-		if f := (&Fault{VirtualServer: p.v.name, Binding: b, Err: failed[socketKeyOf(p.v, b)]}); f.Err != nil && !slices.ContainsFunc(s.faults, f.same) {
-			s.faults = append(s.faults, f)
+	for _, binding := range p.bindings() {
+		fault := &Fault{VirtualServer: p.v.name, Binding: binding, Err: failed[socketKeyOf(p.v, binding)]}
+		if fault.Err != nil && !slices.ContainsFunc(s.faults, fault.same) {
+			s.faults = append(s.faults, fault)
 		}
 	}
 }
 
-// listenOn records the socket of each binding, and logs what has changed.
+// listenOn records the socket of each binding, and logs the bindings that were added or removed.
 func (v *virtual) listenOn(listeners map[string]*socket) {
 	for _, b := range slices.Sorted(maps.Keys(listeners)) {
 		if v.listeners[b] == nil {
@@ -192,44 +226,11 @@ func (v *virtual) listenOn(listeners map[string]*socket) {
 	v.publishBindings()
 }
 
-// addressOf is the address at which the socket listens for one of the bindings that it serves.
+// addressOf returns the address at which the socket listens for a binding. For a single address that a wildcard socket
+// serves, this is that address with the socket's port.
 func (sock *socket) addressOf(binding string) net.Addr {
 	if ip := directory.ParseBinding(binding).Addr(); ip != sock.at.Addr() {
 		return net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, addrPort(sock.Addr()).Port()))
 	}
 	return sock.Addr()
-}
-
-// Entrances are the virtual servers at which other nodes may deliver to a server: those that
-// are bound to its smtpAddress, else to the port of it, else all that let nodes sign in, because
-// the address may be translated on the way.
-func Entrances(conf *directory.Configuration, server string) []directory.VirtualServer {
-	self, _ := conf.Server(server)
-	host, port, _ := net.SplitHostPort(directory.SMTPAddress(self.Spec))
-	var atAddress, atPort, all []directory.VirtualServer
-	// A virtual server for printers does not show that all nodes can deliver.
-	general := slices.ContainsFunc(conf.VirtualServersOf(server), func(v directory.VirtualServer) bool {
-		return len(v.Spec.GetClients()) == 0 && !v.Spec.GetAuthentication().GetNoIntegrated()
-	})
-	for _, v := range conf.VirtualServersOf(server) {
-		if v.Spec.GetAuthentication().GetNoIntegrated() || general && len(v.Spec.GetClients()) > 0 {
-			continue
-		}
-		all = append(all, v)
-		for _, binding := range directory.Bindings(v.Spec) {
-			switch h, p, _ := net.SplitHostPort(binding); {
-			case p == port && h == host:
-				atAddress = append(atAddress, v)
-			case p == port:
-				atPort = append(atPort, v)
-			}
-		}
-	}
-	switch {
-	case len(atAddress) > 0:
-		return atAddress
-	case len(atPort) > 0:
-		return atPort
-	}
-	return all
 }

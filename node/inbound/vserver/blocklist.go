@@ -19,26 +19,38 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file looks clients up in DNS block lists (DNSBL, RFC 5782). The lists come from a virtual server's setting
+// blockLists, or from an entry of its setting checks.
+
+// defaultListTimeout bounds the wait for a block list.
 const defaultListTimeout = 5 * time.Second
 
-// blockLists are lists of addresses in DNS (RFC 5782).
+// blockLists is a group of lists that are asked together.
 type blockLists struct {
-	lists            []blockList
-	exempt           []netip.Prefix
+	lists []blockList
+	// exempt has the networks whose clients are not looked up.
+	exempt []netip.Prefix
+	// exemptRecipients get mail even from a listed client.
 	exemptRecipients addressSet
 	timeout          time.Duration
 }
 
+// blockList is one list, which is named by its DNS zone.
 type blockList struct {
-	zone   string
-	codes  []netip.Prefix
-	reply  string
+	zone string
+	// codes are the answers that count as a listing. See isListing for the default.
+	codes []netip.Prefix
+	// reply is the text of the refusal, with the placeholders {address} and {zone}.
+	reply string
+	// dryRun is true if a listing is only logged and counted.
 	dryRun bool
-	// Only the lists of checks have these.
+	// patterns are further answers that count, in Postfix's notation. Only the lists of checks have them.
 	patterns []*directory.AnswerPattern
-	weight   int
+	// weight is what a listing adds to the client's score in a check with several lists.
+	weight int
 }
 
+// newBlockList returns a list of weight 1. Each answer that counts is an address, a network or a pattern.
 func newBlockList(zone string, answers []string) blockList {
 	l := blockList{zone: mail.DomainKey(zone), codes: parseNetworks(answers), weight: 1}
 	for _, a := range answers {
@@ -49,6 +61,7 @@ func newBlockList(zone string, answers []string) blockList {
 	return l
 }
 
+// newBlockLists reads the setting blockLists.
 func newBlockLists(b *directoryv1.BlockLists) blockLists {
 	all := blockLists{
 		exempt:           parseNetworks(b.GetExemptNetworks()),
@@ -64,14 +77,19 @@ func newBlockLists(b *directoryv1.BlockLists) blockLists {
 	return all
 }
 
-// appliesTo says whether a client is looked up.
+// appliesTo reports whether the client is looked up. Nodes, signed-in users and exempt networks are not.
 func (b *blockLists) appliesTo(c client) bool {
-	return len(b.lists) > 0 && c.isStranger() && c.ip.IsValid() && !inNetworks(b.exempt, c.ip)
+	if len(b.lists) == 0 || !c.isStranger() {
+		return false
+	}
+	return c.ip.IsValid() && !inNetworks(b.exempt, c.ip)
 }
 
-// queryName is the name to look up (RFC 5782 sections 2.1 and 2.4).
+// queryName returns the name to look up for an address: its octets, or for IPv6 its nibbles, in reverse order before
+// the zone (RFC 5782 sections 2.1 and 2.4).
 func (l *blockList) queryName(ip netip.Addr) string {
-	if ip = ip.Unmap(); ip.Is4() {
+	ip = ip.Unmap()
+	if ip.Is4() {
 		b := ip.As4()
 		return fmt.Sprintf("%d.%d.%d.%d.%s", b[3], b[2], b[1], b[0], l.zone)
 	}
@@ -85,29 +103,32 @@ func (l *blockList) queryName(ip netip.Addr) string {
 	return name.String() + l.zone
 }
 
-// isListing says whether an answer is a listing.
+// isListing reports whether an answer of the list means that the client is listed. Without configured answers, every
+// address in 127.0.0.0/8 does (RFC 5782 section 2.3), except 127.255.255.x, by which lists refuse to answer.
 func (l *blockList) isListing(answer netip.Addr) bool {
 	if len(l.codes)+len(l.patterns) > 0 {
 		return inNetworks(l.codes, answer) || slices.ContainsFunc(l.patterns, func(p *directory.AnswerPattern) bool { return p.Has(answer) })
 	}
-	// RFC 5782 section 2.3; lists that refuse to answer say so with 127.255.255.x.
 	b := answer.Unmap().As4()
-	return b[0] == 127 && (b[1] != 255 || b[2] != 255)
+	isErrorCode := b[1] == 255 && b[2] == 255
+	return b[0] == 127 && !isErrorCode
 }
 
+// replyFor returns the text of the refusal for a listed address.
 func (l *blockList) replyFor(ip netip.Addr) string {
 	return strings.NewReplacer("{address}", ip.String(), "{zone}", l.zone).Replace(l.reply)
 }
 
-// listSearch is the search for one client in all lists. It runs while the client
-// goes on talking.
+// listSearch is the lookup of one client in a group of lists. It runs in the background while the dialogue goes on.
 type listSearch struct {
+	// done is closed when all lists have answered or failed. hits must not be read before.
 	done chan struct{}
-	hits []*blockList // by list; nil where the client is not listed
+	// hits has an element for each list, which is nil if that list does not have the client.
+	hits []*blockList
 }
 
-// search asks all lists at once. A list that fails, does not answer in time or
-// lists every address, lists nobody.
+// search starts to ask all lists at once, and returns without waiting. A list that fails, does not answer in time or
+// turns out to list every address is logged, and counts as not having the client.
 func (b *blockLists) search(ctx context.Context, dns Resolver, ip netip.Addr, log *zap.Logger) *listSearch {
 	s := &listSearch{done: make(chan struct{}), hits: make([]*blockList, len(b.lists))}
 	if dns == nil {
@@ -138,18 +159,18 @@ func (b *blockLists) search(ctx context.Context, dns Resolver, ip netip.Addr, lo
 	return s
 }
 
-// wait waits for all answers; hit is the first list, in their order, that
-// counts, dry are those that only look.
-func (s *listSearch) wait() (hit *blockList, dry []*blockList) {
+// wait blocks until all lists have answered. hit is the first list that has the client and may refuse it, or nil.
+// dryRunHits are the lists in dry run that have the client.
+func (s *listSearch) wait() (hit *blockList, dryRunHits []*blockList) {
 	<-s.done
 	for _, l := range s.hits {
 		switch {
 		case l == nil:
 		case l.dryRun:
-			dry = append(dry, l)
+			dryRunHits = append(dryRunHits, l)
 		case hit == nil:
 			hit = l
 		}
 	}
-	return hit, dry
+	return hit, dryRunHits
 }

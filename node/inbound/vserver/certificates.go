@@ -15,8 +15,13 @@ import (
 	"github.com/postroad/postroad/store/safefile"
 )
 
+// This file loads a virtual server's own TLS certificates, which come from files or by ACME, and chooses one for each
+// client. A virtual server without any uses the node's certificate, which the cluster has issued.
+
+// certificateFiles has the paths of a certificate and of its key.
 type certificateFiles struct{ cert, key string }
 
+// filesOf lists the certificate files of the setting tls, with tls.certificateFile first.
 func filesOf(s *directoryv1.ServerTLS) []certificateFiles {
 	var all []certificateFiles
 	if s.GetCertificateFile() != "" {
@@ -28,22 +33,25 @@ func filesOf(s *directoryv1.ServerTLS) []certificateFiles {
 	return all
 }
 
-// certificates are a virtual server's own, in the order in which they are
-// written. They are read again when their files change.
+// certificates holds the certificates from a virtual server's files, in the configured order. Handshakes can read them
+// while they are reloaded.
 type certificates struct {
 	files []certificateFiles
 
-	mu     sync.Mutex // of reading
+	// mu is held during a reload, and guards stamps.
+	mu     sync.Mutex
 	stamps []fileStamp
 	loaded atomic.Pointer[[]tls.Certificate]
 }
 
-// fileStamp tells one content of a pair of files from another.
+// fileStamp has the times and sizes of a certificate file and its key file. Another stamp means that the files have
+// changed.
 type fileStamp struct {
 	certTime, keyTime time.Time
 	certSize, keySize int64
 }
 
+// loadCertificates reads the files for the first time. It returns nil and an error unless all of them can be loaded.
 func loadCertificates(files []certificateFiles) (*certificates, error) {
 	c := &certificates{files: files}
 	_, err := c.reload()
@@ -53,6 +61,7 @@ func loadCertificates(files []certificateFiles) (*certificates, error) {
 	return c, err
 }
 
+// stampOf returns the present stamp of a pair of files.
 func stampOf(f certificateFiles) (fileStamp, error) {
 	cert, err := os.Stat(f.cert)
 	if err != nil {
@@ -65,9 +74,8 @@ func stampOf(f certificateFiles) (fileStamp, error) {
 	return fileStamp{cert.ModTime(), key.ModTime(), cert.Size(), key.Size()}, nil
 }
 
-// reload reads the files if they have changed since they were read. On an
-// error, also that of a pair of which only one half is new yet, the certificates
-// stay as they are, and the next call tries again.
+// reload reads all files again if one has changed. After an error the old certificates stay in use, and the next call
+// tries again. That also covers the moment at which a renewal has replaced only one file of a pair.
 func (c *certificates) reload() (changed bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,7 +99,7 @@ func (c *certificates) reload() (changed bool, err error) {
 	return true, nil
 }
 
-// validityError names the first certificate that is not valid now.
+// validityError returns an error for the first certificate that has expired or is not valid yet, or nil.
 func (c *certificates) validityError(now time.Time) error {
 	for i, cert := range *c.loaded.Load() {
 		if cert.Leaf != nil && now.Before(cert.Leaf.NotBefore) {
@@ -105,32 +113,34 @@ func (c *certificates) validityError(now time.Time) error {
 	return nil
 }
 
-// publicCertificate is a certificate of the virtual server's own.
+// publicCertificate is one of a virtual server's own certificates, with the file that holds it.
 type publicCertificate struct {
 	*tls.Certificate
 	file string
+	// acme is true if the certificate was obtained by ACME.
 	acme bool
 }
 
-// ownCertificates lists the certificates that have arrived by ACME, and then those of the files.
+// ownCertificates lists the certificates that have arrived for the host names in acme, and then those from the files in
+// own, which may be nil.
 func (v *virtual) ownCertificates(own *certificates, acme []string) (all []publicCertificate) {
 	for _, name := range acme {
 		if c, file := v.deps.ACME(name); c != nil {
-			all = append(all, publicCertificate{c, file, true})
+			all = append(all, publicCertificate{Certificate: c, file: file, acme: true})
 		}
 	}
 	if own != nil {
 		loaded := *own.loaded.Load()
 		for i := range loaded {
-			all = append(all, publicCertificate{&loaded[i], own.files[i].cert, false})
+			all = append(all, publicCertificate{Certificate: &loaded[i], file: own.files[i].cert})
 		}
 	}
 	return all
 }
 
-// chooseCertificate is the first certificate that is for the host the client names and
-// that it can verify; else the first at all (RFC 6066 section 3 lets a server go on
-// with a name it does not know).
+// chooseCertificate returns the first certificate that fits the host name (SNI) and the algorithms of the client. If
+// none fits or the client names no host, it returns the first of all, as RFC 6066 section 3 allows. It returns nil for
+// an empty list.
 func chooseCertificate(all []publicCertificate, hello *tls.ClientHelloInfo) *tls.Certificate {
 	if len(all) == 0 {
 		return nil
@@ -145,17 +155,18 @@ func chooseCertificate(all []publicCertificate, hello *tls.ClientHelloInfo) *tls
 	return all[0].Certificate
 }
 
-// Presented is a certificate that strangers are shown.
+// Presented is a certificate that a virtual server shows to clients other than nodes.
 type Presented struct {
 	Leaf *x509.Certificate
-	File string // "": it is the node's
+	// File is empty for the node's certificate.
+	File string
 	// Chain has the leaf and its issuers in DER.
 	Chain [][]byte
 	ACME  bool
 }
 
-// Presented gives the name of a running virtual server and the certificates that it has loaded
-// for STARTTLS. The first is shown for names that none of them has.
+// Presented returns the host name of a running virtual server and the certificates that it has loaded for STARTTLS. The
+// first is shown for names that none of them has. The list is empty if STARTTLS is not offered.
 func (s *Set) Presented(name string) (fqdn string, list []Presented) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,9 +181,10 @@ func (s *Set) Presented(name string) (fqdn string, list []Presented) {
 	return "", nil
 }
 
+// presented lists the virtual server's own certificates, or the node's if it has none.
 func (v *virtual) presented() (list []Presented) {
 	for _, c := range v.ownCertificates(v.certs, v.acme) {
-		list = append(list, Presented{c.Leaf, c.file, c.Certificate.Certificate, c.acme})
+		list = append(list, Presented{Leaf: c.Leaf, File: c.file, Chain: c.Certificate.Certificate, ACME: c.acme})
 	}
 	if node := v.deps.TLS; len(list) == 0 && node != nil && node.GetCertificate != nil {
 		if c, err := node.GetCertificate(&tls.ClientHelloInfo{}); err == nil {

@@ -2,10 +2,8 @@ package vserver
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"go.uber.org/zap"
 
@@ -13,53 +11,71 @@ import (
 	"github.com/postroad/postroad/node/border/mailrule"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/access"
-	"github.com/postroad/postroad/node/mail/draft"
 	"github.com/postroad/postroad/node/mail/header"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-// maxPrepended bounds the header fields that checks add to a message, whatever its number of recipients.
-const maxPrepended = 100
+// This file runs the entries of a virtual server's setting checks (checks.go) on one transaction. They work like
+// Postfix's restriction lists. Each check belongs to a stage, which is RCPT, DATA or the end of the content, and to a
+// named list. A check yields findings, which are actions of Postfix's access(5), such as OK, REJECT or HOLD.
+//
+// A rehearsal is a simulated dialogue for `postroadctl replay` or `route explain`. It lacks some facts about its
+// client. The field supposed is set only for `route explain`, and guesses those facts.
 
-// checkRun is one transaction on its way through the checks of its virtual server. It follows
-// Postfix's rules for restriction lists. The nil inspection passes everything.
+// checkRun is one transaction on its way through the checks. It is also the record whose fields the checks' conditions
+// compare. The methods runStage and needsContent accept a nil checkRun, which passes everything.
 type checkRun struct {
 	mailrule.Message
-	s            *session
-	checks       []check
-	instance     mail.ID // tells a policy service which requests belong together
-	stage        directoryv1.CheckStage
-	size         int64 // as declared, until the content has come
-	dataPassed   bool
-	assumeNoName bool // a client whose name DNS cannot tell counts as one without a name
+	s      *session
+	checks []check
+	// instance tells a policy service which requests belong to the same message.
+	instance mail.ID
+	stage    directoryv1.CheckStage
+	// size is the size that the client has declared, and the real size once the content has come.
+	size int64
+	// dataPassed is true once the checks of the DATA stage have passed, so that they do not run twice.
+	dataPassed bool
+	// assumeNoName makes a client whose name DNS cannot tell count as a client without a name.
+	assumeNoName bool
 
-	// These are found once, and serve all checks and recipients.
+	// The results of DNS lookups are kept for all recipients and stages.
 	listSearches map[*check]*listSearch
 	senderMXOnce func() []string
-	parts        partSearch // for the checks that count
-	dryParts     partSearch // for dry runs, which must not use up the time of the others
+	// parts has the results of searching the MIME headers and the body.
+	parts partSearch
+	// dryParts has those for checks in dry run, which must not use up the time of the others.
+	dryParts partSearch
 
-	// The actions for the whole message wait for its content.
+	// The remaining fields collect the actions for the whole message, which checkContent carries out.
 	prepended     []header.RawField
 	holdReason    string
 	discardReason string
-	discardedBy   string // the name of the check
-	redirect      mail.Address
-	bcc           []mail.Address
+	// discardedBy is the name of the check that has set discardReason.
+	discardedBy string
+	redirect    mail.Address
+	bcc         []mail.Address
 }
 
-// beginCheckRun leaves out the clients that pass on mail which was checked before, or whose
-// refusal would lose it: nodes, scanners, and providers from which mail is fetched.
+// beginCheckRun is the entry of mailOrder that starts the checks for a transaction. It exempts other nodes of the
+// cluster and our content scanners, whose mail was checked before. It also exempts a provider from which this node
+// fetches mail on a turned connection, because a refusal would lose that mail.
 func (s *session) beginCheckRun(r *rules) error {
-	if len(r.checks) > 0 && !s.client.isNode && !s.env.Scanned && !s.conn.Turned() {
-		s.checkRun = &checkRun{Message: mailrule.Message{Envelope: s.env}, s: s, checks: r.checks, instance: newID(), size: s.mail.options.Size}
-		s.checkRun.Directory = s.v.deps.Directory
-		s.checkRun.senderMXOnce = sync.OnceValue(s.checkRun.senderMX)
+	if len(r.checks) == 0 || s.isSecondHand() {
+		return nil
 	}
+	s.checkRun = &checkRun{
+		Message:  mailrule.Message{Envelope: s.env, Directory: s.v.deps.Directory},
+		s:        s,
+		checks:   r.checks,
+		instance: newID(),
+		size:     s.mail.options.Size,
+	}
+	s.checkRun.senderMXOnce = sync.OnceValue(s.checkRun.senderMX)
 	return nil
 }
 
-// Text implements filter.Record.
+// Text implements filter.Record. It returns the values of a field for a condition, and false if they are not known. It
+// adds the facts of the connection to those of the embedded Message, and asks DNS when a field needs it.
 func (run *checkRun) Text(f filter.Field) ([]string, bool) {
 	if slices.Contains(run.s.v.unknownFields, f) {
 		return nil, false
@@ -90,65 +106,79 @@ func (run *checkRun) Text(f filter.Field) ([]string, bool) {
 	return run.Message.Text(f)
 }
 
-// runStage makes the checks of a stage, and returns the refusal.
+// runStage runs the checks of a stage, and returns the refusal or nil. to is the recipient at the RCPT stage, and zero
+// later.
 func (run *checkRun) runStage(stage directoryv1.CheckStage, to mail.Address) error {
 	if run == nil {
 		return nil
 	}
 	d := run.firstDenial(stage, to)
 	if d == nil {
-		return nil
+		return nil // A nil *denial would not be a nil error.
 	}
 	return d
 }
 
-// enterStage begins a stage. After RCPT, the checks know the recipient only if the message has no other.
+// enterStage sets the stage and the recipient that conditions see. After RCPT, they see a recipient only if the message
+// has exactly one.
 func (run *checkRun) enterStage(stage directoryv1.CheckStage, to mail.Address) {
-	if run.stage, run.Recipient = stage, to; stage != stageRcpt && len(run.Envelope.Recipients) == 1 {
+	run.stage = stage
+	run.Recipient = to
+	if stage != stageRcpt && len(run.Envelope.Recipients) == 1 {
 		run.Recipient = run.Envelope.Recipients[0].Address
 	}
 }
 
+// firstDenial runs the checks of a stage in their order, and returns the refusal or nil. OK and DISCARD end only their
+// own list. DEFER_IF_PERMIT takes effect if no later check refuses. DEFER_IF_REJECT turns a later permanent refusal or
+// DISCARD in the same list into a temporary refusal.
 func (run *checkRun) firstDenial(stage directoryv1.CheckStage, to mail.Address) *denial {
 	run.enterStage(stage, to)
-	var permitted []string // the lists that have ended
-	var ifPermitted *denial
-	ifRefused := map[string]*denial{} // by list
+	var endedLists []string
+	var deferIfPermit *denial
+	deferIfReject := map[string]*denial{} // The key is the name of the list.
 	for i := range run.checks {
 		chk := &run.checks[i]
-		if chk.stage != stage || slices.Contains(permitted, chk.list) {
+		if chk.stage != stage || slices.Contains(endedLists, chk.list) {
 			continue
 		}
 		for _, f := range run.findings(chk) {
 			run.s.v.supposed.noteFinding(chk, f)
+			actsInDryRun := f.Verb == access.OK || f.Verb == access.Prepend || f.Verb == access.Warn
+			rejectsForGood := f.Verb == access.Reject && f.Code >= 500
+			losesMail := rejectsForGood || f.Verb == access.Discard
 			switch {
-			case chk.dryRun && !slices.Contains([]access.Verb{access.OK, access.Prepend, access.Warn}, f.Verb):
+			case chk.dryRun && !actsInDryRun:
 				run.logDryRun(chk, f)
-			case f.Verb == access.Reject && f.Code >= 500, f.Verb == access.Discard && ifRefused[chk.list] != nil:
-				return cmp.Or(ifRefused[chk.list], f.denial(chk))
+			case losesMail && deferIfReject[chk.list] != nil:
+				return deferIfReject[chk.list]
 			case f.Verb == access.Reject:
 				return f.denial(chk)
 			case f.Verb == access.DeferIfPermit:
-				ifPermitted = cmp.Or(ifPermitted, f.denial(chk))
+				deferIfPermit = cmp.Or(deferIfPermit, f.denial(chk))
 			case f.Verb == access.DeferIfReject:
-				ifRefused[chk.list] = cmp.Or(ifRefused[chk.list], f.denial(chk))
+				deferIfReject[chk.list] = cmp.Or(deferIfReject[chk.list], f.denial(chk))
 			default:
-				if run.takeAction(chk, f.Action); f.Verb == access.OK || f.Verb == access.Discard {
-					permitted = append(permitted, chk.list)
+				run.takeAction(chk, f.Action)
+				if f.Verb == access.OK || f.Verb == access.Discard {
+					endedLists = append(endedLists, chk.list)
 				}
 			}
 		}
 	}
-	return ifPermitted
+	return deferIfPermit
 }
 
-// finding is an action with the words of its refusal.
+// finding is one result of a check. The zero finding has no effect.
 type finding struct {
 	access.Action
+	// reason is the word for a refusal in the log and the metric.
 	reason string
-	cause  error
+	// cause is the failure behind the finding, if any. It is logged, and the client is not told.
+	cause error
 }
 
+// denial returns the refusal for a finding, and names the check in it.
 func (f finding) denial(chk *check) *denial {
 	d := deny(f.reason, f.Code, f.Status, "%s", f.Text)
 	d.cause = f.cause
@@ -157,66 +187,83 @@ func (f finding) denial(chk *check) *denial {
 	return d
 }
 
-// findings are the results of one check. A defect that refuses is the last of them.
-func (run *checkRun) findings(chk *check) (found []finding) {
-	if chk.match != nil {
-		run.LookupErr = nil
-		switch chk.match.Judge(run) {
-		case filter.No:
-			return nil
-		case filter.Unknown:
-			if run.LookupErr != nil {
-				f := rejectFinding(reasonDirectory, 451, mail.StatusDirectory, "Directory lookup failed, try again later")
-				f.cause = run.LookupErr
-				return []finding{f}
-			}
-			if supposed := run.s.v.supposed; supposed != nil {
-				if !supposed.matches(chk) {
-					return nil
-				}
-				break
-			}
-			if f, undecided := run.searchFor(chk).failure(); chk.readsContent && undecided {
-				return []finding{f}
-			}
-			if _, err := run.s.client.host.name(); err != nil {
-				return run.findingsWithoutName(chk, err)
-			}
-			if chk.action.Verb != access.OK { // a rehearsal gives the mail the benefit of the doubt
-				return nil
-			}
-		}
+// findings returns the results of one check. If its condition matches, the check asks its policy service, tests for its
+// defects, or gives its fixed action. With a DNS zone, that action is only for clients that the zone lists.
+func (run *checkRun) findings(chk *check) []finding {
+	if applies, instead := run.matchCondition(chk); !applies {
+		return instead
 	}
-	if chk.service != nil {
+	switch {
+	case chk.service != nil:
 		return []finding{run.askPolicy(chk)}
-	}
-	if len(chk.defects) == 0 && chk.zone.zone != "" && chk.action.Verb != access.Dunno {
+	case len(chk.defects) > 0:
+		return run.defectFindings(chk)
+	case chk.zone.zone != "" && chk.action.Verb != access.Dunno:
 		return run.findingsIfListed(chk)
 	}
-	if len(chk.defects) == 0 {
-		return []finding{run.findingFor(chk, chk.action, reasonCheck)}
+	return []finding{run.findingFor(chk, chk.action, reasonCheck)}
+}
+
+// matchCondition reports whether a check applies to the transaction. If its condition cannot be decided, instead may
+// have the findings that take the check's place, which mostly defer the mail.
+func (run *checkRun) matchCondition(chk *check) (applies bool, instead []finding) {
+	if chk.match == nil {
+		return true, nil
 	}
+	run.LookupErr = nil
+	if verdict := chk.match.Judge(run); verdict != filter.Unknown {
+		return verdict != filter.No, nil
+	}
+
+	// The condition is undecided, and the cause says what happens.
+	if run.LookupErr != nil {
+		f := rejectFinding(reasonDirectory, 451, mail.StatusDirectory, "Directory lookup failed, try again later")
+		f.cause = run.LookupErr
+		return false, []finding{f}
+	}
+	if supposed := run.s.v.supposed; supposed != nil {
+		return supposed.matches(chk), nil
+	}
+	if f, searchFailed := run.searchFor(chk).failure(); chk.readsContent && searchFailed {
+		return false, []finding{f}
+	}
+	if _, err := run.s.client.host.name(); err != nil {
+		return false, run.findingsWithoutName(chk, err)
+	}
+	// A fact is missing, as in a replay. The mail gets the benefit of the doubt, so only a check that permits applies.
+	return chk.action.Verb == access.OK, nil
+}
+
+// defectFindings tests for the defects of a check, up to the first that rejects. The check's own reply code replaces
+// the default, except after a failed lookup and for a null MX.
+func (run *checkRun) defectFindings(chk *check) (found []finding) {
 	for _, d := range chk.defects {
 		f := run.testDefect(chk, d)
-		if f.Verb == access.Reject {
-			if chk.code != 0 && f.cause == nil && f.reason != reasonNullMX {
-				f.Code, f.Status.Class = chk.code, uint16(chk.code/100)
-			}
-			return append(found, f)
+		if f.Verb != access.Reject {
+			found = append(found, f)
+			continue
 		}
-		found = append(found, f)
+		keepsCode := f.cause != nil || f.reason == reasonNullMX
+		if chk.code != 0 && !keepsCode {
+			f.Code = chk.code
+			f.Status.Class = uint16(chk.code / 100)
+		}
+		return append(found, f)
 	}
 	return found
 }
 
-// findingsWithoutName decides a check whose match depends on a client name that DNS cannot tell now. Many
-// honest hosts have a broken reverse zone, so their mail waits only if the name could have saved it.
+// findingsWithoutName decides a check whose condition is open because DNS cannot tell the client's name now. It judges
+// the condition as if there were no name. If the condition then matches, a check that permits does so, and any other
+// defers the mail. If it does not match, a check that permits makes later refusals in its list temporary. Many honest
+// hosts have a broken reverse zone, so their mail waits only if the name could have saved it.
 func (run *checkRun) findingsWithoutName(chk *check, cause error) []finding {
 	run.assumeNoName = true
 	matches := chk.match.Judge(run) == filter.Yes
 	run.assumeNoName = false
 	wait := run.clientPart().refusal(450, statusOf(7, 25), "cannot find your hostname")
-	switch permits := chk.action.Verb == access.OK; {
+	permits := chk.action.Verb == access.OK
+	switch {
 	case matches && permits:
 		return []finding{{Action: chk.action}}
 	case matches:
@@ -227,7 +274,8 @@ func (run *checkRun) findingsWithoutName(chk *check, cause error) []finding {
 	return nil
 }
 
-// findingFor begins the text of a refusal with the part of the dialogue that the check's list is about.
+// findingFor turns an action into a finding. If the action has a reply, its text gets Postfix's prefix, such as
+// "<a@example.com>: Sender address rejected: ".
 func (run *checkRun) findingFor(chk *check, a access.Action, reason string) finding {
 	if a.Code == 0 {
 		return finding{Action: a}
@@ -237,41 +285,17 @@ func (run *checkRun) findingFor(chk *check, a access.Action, reason string) find
 	return finding{Action: a, reason: reason}
 }
 
+// logDryRun logs and counts a finding of a check in dry run, if it would have refused the mail.
 func (run *checkRun) logDryRun(chk *check, f finding) {
-	if s := run.s; f.Verb == access.Reject || f.Verb == access.DeferIfPermit {
+	s := run.s
+	if f.Verb == access.Reject || f.Verb == access.DeferIfPermit {
 		s.v.metrics.refused.WithLabelValues(s.v.name, reasonCheckDry).Inc()
 		s.log.Info("check_would_refuse", zap.String("check", chk.name), zap.Stringer("sender", s.env.From), zap.Stringer("recipient", run.Recipient),
 			zap.Int("code", f.Code), zap.String("text", f.Text))
 	}
 }
 
-// takeAction takes an action that does not refuse.
-func (run *checkRun) takeAction(chk *check, a access.Action) {
-	why := func() string {
-		return fmt.Sprintf("%s of virtual server %s: %s", chk.name, run.s.v.name, cmp.Or(a.Text, string(a.Verb)))
-	}
-	switch a.Verb {
-	case access.Hold:
-		run.holdReason = why()
-	case access.Discard:
-		run.discardReason = "dropped by " + why()
-		run.discardedBy = chk.name
-	case access.Redirect:
-		run.redirect = a.To
-	case access.BCC:
-		if !slices.Contains(run.bcc, a.To) {
-			run.bcc = append(run.bcc, a.To)
-		}
-	case access.Prepend: // a service gives the same field for each recipient
-		if field := header.RawField(a.Text + "\r\n"); !slices.Contains(run.prepended, field) && len(run.prepended) < maxPrepended {
-			run.prepended = append(run.prepended, field)
-		}
-	case access.Warn:
-		run.s.log.Info("check_warning", zap.String("check", chk.name), zap.Stringer("sender", run.Envelope.From), zap.String("text", a.Text))
-	}
-}
-
-// checkData makes the checks of the stage data, unless the message has passed them.
+// checkData runs the checks of the DATA stage, unless the message has passed them already.
 func (s *session) checkData(*rules) error {
 	run := s.checkRun
 	if run == nil || run.dataPassed {
@@ -280,45 +304,4 @@ func (s *session) checkData(*rules) error {
 	err := run.runStage(stageData, mail.Address{})
 	run.dataPassed = err == nil
 	return err
-}
-
-// needsContent says whether the message has to be held until it is complete.
-func (run *checkRun) needsContent() bool {
-	return run != nil && (len(run.prepended)+len(run.bcc) > 0 || run.holdReason+run.discardReason != "" || !run.redirect.IsZero() ||
-		slices.ContainsFunc(run.checks, func(chk check) bool { return chk.stage == stageEnd }))
-}
-
-// checkContent makes the last checks, and takes the actions for the whole message.
-func (run *checkRun) checkContent(sub *mail.Submission, d *draft.Draft) error {
-	s, e := run.s, run.Envelope
-	run.size, e.MessageID = e.SentSize, messageIDOf(d.Header)
-	run.enterStage(stageEnd, mail.Address{})
-	if err := run.searchParts(d); err != nil {
-		return err
-	}
-	if err := run.runStage(stageEnd, mail.Address{}); err != nil {
-		return err
-	}
-	if run.discardReason != "" {
-		e.ID, e.Origin, e.Received, e.Size = run.instance, run.instance, time.Now().UTC(), d.Size()
-		if err := s.v.deps.NoteDiscarded(e, e.Recipients, run.discardReason, nil); err != nil {
-			return denyEventsNotStored(err)
-		}
-		s.trackDropped(run.discardedBy, run.discardReason+"; the client was told 250")
-		return errDiscarded
-	}
-	d.Header = slices.Insert(d.Header, sub.Above, run.prepended...)
-	sub.Above += len(run.prepended)
-	if e.Quarantine != "" && run.holdReason != "" {
-		e.Quarantine += "; "
-	}
-	e.Quarantine += run.holdReason
-	if !run.redirect.IsZero() {
-		first := e.Recipients[0]
-		e.Recipients = []mail.Recipient{{Address: run.redirect, Original: cmp.Or(first.Original, first.Address.Original()), Notify: first.Notify}}
-	}
-	for _, a := range run.bcc {
-		e.Recipients = append(e.Recipients, mail.Recipient{Address: a, Notify: mail.NotifyNever})
-	}
-	return nil
 }

@@ -13,7 +13,14 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-// testListed asks a block list. As with blockLists, a list that fails or has every name lists nobody.
+// This file lets checks ask DNS block lists and allow lists, like Postfix's reject_rbl_client, reject_rhsbl_sender and
+// permit_dnswl_client. A check is an entry of a virtual server's setting checks, a checkRun is one transaction on its
+// way through them, and a finding is a check's result. A list that fails, or that has every address or name, counts as
+// listing nobody.
+
+// testListed tests for one of the defects listed-*, which look up the client's address or a name. It returns a
+// rejection if the check's zone has it, or if the check's weighted lists reach their threshold. Otherwise it returns
+// the zero finding.
 func (run *checkRun) testListed(chk *check, d directoryv1.Defect) finding {
 	p, name := run.listedPart(d)
 	zone := ""
@@ -29,16 +36,19 @@ func (run *checkRun) testListed(chk *check, d directoryv1.Defect) finding {
 	return rejectFinding(reasonBlockList, 554, statusOf(7, 1), strings.NewReplacer("{address}", p.name, "{zone}", zone).Replace(text))
 }
 
-// askList looks up the client's address for the defect listed-client, and otherwise the name.
+// askList reports whether a list has the client's address, for the defect listed-client, or else whether it has name.
+// It confirms a listing by testing that the list does not have everything. A failure is logged and returned.
 func (run *checkRun) askList(l *blockList, d directoryv1.Defect, name string) (listed bool, err error) {
 	s := run.s
-	if s.v.supposed != nil {
+	if s.v.supposed != nil { // `route explain` asks no DNS, and tries both answers.
 		return s.v.supposed.suppose(l, FactDNS), nil
 	}
-	question, discriminates := name+"."+l.zone, l.testNames
+	query := name + "." + l.zone
+	testList := l.testNames
 	if d == directoryv1.Defect_DEFECT_LISTED_CLIENT && s.client.ip.IsValid() {
-		question, discriminates = l.queryName(s.client.ip), l.testAddresses
-	} else if !isHostName(name) || !isHostName(question) {
+		query = l.queryName(s.client.ip)
+		testList = l.testAddresses
+	} else if !isHostName(name) || !isHostName(query) {
 		return false, nil
 	}
 	if s.v.deps.Resolver == nil {
@@ -46,8 +56,9 @@ func (run *checkRun) askList(l *blockList, d directoryv1.Defect, name string) (l
 	}
 	ctx, cancel := context.WithTimeout(s.conn.Context(), defaultListTimeout)
 	defer cancel()
-	if listed, err = l.hasName(ctx, s.v.deps.Resolver.Listed, question); listed {
-		err = discriminates(ctx, s.v.deps.Resolver.Listed)
+	listed, err = l.hasName(ctx, s.v.deps.Resolver.Listed, query)
+	if listed {
+		err = testList(ctx, s.v.deps.Resolver.Listed)
 	}
 	if err != nil {
 		s.log.Warn("block_list_failed", zap.String("zone", l.zone), zap.Stringer("address", s.client.ip), zap.Error(err))
@@ -55,7 +66,8 @@ func (run *checkRun) askList(l *blockList, d directoryv1.Defect, name string) (l
 	return listed && err == nil, err
 }
 
-// zoneAboveThreshold returns the heaviest list that has the client, if the sum of all weights reaches the threshold.
+// zoneAboveThreshold adds up the weights of the check's lists that have the client. If the sum reaches the threshold,
+// it returns the zone of the heaviest of them, and otherwise "". The lists are asked once for each transaction.
 func (run *checkRun) zoneAboveThreshold(chk *check) (zone string) {
 	s := run.s
 	if !s.client.ip.IsValid() {
@@ -73,7 +85,8 @@ func (run *checkRun) zoneAboveThreshold(chk *check) (zone string) {
 		if l == nil {
 			continue
 		}
-		if sum += l.weight; l.weight > heaviest {
+		sum += l.weight
+		if l.weight > heaviest {
 			zone, heaviest = l.zone, l.weight
 		}
 	}
@@ -83,28 +96,32 @@ func (run *checkRun) zoneAboveThreshold(chk *check) (zone string) {
 	return zone
 }
 
-// findingsIfListed takes the action of a check for a client that is on its list. While an allow list fails,
-// the refusals that it could have prevented are temporary.
+// findingsIfListed gives the action of a check if its zone lists the client's address. If the action is OK, the zone is
+// an allow list. While an allow list fails, the refusals that it could have prevented are made temporary.
 func (run *checkRun) findingsIfListed(chk *check) []finding {
-	switch listed, err := run.askList(&chk.zone, directoryv1.Defect_DEFECT_LISTED_CLIENT, ""); {
+	listed, err := run.askList(&chk.zone, directoryv1.Defect_DEFECT_LISTED_CLIENT, "")
+	lookupFailed := err != nil && !errors.Is(err, ErrListsEverybody)
+	switch {
 	case listed:
 		return []finding{run.findingFor(chk, chk.action, reasonCheck)}
-	case err != nil && !errors.Is(err, ErrListsEverybody) && chk.action.Verb == access.OK:
+	case lookupFailed && chk.action.Verb == access.OK:
 		return []finding{run.clientPart().refusal(450, statusOf(7, 1), "Service unavailable").deferIfFailed(err, access.DeferIfReject)}
 	}
 	return nil
 }
 
-// listedPart returns the part that a defect is about, and the name to look up.
+// listedPart returns the part of the dialogue that a defect blames, and the name to look up. The name is empty for
+// listed-client, which looks up the address.
 func (run *checkRun) listedPart(d directoryv1.Defect) (p dialoguePart, name string) {
-	switch h := run.s.client.host; d {
+	h := run.s.client.host
+	switch d {
 	case directoryv1.Defect_DEFECT_LISTED_CLIENT:
 		return dialoguePart{"Client host", run.s.client.ip.String()}, ""
 	case directoryv1.Defect_DEFECT_LISTED_CLIENT_NAME:
 		name, _ = h.name()
 		return dialoguePart{"Client host", name}, name
 	case directoryv1.Defect_DEFECT_LISTED_REVERSE_NAME:
-		_, _ = h.name() // it finds the reverse name too
+		_, _ = h.name() // The lookup also sets reverseName.
 		return dialoguePart{"Unverified Client host", h.reverseName}, h.reverseName
 	case directoryv1.Defect_DEFECT_LISTED_HELO:
 		return run.heloPart(), mail.DomainKey(run.heloPart().name)

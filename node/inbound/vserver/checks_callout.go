@@ -9,7 +9,14 @@ import (
 	"github.com/postroad/postroad/node/mail/rewrite"
 )
 
-// testByCallout refuses an address for which the next host would take no mail.
+// This file verifies addresses by a callout, which asks the next mail server whether it would take mail for them, like
+// Postfix's reject_unverified_recipient. A check is an entry of a virtual server's setting checks, a checkRun is one
+// transaction on its way through them, and a finding is a check's result.
+
+// testByCallout verifies an address in the form that rewrite rules will give it. It returns the zero finding if the
+// next server accepts the address, and a rejection if that server refuses it. Without a clear answer, the mail is
+// deferred unless a later check refuses it. p is the part of the dialogue that the reply blames, and code is its
+// enhanced status.
 func (run *checkRun) testByCallout(chk *check, p dialoguePart, a mail.Address, code mail.Status) finding {
 	s := run.s
 	if s.v.deps.Callout == nil || a.IsZero() {
@@ -28,6 +35,7 @@ func (run *checkRun) testByCallout(chk *check, p dialoguePart, a mail.Address, c
 	}
 	// Only the log gets the cause, which would tell a stranger about the hosts inside.
 	f := p.refusal(450, code, "unverified address: "+cmp.Or(chk.reply, "Address verification in progress"))
-	f.Verb, f.cause = access.DeferIfPermit, errors.New(o.Text)
+	f.Verb = access.DeferIfPermit
+	f.cause = errors.New(o.Text)
 	return f
 }

@@ -10,32 +10,43 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// In a strict organisation, one client address may have this many connections to a virtual server.
+// This file limits the connections of each client address, in an organisation with strict security, so that one client
+// cannot occupy a virtual server. A node is another server of this cluster.
+
+// These are the default limits for one address at one virtual server. Relay clients, proxies and nodes get the larger.
 const (
-	strangerConnections = 50 // as in Postfix
+	// strangerConnections is the default of Postfix too.
+	strangerConnections = 50
 	trustedConnections  = 500
 )
 
-// connectionsPerClient gives the limit of each client address in a strict organisation. A node is
-// known only after AUTH, and its connection stops counting then. Until then its address has the
-// larger limit, so that neither a burst nor a neighbour in its /64 keeps it out.
+// connectionsPerClient returns the function that gives the limit for a client address. A configured limit replaces the
+// defaults, but a node's address never gets less than the larger default. A node proves itself only by AUTH, and its
+// connection stops counting then. Until then the larger limit ensures that neither a burst nor a neighbour in its /64
+// network keeps it out.
 func (v *virtual) connectionsPerClient(r *rules, c smtpd.Config, conf *directory.Configuration) func(netip.Addr) int {
-	// Half of the virtual server and a quarter of the process leave room for others.
-	trusted := stricterLimit(stricterLimit(trustedConnections, int64(c.MaxConnections+1)/2), int64(v.deps.MaxConnections+3)/4)
-	configured := map[netip.Addr]bool{}
+	// One address gets at most half of the virtual server's connections and a quarter of the node's.
+	halfOfVirtualServer := int64(c.MaxConnections+1) / 2
+	quarterOfNode := int64(v.deps.MaxConnections+3) / 4
+	trustedLimit := int(stricterLimit(stricterLimit(trustedConnections, halfOfVirtualServer), quarterOfNode))
+
+	serverAddresses := map[netip.Addr]bool{}
 	for _, s := range conf.Servers() {
 		if at, err := netip.ParseAddrPort(directory.SMTPAddress(s.Spec)); err == nil {
-			configured[at.Addr().Unmap()] = true
+			serverAddresses[at.Addr().Unmap()] = true
 		}
 	}
 	return func(ip netip.Addr) int {
-		if !ip.IsLoopback() && (configured[ip] || v.nodes.has(ip)) { // every user of the host has loopback
-			return max(int(trusted), c.MaxConnectionsPerClient)
+		// Every user of the host can connect from loopback, so that address never counts as a node's.
+		if !ip.IsLoopback() {
+			if serverAddresses[ip] || v.nodes.has(ip) {
+				return max(trustedLimit, c.MaxConnectionsPerClient)
+			}
 		}
-		if relays, _ := r.relay.trusts(client{ip: ip}); relays || inNetworks(c.XClients, ip) {
-			return cmp.Or(c.MaxConnectionsPerClient, int(trusted))
+		if mayRelay, _ := r.relay.trusts(client{ip: ip}); mayRelay || inNetworks(c.XClients, ip) {
+			return cmp.Or(c.MaxConnectionsPerClient, trustedLimit)
 		}
-		return cmp.Or(c.MaxConnectionsPerClient, min(strangerConnections, int(trusted)))
+		return cmp.Or(c.MaxConnectionsPerClient, min(strangerConnections, trustedLimit))
 	}
 }
 
@@ -45,6 +56,7 @@ type nodeAddresses struct {
 	last map[mail.GUID]netip.Addr
 }
 
+// note records that a node has signed in from an address.
 func (n *nodeAddresses) note(node mail.GUID, ip netip.Addr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -54,6 +66,7 @@ func (n *nodeAddresses) note(node mail.GUID, ip netip.Addr) {
 	n.last[node] = ip
 }
 
+// has reports whether some node has last signed in from the address.
 func (n *nodeAddresses) has(ip netip.Addr) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()

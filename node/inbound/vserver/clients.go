@@ -9,13 +9,19 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// clientList names clients by address, network or domain.
+// This file matches clients against lists of networks and host names, and uses such lists to decide which clients may
+// connect.
+
+// clientList is a list of clients. It matches a client by its IP address, or by its verified host name.
 type clientList struct {
 	networks []netip.Prefix
-	domains  []string // as DomainKey writes them
-	devices  *directory.DeviceSet
+	// domains match a host name that is equal to one of them or lies below it. They are normalised by DomainKey.
+	domains []string
+	// devices has the addresses of Device objects, such as printers. It may be nil.
+	devices *directory.DeviceSet
 }
 
+// newClientList makes a list from the networks and domains of a setting.
 func newClientList(networks, domains []string) clientList {
 	l := clientList{networks: parseNetworks(networks)}
 	for _, d := range domains {
@@ -24,13 +30,15 @@ func newClientList(networks, domains []string) clientList {
 	return l
 }
 
-// relayClients are the clients that may relay at a virtual server without signing in.
+// relayClients returns the list of relay.networks, relay.domains and the virtual server's devices. Unless
+// relay.allExcept inverts it, these clients may relay without signing in.
 func relayClients(v directory.VirtualServer) clientList {
 	l := newClientList(v.Spec.GetRelay().GetNetworks(), v.Spec.GetRelay().GetDomains())
 	l.devices = v.Devices
 	return l
 }
 
+// parseNetworks parses addresses and networks, and skips the entries that are neither.
 func parseNetworks(list []string) []netip.Prefix {
 	var all []netip.Prefix
 	for _, n := range list {
@@ -41,19 +49,21 @@ func parseNetworks(list []string) []netip.Prefix {
 	return all
 }
 
+// inNetworks reports whether one of the networks contains ip. An IPv4 address in IPv6 form counts as IPv4.
 func inNetworks(list []netip.Prefix, ip netip.Addr) bool {
 	ip = ip.Unmap().WithZone("")
 	return slices.ContainsFunc(list, func(n netip.Prefix) bool { return n.Contains(ip) })
 }
 
+// hasAddress reports whether the list has an IP address, without asking DNS.
 func (l *clientList) hasAddress(ip netip.Addr) bool {
 	return inNetworks(l.networks, ip) || l.devices.Has(ip)
 }
 
-// has says whether the client is on the list. The name of its address is asked
-// for only where the address does not decide. err tells that DNS could not say.
+// has reports whether the client is on the list. It looks up the client's host name only if the address does not match
+// and the list has domains. An error means that DNS has failed, so that the answer is not known.
 func (l *clientList) has(c client) (bool, error) {
-	if c.supposed != nil {
+	if c.supposed != nil { // The client is simulated for `route explain`, which asks no DNS.
 		return c.supposed.onList(l, c.ip), nil
 	}
 	if l.hasAddress(c.ip) {
@@ -71,14 +81,17 @@ func (l *clientList) has(c client) (bool, error) {
 	return false, err
 }
 
-// admission says which clients may connect.
+// admission decides which clients may connect to a virtual server.
 type admission struct {
-	list       clientList
+	// list has the clients of the setting connectionControl.
+	list clientList
+	// onlyListed is true if list is an allow list, and false if it is a deny list.
 	onlyListed bool
-	// presetClients is a second list of which a client must be (preset relay).
+	// presetClients is a second allow list, which a virtual server with the preset relay has. It is nil otherwise.
 	presetClients *clientList
 }
 
+// newAdmission reads connectionControl and the preset of a virtual server.
 func newAdmission(v directory.VirtualServer) admission {
 	c := v.Spec.GetConnectionControl()
 	a := admission{list: newClientList(c.GetNetworks(), c.GetDomains()), onlyListed: c.GetOnly()}
@@ -88,25 +101,30 @@ func newAdmission(v directory.VirtualServer) admission {
 	return a
 }
 
-// hasConnectionControl says whether connectionControl can refuse a client.
+// hasConnectionControl reports whether the setting connectionControl can refuse any client.
 func (a *admission) hasConnectionControl() bool {
-	return a.onlyListed || len(a.list.networks)+len(a.list.domains) > 0
+	return a.onlyListed || len(a.list.networks) > 0 || len(a.list.domains) > 0
 }
 
-// byConnectionControl applies connectionControl. While DNS is silent, a client that only its name would keep out
-// may connect, and a client that only its name would let in has to wait.
+// byConnectionControl returns the refusal by the setting connectionControl, or nil. While DNS fails, a client that only
+// its name would keep out may connect, and a client that only its name would let in is told to try again.
 func (a *admission) byConnectionControl(c client) error {
 	listed, err := a.list.has(c)
 	switch {
-	case a.onlyListed && !listed && err != nil:
-		return denyNameLookupFailed(421, err)
-	case a.onlyListed != listed:
+	case listed && a.onlyListed:
+		return nil
+	case listed:
 		return denyConnection()
+	case !a.onlyListed:
+		return nil
+	case err != nil:
+		return denyNameLookupFailed(421, err)
 	}
-	return nil
+	return denyConnection()
 }
 
-// byPreset lets only the clients that may relay connect to a virtual server with the preset relay.
+// byPreset returns the refusal of a client that a virtual server with the preset relay does not list for relaying, or
+// nil.
 func (a *admission) byPreset(c client) error {
 	if a.presetClients == nil {
 		return nil

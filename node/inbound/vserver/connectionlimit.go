@@ -9,19 +9,22 @@ import (
 	"go.uber.org/zap"
 )
 
-// connectionLimit bounds the connections of all virtual servers together. Without it anybody
-// could take the descriptors that the spool and deliveries need, and a store that
-// cannot open its files stands still.
+// connectionLimit bounds the connections of all virtual servers of a node together. Without it, clients could use up
+// the file descriptors that the spool and deliveries need, and a store that cannot open its files stands still.
 type connectionLimit struct {
-	max        int64 // 0: no bound
-	open       atomic.Int64
-	lastLogged atomic.Int64 // when it was last logged that there are too many, in Unix seconds
+	// max is 0 if there is no limit.
+	max  int64
+	open atomic.Int64
+	// lastLogged is when a refusal was last logged, in Unix seconds.
+	lastLogged atomic.Int64
 }
 
+// tooManyConnectionsReply is written straight to the socket, because a refused connection never reaches the protocol
+// engine.
 const tooManyConnectionsReply = "421 4.3.2 Too many connections, try again later\r\n"
 
-// admit returns the connection in a form that makes room when it is closed, or says that there is
-// no room for it.
+// admit counts a new connection, and returns it wrapped so that Close frees its slot. If the limit is reached, room is
+// false and the caller must close the connection. Only TCP connections are counted.
 func (l *connectionLimit) admit(c net.Conn) (_ net.Conn, room bool) {
 	tcp, ok := c.(*net.TCPConn)
 	if l.max == 0 || !ok {
@@ -34,7 +37,8 @@ func (l *connectionLimit) admit(c net.Conn) (_ net.Conn, room bool) {
 	return c, false
 }
 
-// turnAwayOverLimit refuses a connection before it costs more than a descriptor for a moment.
+// turnAwayOverLimit answers and closes a connection for which the node has no room. The metric counts each refusal for
+// the virtual server that would have got the client, but the log gets at most one line a minute.
 func (s *Set) turnAwayOverLimit(candidate *claim, c net.Conn) {
 	s.metrics.refused.WithLabelValues(candidate.Name, reasonCrowd).Inc()
 	now := time.Now().Unix()
@@ -45,13 +49,14 @@ func (s *Set) turnAwayOverLimit(candidate *claim, c net.Conn) {
 	candidate.sayAndClose(c, tooManyConnectionsReply)
 }
 
-// countedConn is a connection that makes room when it is closed.
+// countedConn is a connection that occupies a slot of a connectionLimit.
 type countedConn struct {
 	*net.TCPConn
 	limit *connectionLimit
 	once  sync.Once
 }
 
+// Close closes the connection. Only the first call frees the slot.
 func (c *countedConn) Close() error {
 	c.once.Do(func() { c.limit.open.Add(-1) })
 	return c.TCPConn.Close()

@@ -12,10 +12,15 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
+// This file runs the steps that need a whole message, such as DMARC, content checks and milters. session.contentSteps
+// in order.go chooses them. For such steps the message is read into a draft, which holds the header in memory and a
+// large body in a temporary file.
+
 // contentStep judges a whole message, and may change it and its envelope. An error refuses it.
 type contentStep func(*mail.Submission, *draft.Draft) error
 
-// runContentSteps holds the whole message until all steps have seen it. The caller closes the draft.
+// runContentSteps reads the whole message into a draft and runs the steps on it, until one of them refuses. If there is
+// no error, the caller must close the draft.
 func (s *session) runContentSteps(steps []contentStep, sub *mail.Submission, content io.Reader) (*draft.Draft, error) {
 	d, err := draft.Read(content, s.v.deps.Data)
 	if err != nil {
@@ -34,8 +39,8 @@ func (s *session) runContentSteps(steps []contentStep, sub *mail.Submission, con
 	return d, nil
 }
 
-// draftDenial gives an error of draft.Read the reply that the Submitter has for the same trouble.
-// Errors of the content stay as they are: the engine knows their replies.
+// draftDenial turns an error from making or reading a draft into the refusal that the spool gives for the same trouble.
+// Errors from reading the client's content are returned unchanged, because the protocol engine knows their replies.
 func draftDenial(err error) error {
 	var d *denial
 	switch {
@@ -52,10 +57,13 @@ func draftDenial(err error) error {
 	return d
 }
 
-// applyDirectoryNames puts primary addresses and display names into a message that is held for checks.
+// applyDirectoryNames is the content step that puts primary addresses and display names from the directory into the
+// header, where the settings ask for them. It passes the header through the same readers as a message that is streamed.
 func (s *session) applyDirectoryNames(_ *mail.Submission, d *draft.Draft) (err error) {
-	if r := s.rules(); s.usesPrimary || r.displayNames.appliesTo(s.client, s.trusted) {
-		d.Header, _, err = header.Read(s.withDirectoryNames(r, bytes.NewReader(append(d.Header.Bytes(), "\r\n"...))))
+	r := s.rules()
+	if s.usesPrimary || r.displayNames.appliesTo(s.client, s.trusted) {
+		original := bytes.NewReader(append(d.Header.Bytes(), "\r\n"...))
+		d.Header, _, err = header.Read(s.withDirectoryNames(r, original))
 	}
 	return err
 }

@@ -19,9 +19,14 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// The replies in this file have Postfix's codes and words, so that old searches of the log keep working.
+// This file tests for defects. A defect is a named fault of a client, a HELO name, a sender or a recipient that an
+// entry of the setting checks can refuse, like Postfix's reject_non_fqdn_sender. Each test returns a finding, and the
+// zero finding means that the mail does not have the defect. A checkRun is one transaction on its way through the
+// checks.
+//
+// The replies have Postfix's codes and words, so that old searches of the log keep working.
 
-// needsDNS says whether a defect is found by asking DNS.
+// needsDNS reports whether the test for a defect asks DNS. A callout, which asks the next mail server, does not count.
 func needsDNS(d directoryv1.Defect) bool {
 	switch d {
 	case directoryv1.Defect_DEFECT_INVALID_HELO, directoryv1.Defect_DEFECT_NON_FQDN_HELO, directoryv1.Defect_DEFECT_NON_FQDN_SENDER,
@@ -32,28 +37,37 @@ func needsDNS(d directoryv1.Defect) bool {
 	return !directory.NeedsCallout(d)
 }
 
-// dialoguePart is the part of the dialogue that a refusal names.
+// dialoguePart is the part of the dialogue that a refusal blames. class is its kind, such as "Sender address", and name
+// is its value.
 type dialoguePart struct{ class, name string }
 
+// These are the classes of a dialoguePart in Postfix's words.
 const classHelo, classSender, classRecipient = "Helo command", "Sender address", "Recipient address"
 
+// clientPart returns the client as "name[address]". It may look up the name.
 func (run *checkRun) clientPart() dialoguePart {
 	name, _ := run.s.client.host.name()
 	return dialoguePart{"Client host", fmt.Sprintf("%s[%s]", cmp.Or(name, "unknown"), run.s.client.ip)}
 }
 
+// heloPart returns the name that the client gave in HELO, which is empty if it is not known.
 func (run *checkRun) heloPart() dialoguePart {
 	name, _ := run.Text(filter.Helo)
 	return dialoguePart{classHelo, cmp.Or(name...)}
 }
 
+// senderPart returns the envelope sender.
 func (run *checkRun) senderPart() dialoguePart {
 	return dialoguePart{classSender, run.Envelope.From.String()}
 }
+
+// recipientPart returns the recipient that is being checked.
 func (run *checkRun) recipientPart() dialoguePart {
 	return dialoguePart{classRecipient, run.Recipient.String()}
 }
 
+// partOf returns the part that a refusal by a check blames. From DATA on that is the stage. At RCPT it follows from the
+// name of the check's list, as with Postfix's restriction lists.
 func (run *checkRun) partOf(chk *check) dialoguePart {
 	switch {
 	case run.stage == stageData:
@@ -70,35 +84,45 @@ func (run *checkRun) partOf(chk *check) dialoguePart {
 	return run.recipientPart()
 }
 
+// rejectionText returns the text of a refusal that blames this part.
 func (p dialoguePart) rejectionText(why string) string {
 	return fmt.Sprintf("<%s>: %s rejected: %s", p.name, p.class, why)
 }
 
+// statusOf returns an enhanced status code without its class, which rejectFinding takes from the reply code.
 func statusOf(subject, detail uint16) mail.Status {
 	return mail.Status{Subject: subject, Detail: detail}
 }
 
+// refusal returns the finding that rejects the mail and blames this part.
 func (p dialoguePart) refusal(code int, s mail.Status, why string) finding {
 	return rejectFinding(reasonCheck, code, s, p.rejectionText(why))
 }
 
+// rejectFinding returns a finding that rejects the mail with a reply. reason is the word for the log and the metric.
 func rejectFinding(reason string, code int, s mail.Status, text string) finding {
 	s.Class = uint16(code / 100)
 	return finding{Action: access.Action{Verb: access.Reject, Code: code, Status: s, Text: text}, reason: reason}
 }
 
-// deferIfFailed makes a refusal temporary if DNS has failed.
+// deferIfFailed returns the finding unchanged if cause is nil. Otherwise a lookup has failed and the finding is
+// uncertain, so it gets the temporary code 450 and the given verb.
 func (f finding) deferIfFailed(cause error, verb access.Verb) finding {
 	if cause != nil {
-		f.Verb, f.Code, f.Status.Class, f.reason, f.cause = verb, 450, 4, reasonDNS, cause
+		f.Verb = verb
+		f.Code = 450
+		f.Status.Class = 4
+		f.reason = reasonDNS
+		f.cause = cause
 	}
 	return f
 }
 
-// testDefect tests for one defect. The zero finding means that the mail does not have it.
+// testDefect tests the transaction for one of the defects that a check refuses.
 func (run *checkRun) testDefect(chk *check, d directoryv1.Defect) finding {
 	s := run.s
-	if f, open := s.v.supposed.defect(chk, d); open {
+	// For `route explain`, the result is supposed if the question lacks the facts. This never applies to real clients.
+	if f, isSupposed := s.v.supposed.defect(chk, d); isSupposed {
 		return f
 	}
 	if directory.NeedsZone(d) {
@@ -110,7 +134,8 @@ func (run *checkRun) testDefect(chk *check, d directoryv1.Defect) finding {
 	case directoryv1.Defect_DEFECT_UNKNOWN_HELO:
 		return run.testUnknownHelo()
 	case directoryv1.Defect_DEFECT_NON_FQDN_SENDER:
-		return run.senderPart().testUnqualified(s.env.From, s.conn.Allowances()&smtpd.NoSenderDomain != 0)
+		domainWasAdded := s.conn.Allowances()&smtpd.NoSenderDomain != 0
+		return run.senderPart().testUnqualified(s.env.From, domainWasAdded)
 	case directoryv1.Defect_DEFECT_NON_FQDN_RECIPIENT:
 		return run.recipientPart().testUnqualified(run.Recipient, s.conn.RecipientCompleted())
 	case directoryv1.Defect_DEFECT_UNKNOWN_SENDER_DOMAIN:
@@ -118,15 +143,9 @@ func (run *checkRun) testDefect(chk *check, d directoryv1.Defect) finding {
 	case directoryv1.Defect_DEFECT_UNKNOWN_RECIPIENT_DOMAIN:
 		return run.testUnknownDomain(run.recipientPart(), run.Recipient, statusOf(1, 2), 556, mail.StatusNullMX)
 	case directoryv1.Defect_DEFECT_UNKNOWN_CLIENT_NAME:
-		if name, err := s.client.host.name(); name == "" {
-			text := fmt.Sprintf("Client host rejected: cannot find your hostname, [%s]", s.client.ip)
-			return rejectFinding(reasonCheck, 450, statusOf(7, 25), text).deferIfFailed(err, access.Reject)
-		}
+		return run.testUnknownClientName()
 	case directoryv1.Defect_DEFECT_UNKNOWN_REVERSE_NAME:
-		if _, err := s.client.host.name(); s.client.host.reverseName == "" {
-			text := fmt.Sprintf("Client host rejected: cannot find your reverse hostname, [%s]", s.client.ip)
-			return rejectFinding(reasonCheck, 450, statusOf(7, 1), text).deferIfFailed(err, access.Reject)
-		}
+		return run.testUnknownReverseName()
 	case directoryv1.Defect_DEFECT_UNLISTED_SENDER:
 		return run.testUnlistedSender(chk)
 	case directoryv1.Defect_DEFECT_UNVERIFIED_RECIPIENT:
@@ -142,19 +161,46 @@ func (run *checkRun) testDefect(chk *check, d directoryv1.Defect) finding {
 			return run.partOf(chk).refusal(503, statusOf(5, 0), "Improper use of SMTP command pipelining")
 		}
 	case directoryv1.Defect_DEFECT_MULTI_RECIPIENT_BOUNCE:
-		if n := len(s.env.Recipients); s.env.Null() && (n > 1 || n == 1 && run.stage == stageRcpt) {
+		recipients := len(s.env.Recipients)
+		if run.stage == stageRcpt {
+			recipients++ // The recipient that is being checked is not in the envelope yet.
+		}
+		if s.env.Null() && recipients > 1 {
 			return run.partOf(chk).refusal(550, statusOf(5, 3), "Multi-recipient bounce")
 		}
 	}
 	return finding{}
 }
 
-// testHeloSyntax judges the form of a HELO name.
+// testUnknownClientName rejects a client whose address has no host name that resolves back to it.
+func (run *checkRun) testUnknownClientName() finding {
+	c := &run.s.client
+	name, err := c.host.name()
+	if name != "" {
+		return finding{}
+	}
+	text := fmt.Sprintf("Client host rejected: cannot find your hostname, [%s]", c.ip)
+	return rejectFinding(reasonCheck, 450, statusOf(7, 25), text).deferIfFailed(err, access.Reject)
+}
+
+// testUnknownReverseName rejects a client whose address has no PTR record.
+func (run *checkRun) testUnknownReverseName() finding {
+	c := &run.s.client
+	_, err := c.host.name() // The lookup also sets reverseName.
+	if c.host.reverseName != "" {
+		return finding{}
+	}
+	text := fmt.Sprintf("Client host rejected: cannot find your reverse hostname, [%s]", c.ip)
+	return rejectFinding(reasonCheck, 450, statusOf(7, 1), text).deferIfFailed(err, access.Reject)
+}
+
+// testHeloSyntax tests the HELO name in p for the defect d, which is an invalid name or one that is not fully
+// qualified. A malformed address literal is rejected whatever d is.
 func (p dialoguePart) testHeloSyntax(d directoryv1.Defect) finding {
 	name := strings.TrimSuffix(p.name, ".")
 	_, notAddress := netip.ParseAddr(name)
 	switch {
-	case p.name == "": // oldDevices.requireHello refuses such a client
+	case p.name == "": // A missing HELO is left to the setting oldDevices.requireHello.
 	case strings.HasPrefix(name, "["):
 		if !isAddressLiteral(name) {
 			return p.refusal(501, statusOf(5, 2), "invalid ip address")
@@ -167,6 +213,8 @@ func (p dialoguePart) testHeloSyntax(d directoryv1.Defect) finding {
 	return finding{}
 }
 
+// testUnknownHelo rejects a HELO name that has neither an MX record nor an address in DNS. An address literal only has
+// to be well formed.
 func (run *checkRun) testUnknownHelo() finding {
 	p := run.heloPart()
 	if p.name == "" || p.name[0] == '[' {
@@ -178,9 +226,10 @@ func (run *checkRun) testUnknownHelo() finding {
 	return finding{}
 }
 
-// testUnqualified also refuses an address to which oldDevices has added a domain.
-func (p dialoguePart) testUnqualified(a mail.Address, completed bool) finding {
-	if completed {
+// testUnqualified rejects an address whose domain is not fully qualified. domainWasAdded says that the client gave no
+// domain and the setting oldDevices supplied one. Such an address is rejected too.
+func (p dialoguePart) testUnqualified(a mail.Address, domainWasAdded bool) finding {
+	if domainWasAdded {
 		p.name = a.Local
 	} else if a.IsZero() || strings.HasPrefix(a.Domain, "[") || isQualified(mail.DomainKey(a.Domain)) {
 		return finding{}
@@ -188,7 +237,9 @@ func (p dialoguePart) testUnqualified(a mail.Address, completed bool) finding {
 	return p.refusal(504, statusOf(5, 2), "need fully-qualified address")
 }
 
-// testUnknownDomain does not look up the organisation's own names, which need not be in DNS.
+// testUnknownDomain rejects an address whose domain cannot receive mail. A domain without MX records and addresses gets
+// 450 with the status unknown, and a domain with a null MX (RFC 7505) gets nullCode with the status null. The
+// organisation's own domains and hosts are not looked up, because they need not be in DNS.
 func (run *checkRun) testUnknownDomain(p dialoguePart, a mail.Address, unknown mail.Status, nullCode int, null mail.Status) finding {
 	conf := run.s.v.deps.Directory.Config()
 	if ours, _ := conf.Domain(a.Domain); ours || a.IsZero() || strings.HasPrefix(a.Domain, "[") {
@@ -202,13 +253,14 @@ func (run *checkRun) testUnknownDomain(p dialoguePart, a mail.Address, unknown m
 	switch {
 	case len(records) == 0:
 		return p.refusal(450, unknown, "Domain not found").deferIfFailed(cmp.Or(err, lookupErr), access.DeferIfPermit)
-	case cmp.Or(records...) == "":
+	case cmp.Or(records...) == "": // The resolver gives a null MX as an empty record.
 		return rejectFinding(reasonNullMX, nullCode, null, p.rejectionText("Domain "+a.Domain+" does not accept mail (nullMX)"))
 	}
 	return finding{}
 }
 
-// mailRecords are the MX records of a name, or else its addresses. After an error nobody knows whether it has any.
+// mailRecords returns the MX records of a name, or else its A or AAAA records. If it returns none and no error, the
+// name has none. An error means that DNS could not tell.
 func (run *checkRun) mailRecords(name string) (_ []string, failed error) {
 	resolver := run.s.v.deps.Resolver
 	if resolver == nil || !isHostName(name) {
@@ -218,7 +270,8 @@ func (run *checkRun) mailRecords(name string) (_ []string, failed error) {
 		ctx, cancel := context.WithTimeout(run.s.conn.Context(), hostTimeout)
 		records, exists, err := resolver.Records(ctx, name, kind)
 		cancel()
-		if err == nil && (len(records) > 0 || !exists) {
+		isFinal := len(records) > 0 || !exists
+		if err == nil && isFinal {
 			return records, nil
 		}
 		failed = cmp.Or(failed, err)
@@ -226,29 +279,37 @@ func (run *checkRun) mailRecords(name string) (_ []string, failed error) {
 	return nil, failed
 }
 
-// testUnlistedSender lets through the senders that Postfix takes for granted.
+// testUnlistedSender rejects a sender that the directory does not know, if its domain is the organisation's or is in
+// the check's senderDomains. A domain that is shared with another mail system passes. So do postmaster and
+// MAILER-DAEMON, as in Postfix, and our own valid SRS addresses.
 func (run *checkRun) testUnlistedSender(chk *check) finding {
-	dir, a := run.s.v.deps.Directory, run.Envelope.From
-	ours, shared := dir.Config().Domain(a.Domain)
-	ours = ours || slices.ContainsFunc(chk.senderDomains, func(pattern string) bool { return filter.Glob(pattern, a.Domain) })
-	if !ours || shared || isPostmaster(a) || strings.EqualFold(a.Local, "MAILER-DAEMON") {
+	dir := run.s.v.deps.Directory
+	sender := run.Envelope.From
+	ours, shared := dir.Config().Domain(sender.Domain)
+	ours = ours || slices.ContainsFunc(chk.senderDomains, func(pattern string) bool { return filter.Glob(pattern, sender.Domain) })
+	if !ours || shared {
 		return finding{}
 	}
-	if _, bounces, invalid := dir.Config().ReverseSRS(a, time.Now()); bounces && invalid == nil {
+	if isPostmaster(sender) || strings.EqualFold(sender.Local, "MAILER-DAEMON") {
 		return finding{}
 	}
-	_, found, err := dir.Config().Find(a, dir.Lookup)
+	if _, isSRS, invalid := dir.Config().ReverseSRS(sender, time.Now()); isSRS && invalid == nil {
+		return finding{}
+	}
+	_, found, err := dir.Config().Find(sender, dir.Lookup)
 	if err != nil {
 		f := run.senderPart().refusal(451, statusOf(3, 0), "Temporary lookup failure")
 		f.cause = err
 		return f
-	} else if !found {
+	}
+	if !found {
 		return run.senderPart().refusal(550, statusOf(1, 0), "User unknown")
 	}
 	return finding{}
 }
 
-// senderMX returns the addresses of the hosts that take mail for the sender. As in Postfix, a lookup that fails finds none.
+// senderMX returns the IP addresses of the hosts that take mail for the sender's domain, for conditions that compare
+// them. As in Postfix, a lookup that fails finds none.
 func (run *checkRun) senderMX() (addresses []string) {
 	const mostHosts = 10
 	domain := mail.DomainKey(run.Envelope.From.Domain)
@@ -265,29 +326,11 @@ func (run *checkRun) senderMX() (addresses []string) {
 		hosts = []string{domain}
 	}
 	for _, host := range hosts[:min(len(hosts), mostHosts)] {
-		if host != "" { // a null MX
+		if host != "" { // The empty host is a null MX.
 			four, _, _ := resolver.Records(ctx, host, dns.TypeA)
 			six, _, _ := resolver.Records(ctx, host, dns.TypeAAAA)
 			addresses = slices.Concat(addresses, four, six)
 		}
 	}
 	return addresses
-}
-
-// isHostName allows underscores as Postfix does, because many Windows hosts have them.
-func isHostName(name string) bool {
-	return len(name) <= 253 && strings.Trim(name, "0123456789.") != "" && !slices.ContainsFunc(strings.Split(name, "."), func(label string) bool {
-		return label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' ||
-			strings.Trim(strings.ToLower(label), "abcdefghijklmnopqrstuvwxyz0123456789-_") != ""
-	})
-}
-
-func isQualified(name string) bool { return isHostName(name) && strings.Contains(name, ".") }
-
-// isAddressLiteral is RFC 5321 section 4.1.3.
-func isAddressLiteral(name string) bool {
-	text, closed := strings.CutSuffix(strings.ToLower(name[1:]), "]")
-	text, six := strings.CutPrefix(text, "ipv6:")
-	ip, err := netip.ParseAddr(text)
-	return closed && err == nil && ip.Is6() == six
 }

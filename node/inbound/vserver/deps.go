@@ -22,8 +22,10 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Directory is what a virtual server asks; the catalog of the node. An error
-// means that it cannot tell now.
+// This file lists what the virtual servers need from the rest of their node, which is one server of the cluster.
+
+// Directory is the node's copy of the organisation's configuration and recipients. An error of Lookup means that the
+// answer is not known now.
 type Directory interface {
 	// Config is the present configuration, never nil.
 	Config() *directory.Configuration
@@ -31,112 +33,118 @@ type Directory interface {
 	Lookup(addressKey string) (*directoryv1.Object, bool, error)
 }
 
-// Submitter takes messages in. When Submit returns nil the message is durable
-// and s.Envelope is complete. An error with a method "Reply() mail.Reply" is
-// answered in its words, an error that content gave in that error's; any other
-// gets 451.
+// Submitter stores accepted messages. When Submit returns nil, the message is durable and s.Envelope is complete. An
+// error with a method "Reply() mail.Reply" gives the client that reply. An error from reading content keeps its own
+// reply, and any other error becomes 451.
 type Submitter interface {
 	Submit(s *mail.Submission, content io.Reader) error
 }
 
-// Precheck knows what would become of the recipients of one transaction: what can be refused now
-// needs no report later. It must be fast.
+// Precheck tells during one transaction whether mail for a recipient could only bounce. A recipient that is refused in
+// the dialogue needs no bounce later. Its methods must be fast.
 type Precheck interface {
-	// Recipient says why a recipient, whom this virtual server would take, could only be returned
-	// to the sender. nil: nothing is known against it, or nobody can tell now.
+	// Recipient returns the failure that mail for an address would meet. It returns nil if none is known, or if that
+	// cannot be told now.
 	Recipient(to mail.Address) *mail.Outcome
-	// Oversize says why a message of a size could not leave for such a recipient. nil: it could.
+	// Oversize returns the failure that a message of a size would meet on its way to a recipient, or nil.
 	Oversize(to mail.Address, size int64) *mail.Outcome
-	// Counts says that the sender has a limit of recipients in place of the organisation's, to
-	// which Recipient holds him.
+	// Counts reports whether the sender has a personal limit of recipients. Recipient then enforces that limit, and the
+	// organisation's limit does not apply.
 	Counts() bool
 }
 
-// Deps is what the virtual servers of a node work with.
+// Deps holds the dependencies of a node's virtual servers. Self, Directory and Submitter are needed to accept mail. The
+// comments say what happens without the others.
 type Deps struct {
-	Self      mail.GUID // this node's Server object
+	// Self is the GUID of this node's Server object.
+	Self      mail.GUID
 	Directory Directory
 	Submitter Submitter
-	// NewBatch begins a batch for the mail of another node. nil: each message is stored alone.
+	// NewBatch begins a batch for the mail of another node. If it is nil, each message is stored alone.
 	NewBatch func() Batch
-	// API serves the api.bindings of all virtual servers; nil: they are ignored.
+	// API serves the api.bindings of all virtual servers. If it is nil, they are ignored.
 	API *httpd.Service
-	// Precheck begins the forecast for a transaction. size is what the client has declared, 0
-	// if nothing. nil: nothing is foreseen.
+	// Precheck begins the precheck of a transaction. size is the size that the client has declared, or 0. If the
+	// function is nil, there is no precheck.
 	Precheck func(e *mail.Envelope, size int64) Precheck
 	// Callout says what the next host would answer to mail for an address. If it is nil, all addresses pass.
 	Callout func(context.Context, mail.Address) mail.Outcome
-	// Full says whether new messages must wait for room: 452 4.3.1. nil: never.
+	// Full reports whether the node lacks room for new messages, which then get 452 4.3.1. It may be nil.
 	Full func() bool
-	// Copies says whether a virtual server can have the second copies that it requires. nil: always.
+	// Copies reports whether another node can store the second copies of messages that a virtual server requires. If it
+	// is nil, mail never waits for that.
 	Copies func(virtualServer mail.GUID) bool
-	// HasKeeper gives the answer of Copies without counting a refusal. nil: always.
+	// HasKeeper gives the answer of Copies without counting a refusal. It may be nil.
 	HasKeeper func(virtualServer mail.GUID) bool
-	// Provisional says that the configuration may be out of date, so that no refusal may be permanent. nil: never.
+	// Provisional reports whether the configuration may be out of date, so that no refusal may be permanent. It may be
+	// nil.
 	Provisional func() bool
-	// Slow says whether mail from outside is to come more slowly. nil: never.
+	// Slow reports whether untrusted clients are to be delayed, because the node is short of resources. It may be nil.
 	Slow func() bool
-	// Node names the node of this organisation at the other end of a TLS
-	// connection. nil: nobody is a node.
+	// Node identifies the node of this cluster at the other end of a TLS connection. If it is nil, no client is a node.
 	Node func(tls.ConnectionState) (mail.GUID, bool)
 	// Connections ends the connections of withdrawn certificates. It may be nil.
 	Connections *cutoff.Set
-	// LinkState takes connections of nodes that send X-LINK2STATE; nil: it is not
-	// offered.
+	// LinkState takes over the connections on which nodes send X-LINK2STATE to exchange routing information. If it is
+	// nil, that command is not offered.
 	LinkState LinkState
-	// Triggers gives out the mail of remote-triggered connectors; nil: ETRN, ATRN
-	// and TURN are not offered.
+	// Triggers releases mail that waits until its receiver asks for it. If it is nil, ETRN, ATRN and TURN are not
+	// offered.
 	Triggers Triggers
-	// TLS is the node's own identity, for virtual servers without a certificate
-	// of their own. nil: those offer no STARTTLS.
+	// TLS has the node's certificate, which virtual servers without their own use. If it is nil, those offer no
+	// STARTTLS.
 	TLS *tls.Config
-	// ACME gives the certificate of a host name in tls.acme and its file, or nil before the first
-	// arrives. nil: tls.acme is ignored.
+	// ACME returns the certificate of a host name in tls.acme and its file, or nil before the first has arrived. If the
+	// function is nil, tls.acme is ignored.
 	ACME func(name string) (_ *tls.Certificate, file string)
-	// ForNode says whether a client asks for the node's own identity rather than
-	// for a host; nil: nobody does.
+	// ForNode reports whether a TLS client asks for the node's certificate rather than for that of a host name. It may
+	// be nil.
 	ForNode func(*tls.ClientHelloInfo) bool
-	// Resolver asks DNS; nil: nothing has a name, and nobody is on a list.
+	// Resolver asks DNS. If it is nil, no client has a host name or is on a block list.
 	Resolver Resolver
 	// SenderDNS gives the resolver for SPF, DKIM and DMARC to a virtual server that checks them.
 	SenderDNS func(virtualServer mail.GUID) (authenticate.Resolver, error)
-	// Archive keeps a message that a filter has caught; nil: they are not kept.
+	// Archive keeps a message that a message filter has caught. If it is nil, the message is thrown away.
 	Archive func(e *mail.Envelope, why string, content io.Reader) error
-	// Milters has the mail filters of virtual servers; nil: none is asked.
+	// Milters has the milters of the virtual servers. If it is nil, none is asked.
 	Milters *milter.Set
-	// ClientRoots verify the client certificates that milters are told of; nil: the system's.
+	// ClientRoots verify the client certificates that milters are told of. If it is nil, the system's roots do.
 	ClientRoots *x509.CertPool
-	// Discarded is told of recipients whom they have dropped in silence. Milters needs it.
+	// Discarded tells message tracking of recipients that a milter has dropped. It must be set if Milters is.
 	Discarded func(e *mail.Envelope, to []mail.Recipient, why string)
-	// NoteDiscarded stores the events for webhooks about recipients that a milter or a message filter drops in silence. If the message
-	// has other recipients, store writes the events together with it; otherwise store is nil. nil: there are no events.
+	// NoteDiscarded stores the events for webhooks about recipients that a milter, a check or a message filter drops in
+	// silence. If the message has other recipients, it calls store, which writes the events together with the message.
+	// Otherwise store is nil. If NoteDiscarded is nil, there are no events.
 	NoteDiscarded func(e *mail.Envelope, to []mail.Recipient, why string, store func([]mail.SpoolNote) error) error
-	// Refused gets an event for each refusal of a client. It must not block. nil: nobody wants them.
+	// Refused gets an event for each refusal of a client. It must not block, and may be nil.
 	Refused func(mail.Event)
-	// Top adds to a row of `postroadctl top`. It must not block. nil: nothing is counted.
+	// Top adds to a row of `postroadctl top`. It must not block, and may be nil.
 	Top func(table trackingv1.TopTableKind, name string, counts *trackingv1.TopCounts)
-	// Devices records what relay clients send, and which clients are refused. nil: nothing is recorded.
+	// Devices records what relay clients send, and which clients are refused. It may be nil.
 	Devices DeviceRecorder
 	// Memory is the node's budget, from which large headers and long lists of recipients are held. It may be nil.
 	Memory *budget.Budget
-	// Data is the node's folder, for protocol logs.
+	// Data is the node's folder. Protocol logs, temporary files and self-signed certificates go there.
 	Data string
-	// Inbound hears the dialogues of the virtual servers. Outbound has the dialogues of delivery, for
-	// protocol logs. Both may be nil.
+	// Inbound gets the lines of the virtual servers' dialogues. Outbound supplies the lines of delivery's dialogues,
+	// for protocol logs. Both may be nil.
 	Inbound, Outbound *dialog.Tap
-	// Metrics; nil: none.
+	// Metrics registers the metrics. It may be nil.
 	Metrics prometheus.Registerer
-	// MaxConnections is how many clients may be connected to all virtual servers
-	// together; 0: no bound.
+	// MaxConnections limits the connections of all virtual servers together. 0 means no limit.
 	MaxConnections int
-	// Listen opens a listener for a binding; nil: TCP. If the listener has a method Leave, Shutdown
-	// calls that before Close, so that the port can stay open for the next process.
+	// Listen opens a listener for a binding, and defaults to TCP. If the listener has a method Leave, Shutdown calls
+	// that before Close, so that the port can stay open for the next process.
 	Listen func(address string) (net.Listener, error)
-	Logger *zap.Logger // nil logs nothing
+	// Logger may be nil.
+	Logger *zap.Logger
 
-	searches *searchLane // shared by all virtual servers
+	// searches makes the long content searches of all virtual servers take turns.
+	searches *searchLane
 }
 
+// withDefaults returns a copy in which many optional dependencies have a default, so that their callers need not test
+// for nil.
 func (d Deps) withDefaults() Deps {
 	if d.searches == nil {
 		d.searches = newSearchLane()
@@ -185,8 +193,7 @@ func (d Deps) withDefaults() Deps {
 	return d
 }
 
-// isDrained: this server takes no new mail but what other nodes hand over for its
-// own mailboxes.
+// isDrained reports whether an administrator has drained this node fully, so that it takes mail only from other nodes.
 func (d *Deps) isDrained() bool {
 	s, _ := d.Directory.Config().ServerByGUID(d.Self)
 	return s.Spec.GetDrain() == directoryv1.DrainMode_DRAIN_MODE_HARD

@@ -10,50 +10,82 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file feeds `postroadctl device list`, which shows an administrator which printers, scanners and applications
+// send mail through this node, and which are refused. A turned connection, on which this node fetches mail from a
+// provider, is never recorded.
+
 // DeviceRecorder keeps the records behind `postroadctl device list`. Its methods must not block.
 type DeviceRecorder interface {
 	Accepted(netip.Addr, *trackingv1.Sent)
 	Refused(netip.Addr, *trackingv1.RefusedClient)
 }
 
-// recordSender records an accepted message of a client that may relay by its address. With
-// allExcept, that would be most of the Internet.
+// recordSender records an accepted message of a client that may relay because of its address or host name. With
+// relay.allExcept nothing is recorded, because that would be most of the Internet.
 func (s *session) recordSender() {
-	if !s.trusted || s.v.deps.Devices == nil || s.conn.Turned() || s.rules().relay.allExcept {
+	if s.v.deps.Devices == nil {
 		return
 	}
-	m := &trackingv1.Sent{LastUnix: time.Now().Unix(), Bytes: s.env.Size, Hello: s.conn.Hostname(), Sender: s.env.From.String(), VirtualServer: s.v.name}
+	isRelayClient := s.trusted && !s.conn.Turned()
+	if !isRelayClient || s.rules().relay.allExcept {
+		return
+	}
+	sent := &trackingv1.Sent{
+		LastUnix:      time.Now().Unix(),
+		Bytes:         s.env.Size,
+		Hello:         s.conn.Hostname(),
+		Sender:        s.env.From.String(),
+		VirtualServer: s.v.name,
+	}
+	// An allowance is a breach of the standards that the setting oldDevices tolerates.
 	if used := s.headerAllowances | s.conn.Allowances(); used != 0 {
 		for _, a := range allowances() {
 			if used&a.Allowances != 0 {
-				m.Needs = append(m.Needs, a.name)
+				sent.Needs = append(sent.Needs, a.name)
 			}
 		}
 	}
-	s.v.deps.Devices.Accepted(s.client.ip.Unmap().WithZone(""), m)
+	s.v.deps.Devices.Accepted(s.client.ip.Unmap().WithZone(""), sent)
 }
 
-// recordRefused records a refusal that keeps a client of the site from sending. A temporary refusal
-// does not, and neither does one that follows accepted mail.
+// recordRefused records a refusal that keeps a relay client, or a likely device in the site's own networks, from
+// sending. x is the refused command with its reply, and e is its tracking event. A temporary refusal is left out,
+// unless the client lacks an allowance of oldDevices. So is a refusal of a node, or one that follows accepted mail.
 func (v *virtual) recordRefused(c *smtpd.Conn, x smtpd.Exchange, e *mail.Event) {
-	if v.deps.Devices == nil || x.Code/100 == 4 && x.Lacks == 0 || c.Turned() {
+	retryMayHelp := x.Code/100 == 4 && x.Lacks == 0
+	if v.deps.Devices == nil || retryMayHelp || c.Turned() {
 		return
 	}
-	ip, relay, s := c.ClientIP().Unmap().WithZone(""), &v.rules.Load().relay, sessionOf(c)
-	listed := !relay.allExcept && relay.list.hasAddress(ip)
-	switch {
-	case s != nil && (s.client.isNode || s.acceptedOctets > 0):
-	case listed || directory.IsSiteAddress(ip) && suggestsDevice(x, e):
-		v.deps.Devices.Refused(ip, &trackingv1.RefusedClient{
-			LastUnix: time.Now().Unix(), VirtualServer: v.name, Reply: e.Detail, Hello: c.Hostname(), Sender: e.Sender, MayRelay: listed,
-		})
+	if s := sessionOf(c); s != nil {
+		if s.client.isNode || s.acceptedOctets > 0 {
+			return
+		}
 	}
+	ip := c.ClientIP().Unmap().WithZone("")
+	relay := &v.rules.Load().relay
+	mayRelay := !relay.allExcept && relay.list.hasAddress(ip)
+	isLikelyDevice := directory.IsSiteAddress(ip) && suggestsDevice(x, e)
+	if !mayRelay && !isLikelyDevice {
+		return
+	}
+	v.deps.Devices.Refused(ip, &trackingv1.RefusedClient{
+		LastUnix:      time.Now().Unix(),
+		VirtualServer: v.name,
+		Reply:         e.Detail,
+		Hello:         c.Hostname(),
+		Sender:        e.Sender,
+		MayRelay:      mayRelay,
+	})
 }
 
-// suggestsDevice says whether a refusal of an untrusted client is a reason to offer it as a device. Mail
-// programs sign in. Unknown recipients and bad content are the daily refusals of a gateway that
-// brings Internet mail, and allowing that gateway could open the relay to the Internet.
+// suggestsDevice reports whether the refusal of an untrusted client is a reason to offer that client as a device. A
+// client that tries to sign in is a mail program. Unknown recipients and bad content are the daily refusals of a
+// gateway that brings Internet mail, and allowing that gateway could open the relay to the Internet.
 func suggestsDevice(x smtpd.Exchange, e *mail.Event) bool {
-	ofTheMessage := e.Command == "DATA" || e.Command == "BDAT" || e.Status == mail.StatusUnknownUser.String()
-	return e.Account == "" && e.Command != "AUTH" && (!ofTheMessage || x.Lacks != 0)
+	if e.Account != "" || e.Command == "AUTH" {
+		return false
+	}
+	blamesMessage := e.Command == "DATA" || e.Command == "BDAT" || e.Status == mail.StatusUnknownUser.String()
+	lacksAllowance := x.Lacks != 0
+	return !blamesMessage || lacksAllowance
 }

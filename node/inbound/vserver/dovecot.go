@@ -14,14 +14,17 @@ import (
 	"time"
 )
 
+// This file is a client of Dovecot's authentication protocol, by which a virtual server checks the passwords of
+// Dovecot's users. The protocol consists of lines with fields that are separated by tabs.
+
 // dovecotTimeout bounds one question. Dovecot itself holds back the answer to a
 // wrong password for two seconds and more.
 const dovecotTimeout = 20 * time.Second
 
-// maxDovecotLine is Dovecot's own AUTH_CLIENT_MAX_LINE_LENGTH and some.
+// maxDovecotLine bounds a line from Dovecot. It is above Dovecot's own AUTH_CLIENT_MAX_LINE_LENGTH.
 const maxDovecotLine = 16 << 10
 
-// errDovecotRefused: the user or the password is wrong, or the user may not log in.
+// errDovecotRefused means that the user or the password is wrong, or that the user may not log in.
 var errDovecotRefused = errors.New("dovecot refused the user")
 
 // dovecot asks a Dovecot auth socket about a user, by version 1 of its
@@ -29,17 +32,19 @@ var errDovecotRefused = errors.New("dovecot refused the user")
 // or two and leaves no state that could break.
 type dovecot struct{ socket string }
 
+// dovecotRequest is one attempt to sign in. remote, local and tls describe the SMTP connection, which Dovecot's own
+// rules may judge.
 type dovecotRequest struct {
 	user, password string
 	remote, local  netip.Addr
 	tls            bool
 }
 
-// authenticate gives the user's name as Dovecot calls him. The error is
-// errDovecotRefused for wrong credentials; any other means that nobody knows.
+// authenticate checks a password, and returns the user's name as Dovecot spells it. The error is errDovecotRefused for
+// wrong credentials. Any other error means that the answer is not known.
 func (d dovecot) authenticate(ctx context.Context, q dovecotRequest) (string, error) {
 	if strings.ContainsRune(q.user, 0) || strings.ContainsRune(q.password, 0) {
-		return "", errDovecotRefused // NUL parts the fields of PLAIN
+		return "", errDovecotRefused // NUL separates the fields of PLAIN.
 	}
 	var user string
 	err := d.talk(ctx, func(conn net.Conn, in *bufio.Reader) (err error) {
@@ -51,7 +56,8 @@ func (d dovecot) authenticate(ctx context.Context, q dovecotRequest) (string, er
 	return user, err
 }
 
-// talk connects, shakes hands, and calls ask unless that is nil.
+// talk connects, performs the handshake, calls ask unless that is nil, and closes the connection. The end of ctx or of
+// dovecotTimeout interrupts it.
 func (d dovecot) talk(ctx context.Context, ask func(net.Conn, *bufio.Reader) error) error {
 	ctx, cancel := context.WithTimeout(ctx, dovecotTimeout)
 	defer cancel()
@@ -60,7 +66,8 @@ func (d dovecot) talk(ctx context.Context, ask func(net.Conn, *bufio.Reader) err
 		return err
 	}
 	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	stopWatching := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stopWatching()
 	// Dovecot 2.3 greets by itself; 2.4 waits for the client's version first.
 	if _, err := fmt.Fprintf(conn, "VERSION\t1\t1\nCPID\t%d\n", os.Getpid()); err != nil {
 		return err
@@ -75,8 +82,8 @@ func (d dovecot) talk(ctx context.Context, ask func(net.Conn, *bufio.Reader) err
 	return ask(conn, in)
 }
 
-// line is the request. The password is base64, everything else is taken from
-// addresses and constants, so that no field can smuggle in another.
+// line returns the AUTH request, which always has the ID 1. The name and the password are in base64, and all else comes
+// from IP addresses and constants, so a client cannot smuggle in a field.
 func (q dovecotRequest) line() string {
 	var b strings.Builder
 	b.WriteString("AUTH\t1\tPLAIN\tservice=smtp")
@@ -94,7 +101,8 @@ func (q dovecotRequest) line() string {
 	return b.String()
 }
 
-// greetDovecot reads the server's handshake up to DONE.
+// greetDovecot reads Dovecot's handshake up to DONE, and returns an error unless Dovecot speaks version 1 and offers
+// PLAIN.
 func greetDovecot(in *bufio.Reader) error {
 	version, plain := false, false
 	for range 100 {
@@ -109,7 +117,9 @@ func greetDovecot(in *bufio.Reader) error {
 			}
 			version = true
 		case "MECH":
-			plain = plain || len(fields) > 1 && strings.EqualFold(fields[1], "PLAIN")
+			if len(fields) > 1 && strings.EqualFold(fields[1], "PLAIN") {
+				plain = true
+			}
 		case "DONE":
 			if !version {
 				return errors.New("did not say which version it speaks; dovecotSocket must be an auth-client socket")
@@ -123,6 +133,8 @@ func greetDovecot(in *bufio.Reader) error {
 	return errors.New("the handshake has no end")
 }
 
+// dovecotVerdict reads the answer to request 1, and returns the user's name if Dovecot accepts the user. An OK without
+// a name or with nologin is a refusal, and so is a further challenge (CONT).
 func dovecotVerdict(in *bufio.Reader) (string, error) {
 	for {
 		fields, err := dovecotLine(in)
@@ -130,7 +142,7 @@ func dovecotVerdict(in *bufio.Reader) (string, error) {
 			return "", err
 		}
 		if len(fields) < 2 || fields[1] != "1" {
-			continue // of no request of ours
+			continue // The line is not about our request.
 		}
 		params := map[string]string{}
 		for _, f := range fields[2:] {
@@ -138,7 +150,7 @@ func dovecotVerdict(in *bufio.Reader) (string, error) {
 			params[k] = v
 		}
 		_, nologin := params["nologin"]
-		_, temporary := params["temp"] // older versions; Dovecot 2.3 gives a code
+		_, temporary := params["temp"] // Older versions send this flag, and Dovecot 2.3 sends a code.
 		temporary = temporary || params["code"] == "temp_fail"
 		switch {
 		case fields[0] == "OK" && params["user"] != "" && !nologin:
@@ -151,10 +163,16 @@ func dovecotVerdict(in *bufio.Reader) (string, error) {
 	}
 }
 
+// dovecotLine reads a line and returns its fields, of which there is at least one.
 func dovecotLine(in *bufio.Reader) ([]string, error) {
 	line, err := in.ReadSlice('\n')
 	if err != nil {
 		return nil, err
 	}
 	return strings.Split(strings.TrimSuffix(string(line), "\n"), "\t"), nil
+}
+
+// CheckDovecot returns nil if passwords can be checked at an auth socket. It asks about no user.
+func CheckDovecot(ctx context.Context, socket string) error {
+	return dovecot{socket}.talk(ctx, nil)
 }

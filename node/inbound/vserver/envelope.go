@@ -10,6 +10,9 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
+// This file turns the arguments of MAIL and RCPT into a message's envelope.
+
+// parseSender parses the path of MAIL. The empty path is the null sender of bounces, and becomes the zero Address.
 func parseSender(from string) (mail.Address, error) {
 	if from == "" {
 		return mail.Address{}, nil
@@ -17,6 +20,9 @@ func parseSender(from string) (mail.Address, error) {
 	return mail.ParseAddress(from)
 }
 
+// newEnvelope returns the envelope of a new transaction, still without recipients. It records the parameters of MAIL
+// and how the client is known. If the client is another node of the cluster, the passport that it has sent adds what
+// earlier nodes knew about the message.
 func (s *session) newEnvelope(sender mail.Address, o *smtp.MailOptions) *mail.Envelope {
 	e := &mail.Envelope{
 		From:       sender,
@@ -41,8 +47,12 @@ func (s *session) newEnvelope(sender mail.Address, o *smtp.MailOptions) *mail.En
 	case smtp.BodyBinaryMIME:
 		e.Body = mail.BodyBinaryMIME
 	}
+	// With relay.scanner, a trusted client is a content scanner that hands back mail which we have sent to it. The
+	// recipients were resolved before, and only outbound mail stays trusted. The ticket restores what was known then.
 	if scanner := s.rules().relay.scanner; e.Trusted && e.Account == "" && scanner != directoryv1.Scanner_SCANNER_UNSPECIFIED {
-		e.Scanned, e.Resolved, e.Trusted = true, true, scanner == directoryv1.Scanner_SCANNER_OUTBOUND
+		e.Scanned = true
+		e.Resolved = true
+		e.Trusted = scanner == directoryv1.Scanner_SCANNER_OUTBOUND
 		scanticket.Redeem(s.v.deps.Directory.Config(), e)
 	}
 	if s.passport != nil {
@@ -51,6 +61,7 @@ func (s *session) newEnvelope(sender mail.Address, o *smtp.MailOptions) *mail.En
 	return e
 }
 
+// parseRecipient parses the path of RCPT. Only postmaster may lack a domain (RFC 5321 section 4.5.1).
 func parseRecipient(to string) (mail.Address, error) {
 	if strings.EqualFold(to, "postmaster") {
 		return mail.Address{Local: to}, nil
@@ -58,6 +69,7 @@ func parseRecipient(to string) (mail.Address, error) {
 	return mail.ParseAddress(to)
 }
 
+// notifyFlags converts the values of the parameter NOTIFY (RFC 3461) to the envelope's flags.
 func notifyFlags(list []smtp.DSNNotify) (n mail.Notify) {
 	for _, v := range list {
 		switch v {

@@ -9,6 +9,12 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
+// This file handles the parameters of MAIL that set times and priorities: BY (RFC 2852), HOLDFOR and HOLDUNTIL (RFC
+// 4865), and MT-PRIORITY (RFC 6710).
+
+// MailExtended is Mail for a command that may have these parameters, and stores them in the envelope. A probe, which is
+// a test message of the cluster, always gets a deadline. A message with a passport comes from another node, and the
+// passport already has its hold and its priority in the queues.
 func (s *session) MailExtended(from string, opts *smtp.MailOptions, ext *smtpd.MailExtensions) error {
 	if err := s.Mail(from, opts); err != nil {
 		return err
@@ -21,7 +27,7 @@ func (s *session) MailExtended(from string, opts *smtp.MailOptions, ext *smtpd.M
 	e.MTPriority = s.grantedPriority(ext.MTPriority)
 	s.priorityLowered = e.MTPriority != ext.MTPriority
 	if s.passport != nil {
-		return nil // the first node has set the hold and the priority
+		return nil
 	}
 	e.HoldUntil, e.HoldFor = ext.HoldUntil, ext.HoldFor
 	if e.MTPriority != 0 {
@@ -30,10 +36,11 @@ func (s *session) MailExtended(from string, opts *smtp.MailOptions, ext *smtpd.M
 	return nil
 }
 
-// grantedPriority is the priority that a client gets. Anybody may be modest; to go before
-// others is for those who are known here (RFC 6710 section 4.1).
+// grantedPriority returns the priority that the client gets. Every client may lower its priority, but only nodes,
+// signed-in users and trusted relay clients may raise it (RFC 6710 section 4.1).
 func (s *session) grantedPriority(asked mail.MTPriority) mail.MTPriority {
-	if asked > 0 && !s.client.isNode && s.client.account == "" && !s.trusted {
+	isUntrusted := s.client.isStranger() && !s.trusted
+	if asked > 0 && isUntrusted {
 		return 0
 	}
 	return asked

@@ -11,16 +11,17 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// Resolver asks DNS on behalf of virtual servers. An error that says of itself
-// "Temporary() bool" false means that there is nothing; every other that nobody
-// knows now.
+// This file finds the host name of a client by forward-confirmed reverse DNS.
+
+// Resolver asks DNS on behalf of virtual servers. An error whose method Temporary returns false means that the records
+// do not exist. Every other error means that the answer is not known now.
 type Resolver interface {
 	// Names are the host names of an address (PTR).
 	Names(ctx context.Context, ip netip.Addr) ([]string, error)
 	// Addrs are the addresses of a host.
 	Addrs(ctx context.Context, name string) ([]netip.Addr, error)
-	// Listed are the IPv4 addresses that a list of addresses in DNS has for a
-	// name (RFC 5782 section 2.1); none and no error where there are none.
+	// Listed returns the A records of a name in a DNS block list (RFC 5782 section 2.1). A name that is not listed has
+	// none, which is no error.
 	Listed(ctx context.Context, name string) ([]netip.Addr, error)
 	// NullMX says whether a domain has declared that it takes no mail (RFC 7505).
 	NullMX(ctx context.Context, domain string) (bool, error)
@@ -28,20 +29,21 @@ type Resolver interface {
 	Records(ctx context.Context, name string, kind uint16) (data []string, exists bool, err error)
 }
 
-// Bounds of the search for a client's name.
+// These bounds keep a client's own name servers from holding up a session.
 const (
 	hostTimeout = 5 * time.Second
-	// maxHostNames of one address are tried; more is not meant seriously.
+	// maxHostNames is how many PTR records of one address are tried.
 	maxHostNames = 4
 )
 
-// hostLookup finds out the name of a client's address, once and when first asked. It
-// belongs to the goroutine of the connection.
+// hostLookup finds the name of a client's address when it is first needed, and remembers the result. Only the goroutine
+// of the connection may use it.
 type hostLookup struct {
 	ctx context.Context
 	dns Resolver
 	ip  netip.Addr
 
+	// done is true once the lookup has been made, so that the fields below are set.
 	done         bool
 	verifiedName string
 	err          error
@@ -49,9 +51,9 @@ type hostLookup struct {
 	reverseName string
 }
 
-// name is the host name that the address leads to and that leads back to the
-// address: anybody can write anybody's name into his own reverse zone. It is ""
-// if there is none; then err tells whether that is for sure (nil).
+// name returns the client's verified host name, which is a name in the PTR records that resolves back to the address. A
+// PTR record alone proves nothing, because the owner of an address can put any name there. If the name is empty, a nil
+// error means that there is none, and another error means that DNS has failed.
 func (h *hostLookup) name() (string, error) {
 	if h.done || h.dns == nil || !h.ip.IsValid() {
 		return h.verifiedName, h.err
@@ -68,7 +70,8 @@ func (h *hostLookup) name() (string, error) {
 	for _, n := range names[:min(len(names), maxHostNames)] {
 		addrs, err := h.dns.Addrs(ctx, n)
 		if slices.Contains(addrs, h.ip) {
-			h.verifiedName, h.err = mail.DomainKey(n), nil
+			h.verifiedName = mail.DomainKey(n)
+			h.err = nil
 			return h.verifiedName, nil
 		}
 		if err != nil && h.err == nil {
@@ -78,7 +81,8 @@ func (h *hostLookup) name() (string, error) {
 	return "", h.err
 }
 
-// ignoreNotFound is nil for the certainty that there is nothing.
+// ignoreNotFound returns nil for a Resolver's error that says that the records do not exist, and any other error
+// unchanged.
 func ignoreNotFound(err error) error {
 	var t interface{ Temporary() bool }
 	if errors.As(err, &t) && !t.Temporary() {

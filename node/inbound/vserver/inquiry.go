@@ -8,6 +8,11 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file tells `postroadctl route explain` what a virtual server would answer to a message. The administrator's
+// question may leave facts open, such as the client's address, and DNS is never asked. Where the real session needs an
+// open fact, it supposes yes or no (suppositions.go). The inquiry repeats the simulated dialogue with the other
+// answers, and sums up all outcomes in a Prospect.
+
 // maxDialogues bounds the work for one question at one virtual server.
 const maxDialogues = 400
 
@@ -45,19 +50,19 @@ const (
 	AtContent
 )
 
-// Drops reports whether the client is told that the message was accepted.
+// Drops reports whether the message is thrown away while the client is told that it was accepted.
 func (o Obstacle) Drops() bool { return o.Reply.Code == 250 }
 
 // DeniesRelaying reports whether the client may not relay to the recipient.
 func (o Obstacle) DeniesRelaying() bool { return o.Reason == reasonRelay }
 
-// IsOfRecipient reports whether the address is unknown, or its mail could only bounce.
+// IsOfRecipient reports whether the recipient is the cause: its address is unknown, or its mail could only bounce.
 func (o Obstacle) IsOfRecipient() bool {
 	return o.Reason == reasonUnknown || o.Reason == reasonPermanentFailure
 }
 
-// Inquire is the function [Inquire] with what this node knows. It knows routes, mailboxes and free
-// space only for its own virtual servers.
+// Inquire calls the function [Inquire] with this node's dependencies. The node knows routes, mailboxes and free space
+// only for its own virtual servers, so for those of other servers they stay open facts.
 func (s *Set) Inquire(ctx context.Context, settings directory.VirtualServer, q Question) Prospect {
 	server, _ := s.deps.Directory.Config().Server(settings.Spec.GetServer())
 	deps := Deps{Self: server.GUID, Directory: s.deps.Directory}
@@ -76,34 +81,40 @@ func Inquire(ctx context.Context, settings directory.VirtualServer, deps Deps, q
 	return in.explore(ctx, nil)
 }
 
-// inquiry walks the tree of a dialogue's suppositions.
+// inquiry explores all dialogues that a question allows. They form a binary tree with a branch at each supposition.
 type inquiry struct {
-	mock          *mockClient
-	dialoguesLeft int // dialogues
+	mock *mockClient
+	// dialoguesLeft counts down from maxDialogues.
+	dialoguesLeft int
 }
 
-// explore sums up all dialogues whose first suppositions have the answers of the script.
+// explore sums up all dialogues whose first suppositions get the answers in script. It holds the one dialogue in which
+// every later answer is no. Then it turns each of those later answers to yes, from the last to the first, and explores
+// that branch. A branch beyond maxDialogues is reported as the obstacle OtherSettings.
 func (in *inquiry) explore(ctx context.Context, script []bool) Prospect {
 	in.dialoguesLeft--
-	p, asked := in.mock.talk(ctx, script)
+	prospect, asked := in.mock.talk(ctx, script)
 	for i := len(asked) - 1; i >= len(script); i-- {
+		facts := asked[i].facts
 		if in.dialoguesLeft <= 0 {
-			p.merge(Prospect{Accepts: true, Obstacles: []Obstacle{{Refusal: Refusal{Setting: OtherSettings}, DependsOn: asked[i].facts}}})
+			unexplored := Obstacle{Refusal: Refusal{Setting: OtherSettings}, DependsOn: facts}
+			prospect.merge(Prospect{Accepts: true, Obstacles: []Obstacle{unexplored}})
 			continue
 		}
-		flipped := make([]bool, i+1)
-		copy(flipped, script)
-		flipped[i] = true
-		other := in.explore(ctx, flipped)
-		p.addDependencies(other, asked[i].facts)
-		other.addDependencies(p, asked[i].facts)
-		p.merge(other)
+		branchScript := make([]bool, i+1)
+		copy(branchScript, script)
+		branchScript[i] = true
+		branch := in.explore(ctx, branchScript)
+		prospect.addDependencies(branch, facts)
+		branch.addDependencies(prospect, facts)
+		prospect.merge(branch)
 	}
-	return p
+	return prospect
 }
 
-// addDependencies makes obstacles depend on the facts of a supposition whose other answer can let the message pass.
-// It spares the obstacles that both answers have, unless one of them is all that this answer leads to.
+// addDependencies records that obstacles of p depend on the facts of a supposition. p and other are the outcomes of its
+// two answers. Nothing depends on the facts unless the other answer can let the message pass. An obstacle that both
+// answers have is left alone, unless it is the only outcome of p.
 func (p *Prospect) addDependencies(other Prospect, facts []string) {
 	if !other.Accepts {
 		return
@@ -116,11 +127,13 @@ func (p *Prospect) addDependencies(other Prospect, facts []string) {
 	}
 }
 
+// indexOf returns the index of the obstacle that has the same setting and reason as o, or -1.
 func (p *Prospect) indexOf(o Obstacle) int {
 	return slices.IndexFunc(p.Obstacles, func(k Obstacle) bool { return k.Setting == o.Setting && k.Reason == o.Reason })
 }
 
-// merge joins the prospects of two sets of dialogues.
+// merge adds the outcomes of further dialogues to p. An action stays certain only if it is certain in all dialogues
+// that accept the message.
 func (p *Prospect) merge(other Prospect) {
 	for _, o := range other.Obstacles {
 		if i := p.indexOf(o); i >= 0 {
@@ -132,7 +145,8 @@ func (p *Prospect) merge(other Prospect) {
 	switch {
 	case !other.Accepts:
 	case !p.Accepts:
-		p.Accepts, p.Actions = true, other.Actions
+		p.Accepts = true
+		p.Actions = other.Actions
 	default:
 		both := map[string]bool{}
 		for _, actions := range []map[string]bool{p.Actions, other.Actions} {
@@ -144,7 +158,8 @@ func (p *Prospect) merge(other Prospect) {
 	}
 }
 
-// unknownFields lists the fields of conditions that a question leaves open.
+// unknownFields lists the fields of the filter language whose values the question does not give. Fields that come from
+// DNS or from the content are always among them.
 func (q Question) unknownFields() []filter.Field {
 	fields := []filter.Field{
 		filter.ClientName, filter.ReverseName, filter.SenderMX, filter.Authentication,

@@ -13,8 +13,13 @@ import (
 	"github.com/postroad/postroad/store/ldap"
 )
 
+// This file signs in users whose passwords are in an LDAP directory, such as Active Directory. An Account is a user in
+// Postroad's own configuration, and always goes before an LDAP user of the same name. Recipients can be imported from
+// the LDAP directory, and then remember the entry that they came from.
+
 // ldapRules say where the passwords of users without an Account are checked.
 type ldapRules struct {
+	// source is the name of the DirectorySource object that describes the LDAP directory.
 	source string
 	ldap.Realm
 }
@@ -31,18 +36,21 @@ func newLDAPRules(v directory.VirtualServer, conf *directory.Configuration) *lda
 // ldapUser is a user for whom an LDAP directory vouches.
 type ldapUser struct {
 	ldap.User
-	source    string
-	loginName string // the name as the client wrote it
+	// source is the name of the DirectorySource object.
+	source string
+	// loginName is the name as the client wrote it.
+	loginName string
 }
 
-// authLDAP checks a password against the LDAP directory. Guesses are counted under the name in the
-// user's entry, so another spelling gives no further tries.
+// authLDAP checks a password against the LDAP directory, and signs the user in. The callback runs when the user's entry
+// is found. It counts the attempt under the name in that entry, so that another spelling gives no further tries.
 func (s *session) authLDAP(l *ldapRules, name, password string) error {
-	var limited error
+	var tooManyGuesses error
 	var u user
 	err := s.v.passwords.Check(s.conn.Context(), l.Realm, name, password, func(found ldap.User) (err error) {
-		if limited = s.conn.Guess(found.Name, password); limited != nil {
-			return limited
+		tooManyGuesses = s.conn.Guess(found.Name, password)
+		if tooManyGuesses != nil {
+			return tooManyGuesses
 		}
 		u, err = s.userOfEntry(&ldapUser{found, l.source, name})
 		return err
@@ -50,8 +58,8 @@ func (s *session) authLDAP(l *ldapRules, name, password string) error {
 	fields := []zap.Field{zap.String("account", name), zap.String("source", "ldap")}
 	why, refused := errors.AsType[ldap.Refusal](err)
 	switch {
-	case limited != nil:
-		return limited
+	case tooManyGuesses != nil:
+		return tooManyGuesses
 	case refused:
 		return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), append(fields, zap.String("cause", string(why)))...)
 	case err != nil:
@@ -61,11 +69,12 @@ func (s *session) authLDAP(l *ldapRules, name, password string) error {
 	return nil
 }
 
-// userOfEntry names the user after the recipient that was imported from the entry, if there is one:
-// later stages find a sender's restrictions by that name. An Account goes before the LDAP directory
-// under every spelling, or a user could get around a disabled Account, or gain the rights of one.
+// userOfEntry returns the user for an LDAP entry. If a recipient was imported from the entry, the user gets that
+// recipient's name, because later stages find a sender's restrictions by it. The user is refused if an Account has
+// either name. Otherwise a user could get around a disabled Account, or gain the rights of one.
 func (s *session) userOfEntry(e *ldapUser) (user, error) {
-	u, dir := user{name: e.Name, ldap: e}, s.v.deps.Directory
+	u := user{name: e.Name, ldap: e}
+	dir := s.v.deps.Directory
 	for _, key := range e.Addresses {
 		o, _, err := dir.Lookup(key)
 		if err != nil {
@@ -84,13 +93,17 @@ func (s *session) userOfEntry(e *ldapUser) (user, error) {
 	return u, nil
 }
 
-func (e *ldapUser) isOriginOf(o *directory.Object) bool {
-	p := o.GetMetadata().GetSource()
-	return p.GetId() != "" && p.GetId() == e.ID || p.GetDn() != "" && p.GetDn() == e.DN
+// isOriginOf reports whether a recipient, which may be nil, was imported from this user's LDAP entry.
+func (e *ldapUser) isOriginOf(recipient *directory.Object) bool {
+	source := recipient.GetMetadata().GetSource()
+	sameID := source.GetId() != "" && source.GetId() == e.ID
+	sameDN := source.GetDn() != "" && source.GetDn() == e.DN
+	return sameID || sameDN
 }
 
-// ownsAddress says whether an address is the user's own. holder is the recipient that has the address, or
-// nil. If the import has given an address to another entry, listing it does not make it the user's.
+// ownsAddress reports whether the user may send as an address. holder is the recipient that has the address, or nil. An
+// address without a holder must be in the user's entry. A holder that was imported from this LDAP directory must come
+// from the user's entry. Any other holder must share an address with that entry.
 func (e *ldapUser) ownsAddress(a mail.Address, holder *directory.Object) bool {
 	switch {
 	case holder == nil:
@@ -105,17 +118,23 @@ func (e *ldapUser) ownsAddress(a mail.Address, holder *directory.Object) bool {
 	})
 }
 
-// ldapStillAccepts says whether the user may still sign in with the same password. An LDAP directory
-// that does not answer ends no session.
+// ldapStillAccepts reports whether the signed-in LDAP user could still sign in. That ends when an Account takes the
+// name, when the virtual server stops using this LDAP directory, or when the LDAP directory refuses the user. It is
+// asked again after recheckAfter, and if it does not answer, the session goes on.
 func (s *session) ldapStillAccepts() bool {
-	c, l, e := &s.credential, s.rules().ldap, s.user.ldap
-	if _, shadowed := s.v.deps.Directory.Config().Account(s.user.name); shadowed || l == nil || l.source != e.source {
+	settings := s.rules().ldap
+	entry := s.user.ldap
+	if settings == nil || settings.source != entry.source {
 		return false
 	}
-	if time.Since(c.checkedAt) < recheckAfter {
+	if _, hasAccount := s.v.deps.Directory.Config().Account(s.user.name); hasAccount {
+		return false
+	}
+	if time.Since(s.credential.checkedAt) < recheckAfter {
 		return true
 	}
-	_, refused := errors.AsType[ldap.Refusal](s.v.passwords.Recheck(s.conn.Context(), l.Realm, e.loginName, e.User))
-	c.checkedAt = time.Now()
+	err := s.v.passwords.Recheck(s.conn.Context(), settings.Realm, entry.loginName, entry.User)
+	s.credential.checkedAt = time.Now()
+	_, refused := errors.AsType[ldap.Refusal](err)
 	return !refused
 }

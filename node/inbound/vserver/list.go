@@ -5,6 +5,9 @@ import (
 	"slices"
 )
 
+// This file has the machinery of the ordered lists that decide each SMTP command. The lists themselves are in order.go.
+// rules holds the settings of a virtual server, and a denial is a refusal.
+
 // These names of settings are needed in several places.
 const (
 	settingRelay             = "relay"
@@ -14,11 +17,13 @@ const (
 	settingPrecheck = "precheck"
 )
 
-// entry is the part that one setting has in the answer to a command. T is the client as the command knows it.
+// entry is one step in the decision on a command, and usually applies one setting. T is arrival before the greeting,
+// and *session afterwards.
 type entry[T any] struct {
-	// setting is the name as users write it. A refusal may carry a more exact one, such as "checks[2]".
+	// setting is the setting's name as users write it. A refusal may carry a more exact one, such as "checks[2]".
 	setting string
-	// isSet says whether the rules need the entry. An entry must pass if its setting is not set.
+	// isSet is false if the rules do not use the setting, so that the entry can be skipped. The entry must then pass
+	// even if it is called.
 	isSet bool
 	// decide returns nil to pass the command on to the next entry, or the refusal. An entry that
 	// lacks an answer of DNS or of the directory refuses temporarily.
@@ -28,7 +33,8 @@ type entry[T any] struct {
 // list has the entries of one command, in the order in which they decide.
 type list[T any] []entry[T]
 
-// decide returns the first refusal, which then names its setting.
+// decide runs the entries until one refuses, and returns that refusal with the name of its setting. It returns nil if
+// all pass.
 func (l list[T]) decide(client T, r *rules) error {
 	for i := range l {
 		if err := l[i].decide(client, r); err != nil {
@@ -38,12 +44,13 @@ func (l list[T]) decide(client T, r *rules) error {
 	return nil
 }
 
+// withoutUnset returns a copy without the entries whose settings are not set, so that these cost nothing.
 func (l list[T]) withoutUnset() list[T] {
 	return slices.DeleteFunc(slices.Clone(l), func(e entry[T]) bool { return !e.isSet })
 }
 
-// bySetting names the setting of a refusal that names none yet. A directory that does not answer is
-// not the fault of the setting that has asked it.
+// bySetting writes the name of a setting into a denial that names none yet, and returns err. A failed directory lookup
+// gets no name, because it is not the fault of the setting that needed the lookup.
 func bySetting(setting string, err error) error {
 	d, ok := errors.AsType[*denial](err)
 	if ok && d.setting == "" && d.reason != reasonDirectory {
@@ -52,17 +59,19 @@ func bySetting(setting string, err error) error {
 	return err
 }
 
-// order has the list of each command.
+// order has the list of each step of the dialogue. data decides on the DATA command, and content decides just before
+// the content is read.
 type order struct {
 	connect                   list[arrival]
 	mail, rcpt, data, content list[*session]
 }
 
-// newOrder has all entries, also those whose settings are not set.
+// newOrder returns the lists with all entries, also those whose settings are not set.
 func newOrder(r *rules) order {
 	return order{connect: connectOrder(r), mail: mailOrder(r), rcpt: rcptOrder(r), data: dataOrder(r), content: contentOrder(r)}
 }
 
+// withoutUnset returns the lists without the entries whose settings are not set.
 func (o order) withoutUnset() order {
 	return order{
 		connect: o.connect.withoutUnset(),
@@ -73,8 +82,9 @@ func (o order) withoutUnset() order {
 	}
 }
 
-// order returns the lists for the open transaction. If the rules have changed since MAIL, it meets
-// all entries, because it finishes the checks, mail rules and block lists that it has begun.
+// order returns the lists for the open transaction. r has the present rules. If they have changed since MAIL, the full
+// lists are returned, because the transaction must finish the checks, mail rules and block lists that it has begun,
+// even if they are no longer set.
 func (s *session) order(r *rules) *order {
 	if s.openedWith != r {
 		return &r.fullOrder

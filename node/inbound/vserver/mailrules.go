@@ -8,15 +8,23 @@ import (
 	"github.com/postroad/postroad/node/mail/draft"
 )
 
-// ruleRun is a transaction that a mail rule may still refuse.
+// This file applies the organisation's MailRule objects that refuse mail. A rule is asked at MAIL, at each RCPT and at
+// the end of the content, so that it refuses as early as its condition can be decided. Rules with other actions run
+// after the message is accepted.
+
+// ruleRun is one transaction on its way through the mail rules.
 type ruleRun struct {
-	rules        mailrule.Rules // that may match its sender and client
-	message      mailrule.Message
-	needsContent bool // the content decides for a recipient
+	// rules are the rules that may still match, given the sender and the client.
+	rules mailrule.Rules
+	// message has the facts that the rules' conditions compare.
+	message mailrule.Message
+	// needsContent is true if a rule is undecided for some recipient until the content has come.
+	needsContent bool
 }
 
-// applyRulesAtMail asks the mail rules about a new transaction. Mail from another node or back from a
-// scanner was asked about when it entered the organisation, and its client is not its sender.
+// applyRulesAtMail selects the rules that may match a new transaction, and refuses it if one matches whoever the
+// recipients will be. Mail from another node of the cluster or back from a content scanner is exempt: it met the rules
+// when it entered the organisation.
 func (s *session) applyRulesAtMail(r *rules) error {
 	if len(r.mailRules) == 0 || s.client.isNode || s.env.Scanned {
 		return nil
@@ -24,47 +32,51 @@ func (s *session) applyRulesAtMail(r *rules) error {
 	s.env.Screened = r.mailRules.Revision()
 	run := &ruleRun{message: mailrule.Message{Node: r.serverName, VirtualServer: s.v.name, Envelope: s.env, Directory: s.v.deps.Directory}}
 	run.message.Unknown = s.v.unknownFields
-	if run.rules = r.mailRules.Narrow(&run.message, time.Now()); len(run.rules) > 0 {
+	run.rules = r.mailRules.Narrow(&run.message, time.Now())
+	if len(run.rules) > 0 {
 		s.ruleRun = run
 	}
 	return ruleDenial(run.rules.RefusingAll(&run.message))
 }
 
-// applyRulesAtRcpt asks them about a recipient.
+// applyRulesAtRcpt refuses a recipient that a rule matches, and notes whether a rule needs the content to decide.
 func (s *session) applyRulesAtRcpt(*rules) error {
 	run := s.ruleRun
 	if run == nil {
 		return nil
 	}
-	run.message.Recipient, run.message.LookupErr = s.rcpt.Address, nil
-	rule, open := run.rules.Refusing(&run.message)
+	run.message.Recipient = s.rcpt.Address
+	run.message.LookupErr = nil
+	rule, undecided := run.rules.Refusing(&run.message)
 	if err := run.message.LookupErr; err != nil {
 		return denyDirectoryDown(err)
 	}
-	run.needsContent = run.needsContent || open
+	run.needsContent = run.needsContent || undecided
 	return ruleDenial(rule)
 }
 
-// applyRulesToContent asks them about the whole message. SMTP has one reply for all recipients, so a
-// rule that matches one of them refuses it for all.
+// applyRulesToContent is the content step that asks the rules again, now with the header and the size. SMTP has one
+// reply for all recipients, so a rule that matches one of them refuses the message for all.
 func (s *session) applyRulesToContent(_ *mail.Submission, d *draft.Draft) error {
 	m := &s.ruleRun.message
 	m.Content = &mailrule.Content{Header: d.Header, MessageID: messageIDOf(d.Header), Size: d.Size()}
 	for _, to := range s.env.Recipients {
-		m.Recipient, m.LookupErr = to.Address, nil
+		m.Recipient = to.Address
+		m.LookupErr = nil
 		rule, _ := s.ruleRun.rules.Refusing(m)
 		if m.LookupErr != nil {
 			return denyDirectoryDown(m.LookupErr)
 		}
 		if rule != nil {
-			s.env.MessageID = m.Content.MessageID // for tracking
+			s.env.MessageID = m.Content.MessageID // Message tracking finds the refusal by it.
 			return ruleDenial(rule)
 		}
 	}
 	return nil
 }
 
-// fieldLimitStep refuses a message whose header the mail rules would take too long to search.
+// fieldLimitStep returns the content step that refuses a message whose header the mail rules would take too long to
+// search.
 func fieldLimitStep(limits mailrule.FieldLimits) contentStep {
 	return func(_ *mail.Submission, d *draft.Draft) error {
 		if name, limit := limits.Exceeded(d.Header); limit > 0 {
@@ -75,6 +87,7 @@ func fieldLimitStep(limits mailrule.FieldLimits) contentStep {
 	}
 }
 
+// ruleDenial returns the refusal that a rule gives, or nil if rule is nil.
 func ruleDenial(rule *mailrule.Rule) error {
 	if rule == nil {
 		return nil
@@ -83,5 +96,5 @@ func ruleDenial(rule *mailrule.Rule) error {
 	return bySetting(RuleSetting(rule.Name), deny(reasonRule, r.Code, r.Status, "%s", r.Lines[0]))
 }
 
-// RuleSetting is the setting that the refusal of a mail rule names.
+// RuleSetting returns the name by which logs and message tracking call a mail rule that has refused.
 func RuleSetting(name string) string { return "MailRule " + name }

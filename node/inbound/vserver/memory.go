@@ -8,21 +8,27 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
-// A transaction claims memory for each further group of recipients. The first group is free.
+// This file charges long lists of recipients and large headers to the node's memory budget, so that clients cannot
+// exhaust its memory.
+
+// A transaction claims memory for each group of recipients after the first. recipientGroup is the size of a group, and
+// recipientMemory is the octets that are claimed for each recipient.
 const (
 	recipientGroup  = 256
 	recipientMemory = 1 << 10
 )
 
-// claimMemory adds to the memory of this transaction, which Reset gives back.
+// claimMemory adds octets to the transaction's claim, or fails if the budget has no room. Clients that are neither
+// signed in nor trusted draw on a separate share, in which each address is limited too.
 func (s *session) claimMemory(octets int64) (err error) {
 	if s.memory != nil {
 		return s.memory.Grow(octets)
 	}
-	share, owner := budget.SignedIn, ""
+	share := budget.SignedIn
+	owner := ""
 	if s.client.isStranger() && !s.trusted {
 		share = budget.Strangers
-		if s.conn.Request() == nil { // a request of the mail API has a claim in its client's name already
+		if s.conn.Request() == nil { // A request of the mail API has a claim in its client's name already.
 			owner = s.client.ip.String()
 		}
 	}
@@ -30,14 +36,16 @@ func (s *session) claimMemory(octets int64) (err error) {
 	return err
 }
 
+// releaseMemory gives the transaction's claim back, if it has one.
 func (s *session) releaseMemory() {
 	s.memory.Release()
 	s.memory = nil
 	s.paidGroups = 0
 }
 
-// roomForRecipient lets a client send the message to the recipients so far, and to the rest in another
-// transaction (RFC 5321 section 4.5.3.1.10).
+// roomForRecipient is the entry of rcptOrder that claims memory when a recipient begins a new group. If there is none,
+// the reply makes the client send the message to the recipients so far, and to the rest in another transaction (RFC
+// 5321 section 4.5.3.1.10). Other nodes of the cluster are exempt.
 func (s *session) roomForRecipient(*rules) error {
 	have := len(s.env.Recipients)
 	if s.client.isNode || have < recipientGroup*(s.paidGroups+1) {
@@ -50,7 +58,8 @@ func (s *session) roomForRecipient(*rules) error {
 	return nil
 }
 
-// withHeaderMemory is the content of a message whose header will be held in memory.
+// withHeaderMemory wraps the content of a message whose header will be held in memory. The reader claims memory as a
+// large header passes through it, and fails with a temporary refusal if there is none.
 func (s *session) withHeaderMemory(content io.Reader) io.Reader {
 	return header.NewMeter(func(octets int64) error {
 		if s.claimMemory(octets) != nil {

@@ -7,8 +7,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// metrics are those of all virtual servers of a node. Their labels are bounded
-// by the configuration and the reasons in replies.go.
+// This file has the Prometheus metrics of the virtual servers, and the function refuse, which logs and counts a
+// refusal.
+
+// metrics has the counters that all virtual servers of a node share. The values of their labels are bounded by the
+// configuration and by the reasons in replies.go.
 type metrics struct {
 	refused *prometheus.CounterVec
 	replies *prometheus.CounterVec
@@ -16,6 +19,7 @@ type metrics struct {
 	authenticated *prometheus.CounterVec
 }
 
+// newMetrics makes the counters. Unless r is nil, it registers them together with the collectors that read s.
 func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 	m := &metrics{refused: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "postroad_smtp_refused_total", Help: "Connections, senders, recipients and messages refused, by reason.",
@@ -32,15 +36,19 @@ func newMetrics(s *Set, r prometheus.Registerer) *metrics {
 	return m
 }
 
-// refuse counts and logs a refusal; it returns err for the engine. The words
-// are the same for all reasons, so that one search finds them.
+// refuse logs and counts a refusal of this virtual server, and returns err for the protocol engine. While the node's
+// configuration may be out of date, the line is marked as provisional, because the engine then makes every refusal
+// temporary.
 func (v *virtual) refuse(log *zap.Logger, event string, err error, fields ...zap.Field) error {
 	if v.deps.Provisional() {
-		log = log.With(zap.Bool("provisional", true)) // the client gets a temporary code
+		log = log.With(zap.Bool("provisional", true))
 	}
 	return v.metrics.refuse(v.name, log, event, err, fields...)
 }
 
+// refuse logs a refusal as the given event, and returns err. A denial is also counted by its reason, and all denials
+// are logged with the same keys, so that one search finds them. A temporary denial with a cause, such as a failed
+// lookup, is a warning.
 func (m *metrics) refuse(virtualServer string, log *zap.Logger, event string, err error, fields ...zap.Field) error {
 	d, ok := errors.AsType[*denial](err)
 	if !ok {
@@ -48,7 +56,7 @@ func (m *metrics) refuse(virtualServer string, log *zap.Logger, event string, er
 		return err
 	}
 	m.refused.WithLabelValues(virtualServer, d.reason).Inc()
-	if !log.Core().Enabled(zap.WarnLevel) { // as in a replay
+	if !log.Core().Enabled(zap.WarnLevel) { // A replay logs nothing, and need not build the fields.
 		return err
 	}
 	fields = append(fields, zap.String("reason", d.reason), zap.Int("code", d.Code), zap.Error(err))
@@ -69,11 +77,13 @@ func (m *metrics) refuse(virtualServer string, log *zap.Logger, event string, er
 	return err
 }
 
-// setCollector reports what runs.
+// setCollector reports the state and the open connections of each virtual server when metrics are scraped.
 type setCollector struct{ s *Set }
 
+// Describe implements prometheus.Collector.
 func (c setCollector) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeByCollect(c, ch) }
 
+// Collect implements prometheus.Collector.
 func (c setCollector) Collect(ch chan<- prometheus.Metric) {
 	connections := prometheus.NewDesc("postroad_smtp_connections", "Open connections from SMTP clients.", []string{"virtual_server"}, nil)
 	state := prometheus.NewDesc("postroad_virtual_server_state", "1 for the virtual server's current state: running, paused, stopped, degraded or failed.",

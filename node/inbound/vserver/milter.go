@@ -16,11 +16,17 @@ import (
 	"github.com/postroad/postroad/node/mail/header"
 )
 
-// errDiscarded ends a message whose client is told that it was accepted.
+// This file shows SMTP transactions to a virtual server's milters, which are mail filters that speak Sendmail's
+// protocol, such as rspamd or OpenDKIM. Package milter speaks the protocol. Mail from a node, which is another server
+// of this cluster, meets no milter.
+
+// errDiscarded is returned by a content step that drops the message. The client is told that the message was accepted.
 var errDiscarded = errors.New("discarded by a milter or a check")
 
-// milterMail begins a transaction with the milters, if it has any. They hear of the connection
-// only now: before STARTTLS and AUTH a node looks like anybody else, and it must never wait for one.
+// milterMail is the entry of mailOrder that begins a transaction with the milters. They hear of the connection only
+// now, because before STARTTLS and AUTH a node looks like any other client, and it must never wait for a milter. The
+// connections to the milters are reused while the milters and the client's details stay the same. A message that a
+// message filter has caught meets no milter.
 func (s *session) milterMail(r *rules) error {
 	filters := s.v.deps.Milters.Of(r.guid)
 	if len(filters) == 0 || s.client.isNode || s.filter != nil {
@@ -31,7 +37,7 @@ func (s *session) milterMail(r *rules) error {
 		s.closeMilters()
 		s.milters = milter.NewSession(s.conn.Context(), filters, c)
 	}
-	s.env.ID = newID()
+	s.env.ID = newID() // Milters get the queue ID before the spool would assign one.
 	opts := s.mail.options
 	author := ""
 	if opts.Auth != nil {
@@ -40,6 +46,7 @@ func (s *session) milterMail(r *rules) error {
 	return milterDenial(s.milters.Mail(s.env, opts.Size, author))
 }
 
+// closeMilters closes the session's connections to the milters, if it has any.
 func (s *session) closeMilters() {
 	if s.milters != nil {
 		s.milters.Close()
@@ -47,6 +54,8 @@ func (s *session) closeMilters() {
 	}
 }
 
+// milterClient describes the client for milters and policy services. It may look up the client's name and verify its
+// certificate.
 func (s *session) milterClient(r *rules) milter.Client {
 	name, err := s.client.host.name()
 	state, _ := s.conn.TLSConnectionState()
@@ -57,8 +66,9 @@ func (s *session) milterClient(r *rules) milter.Client {
 	if s.certNames == nil {
 		s.certNames = commonNames(state.PeerCertificates, s.v.deps.ClientRoots)
 	}
-	c.Subject, c.Issuer = s.certNames.subject, s.certNames.issuer
-	remote, _ := netip.ParseAddrPort(s.conn.RemoteAddr().String()) // zero if it is no IP connection
+	c.Subject = s.certNames.subject
+	c.Issuer = s.certNames.issuer
+	remote, _ := netip.ParseAddrPort(s.conn.RemoteAddr().String()) // The port is 0 if this is no IP connection.
 	c.Address = netip.AddrPortFrom(s.client.ip, remote.Port())
 	c.Local, _ = netip.ParseAddrPort(s.conn.LocalAddr().String())
 	if s.client.account != "" {
@@ -67,11 +77,12 @@ func (s *session) milterClient(r *rules) milter.Client {
 	return c
 }
 
-// certificateNames is what a client's certificate proves; both names are empty if it proves nothing.
+// certificateNames has the common names in a client's verified certificate. Both are empty if the client has shown none
+// that can be verified.
 type certificateNames struct{ subject, issuer string }
 
-// commonNames verifies a client's chain, which the handshake has not done. Filters grant rights by
-// these names, and anybody can make a certificate with any name.
+// commonNames verifies a client's chain, which the handshake has not done, and returns its names. The result is never
+// nil. Milters grant rights by these names, and anybody can make a certificate with any name.
 func commonNames(chain []*x509.Certificate, roots *x509.CertPool) *certificateNames {
 	if len(chain) == 0 {
 		return &certificateNames{}
@@ -86,6 +97,7 @@ func commonNames(chain []*x509.Certificate, roots *x509.CertPool) *certificateNa
 	return &certificateNames{chain[0].Subject.CommonName, chain[0].Issuer.CommonName}
 }
 
+// milterRcpt is the entry of rcptOrder that asks the milters about a recipient.
 func (s *session) milterRcpt(*rules) error {
 	if s.milters == nil {
 		return nil
@@ -93,7 +105,7 @@ func (s *session) milterRcpt(*rules) error {
 	return milterDenial(s.milters.Rcpt(s.rcpt.Recipient))
 }
 
-// tellMiltersOfRefusal lets the milters hear of a recipient that was refused before their turn.
+// tellMiltersOfRefusal tells the milters of a recipient that was refused before they were asked.
 func (s *session) tellMiltersOfRefusal(to mail.Address, refused error) {
 	d, ok := errors.AsType[*denial](refused)
 	if !ok || s.milters == nil {
@@ -106,14 +118,17 @@ func (s *session) tellMiltersOfRefusal(to mail.Address, refused error) {
 	s.milters.Refused(to, mail.Status{Class: uint16(code[0]), Subject: uint16(code[1]), Detail: uint16(code[2])}, d.Message)
 }
 
-// milterContent is the last step. Milters may sign, so all our changes come before them.
+// milterContent is the content step that shows the message to the milters. It is the last step, because a milter may
+// sign the message.
 func (s *session) milterContent(sub *mail.Submission, d *draft.Draft) (err error) {
 	r := s.rules()
 	s.removedByMilters, err = s.v.deps.runMilters(s.milters, sub, d, func(a mail.Address) error { return s.vetAddedRecipient(r, a) })
 	return err
 }
 
-// runMilters shows the milters a message, makes their changes, and returns the recipients that they have removed.
+// runMilters shows a message to the milters, applies their changes to the draft and the envelope, and returns the
+// recipients that they have removed. It returns errDiscarded if a milter drops the message. mayAdd, which may be nil,
+// judges each recipient that a milter adds.
 func (deps *Deps) runMilters(milters *milter.Session, sub *mail.Submission, d *draft.Draft, mayAdd func(mail.Address) error) ([]mail.Recipient, error) {
 	e := sub.Envelope
 	sub.ID = e.ID
@@ -125,7 +140,9 @@ func (deps *Deps) runMilters(milters *milter.Session, sub *mail.Submission, d *d
 	if v.Refusal != nil {
 		return nil, milterDenial(v.Refusal)
 	}
-	e.Origin, e.Size, e.MessageID = cmp.Or(e.Origin, e.ID), d.Size(), messageIDOf(d.Header)
+	e.Origin = cmp.Or(e.Origin, e.ID)
+	e.Size = d.Size()
+	e.MessageID = messageIDOf(d.Header)
 	if v.Discard != "" {
 		if err := deps.NoteDiscarded(e, e.Recipients, v.Discard, nil); err != nil {
 			return nil, denyEventsNotStored(err)
@@ -134,14 +151,18 @@ func (deps *Deps) runMilters(milters *milter.Session, sub *mail.Submission, d *d
 		return nil, errDiscarded
 	}
 	removed := removedRecipients(e.Recipients, m.Recipients)
-	e.From, e.Recipients, sub.Above = m.From, m.Recipients, m.Above
+	e.From = m.From
+	e.Recipients = m.Recipients
+	sub.Above = m.Above
 	if e.Quarantine != "" && v.Quarantine != "" {
-		e.Quarantine += "; " // who thaws it has to know of both
+		e.Quarantine += "; " // The administrator who releases the message needs both reasons.
 	}
 	e.Quarantine += v.Quarantine
 	return removed, nil
 }
 
+// submitRemaining stores the message for the recipients that the milters have left, and records those that they have
+// removed.
 func (s *session) submitRemaining(sub *mail.Submission, content io.Reader) error {
 	if len(s.removedByMilters) == 0 {
 		return s.submit(sub, content)
@@ -149,7 +170,8 @@ func (s *session) submitRemaining(sub *mail.Submission, content io.Reader) error
 	return s.v.deps.submitWithRemovalEvents(s.removedByMilters, sub, func() error { return s.submit(sub, content) })
 }
 
-// submitWithRemovalEvents submits a message, with the events about recipients that milters have removed in the same batch.
+// submitWithRemovalEvents calls submit so that the webhook events about removed recipients are stored in one write with
+// the message. After that it tells message tracking of them.
 func (deps *Deps) submitWithRemovalEvents(removed []mail.Recipient, sub *mail.Submission, submit func() error) error {
 	const why = "removed by a milter"
 	err := deps.NoteDiscarded(sub.Envelope, removed, why, func(notes []mail.SpoolNote) error {
@@ -162,18 +184,15 @@ func (deps *Deps) submitWithRemovalEvents(removed []mail.Recipient, sub *mail.Su
 	return err
 }
 
-// denyEventsNotStored defers a message that would be discarded without its events.
-func denyEventsNotStored(err error) error {
-	d := deny(reasonContent, 451, mail.Status{Class: 4, Subject: 3}, "Message could not be stored, try again later")
-	d.cause = err
-	return d
-}
-
-// completeHeader adds and removes the fields that acceptance would.
+// completeHeader removes and adds the header fields that storing the message would, so that milters see and sign the
+// final header. sub.Original means that the client has written the message, and sub.Complete that missing fields may be
+// added.
 func completeHeader(sub *mail.Submission, d *draft.Draft) {
 	if sub.Original {
 		d.Header = slices.DeleteFunc(d.Header, func(f header.RawField) bool {
-			return f.Is("Bcc") || f.Is("Resent-Bcc") || f.Is("Return-Path") || f.Is("Content-Length")
+			namesBlindCopies := f.Is("Bcc") || f.Is("Resent-Bcc")
+			belongsToMailbox := f.Is("Return-Path") || f.Is("Content-Length")
+			return namesBlindCopies || belongsToMailbox
 		})
 	}
 	add := func(name, value string) {
@@ -188,7 +207,7 @@ func completeHeader(sub *mail.Submission, d *draft.Draft) {
 	}
 }
 
-// removedRecipients are the recipients of before that after lacks.
+// removedRecipients returns the recipients of before whose addresses are not in after.
 func removedRecipients(before, after []mail.Recipient) []mail.Recipient {
 	kept := make(map[mail.Address]bool, len(after))
 	for _, r := range after {
@@ -197,7 +216,8 @@ func removedRecipients(before, after []mail.Recipient) []mail.Recipient {
 	return slices.DeleteFunc(slices.Clone(before), func(r mail.Recipient) bool { return kept[r.Address] })
 }
 
-// vetAddedRecipient refuses a recipient of ours who does not exist. A milter may relay, as a node may.
+// vetAddedRecipient returns an error if a milter adds an address in our domains that no recipient has. The address is
+// judged as if a node had sent it, because a milter may relay.
 func (s *session) vetAddedRecipient(r *rules, a mail.Address) error {
 	if d, ok := errors.AsType[*denial](r.accept(s.v.deps.Directory, client{isNode: true}, a)); ok && d.reason == reasonUnknown {
 		return errors.New(d.Message)
@@ -205,6 +225,7 @@ func (s *session) vetAddedRecipient(r *rules, a mail.Address) error {
 	return nil
 }
 
+// milterDenial turns a milter's refusal into the reply for the client. It returns nil for nil.
 func milterDenial(r *milter.Refusal) error {
 	if r == nil {
 		return nil
@@ -213,20 +234,8 @@ func milterDenial(r *milter.Refusal) error {
 	d.milter = r.Milter
 	d.setting = "milters[" + r.Milter + "]"
 	if r.Cause != nil {
-		d.reason, d.cause = reasonMilterDown, r.Cause
+		d.reason = reasonMilterDown
+		d.cause = r.Cause
 	}
 	return d
-}
-
-// withMilters adds the filters that fail to the status of a virtual server that listens.
-func (st Status) withMilters(set *milter.Set) Status {
-	reasons, since := set.Faults(st.Name)
-	if len(reasons) == 0 || st.State != StateRunning && st.State != StateDegraded {
-		return st
-	}
-	if st.Reason != "" {
-		reasons = slices.Insert(reasons, 0, st.Reason)
-	}
-	st.State, st.Reason, st.Since = StateDegraded, strings.Join(reasons, "; "), since
-	return st
 }

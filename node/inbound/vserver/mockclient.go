@@ -17,7 +17,12 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Question is a message to one recipient. A fact with the zero value is open.
+// This file plays the client in the simulated dialogues of `postroadctl route explain` (inquiry.go). The real protocol
+// engine and session answer it, in a Rehearsal. A fact is open if the administrator's question does not give it. Where
+// an open fact matters, the code calls suppose with a yes-or-no question. The answer comes from a script, and the
+// inquiry repeats the dialogue until it has seen both answers.
+
+// Question describes a message to one recipient. A field with the zero value is an open fact.
 type Question struct {
 	Client netip.Addr
 	Hello  string
@@ -39,14 +44,16 @@ const (
 	anySender = "anybody@sender.invalid"
 )
 
-// mockClient holds the dialogue of a question with a rehearsed virtual server.
+// mockClient holds the dialogues for one question with one virtual server.
 type mockClient struct {
 	*Rehearsal
 	q        Question
 	supposed *suppositions
-	step     Step
+	// step is how far the present dialogue has come.
+	step Step
 }
 
+// newMockClient prepares a rehearsal in which suppositions take the place of DNS and of all open facts.
 func newMockClient(settings directory.VirtualServer, deps Deps, q Question) *mockClient {
 	c := &mockClient{q: q, supposed: &suppositions{}}
 	deps.Resolver = supposedDNS{c.supposed}
@@ -55,13 +62,14 @@ func newMockClient(settings directory.VirtualServer, deps Deps, q Question) *moc
 		r.filters.supposed = c.supposed
 		r.sender.supposed = c.supposed
 	})
-	c.spec = settings // with its rate limits
+	c.spec = settings // The rehearsal has removed the rate limits from its copy, and refusedElsewhere needs them.
 	c.v.supposed = c.supposed
 	return c
 }
 
-// wrapPrecheck lets the node's precheck answer only if it has all that it needs. Restrictions judge the
-// account as well as the sender.
+// wrapPrecheck wraps the node's precheck, which tells whether mail for a recipient could only bounce. The real one
+// answers only if it exists and has the facts that it needs, and otherwise its answer is supposed. Restrictions on
+// senders judge the account as well as the address.
 func (c *mockClient) wrapPrecheck(own func(*mail.Envelope, int64) Precheck) func(*mail.Envelope, int64) Precheck {
 	return func(e *mail.Envelope, size int64) Precheck {
 		switch {
@@ -76,7 +84,8 @@ func (c *mockClient) wrapPrecheck(own func(*mail.Envelope, int64) Precheck) func
 	}
 }
 
-// talk holds one dialogue, and returns its end and the suppositions that it has needed.
+// talk holds one dialogue in which the first suppositions get the answers in script. It returns the outcome and all
+// suppositions that were made. A reply whose real text cannot be known is left empty.
 func (c *mockClient) talk(ctx context.Context, script []bool) (Prospect, []supposition) {
 	*c.supposed = suppositions{script: script, answers: map[any]bool{}, actions: map[string]bool{}}
 	c.leaveOpen(c.q.unknownFields()...)
@@ -92,12 +101,14 @@ func (c *mockClient) talk(ctx context.Context, script []bool) (Prospect, []suppo
 	return Prospect{Obstacles: []Obstacle{{Refusal: *refused, Step: c.step}}}, c.supposed.asked
 }
 
+// leaveOpen marks fields of the filter language as unknown for the present dialogue.
 func (c *mockClient) leaveOpen(fields ...filter.Field) {
 	c.supposed.unknownFields = append(c.supposed.unknownFields, fields...)
 	c.v.unknownFields = c.supposed.unknownFields
 }
 
-// runDialogue returns nil if the message is accepted.
+// runDialogue goes from the connection to the end of the content. It returns the first refusal, or nil if the message
+// is accepted.
 func (c *mockClient) runDialogue(ctx context.Context) *Refusal {
 	c.step = AtConnect
 	if refused := c.connect(ctx); refused != nil {
@@ -123,9 +134,11 @@ func (c *mockClient) runDialogue(ctx context.Context) *Refusal {
 	return c.content(s)
 }
 
-// connect also does what the socket does before a virtual server sees a client.
+// connect opens the connection and sends HELO. It first repeats the decisions that a real socket makes before the
+// virtual server sees a client.
 func (c *mockClient) connect(ctx context.Context) *Refusal {
-	r, spec := c.v.rules.Load(), c.spec.Spec
+	r := c.v.rules.Load()
+	spec := c.spec.Spec
 	if spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED {
 		return refusalBy("state", denyNotRunning())
 	}
@@ -152,7 +165,8 @@ func (c *mockClient) connect(ctx context.Context) *Refusal {
 	return nil
 }
 
-// binding chooses the binding to which the client connects. Only message filters tell them apart.
+// binding chooses the listening address to which the client connects. Only message filters tell bindings apart, so the
+// choice is between the first binding and one that differs from it in being filtered.
 func (c *mockClient) binding() string {
 	all := directory.Bindings(c.spec.Spec)
 	if len(all) == 0 {
@@ -166,26 +180,29 @@ func (c *mockClient) binding() string {
 	return all[0]
 }
 
-// identify stands for STARTTLS and AUTH. The way in which a client signs in is not judged.
+// identify puts the session into the state that STARTTLS and AUTH would leave, or returns the refusal of the account.
+// The mechanism by which a client signs in is not judged.
 func (c *mockClient) identify(s *session) *Refusal {
-	conf, q, tls := c.v.deps.Directory.Config(), c.q, c.spec.Spec.GetTls()
-	inClear := tls.GetRequired() && !tls.GetImplicit() && c.supposed.suppose("no TLS", FactTLS)
+	tls := c.spec.Spec.GetTls()
+	needsSTARTTLS := tls.GetRequired() && !tls.GetImplicit()
+	inClear := needsSTARTTLS && c.supposed.suppose("no TLS", FactTLS)
 	if !inClear {
 		s.cipher = "TLS"
 	}
-	account, known := conf.Account(q.Account)
+	conf := c.v.deps.Directory.Config()
+	account, known := conf.Account(c.q.Account)
 	switch {
 	case known && account.Spec.GetDisabled():
 		return c.noAccountRefusal()
 	case known:
 		s.loginAs(account)
-	case q.Account != "":
+	case c.q.Account != "":
 		if !c.hasOtherUsers() && c.supposed.suppose("no account", FactAccount) {
 			return c.noAccountRefusal()
 		}
 		c.supposed.unknownUser = true
-		s.login(user{name: q.Account}, credential{})
-	case q.SignedIn || c.maySignIn() && c.supposed.suppose("signed in", FactSignIn):
+		s.login(user{name: c.q.Account}, credential{})
+	case c.q.SignedIn, c.maySignIn() && c.supposed.suppose("signed in", FactSignIn):
 		c.supposed.unknownUser = true
 		c.leaveOpen(filter.Account)
 		s.login(strictestUser(conf), credential{})
@@ -193,23 +210,30 @@ func (c *mockClient) identify(s *session) *Refusal {
 	return nil
 }
 
+// noAccountRefusal returns the refusal of the question's account, which is missing or disabled.
 func (c *mockClient) noAccountRefusal() *Refusal {
 	refused := signInRefusal(reasonCredentials, "there is no enabled Account "+c.q.Account)
 	refused.Setting = "Account " + c.q.Account
 	return refused
 }
 
-// hasOtherUsers reports whether a client without an Account can be signed in.
+// hasOtherUsers reports whether a user without an Account can be signed in, by Dovecot, LDAP or XCLIENT.
 func (c *mockClient) hasOtherUsers() bool {
 	auth := c.spec.Spec.GetAuthentication()
 	return auth.GetDovecotSocket() != "" || auth.GetLdap() != nil || len(c.spec.Spec.GetProtocol().GetXclientNetworks()) > 0
 }
 
+// maySignIn reports whether it is open that the client signs in. A question that gives a client's address and no
+// account means a client that does not.
 func (c *mockClient) maySignIn() bool {
-	return !c.q.Client.IsValid() && (c.hasOtherUsers() || len(c.v.deps.Directory.Config().Accounts()) > 0)
+	if c.q.Client.IsValid() {
+		return false
+	}
+	return c.hasOtherUsers() || len(c.v.deps.Directory.Config().Accounts()) > 0
 }
 
-// strictestUser stands for any user. It has a sendAs list if some Account is limited by one.
+// strictestUser returns the stand-in for a user whom the question does not name. If any Account is limited by a sendAs
+// list, the stand-in gets a list that allows no real address, so that the inquiry meets that refusal.
 func strictestUser(conf *directory.Configuration) user {
 	u := user{name: "unknown"}
 	for _, a := range conf.Accounts() {
@@ -220,39 +244,44 @@ func strictestUser(conf *directory.Configuration) user {
 	return u
 }
 
-// rcpt allows for the rewrite rules that an open fact decides, which the session has left out.
+// rcpt sends RCPT, and returns the refusal or nil. The session skips a rewrite rule whose condition depends on an open
+// fact, so rcpt supposes that rule's effect: another recipient may lift a refusal of the address, and another sender
+// may cause a refusal.
 func (c *mockClient) rcpt(s *session) *Refusal {
 	refused := c.refusalOf(c.dialogue.Rcpt(c.q.Recipient))
 	conf := c.v.deps.Directory.Config()
-	rules := s.arrivalRules(conf)
+	rewrites := s.arrivalRules(conf)
 	to, err := parseRecipient(c.q.Recipient)
-	if rules == nil || err != nil {
+	if rewrites == nil || err != nil {
 		return refused
 	}
-	var ofSender, ofRecipient []string
-	for _, rule := range rules.Apply(rewrite.Arrival, s.beforeContent(conf, s.env, to)).Open {
+
+	// These are the open facts that decide whether the sender or the recipient is rewritten.
+	var senderFacts, recipientFacts []string
+	for _, rule := range rewrites.Apply(rewrite.Arrival, s.beforeContent(conf, s.env, to)).Open {
 		if rule.ChangesSender() {
-			ofSender = union(ofSender, c.supposed.factsOf(rule.Match)...)
+			senderFacts = union(senderFacts, c.supposed.factsOf(rule.Match)...)
 		}
 		if rule.ChangesRecipient(to) {
-			ofRecipient = union(ofRecipient, c.supposed.factsOf(rule.Match)...)
+			recipientFacts = union(recipientFacts, c.supposed.factsOf(rule.Match)...)
 		}
 	}
-	ofAddress := refused != nil && Obstacle{Refusal: *refused}.IsOfRecipient()
-	if ofAddress && ofRecipient != nil && c.supposed.suppose("other recipient", ofRecipient...) {
+	addressRefused := refused != nil && Obstacle{Refusal: *refused}.IsOfRecipient()
+	if addressRefused && recipientFacts != nil && c.supposed.suppose("other recipient", recipientFacts...) {
 		return nil
 	}
-	// The session makes no precheck while it cannot tell the sender, but a real client would leave it no doubt.
-	if refused == nil && s.precheck == nil && ofSender != nil {
+	// The session makes no precheck while it cannot tell the final sender, but with a real client it could tell.
+	if refused == nil && s.precheck == nil && senderFacts != nil {
 		mayFail := c.q.SenderMatters || c.v.deps.Precheck(s.env, c.q.Size).Recipient(to) != nil
-		if mayFail && c.supposed.suppose("other sender", ofSender...) {
+		if mayFail && c.supposed.suppose("other sender", senderFacts...) {
 			return &Refusal{Reason: reasonPermanentFailure, Setting: settingPrecheck}
 		}
 	}
 	return refused
 }
 
-// content takes the steps from DATA on. The question has no content, but may have its size.
+// content takes the steps from DATA on, in the order of a real session. The question has no content, but may give its
+// size.
 func (c *mockClient) content(s *session) *Refusal {
 	if err := s.CheckData(); err != nil {
 		return refusalBy("", err)
@@ -275,7 +304,7 @@ func (c *mockClient) content(s *session) *Refusal {
 	return c.refusedElsewhere(s)
 }
 
-// refusingRule asks the refuse rules that MAIL and RCPT have left undecided.
+// refusingRule returns the first of the mail rules left over from MAIL and RCPT that matches or is supposed to, or nil.
 func (c *mockClient) refusingRule(s *session) *mailrule.Rule {
 	if s.ruleRun == nil {
 		return nil
@@ -286,49 +315,61 @@ func (c *mockClient) refusingRule(s *session) *mailrule.Rule {
 	}
 	for _, rule := range s.ruleRun.rules {
 		verdict := rule.Filter.Judge(m)
-		if verdict == filter.Yes || verdict == filter.Unknown && c.supposed.suppose(rule, c.supposed.factsOf(rule.Filter)...) {
+		if verdict == filter.Yes {
+			return rule
+		}
+		if verdict == filter.Unknown && c.supposed.suppose(rule, c.supposed.factsOf(rule.Filter)...) {
 			return rule
 		}
 	}
 	return nil
 }
 
-// refusedElsewhere supposes the refusals of the settings that a rehearsal does not run.
+// refusedElsewhere supposes the refusals by the settings that a rehearsal does not run: rate limits, sender
+// authentication and milters.
 func (c *mockClient) refusedElsewhere(s *session) *Refusal {
-	spec, supposed := c.spec.Spec, c.supposed
-	metered := slices.ContainsFunc(newRateLimits(spec.GetRateLimits()), func(l rateLimit) bool {
-		return l.Refuses && (l.covers(s) || supposed.lacks(filter.Client) || supposed.unknownUser)
+	spec := c.spec.Spec
+	supposed := c.supposed
+	clientIsOpen := supposed.lacks(filter.Client) || supposed.unknownUser
+	mayBeLimited := slices.ContainsFunc(newRateLimits(spec.GetRateLimits()), func(l rateLimit) bool {
+		mayCover := l.covers(s) || clientIsOpen
+		return l.Refuses && mayCover
 	})
-	onFailure := spec.GetSenderAuthentication().GetOnFailure()
-	enforces := onFailure == directoryv1.SenderFailure_SENDER_FAILURE_REFUSE || onFailure == directoryv1.SenderFailure_SENDER_FAILURE_QUARANTINE
-	switch {
-	case metered && supposed.suppose("rates", FactRates):
+	if mayBeLimited && supposed.suppose("rates", FactRates) {
 		return &Refusal{Setting: "rateLimits"}
-	case enforces && s.client.isStranger() && s.authenticationStep(s.rules()) != nil && supposed.suppose("DMARC", FactDNS, FactContent):
+	}
+	onFailure := spec.GetSenderAuthentication().GetOnFailure()
+	enforcesDMARC := onFailure == directoryv1.SenderFailure_SENDER_FAILURE_REFUSE || onFailure == directoryv1.SenderFailure_SENDER_FAILURE_QUARANTINE
+	mayFailDMARC := enforcesDMARC && s.client.isStranger() && s.authenticationStep(s.rules()) != nil
+	if mayFailDMARC && supposed.suppose("DMARC", FactDNS, FactContent) {
 		return &Refusal{Setting: "senderAuthentication"}
-	case len(spec.GetMilters()) > 0 && supposed.suppose("milters", FactMilters):
+	}
+	if len(spec.GetMilters()) > 0 && supposed.suppose("milters", FactMilters) {
 		return &Refusal{Setting: "milters"}
 	}
 	return nil
 }
 
+// droppedRefusal returns the Refusal for a message that a setting drops while the client is told 250.
 func droppedRefusal(setting, reason string) *Refusal {
 	return &Refusal{Reply: mail.Reply{Code: 250, Lines: []string{"the message is dropped"}}, Reason: reason, Setting: setting}
 }
 
-// refusalBy is a refusal that has not passed through the engine. An empty setting means that of the denial.
+// refusalBy converts err, which must be a denial, to a Refusal without passing it through the protocol engine. If
+// setting is empty, the denial's own is used.
 func refusalBy(setting string, err error) *Refusal {
 	d, _ := errors.AsType[*denial](err)
 	status := mail.Status{Class: uint16(d.EnhancedCode[0]), Subject: uint16(d.EnhancedCode[1]), Detail: uint16(d.EnhancedCode[2])}
 	return &Refusal{Reply: mail.Reply{Code: d.Code, Status: status, Lines: []string{d.Message}}, Reason: d.reason, Setting: cmp.Or(setting, d.setting)}
 }
 
-// supposedPrecheck stands in for the precheck while a fact that it needs is open.
+// supposedPrecheck stands in for the precheck while fact, which the real one needs, is open.
 type supposedPrecheck struct {
 	*suppositions
 	fact string
 }
 
+// Recipient implements Precheck, and supposes whether the recipient fails.
 func (f supposedPrecheck) Recipient(mail.Address) *mail.Outcome {
 	if !f.suppose("precheck", f.fact) {
 		return nil
@@ -336,5 +377,8 @@ func (f supposedPrecheck) Recipient(mail.Address) *mail.Outcome {
 	return new(mail.Fail(mail.StatusNoPermission, supposedText))
 }
 
+// Oversize implements Precheck. The supposition in Recipient covers sizes too.
 func (supposedPrecheck) Oversize(mail.Address, int64) *mail.Outcome { return nil }
-func (supposedPrecheck) Counts() bool                               { return false }
+
+// Counts implements Precheck.
+func (supposedPrecheck) Counts() bool { return false }

@@ -24,7 +24,13 @@ import (
 	"github.com/postroad/postroad/store/safefile"
 )
 
-// oldDialogue is oldDevices without TLS. Loose commands harm nobody, so they need no setting of their own.
+// This file implements the setting oldDevices, which lets printers, scanners and similar clients break the standards in
+// named ways. Each tolerated breach is an allowance, such as old TLS or a sender without a domain. The protocol engine
+// (package smtpd) grants most of them. This file configures it, and reports which devices need or lack an allowance in
+// the log and in `postroadctl top devices`.
+
+// oldDialogue translates the setting oldDevices for the engine, except for TLS. Loose syntax of commands harms nobody,
+// so it is allowed whenever the setting is present.
 func oldDialogue(spec *directoryv1.OldDevices) smtpd.OldDevices {
 	return smtpd.OldDevices{
 		SenderDomain: mail.DomainKey(spec.GetSenderDomain()), RecipientDomain: mail.DomainKey(spec.GetRecipientDomain()),
@@ -32,35 +38,37 @@ func oldDialogue(spec *directoryv1.OldDevices) smtpd.OldDevices {
 	}
 }
 
-// oldDevicesConfig gives the engine's part of oldDevices.
+// oldDevicesConfig translates the whole setting oldDevices for the engine. Old TLS needs an RSA certificate. The
+// virtual server's own are used if one of them is RSA, and otherwise a self-signed one.
 func (v *virtual) oldDevicesConfig(spec *directoryv1.OldDevices, fqdn string, own *certificates, acme []string) (smtpd.OldDevices, error) {
 	old := oldDialogue(spec)
 	if !spec.GetTls() {
 		return old, nil
 	}
-	made, err := selfSigned(filepath.Join(v.deps.Data, "old-devices"), mail.DomainKey(fqdn), time.Now())
+	fallback, err := selfSigned(filepath.Join(v.deps.Data, "old-devices"), mail.DomainKey(fqdn), time.Now())
 	if err != nil {
 		return old, fmt.Errorf("oldDevices.tls: the RSA certificate cannot be stored: %w", err)
 	}
 	old.Certificate = func(hello *tls.ClientHelloInfo) *tls.Certificate {
-		var fit []publicCertificate
+		var withRSA []publicCertificate
 		for _, c := range v.ownCertificates(own, acme) {
 			if _, ok := c.PrivateKey.(*rsa.PrivateKey); ok {
-				fit = append(fit, c)
+				withRSA = append(withRSA, c)
 			}
 		}
-		if len(fit) == 0 {
-			return made
+		if len(withRSA) == 0 {
+			return fallback
 		}
-		return chooseCertificate(fit, hello)
+		return chooseCertificate(withRSA, hello)
 	}
 	return old, nil
 }
 
-// selfSigned gives the RSA certificate that the node has made for a host name. It is kept on disk,
-// because some devices must be told to trust it.
+// selfSigned returns the self-signed RSA certificate for a host name from folder, and makes one if it is missing or has
+// expired. It is kept on disk, because some devices must be told to trust it.
 func selfSigned(folder, name string, now time.Time) (*tls.Certificate, error) {
-	certFile, keyFile := filepath.Join(folder, name+".crt"), filepath.Join(folder, name+".key")
+	certFile := filepath.Join(folder, name+".crt")
+	keyFile := filepath.Join(folder, name+".key")
 	if c, err := tls.LoadX509KeyPair(certFile, keyFile); err == nil && now.Before(c.Leaf.NotAfter) {
 		return &c, nil
 	}
@@ -70,7 +78,7 @@ func selfSigned(folder, name string, now time.Time) (*tls.Certificate, error) {
 	}
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
-		NotBefore: time.Unix(0, 0), NotAfter: now.AddDate(10, 0, 0), // the clock of a device may never have been set
+		NotBefore: time.Unix(0, 0), NotAfter: now.AddDate(10, 0, 0), // The clock of a device may never have been set.
 		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
@@ -92,35 +100,44 @@ func selfSigned(folder, name string, now time.Time) (*tls.Certificate, error) {
 	return &c, err
 }
 
-// withDomains completes the addresses without a domain in the header. A stranger's To and Cc stay, because
-// they would then seem to name somebody of ours.
+// withDomains returns a reader of the content in which header addresses without a domain have got the configured one,
+// and notes the allowances that this has needed. To and Cc are changed only for signed-in users and trusted clients,
+// because other mail would then seem to name one of our recipients.
 func (s *session) withDomains(content io.Reader, old *directoryv1.OldDevices) io.Reader {
 	return rewriteHeader(content, func(field, value string) (string, bool) {
-		domain, used := "", smtpd.NoSenderDomain
-		switch f := strings.ToLower(field); {
-		case f == "from" || f == "sender" || f == "reply-to":
+		var domain string
+		var needed smtpd.Allowances
+		switch strings.ToLower(field) {
+		case "from", "sender", "reply-to":
 			domain = old.GetSenderDomain()
-		case (f == "to" || f == "cc") && s.completesHeader:
-			domain, used = old.GetRecipientDomain(), smtpd.NoRecipientDomain
+			needed = smtpd.NoSenderDomain
+		case "to", "cc":
+			if s.completesHeader {
+				domain = old.GetRecipientDomain()
+				needed = smtpd.NoRecipientDomain
+			}
 		}
 		if domain == "" {
 			return "", false
 		}
 		value = strings.TrimSpace(value)
-		whole := header.Qualify(value, mail.DomainKey(domain))
-		if whole != value {
-			s.headerAllowances |= used
+		qualified := header.Qualify(value, mail.DomainKey(domain))
+		changed := qualified != value
+		if changed {
+			s.headerAllowances |= needed
 		}
-		return whole, whole != value
+		return qualified, changed
 	})
 }
 
-// allowance has the name of an allowance in `top devices`, and the content of oldDevices that gives it.
+// allowance describes one allowance for people. name is its word in `top devices`. setting is the line of oldDevices
+// that grants it, and is empty if it needs no line of its own.
 type allowance struct {
 	smtpd.Allowances
 	name, setting string
 }
 
+// allowances lists all allowances.
 func allowances() []allowance {
 	return []allowance{
 		{smtpd.OldTLS, "tls", "tls: true"},
@@ -132,7 +149,7 @@ func allowances() []allowance {
 	}
 }
 
-// countOldDevice adds a row to `top devices` for each of the allowances.
+// countOldDevice adds counts to the client's row in `top devices` for each allowance in used.
 func (v *virtual) countOldDevice(c *smtpd.Conn, used smtpd.Allowances, counts *trackingv1.TopCounts) {
 	for _, a := range allowances() {
 		if used&a.Allowances != 0 {
@@ -148,7 +165,7 @@ func (s *session) countAllowances() {
 	}
 }
 
-// cureFor says how an administrator lets in a client that lacks an allowance.
+// cureFor returns the advice on how an administrator lets in a client that lacks an allowance, or "" if there is none.
 func (v *virtual) cureFor(lacks smtpd.Allowances) string {
 	if lacks == smtpd.OldTLS && v.rules.Load().oldDevices.GetTls() {
 		return "oldDevices.tls is not enough for this device; turn TLS off in the device, or hide STARTTLS with protocol.without"
@@ -164,15 +181,15 @@ func (v *virtual) cureFor(lacks smtpd.Allowances) string {
 	return ""
 }
 
-// logOldDeviceRefusal logs and counts a client that lacked an allowance.
+// logOldDeviceRefusal logs and counts the refusal of a client that lacks an allowance, with the cure.
 func (v *virtual) logOldDeviceRefusal(c *smtpd.Conn, x smtpd.Exchange) {
 	v.metrics.refused.WithLabelValues(v.name, reasonOldDevice).Inc()
 	v.log.Info("smtp_old_device_refused", zap.Stringer("client", c.RemoteAddr()), zap.String("reason", reasonOldDevice),
 		zap.String("setting", settingOldDevices), zap.String("error", strings.TrimSpace(x.Reply)), zap.String("cure", v.cureFor(x.Lacks)))
 }
 
-// countRefusedDevice adds a refusal to `top devices`: under the allowance that the client lacked, or
-// else under the reply and the step.
+// countRefusedDevice adds a refusal to `top devices`. The row names the allowance that the client lacks, or else the
+// reply and the command.
 func (v *virtual) countRefusedDevice(c *smtpd.Conn, x smtpd.Exchange, e *mail.Event) {
 	if !v.isPossibleDevice(c) {
 		return
@@ -182,19 +199,22 @@ func (v *virtual) countRefusedDevice(c *smtpd.Conn, x smtpd.Exchange, e *mail.Ev
 		v.countOldDevice(c, x.Lacks, counts)
 		return
 	}
-	what := "failed TLS handshake" // the only loss of a client that no allowance would prevent
+	what := "failed TLS handshake" // Only a failed handshake has no reply code.
 	if x.Code != 0 {
 		what = strings.TrimSpace(strconv.Itoa(x.Code)+" "+e.Status) + " at " + e.Command
 	}
 	v.deps.Top(trackingv1.TopTableKind_TOP_TABLE_KIND_DEVICES, c.ClientIP().String()+": "+what, counts)
 }
 
-// isPossibleDevice is false for nodes, and for the strangers on the Internet, whose port scans would hide the devices.
+// isPossibleDevice reports whether the refusals of a client belong in `top devices`. Those of other nodes of the
+// cluster do not. Neither do those of unknown clients on the Internet, whose port scans would hide the devices.
 func (v *virtual) isPossibleDevice(c *smtpd.Conn) bool {
 	if s := sessionOf(c); s != nil && !s.client.isStranger() {
 		return !s.client.isNode
 	}
-	ip, r := c.ClientIP(), v.rules.Load()
-	relays, _ := r.relay.trusts(client{ip: ip})
-	return relays || r.onlyListedClients || ip.IsPrivate() || !ip.IsGlobalUnicast()
+	ip := c.ClientIP()
+	r := v.rules.Load()
+	mayRelay, _ := r.relay.trusts(client{ip: ip})
+	isInternal := ip.IsPrivate() || !ip.IsGlobalUnicast()
+	return mayRelay || r.onlyListedClients || isInternal
 }

@@ -1,13 +1,15 @@
 package vserver
 
-// This file has the order in which the settings of a virtual server decide. The first entry that
-// refuses a command gives the reply. An entry without a name belongs to no setting. An entry that
-// refuses all mail alike must be known to [Set.Readiness] too.
+// This file has the order in which the settings of a virtual server decide each SMTP command. An entry consists of the
+// setting's name, whether the setting is in use, and the function that decides (list.go). The first entry that refuses
+// gives the reply. An entry without a name belongs to no setting, and many of those only prepare later entries. An
+// entry that refuses all mail alike must be known to [Set.Readiness] too.
 
 // always marks an entry that is in its list whatever the virtual server's settings are. Such an
 // entry has a default that refuses, or it reads something that can change without new rules.
 const always = true
 
+// connectOrder returns the entries that decide whether a new connection is greeted.
 func connectOrder(r *rules) list[arrival] {
 	return list[arrival]{
 		{"", always, arrival.needOrganization},
@@ -20,8 +22,9 @@ func connectOrder(r *rules) list[arrival] {
 	}
 }
 
+// mailOrder returns the entries that decide on MAIL. The entries after openTransaction can use the envelope.
+//
 // HELO has no list. As in Postfix, the checks of its name wait for RCPT, where the log can name the mail.
-
 func mailOrder(r *rules) list[*session] {
 	return list[*session]{
 		{"", always, (*session).needRoom},
@@ -50,8 +53,8 @@ func mailOrder(r *rules) list[*session] {
 	}
 }
 
-// rcptOrder refuses to relay before a client can learn whether an address exists. No entry can
-// overrule an earlier one, so no check, rule or milter can open the relay.
+// rcptOrder returns the entries that decide on RCPT. Relaying is refused before a client can learn whether an address
+// exists. No entry can overrule an earlier refusal, so no check, rule or milter can open the relay.
 func rcptOrder(r *rules) list[*session] {
 	return list[*session]{
 		{"relay.only", r.relay.onlyRelayClients, (*session).serveOnlyRelayClients},
@@ -69,14 +72,15 @@ func rcptOrder(r *rules) list[*session] {
 	}
 }
 
+// dataOrder returns the entries that decide on the DATA command.
 func dataOrder(r *rules) list[*session] {
 	return list[*session]{
 		{"checks", len(r.checks) > 0, (*session).checkData},
 	}
 }
 
-// contentOrder decides before the content is read. A client that sends BDAT or uses the mail API
-// has no DATA command, so it meets the checks of that stage here.
+// contentOrder returns the entries that decide just before the content is read. A client that sends BDAT or uses the
+// mail API has no DATA command, so it meets the checks of that stage here.
 func contentOrder(r *rules) list[*session] {
 	return list[*session]{
 		{"rateLimits", len(r.rateLimits) > 0, (*session).limitMessageRate},
@@ -84,8 +88,9 @@ func contentOrder(r *rules) list[*session] {
 	}
 }
 
-// contentSteps are the steps that need the whole message, in their order. They are chosen for each
-// message, because a message without any streams to the spool.
+// contentSteps returns the steps that need the whole message, in their order. They are chosen for each message, because
+// a message without any can stream straight to the spool. Mail from another node of the cluster met them where it
+// entered.
 func (s *session) contentSteps(r *rules) (steps []contentStep) {
 	if s.client.isNode {
 		return nil
@@ -93,7 +98,7 @@ func (s *session) contentSteps(r *rules) (steps []contentStep) {
 	if limits := r.fieldLimits(); len(limits) > 0 && !s.env.Scanned {
 		steps = append(steps, fieldLimitStep(limits))
 	}
-	if step := s.authenticationStep(r); step != nil { // before any change: signatures are of the message as it came
+	if step := s.authenticationStep(r); step != nil { // DKIM must be verified before any step changes the message.
 		steps = append(steps, step)
 	}
 	if s.ruleRun != nil && s.ruleRun.needsContent {
@@ -103,6 +108,7 @@ func (s *session) contentSteps(r *rules) (steps []contentStep) {
 		steps = append(steps, s.checkRun.checkContent)
 	}
 	rewriting := s.rewriteStep()
+	// Directory names alone are no reason to hold the message, because they can also be put in while it streams.
 	if len(steps) > 0 || rewriting != nil || s.milters != nil {
 		steps = append(steps, s.applyDirectoryNames)
 	}

@@ -9,22 +9,29 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-// outboundLog is the protocol log of the connections that a virtual server opens.
+// This file writes the protocol log of outgoing SMTP connections. A virtual server is a listener, but also holds the
+// settings with which its node sends. Delivery publishes the lines of its dialogues on a tap (Deps.Outbound), and each
+// virtual server logs those that carry its name.
+
+// outboundLog is an open log together with the configuration that it was opened with.
 type outboundLog struct {
 	log    *w3clog.Log
 	config w3clog.Config
-	stop   func() // It ends the listening to the tap.
+	// stop ends the subscription to the tap.
+	stop func()
 }
 
-// updateOutboundLog opens, changes or closes the outbound protocol log. After an error the previous
-// log continues.
+// updateOutboundLog opens, replaces or closes the outbound log to match the setting protocolLog. After an error the
+// previous log continues.
 func (v *virtual) updateOutboundLog(l *directoryv1.ProtocolLog) error {
 	if !l.GetEnabled() || !l.GetOutbound() || v.deps.Outbound == nil {
 		v.closeOutbound()
 		return nil
 	}
 	c := logConfig(l, v.deps.Data, v.name)
-	c.Folder, c.Fields, c.Dialogs = filepath.Join(c.Folder, "outbound"), w3clog.DialogFields(), true
+	c.Folder = filepath.Join(c.Folder, "outbound")
+	c.Fields = w3clog.DialogFields()
+	c.Dialogs = true
 	if old := v.outbound.Load(); old != nil && sameLog(old.config, c) {
 		return nil
 	}
@@ -33,17 +40,20 @@ func (v *virtual) updateOutboundLog(l *directoryv1.ProtocolLog) error {
 		return err
 	}
 	v.closeOutbound()
-	v.outbound.Store(&outboundLog{log, c, v.deps.Outbound.Listen(func(l dialog.Line) {
-		if l.VirtualServer == v.name {
+	stop := v.deps.Outbound.Listen(func(line dialog.Line) {
+		if line.VirtualServer == v.name {
+			// This node is the client here, so its own address goes into Client.
 			log.Add(&w3clog.Record{
-				Time: l.Time, Client: l.Local, Local: l.Remote, Server: l.Host,
-				Connection: l.Connection, NextHop: l.NextHop, Event: l.Kind.String(), Text: l.Text,
+				Time: line.Time, Client: line.Local, Local: line.Remote, Server: line.Host,
+				Connection: line.Connection, NextHop: line.NextHop, Event: line.Kind.String(), Text: line.Text,
 			})
 		}
-	})})
+	})
+	v.outbound.Store(&outboundLog{log: log, config: c, stop: stop})
 	return nil
 }
 
+// closeOutbound closes the outbound log, if one is open.
 func (v *virtual) closeOutbound() {
 	if old := v.outbound.Swap(nil); old != nil {
 		old.stop()

@@ -7,28 +7,35 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// oversizeGuard refuses a message at its end if it is too large for the way of every recipient.
-// Printers declare no SIZE, so RCPT could not tell. If one recipient can get the message, it is
-// accepted, because SMTP has a single reply for all of them.
+// oversizeGuard is a reader of a message's content that ends with a refusal, in place of io.EOF, if the message is too
+// large to reach any of its recipients. Printers declare no SIZE, so RCPT could not tell. If one recipient can get the
+// message, it is accepted, because SMTP has a single reply for all of them.
 type oversizeGuard struct {
-	content    io.Reader
-	precheck   Precheck
-	recipients []mail.Address // as the rewrite rules will have them
-	size       int64
+	content io.Reader
+	// precheck knows the size limits on the way to each recipient.
+	precheck Precheck
+	// recipients are the accepted recipients, as rewrite rules will leave them.
+	recipients []mail.Address
+	// size counts the octets that were read.
+	size int64
 }
 
-// wrap returns the content of a transaction, which ends with the refusal if there is one.
+// wrap returns the guard as the reader of content, or content itself if the transaction has no precheck.
 func (g *oversizeGuard) wrap(content io.Reader, f Precheck) io.Reader {
 	if f == nil {
 		return content
 	}
-	g.content, g.precheck, g.size = content, f, 0
+	g.content = content
+	g.precheck = f
+	g.size = 0
 	return g
 }
 
+// Read implements io.Reader.
 func (g *oversizeGuard) Read(p []byte) (int, error) {
 	n, err := g.content.Read(p)
-	if g.size += int64(n); err == io.EOF {
+	g.size += int64(n)
+	if err == io.EOF {
 		err = cmp.Or(g.refusal(), io.EOF)
 	}
 	return n, err
@@ -37,13 +44,15 @@ func (g *oversizeGuard) Read(p []byte) (int, error) {
 // WriteTo implements io.WriterTo, so that the content goes from the receive buffer to the spool without a copy.
 func (g *oversizeGuard) WriteTo(w io.Writer) (int64, error) {
 	n, err := io.Copy(w, g.content)
-	if g.size += n; err != nil {
+	g.size += n
+	if err != nil {
 		return n, err
 	}
 	return n, g.refusal()
 }
 
-// refusal judges the size of the whole content.
+// refusal is called at the end of the content. It returns nil if some recipient can get a message of this size, and
+// otherwise the refusal for the last recipient.
 func (g *oversizeGuard) refusal() (err error) {
 	if g.size <= mail.SizeAlwaysTaken {
 		return nil

@@ -19,16 +19,24 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file asks policy services, which are programs that speak Postfix's policy delegation protocol
+// (check_policy_service), such as postgrey. A check is an entry of a virtual server's setting checks, a checkRun is one
+// transaction on its way through them, and a finding is a check's result.
+
+// defaultPolicyTimeout is that of Postfix.
 const defaultPolicyTimeout = 100 * time.Second
 
 // policyService is a program that a check asks about each recipient or message.
 type policyService struct {
 	policy.Service
-	timeout   time.Duration
+	timeout time.Duration
+	// onFailure is the action when the service cannot be asked. It comes from the setting defaultAction.
 	onFailure access.Action
-	context   string
+	// context is sent as the attribute policy_context.
+	context string
 }
 
+// newPolicyService reads the setting policyService of a check. It returns nil if there is none.
 func newPolicyService(spec *directoryv1.PolicyService) *policyService {
 	if spec == nil {
 		return nil
@@ -41,16 +49,19 @@ func newPolicyService(spec *directoryv1.PolicyService) *policyService {
 	return p
 }
 
-// misconfiguredAction makes the client keep its mail until the administrator has mended the fault.
+// misconfiguredAction returns a temporary refusal, so that the client keeps its mail until the administrator has mended
+// the fault.
 func misconfiguredAction() access.Action {
 	return access.Action{Verb: access.Reject, Code: 451, Status: mail.Status{Class: 4, Subject: 3, Detail: 5}, Text: "Server configuration problem"}
 }
 
-// askPolicy defers the mail after an unknown action even if defaultAction is DUNNO, because the
-// service is working and may have meant a refusal.
+// askPolicy asks the check's service, and returns its action as a finding. If the service fails, onFailure applies. An
+// answer that cannot be understood defers the mail even if onFailure is DUNNO, because the service is working and may
+// have meant a refusal.
 func (run *checkRun) askPolicy(chk *check) finding {
-	s, p := run.s, chk.service
-	if s.v.supposed != nil {
+	s := run.s
+	p := chk.service
+	if s.v.supposed != nil { // `route explain` asks no service, and tries each kind of answer.
 		return s.v.supposed.policy(chk)
 	}
 	request := run.policyRequest(p)
@@ -61,7 +72,8 @@ func (run *checkRun) askPolicy(chk *check) finding {
 		return run.findingFor(chk, a, reasonPolicy)
 	}
 	s.log.Warn("policy_service_failed", zap.String("check", chk.name), zap.String("address", p.Address), zap.Error(err))
-	if a = p.onFailure; errors.Is(err, policy.ErrAction) {
+	a = p.onFailure
+	if errors.Is(err, policy.ErrAction) {
 		a = misconfiguredAction()
 	}
 	f := run.findingFor(chk, a, reasonPolicyDown)
@@ -69,39 +81,53 @@ func (run *checkRun) askPolicy(chk *check) finding {
 	return f
 }
 
-// policyRequest has the attributes of Postfix's SMTPD_POLICY_README. Services expect all of them, also
-// those without a value.
+// policyRequest returns the attributes of Postfix's SMTPD_POLICY_README for the transaction. Services expect all of
+// them, also those without a value.
 func (run *checkRun) policyRequest(p *policyService) policy.Request {
 	s := run.s
 	c := s.milterClient(s.rules())
-	state, recipients, protocol := "RCPT", 0, "SMTP"
-	if run.stage == stageData {
-		state, recipients = "DATA", len(s.env.Recipients)
-	} else if run.stage == stageEnd {
-		state, recipients = "END-OF-MESSAGE", len(s.env.Recipients)
+	state := "RCPT"
+	recipients := 0 // Postfix gives their number only from DATA on.
+	switch run.stage {
+	case stageData:
+		state = "DATA"
+		recipients = len(s.env.Recipients)
+	case stageEnd:
+		state = "END-OF-MESSAGE"
+		recipients = len(s.env.Recipients)
 	}
+	protocol := "SMTP"
 	if s.conn.Extended() {
 		protocol = "ESMTP"
 	}
-	version, cipher, bits := "", "", "0"
-	if c.TLSVersion != 0 {
-		version, cipher, bits = strings.Replace(tls.VersionName(c.TLSVersion), " ", "v", 1), tls.CipherSuiteName(c.Cipher), "256"
-		if strings.Contains(cipher, "_128_") || strings.Contains(cipher, "3DES") {
-			bits = "128"
-		}
-	}
+	version, cipher, bits := describeTLS(c.TLSVersion, c.Cipher)
 	return policy.Request{
 		{"protocol_state", state}, {"protocol_name", protocol},
 		{"client_address", s.client.ip.String()}, {"client_port", strconv.Itoa(int(c.Address.Port()))},
 		{"client_name", cmp.Or(c.Name, "unknown")}, {"reverse_client_name", cmp.Or(s.client.host.reverseName, "unknown")},
 		{"server_address", c.Local.Addr().Unmap().String()}, {"server_port", strconv.Itoa(int(c.Local.Port()))},
-		{"helo_name", c.Helo}, {"sender", s.env.From.String()}, {"recipient", run.Recipient.String()}, {"recipient_count", strconv.Itoa(recipients)},
+		{"helo_name", c.Helo}, {"sender", s.env.From.String()},
+		{"recipient", run.Recipient.String()}, {"recipient_count", strconv.Itoa(recipients)},
 		{"queue_id", ""}, {"instance", run.instance.String()}, {"size", strconv.FormatInt(run.size, 10)}, {"etrn_domain", ""}, {"stress", ""},
 		{"sasl_method", c.Mechanism}, {"sasl_username", s.client.account}, {"sasl_sender", ""},
 		{"ccert_subject", c.Subject}, {"ccert_issuer", c.Issuer}, {"ccert_fingerprint", ""}, {"ccert_pubkey_fingerprint", ""},
 		{"encryption_protocol", version}, {"encryption_cipher", cipher}, {"encryption_keysize", bits},
 		{"policy_context", p.context},
 	}
+}
+
+// describeTLS returns the values of the attributes encryption_protocol, encryption_cipher and encryption_keysize.
+// tlsVersion is 0 for a connection without TLS.
+func describeTLS(tlsVersion, cipherSuite uint16) (version, cipher, bits string) {
+	if tlsVersion == 0 {
+		return "", "", "0"
+	}
+	version = strings.Replace(tls.VersionName(tlsVersion), " ", "v", 1)
+	cipher = tls.CipherSuiteName(cipherSuite)
+	if strings.Contains(cipher, "_128_") || strings.Contains(cipher, "3DES") {
+		return version, cipher, "128"
+	}
+	return version, cipher, "256"
 }
 
 // CheckPolicyService returns nil if a service answers a request about a connection from its own

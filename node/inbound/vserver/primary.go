@@ -9,35 +9,48 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// primaryOf gives the primary address in place of another one of a mailbox. A tag stays where it
-// leads to the same mailbox. utf8 says whether the message may have addresses that are not ASCII.
-func primaryOf(dir Directory, a mail.Address, utf8 bool) (mail.Address, error) {
-	if a.IsZero() || a.Local == "*" {
+// This file implements senderPolicy.usePrimaryAddress, which replaces a sender's alias by the primary address of the
+// same mailbox. A tag is the part after the separator in an address such as ann+news@example.com.
+
+// primaryOf returns the primary address of the mailbox that has the address a. It returns a itself if a is no alias of
+// a mailbox, or if the primary address would need SMTPUTF8 and allowUTF8 is false. A tag is kept if the primary address
+// with that tag leads to the same mailbox.
+func primaryOf(dir Directory, a mail.Address, allowUTF8 bool) (mail.Address, error) {
+	if a.IsZero() || a.Local == "*" { // The local part "*" would find a catch-all.
 		return a, nil
 	}
-	o, key, err := holderOf(dir, a)
-	first, ok := directory.ReplyAddress(o)
-	if err != nil || !ok || o.GetRecipient().GetMailbox() == nil || first.Key() == key {
+	// key is the form in which the directory has the address, which is without the tag unless that is listed too.
+	holder, key, err := holderOf(dir, a)
+	if err != nil {
 		return a, err
 	}
-	if !utf8 && !first.IsASCII() {
-		if first.Domain = mail.DomainKey(first.Domain); !first.IsASCII() {
+	primary, hasPrimary := directory.ReplyAddress(holder)
+	isMailbox := holder.GetRecipient().GetMailbox() != nil
+	if !hasPrimary || !isMailbox || primary.Key() == key {
+		return a, nil
+	}
+	if !allowUTF8 && !primary.IsASCII() {
+		primary.Domain = mail.DomainKey(primary.Domain) // This is the domain's ASCII form.
+		if !primary.IsASCII() {
 			return a, nil
 		}
 	}
-	n := strings.LastIndexByte(key, '@')
-	if key == a.Key() || n >= len(a.Local) {
-		return first, nil
+
+	tagStart := strings.LastIndexByte(key, '@')
+	hasTag := key != a.Key() && tagStart < len(a.Local)
+	if !hasTag {
+		return primary, nil
 	}
-	tagged := mail.Address{Local: first.Local + a.Local[n:], Domain: first.Domain}
-	if _, key, err = holderOf(dir, tagged); key == first.Key() {
+	tagged := mail.Address{Local: primary.Local + a.Local[tagStart:], Domain: primary.Domain}
+	_, taggedKey, err := holderOf(dir, tagged)
+	if taggedKey == primary.Key() {
 		return tagged, err
 	}
-	return first, err
+	return primary, err
 }
 
-// withPrimary gives content with primary addresses in From. A directory that does not answer
-// costs that, not the message.
+// withPrimary returns a reader of the content with primary addresses in its From field. A failed lookup is ignored, so
+// that it cannot cost the message.
 func (s *session) withPrimary(content io.Reader) io.Reader {
 	return rewriteHeader(content, func(field, value string) (string, bool) {
 		if !strings.EqualFold(field, "from") {

@@ -19,19 +19,24 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-// Defaults of a protocol log.
+// This file writes a virtual server's protocol log, which has a line for each SMTP command in the W3C extended format.
+// It also holds Observe, by which the protocol engine reports each command and its reply.
+
+// These are the defaults of the setting protocolLog.
 const (
 	defaultLogKeep = 30
-	defaultLogSize = 20 << 20 // for rotation by size
+	// defaultLogSize is the size at which a file is closed, if the log rotates by size.
+	defaultLogSize = 20 << 20
 )
 
+// defaultLogFields returns the W3C fields of a log whose setting names none.
 func defaultLogFields() []string {
 	return []string{
 		"date", "time", "c-ip", "cs-username", "s-port", "cs-method", "cs-uri-query", "sc-status", "sc-bytes", "cs-bytes", "time-taken",
 	}
 }
 
-// logConfig is what the directory says of the log of a virtual server.
+// logConfig translates the setting protocolLog. data is the node's folder, and name is the virtual server's name.
 func logConfig(l *directoryv1.ProtocolLog, data, name string) w3clog.Config {
 	c := w3clog.Config{
 		Folder:  cmp.Or(l.GetDirectory(), filepath.Join(data, "protocol", name)),
@@ -52,14 +57,14 @@ func logConfig(l *directoryv1.ProtocolLog, data, name string) w3clog.Config {
 	return c
 }
 
+// sameLog reports whether an open log can go on under another configuration.
 func sameLog(a, b w3clog.Config) bool {
-	fields := slices.Equal(a.Fields, b.Fields)
-	a.Fields, b.Fields = nil, nil
-	return fields && a.Folder == b.Folder && a.Rotation == b.Rotation && a.MaxSize == b.MaxSize && a.Keep == b.Keep
+	sameRotation := a.Rotation == b.Rotation && a.MaxSize == b.MaxSize && a.Keep == b.Keep
+	return a.Folder == b.Folder && slices.Equal(a.Fields, b.Fields) && sameRotation
 }
 
-// updateProtocolLogs opens, changes or closes the protocol log. One that cannot be written
-// is a fault, and no reason to refuse mail; the one before goes on.
+// updateProtocolLogs opens, replaces or closes the inbound and the outbound log to match the setting. If a log cannot
+// be opened, the previous one goes on. The error is kept in v.logFault for the status, and is no reason to refuse mail.
 func (v *virtual) updateProtocolLogs(l *directoryv1.ProtocolLog) {
 	v.logFault = v.updateOutboundLog(l)
 	old := v.protocolLog.Load()
@@ -82,7 +87,7 @@ func (v *virtual) updateProtocolLogs(l *directoryv1.ProtocolLog) {
 	v.closeLog(old)
 }
 
-// writeFault is why the open log loses records now.
+// writeFault returns why an open log is losing records now, or nil.
 func (v *virtual) writeFault() (err error) {
 	if l := v.protocolLog.Load(); l != nil {
 		err = l.Fault()
@@ -93,6 +98,7 @@ func (v *virtual) writeFault() (err error) {
 	return err
 }
 
+// closeLog closes a protocol log, which may be nil, and logs a failure to do so.
 func (v *virtual) closeLog(l *w3clog.Log) {
 	if l != nil {
 		if err := l.Close(); err != nil {
@@ -101,16 +107,19 @@ func (v *virtual) closeLog(l *w3clog.Log) {
 	}
 }
 
-// Observing implements smtpd.Observer: errors are counted in any case.
+// Observing implements smtpd.Observer. It is true even without a protocol log, because refusals are always counted and
+// tracked.
 func (v *virtual) Observing() bool { return true }
 
-// Observe implements smtpd.Observer. A greeting is a record only if it turned the
-// client away.
+// Observe implements smtpd.Observer. It counts error replies, reports refusals to message tracking, and writes the
+// exchange to the debug log and the protocol log. An exchange without a verb is the greeting, which the protocol log
+// has only if it was a refusal.
 func (v *virtual) Observe(c *smtpd.Conn, e smtpd.Exchange) {
 	if e.Code >= 400 {
 		v.metrics.replies.WithLabelValues(v.name, strconv.Itoa(e.Code)).Inc()
 	}
-	if v.trackRefusal(c, e); e.Code == 0 {
+	v.trackRefusal(c, e)
+	if e.Code == 0 { // The client got no reply, as after a failed TLS handshake.
 		return
 	}
 	if v.log.Core().Enabled(zap.DebugLevel) {
@@ -118,7 +127,8 @@ func (v *virtual) Observe(c *smtpd.Conn, e smtpd.Exchange) {
 			zap.Int("code", e.Code), zap.Duration("took", e.Took))
 	}
 	l := v.protocolLog.Load()
-	if l == nil || e.Verb == "" && e.Code == 220 {
+	isWelcome := e.Verb == "" && e.Code == 220
+	if l == nil || isWelcome {
 		return
 	}
 	l.Add(&w3clog.Record{
@@ -128,7 +138,7 @@ func (v *virtual) Observe(c *smtpd.Conn, e smtpd.Exchange) {
 	})
 }
 
-// maskedCommand is the command of an exchange as every reader of the log may see it.
+// maskedCommand returns the command of an exchange without its secrets, for the debug log.
 func maskedCommand(e smtpd.Exchange) string {
 	if e.Verb == "" {
 		return "CONNECT"
@@ -136,7 +146,7 @@ func maskedCommand(e smtpd.Exchange) string {
 	return dialog.MaskCommand(strings.TrimSpace(e.Verb + " " + e.Argument))
 }
 
-// accountOf is whom the session of a connection has authenticated as.
+// accountOf returns the name of the user who has signed in on a connection, or "".
 func accountOf(c *smtpd.Conn) string {
 	if s := sessionOf(c); s != nil {
 		return s.client.account
@@ -144,6 +154,8 @@ func accountOf(c *smtpd.Conn) string {
 	return ""
 }
 
+// addrPort converts a network address, and gives IPv4 addresses their plain form. The result is invalid if a is no IP
+// address.
 func addrPort(a net.Addr) netip.AddrPort {
 	p, _ := netip.ParseAddrPort(a.String())
 	return netip.AddrPortFrom(p.Addr().Unmap(), p.Port())

@@ -18,14 +18,20 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Whose mail a rate limit counts together.
+// This file applies a virtual server's setting rateLimits, which limits the messages, recipients and connections of
+// each client address or account. Package ratelimit does the counting in meters. A transaction reserves its amount with
+// a ticket while it is open, so that parallel connections cannot get around a limit. The ticket is settled at the end,
+// and only accepted mail stays counted.
+
+// A rate limit counts mail per client address or per account. The constants index the meters, and rateKeys is their
+// number.
 const (
 	perClient = iota
 	perAccount
 	rateKeys
 )
 
-// What happens to mail above a rate limit, in the words of logs and metrics.
+// These actions say what happens to mail above a rate limit, in the words of logs and metrics.
 const (
 	RateDefer  = "defer"
 	RateHold   = "hold"
@@ -35,12 +41,16 @@ const (
 // rateLimit is one entry of rateLimits.
 type rateLimit struct {
 	ratelimit.Limit
-	connections  int
-	per          int
-	action       string
+	// connections is the most connections in the period, or 0 for no limit.
+	connections int
+	// per is perClient or perAccount.
+	per    int
+	action string
+	// only and except choose the clients to which the limit applies. An empty only means all clients.
 	only, except clientsAndAccounts
 }
 
+// newRateLimits reads the setting rateLimits.
 func newRateLimits(list []*directoryv1.RateLimit) (all []rateLimit) {
 	for _, spec := range list {
 		l := rateLimit{action: RateDefer, only: newClientsAndAccounts(spec.GetOnly()), except: newClientsAndAccounts(spec.GetExcept())}
@@ -54,7 +64,8 @@ func newRateLimits(list []*directoryv1.RateLimit) (all []rateLimit) {
 		}
 		l.Max = ratelimit.Amount{Messages: int(spec.GetMessages()), Recipients: int(spec.GetRecipients())}
 		l.connections = int(spec.GetConnections())
-		l.Period, l.Refuses = directory.RatePeriod(spec), l.action == RateDefer
+		l.Period = directory.RatePeriod(spec)
+		l.Refuses = l.action == RateDefer
 		all = append(all, l)
 	}
 	return all
@@ -63,9 +74,11 @@ func newRateLimits(list []*directoryv1.RateLimit) (all []rateLimit) {
 // clientsAndAccounts is the list only or except of a rate limit.
 type clientsAndAccounts struct {
 	networks []netip.Prefix
-	accounts map[string]bool // in lower case
+	// accounts has names in lower case.
+	accounts map[string]bool
 }
 
+// newClientsAndAccounts reads such a list. An entry that is no address or network is the name of an account.
 func newClientsAndAccounts(list []string) clientsAndAccounts {
 	l := clientsAndAccounts{networks: parseNetworks(list), accounts: map[string]bool{}}
 	for _, entry := range list {
@@ -76,23 +89,32 @@ func newClientsAndAccounts(list []string) clientsAndAccounts {
 	return l
 }
 
+// has reports whether the list names the session's address or its user. An LDAP user also matches by the name in the
+// LDAP entry.
 func (l *clientsAndAccounts) has(s *session) bool {
-	return inNetworks(l.networks, s.client.ip) || l.accounts[strings.ToLower(s.client.account)] || s.user.ldap != nil && l.accounts[s.user.ldap.Name]
+	if inNetworks(l.networks, s.client.ip) || l.accounts[strings.ToLower(s.client.account)] {
+		return true
+	}
+	return s.user.ldap != nil && l.accounts[s.user.ldap.Name]
 }
 
+// covers reports whether the limit applies to the session's client.
 func (l *rateLimit) covers(s *session) bool {
-	everybody := len(l.only.networks)+len(l.only.accounts) == 0
-	return (everybody || l.only.has(s)) && !l.except.has(s)
+	forEverybody := len(l.only.networks) == 0 && len(l.only.accounts) == 0
+	included := forEverybody || l.only.has(s)
+	return included && !l.except.has(s)
 }
 
-// rates has the counts of a node. Its virtual servers share them, and no configuration replaces them.
+// rates has the counts of a node. Its virtual servers share them, and they outlive changes of the configuration.
 type rates struct {
-	meters    [rateKeys]*ratelimit.Meter // apart, so that a flood of clients pushes out no account
+	// meters are separate for clients and accounts, so that a flood of clients cannot push an account out.
+	meters    [rateKeys]*ratelimit.Meter
 	offenders [rateKeys]offenders
 	// connections counts each connection of a client as one message.
 	connections *ratelimit.Meter
 }
 
+// newRates returns empty counts.
 func newRates() *rates {
 	r := &rates{connections: ratelimit.NewMeter(directory.MaxRatePeriod)}
 	for per := range r.meters {
@@ -101,19 +123,21 @@ func newRates() *rates {
 	return r
 }
 
-// metering is what the rate limits know of the open transaction.
+// metering is the state of the open transaction under the rate limits.
 type metering struct {
 	tickets [rateKeys]ratelimit.Ticket
-	// exceeded are the limits that the transaction has exceeded without being deferred.
+	// exceeded has the limits that the transaction has exceeded without being deferred, once for each kind and action.
 	exceeded []Offender
 }
 
-// rateName returns the name under which the session's mail is counted, or "" if there is none. An
-// IPv6 client has a whole /64 network to choose its address from (RFC 6177).
+// rateName returns the name under which the session's mail is counted per client or per account, or "" if there is
+// none. An IPv6 client is counted by its /64 network, because it can choose any address in it (RFC 6177).
 func (s *session) rateName(per int) string {
-	switch ip := s.client.ip.Unmap().WithZone(""); {
-	case per == perAccount:
+	if per == perAccount {
 		return strings.ToLower(s.client.account)
+	}
+	ip := s.client.ip.Unmap().WithZone("")
+	switch {
 	case ip.Is6():
 		return netip.PrefixFrom(ip, 64).Masked().String()
 	case ip.IsValid():
@@ -122,53 +146,60 @@ func (s *session) rateName(per int) string {
 	return ""
 }
 
-// reserveRate reserves the open message with so many recipients, or defers it. Each step of a
-// transaction calls it, so a new limit also holds for transactions that were opened before. Mail from
-// nodes and scanners was counted when it entered, and fetched mail is not its provider's own.
+// reserveRate raises the transaction's reservation to one message with this many recipients, or returns the refusal.
+// MAIL, each RCPT and the content all call it, so a new limit also holds for transactions that are already open. Mail
+// from other nodes and from content scanners was counted when it entered, and mail that is fetched from a provider is
+// not that provider's own.
 func (s *session) reserveRate(r *rules, recipients int) error {
-	if len(r.rateLimits) == 0 || s.client.isNode || s.env.Scanned || s.conn.Turned() {
+	if len(r.rateLimits) == 0 || s.isSecondHand() {
 		return nil
 	}
 	if s.metering == nil {
 		s.metering = &metering{}
 	}
-	var above []Offender
-	before := s.metering.tickets
+	var exceeded []Offender
+	ticketsBefore := s.metering.tickets
 	for per := range rateKeys {
 		over := s.reserveAtMeter(r, per, recipients)
 		if i := slices.IndexFunc(over, func(o Offender) bool { return o.Action == RateDefer }); i >= 0 {
+			// The command is refused, so the meters that have already granted it take the increase back.
 			for earlier := range per {
-				s.v.rates.meters[earlier].Lower(&s.metering.tickets[earlier], before[earlier].Amount)
+				s.v.rates.meters[earlier].Lower(&s.metering.tickets[earlier], ticketsBefore[earlier].Amount)
 			}
 			s.reportOffender(over[i], &trackingv1.TopCounts{Refused: 1})
 			return deny(reasonRate, 450, mail.Status{Class: 4, Subject: 7, Detail: 1}, "Rate limit exceeded: this %s may send %s, try again later",
 				over[i].Per, over[i].Limit)
 		}
-		above = append(above, over...)
+		exceeded = append(exceeded, over...)
 	}
-	for _, o := range above {
-		if !slices.ContainsFunc(s.metering.exceeded, func(p Offender) bool { return p.Per == o.Per && p.Action == o.Action }) {
+	for _, o := range exceeded {
+		isSameKind := func(other Offender) bool { return other.Per == o.Per && other.Action == o.Action }
+		if !slices.ContainsFunc(s.metering.exceeded, isSameKind) {
 			s.metering.exceeded = append(s.metering.exceeded, o)
 		}
 	}
 	return nil
 }
 
+// limitsConnections reports whether any rate limit counts connections.
 func (r *rules) limitsConnections() bool {
 	return slices.ContainsFunc(r.rateLimits, func(l rateLimit) bool { return l.connections > 0 })
 }
 
-// countConnection counts a new connection, or refuses it.
+// countConnection counts a new connection, or returns the refusal if it exceeds a limit that defers. Addresses from
+// which other nodes of the cluster have signed in are exempt.
 func (v *virtual) countConnection(r *rules, c *smtpd.Conn) (err error) {
 	if !r.limitsConnections() || v.nodes.has(c.ClientIP()) {
 		return nil
 	}
-	s := newSession(v, c)
+	s := newSession(v, c) // The real session begins only at HELO. This one serves to match and report the client.
 	var limits []ratelimit.Limit
 	var actions []string
 	for _, l := range r.rateLimits {
-		if l.Max = (ratelimit.Amount{Messages: l.connections}); l.connections > 0 && l.covers(s) {
-			limits, actions = append(limits, l.Limit), append(actions, l.action)
+		l.Max = ratelimit.Amount{Messages: l.connections} // l is a copy, and this meter counts connections as messages.
+		if l.connections > 0 && l.covers(s) {
+			limits = append(limits, l.Limit)
+			actions = append(actions, l.action)
 		}
 	}
 	name := s.rateName(perClient)
@@ -177,7 +208,8 @@ func (v *virtual) countConnection(r *rules, c *smtpd.Conn) (err error) {
 	}
 	var ticket ratelimit.Ticket
 	for _, e := range v.rates.connections.Reserve(&ticket, name, ratelimit.Amount{Messages: 1}, limits, time.Now()) {
-		l, counts := limits[e.Limit], &trackingv1.TopCounts{}
+		l := limits[e.Limit]
+		counts := &trackingv1.TopCounts{}
 		limit := syntax.Count(l.Max.Messages, "connection") + " in " + syntax.FormatTime(l.Period)
 		if l.Refuses {
 			counts.Refused = 1
@@ -185,17 +217,20 @@ func (v *virtual) countConnection(r *rules, c *smtpd.Conn) (err error) {
 		}
 		s.reportOffender(Offender{VirtualServer: v.name, Per: "client", Name: name, Action: actions[e.Limit], Limit: limit, key: perClient}, counts)
 	}
-	v.rates.connections.Settle(&ticket, true, time.Now())
+	const accepted = true // A refused connection has reserved nothing, so it is not counted.
+	v.rates.connections.Settle(&ticket, accepted, time.Now())
 	return err
 }
 
-// reserveAtMeter asks one meter, and returns the limits that are exceeded.
+// reserveAtMeter raises the reservation at the meter for clients or for accounts, and returns an Offender for each
+// limit that this exceeds. If one of those limits defers, the reservation stays as it was.
 func (s *session) reserveAtMeter(r *rules, per, recipients int) (over []Offender) {
 	var limits []ratelimit.Limit
 	var actions []string
 	for i := range r.rateLimits {
 		if l := &r.rateLimits[i]; l.per == per && l.covers(s) {
-			limits, actions = append(limits, l.Limit), append(actions, l.action)
+			limits = append(limits, l.Limit)
+			actions = append(actions, l.action)
 		}
 	}
 	if len(limits) == 0 {
@@ -220,7 +255,8 @@ func (s *session) reserveAtMeter(r *rules, per, recipients int) (over []Offender
 	return over
 }
 
-// holdAboveRate has the message frozen if it has exceeded a limit that holds.
+// holdAboveRate marks the message for quarantine if it has exceeded a limit with the action hold. It is then accepted,
+// and waits for an administrator.
 func (s *session) holdAboveRate() {
 	if s.metering == nil {
 		return
@@ -236,13 +272,15 @@ func (s *session) holdAboveRate() {
 	}
 }
 
-// settleRate ends the reservations of the transaction. Only accepted mail counts.
-func (s *session) settleRate(accepted bool) {
+// settleRate ends the reservations of the transaction. An accepted message stays counted, and the limits that it has
+// exceeded are reported. A second call does nothing.
+func (s *session) settleRate(outcome transactionOutcome) {
 	m := s.metering
 	if m == nil {
 		return
 	}
 	s.metering = nil
+	accepted := outcome == messageAccepted
 	for per := range rateKeys {
 		s.v.rates.meters[per].Settle(&m.tickets[per], accepted, time.Now())
 	}
@@ -259,7 +297,7 @@ func (s *session) settleRate(accepted bool) {
 	}
 }
 
-// reportOffender tells the administrator of mail above a limit.
+// reportOffender adds counts to the offender's row in `postroadctl top`, and logs a warning if the offender is new.
 func (s *session) reportOffender(o Offender, counts *trackingv1.TopCounts) {
 	s.v.deps.Top(trackingv1.TopTableKind_TOP_TABLE_KIND_LIMITS, fmt.Sprintf("%s %s: %s (%s)", o.Per, o.Name, o.Limit, o.Action), counts)
 	if s.v.rates.offenders[o.key].note(o, time.Now()) {
@@ -267,3 +305,11 @@ func (s *session) reportOffender(o Offender, counts *trackingv1.TopCounts) {
 			zap.String("limit", o.Limit), zap.String("action", o.Action))
 	}
 }
+
+// transactionOutcome says whether a transaction has ended with a stored message.
+type transactionOutcome int
+
+const (
+	messageAbandoned transactionOutcome = iota
+	messageAccepted
+)

@@ -5,6 +5,10 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file tells the node's readiness check whether each virtual server would take mail now. It must agree with the
+// entries in order.go that refuse all mail alike. "Nodes" are the other servers of the cluster, and "clients" are all
+// other senders.
+
 // Readiness says whether a virtual server takes any mail at all, whatever the message is.
 type Readiness struct {
 	VirtualServer string
@@ -15,13 +19,15 @@ type Readiness struct {
 
 // listenState is a virtual server as a new connection would find it.
 type listenState struct {
-	name      string
-	stopped   bool
-	listening *virtual // nil: nothing listens
+	name string
+	// stopped is true if an administrator has stopped the virtual server.
+	stopped bool
+	// listening is nil if the virtual server has no open socket.
+	listening *virtual
 }
 
-// publishListenStates records what listens. Readiness reads that record without the Set's lock, which is held
-// while files are read from a disk that may hang.
+// publishListenStates records which virtual servers listen. The caller holds the Set's lock. Readiness reads the record
+// without that lock, which is held while files are read from a disk that may hang.
 func (s *Set) publishListenStates(all []directory.VirtualServer) {
 	gates := make([]listenState, len(all))
 	for i, settings := range all {
@@ -33,8 +39,9 @@ func (s *Set) publishListenStates(all []directory.VirtualServer) {
 	s.listenStates.Store(&gates)
 }
 
-// Readiness has an entry for each virtual server of the node. It reads the rules and asks the
-// dependencies by which sessions refuse. The caller knows the spool and the back pressure itself.
+// Readiness returns an entry for each virtual server of the node, or nil before the first update. It reads the same
+// rules and dependencies by which sessions refuse. It leaves out the spool and back pressure, which the caller knows
+// itself.
 func (s *Set) Readiness() []Readiness {
 	gates := s.listenStates.Load()
 	if gates == nil {
@@ -51,7 +58,7 @@ func (s *Set) Readiness() []Readiness {
 	return all
 }
 
-// refusesAll says why a virtual server refuses both clients and nodes, or is empty.
+// refusesAll returns why a virtual server refuses both clients and nodes, or "" if it does not.
 func (s *Set) refusesAll(g listenState) string {
 	switch {
 	case g.listening == nil && g.stopped:

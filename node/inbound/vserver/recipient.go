@@ -10,14 +10,22 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file judges a recipient's address: whether it is filtered, whether sending to it is relaying, and whether it
+// exists. Each such function returns nil or the refusal. "Our" domains are the organisation's. A shared domain is one
+// of them in which another mail system has recipients too. A stranger is a client that is neither signed in nor a node
+// of this cluster.
+
+// recipientRules holds the setting recipientFilter.
 type recipientRules struct {
+	// refused has the addresses that take no mail from strangers.
 	refused addressSet
-	// acceptUnknown recipients of domains that are ours alone are let in: another host
-	// takes them, or a report tells their senders later.
+	// acceptUnknown lets in unknown recipients in our domains. Another host takes their mail, or it bounces later.
 	acceptUnknown bool
-	tarpit        time.Duration
+	// tarpit delays permanent refusals of recipients to untrusted strangers.
+	tarpit time.Duration
 }
 
+// newRecipientRules reads the settings recipientFilter and unresolvedHost.
 func newRecipientRules(v *directoryv1.VirtualServer) recipientRules {
 	f := v.GetRecipientFilter()
 	return recipientRules{
@@ -27,8 +35,8 @@ func newRecipientRules(v *directoryv1.VirtualServer) recipientRules {
 	}
 }
 
-// accept judges an address that the client has not named in RCPT, such as the result of a rewrite
-// rule, by the three entries of rcptOrder that are about the address itself. nil means yes.
+// accept judges an address that the client has not named in RCPT, such as the result of a rewrite rule. It applies the
+// three entries of rcptOrder that are about the address itself.
 func (r *rules) accept(dir Directory, c client, a mail.Address) error {
 	conf := dir.Config()
 	if err := r.filterRecipient(dir, c, a); err != nil {
@@ -40,7 +48,8 @@ func (r *rules) accept(dir Directory, c client, a mail.Address) error {
 	return r.requireKnown(dir, conf, c, a)
 }
 
-// filterRecipient applies recipientFilter.refused. The engine lets only postmaster come without a domain.
+// filterRecipient refuses a stranger's mail for an address in recipientFilter.refused. An address without a domain is
+// always the postmaster, and passes.
 func (r *rules) filterRecipient(dir Directory, c client, a mail.Address) error {
 	if a.Domain == "" || !c.isStranger() {
 		return nil
@@ -54,31 +63,32 @@ func (r *rules) filterRecipient(dir Directory, c client, a mail.Address) error {
 	return nil
 }
 
-// controlRelay refuses an address outside our domains, unless the client may relay or the address
-// belongs to one of our mailboxes or groups.
+// controlRelay refuses an address outside our domains, unless the client may relay or the address belongs to one of our
+// mailboxes or groups. If a failed lookup leaves that open, the refusal is temporary.
 func (r *rules) controlRelay(dir Directory, conf *directory.Configuration, c client, a mail.Address) error {
 	if ours, _ := conf.Domain(a.Domain); ours || a.Domain == "" {
 		return nil
 	}
 	if isPostmaster(a) && isServerName(conf, a.Domain) {
-		return nil // RFC 5321 section 4.5.1: where reports come from, somebody answers
+		return nil // Bounces come from a server's own name, so that name needs a postmaster (RFC 5321 section 4.5.1).
 	}
-	allowed, unsure := r.relay.allows(c, a.Domain)
+	allowed, dnsErr := r.relay.allows(c, a.Domain)
 	if allowed {
 		return nil
 	}
 	switch o, found, err := conf.Find(a, dir.Lookup); {
 	case err != nil:
 		return denyDirectoryDown(err)
-	case found && o.GetRecipient().GetContact() == nil: // a contact leads outside, so to send to it is to relay
+	case found && o.GetRecipient().GetContact() == nil: // A contact leads outside, so mail to it would be relayed.
 		return nil
-	case unsure != nil:
-		return denyNameLookupFailed(451, unsure)
+	case dnsErr != nil:
+		return denyNameLookupFailed(451, dnsErr)
 	}
 	return denyRelay(a)
 }
 
-// requireKnown refuses an address that nobody has in a domain that is ours alone.
+// requireKnown refuses an address that no recipient has, in a domain that is ours and not shared. An SRS address, to
+// which bounces of forwarded mail return, must be valid in any of our domains.
 func (r *rules) requireKnown(dir Directory, conf *directory.Configuration, c client, a mail.Address) error {
 	ours, shared := conf.Domain(a.Domain)
 	if !ours || a.Domain == "" {
@@ -87,7 +97,7 @@ func (r *rules) requireKnown(dir Directory, conf *directory.Configuration, c cli
 	switch _, isBounce, invalid := conf.ReverseSRS(a, time.Now()); {
 	case invalid != nil:
 		return bySetting("SRS", deny(reasonUnknown, 550, mail.StatusUnknownUser, "%s: %v", a, invalid))
-	case isBounce: // the precheck refuses all senders but those of reports
+	case isBounce: // A later entry, the precheck, refuses mail to it that is not a bounce.
 		return nil
 	case shared:
 		return nil
@@ -97,22 +107,24 @@ func (r *rules) requireKnown(dir Directory, conf *directory.Configuration, c cli
 		return denyDirectoryDown(err)
 	case found || r.recipient.acceptUnknown || isPostmaster(a):
 		return nil
-	case c.revision > conf.Revision(): // the node before knew the recipient, by a catalog newer than this one
+	case c.revision > conf.Revision(): // The sending node has a newer directory, which may have the recipient.
 		return denyCatalogBehind(a)
 	}
 	return denyUnknownUser(a)
 }
 
-// holderOf is the recipient whose own an address is; see [directory.Configuration.Holder].
+// holderOf returns the recipient that has an address, with or without its tag, or nil. key is the form of the address
+// that was looked up last. A catch-all does not count. See [directory.Configuration.Holder].
 func holderOf(dir Directory, a mail.Address) (o *directory.Object, key string, err error) {
 	return dir.Config().Holder(a, dir.Lookup)
 }
 
+// isPostmaster reports whether the local part is postmaster, in any domain.
 func isPostmaster(a mail.Address) bool { return strings.EqualFold(a.Local, "postmaster") }
 
-// isOwnLiteral says whether a domain is the address that the client has connected to:
-// a host must know itself by it (RFC 1123 section 5.2.17). Mail for it is for the first
-// domain that is ours alone, as mail for postmaster without a domain is.
+// isOwnLiteral reports whether a domain is the address literal of the IP address to which the client has connected. A
+// host must accept that as its own name (RFC 1123 section 5.2.17). Such mail is for our first domain, so the result is
+// false if there is none.
 func (s *session) isOwnLiteral(domain string) bool {
 	if !strings.HasPrefix(domain, "[") || s.v.deps.Directory.Config().FirstDomain() == "" {
 		return false
@@ -126,6 +138,7 @@ func (s *session) isOwnLiteral(domain string) bool {
 	return err == nil && ip.Unmap() == own.Addr().Unmap().WithZone("")
 }
 
+// isServerName reports whether a domain is the host name of one of the cluster's servers.
 func isServerName(conf *directory.Configuration, domain string) bool {
 	_, ok := conf.ServerByDomain(domain)
 	return ok

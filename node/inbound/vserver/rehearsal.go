@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,24 +15,29 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Rehearsal is a virtual server for clients that do not exist, for `postroadctl replay` and [Inquire].
-// The real engine and the real session answer them. It listens nowhere, takes no content, and has one
-// client at a time.
+// This file simulates SMTP dialogues without a network, to learn what a virtual server would answer. `postroadctl
+// replay` uses it to try the mail in another server's log against a configuration, and `route explain` uses it through
+// [Inquire].
+
+// Rehearsal is a virtual server for simulated clients. The real protocol engine and the real session answer them. It
+// listens nowhere, takes no content, and has one client at a time.
 type Rehearsal struct {
-	v        *virtual
-	spec     directory.VirtualServer
-	dialogue smtpd.Rehearsal // is large, so all attempts share it
+	v    *virtual
+	spec directory.VirtualServer
+	// dialogue is large, so all attempts reuse it.
+	dialogue smtpd.Rehearsal
 }
 
-// Rehearse prepares a virtual server. Of deps it needs Self, Directory and Precheck, and it asks
-// Resolver if there is one. Rate limits and the tarpit are left out, because they depend on the
-// clock. Without a resolver, so are block lists and the checks that need DNS. Policy services are never
-// asked, because they remember what they are asked.
+// Rehearse prepares a rehearsal of a virtual server. Of deps it needs Self, Directory and Precheck, and it asks
+// Resolver if there is one. Rate limits and the tarpit are left out, because they depend on the clock. Without a
+// resolver, so are block lists and the checks that need DNS. Policy services are never asked, because they remember
+// what they are asked.
 func Rehearse(settings directory.VirtualServer, deps Deps) *Rehearsal {
 	return newRehearsal(settings, deps, func(r *rules) { r.checks = rehearsableChecks(r.checks, deps.Resolver != nil) })
 }
 
-// newRehearsal lets adapt change the rules before they hold.
+// newRehearsal builds the simulated virtual server from a copy of the settings. adapt may change its rules before they
+// apply.
 func newRehearsal(settings directory.VirtualServer, deps Deps, adapt func(*rules)) *Rehearsal {
 	settings.Spec = proto.CloneOf(settings.Spec)
 	settings.Spec.RateLimits = nil
@@ -40,7 +46,8 @@ func newRehearsal(settings directory.VirtualServer, deps Deps, adapt func(*rules
 	}
 	v := newVirtual(deps.withDefaults(), newMetrics(nil, nil), nil, settings.Name)
 	r := newRules(settings, deps.Directory.Config())
-	r.recipient.tarpit, r.reverseLookup = 0, false
+	r.recipient.tarpit = 0
+	r.reverseLookup = false
 	adapt(r)
 	v.rules.Store(r)
 	engine := r.engineConfig(settings.Spec)
@@ -49,7 +56,7 @@ func newRehearsal(settings directory.VirtualServer, deps Deps, adapt func(*rules
 	return &Rehearsal{v: v, spec: settings}
 }
 
-// Attempt is what a client does up to its last RCPT.
+// Attempt describes a client and its commands up to the last RCPT.
 type Attempt struct {
 	Client netip.Addr
 	// Name is the verified host name of the client's address. With NameKnown, an empty name
@@ -57,8 +64,9 @@ type Attempt struct {
 	Name      string
 	NameKnown bool
 	Hello     string
-	Binding   string // of the virtual server
-	TLS       bool
+	// Binding is the listening address of the virtual server to which the client connects.
+	Binding string
+	TLS     bool
 	// Account is the name under which the client signs in. Its password is taken to be right.
 	Account string
 	// SignedIn says that the client signs in, even if Account is not known.
@@ -91,22 +99,14 @@ type Answer struct {
 	Envelope *mail.Envelope
 }
 
-// Try answers an attempt.
+// Try holds the dialogue of an attempt, and returns the answers. A message that a message filter would drop or refuse
+// after its content counts as refused.
 func (rehearsal *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 	local := rehearsal.bind(a.Binding)
-	known := smtpd.Forwarded{Name: a.Name, NameUnavailable: a.NameKnown}
-	if rehearsal.v.unknownFields = rehearsal.v.unknownFields[:0]; a.Hello == "" { // Postfix logs it only with refusals
-		rehearsal.v.unknownFields = append(rehearsal.v.unknownFields, filter.Helo)
-	}
-	if a.Name == "" && !a.NameKnown && rehearsal.v.deps.Resolver == nil {
-		rehearsal.v.unknownFields = append(rehearsal.v.unknownFields, filter.ClientName)
-	}
-	if a.Name == "" { // a log has only the names that resolve back to their address
-		rehearsal.v.unknownFields = append(rehearsal.v.unknownFields, filter.ReverseName)
-	}
+	rehearsal.markUnknownFields(a)
+	forwarded := smtpd.Forwarded{Name: a.Name, NameUnavailable: a.NameKnown} // The name is given as if by XCLIENT.
 	dialogue := &rehearsal.dialogue
-	refused := rehearsal.v.engine.Rehearse(ctx, dialogue, netip.AddrPortFrom(a.Client, 0), local, known, a.Hello)
-	if refused != nil {
+	if refused := rehearsal.v.engine.Rehearse(ctx, dialogue, netip.AddrPortFrom(a.Client, 0), local, forwarded, a.Hello); refused != nil {
 		return Answer{Refused: rehearsal.refusalOf(refused)}
 	}
 	s := sessionOf(dialogue.Conn())
@@ -118,28 +118,51 @@ func (rehearsal *Rehearsal) Try(ctx context.Context, a *Attempt) Answer {
 			return Answer{Refused: refused}
 		}
 	}
-	utf8 := !mail.IsASCII(a.Sender)
-	for _, to := range a.Recipients {
-		utf8 = utf8 || !mail.IsASCII(to)
-	}
-	if refused = dialogue.Mail(a.Sender, a.Size, utf8); refused != nil {
+	if refused := dialogue.Mail(a.Sender, a.Size, a.needsUTF8()); refused != nil {
 		return Answer{Refused: rehearsal.refusalOf(refused)}
 	}
 	answer := Answer{Envelope: s.env, Recipients: make([]*Refusal, len(a.Recipients))}
 	for i, to := range a.Recipients {
 		answer.Recipients[i] = rehearsal.refusalOf(dialogue.Rcpt(to))
 	}
-	if s.filter != nil { // it would take the content first
-		dropped := Refusal{mail.Reply{Code: 250, Lines: []string{"dropped by message filter " + s.filter.name}}, reasonFilter, s.filter.setting()}
-		if s.filter.denial() != nil {
-			dropped.Reply = mail.Reply{Code: 554, Lines: []string{"refused by message filter " + s.filter.name}}
-		}
-		return Answer{Refused: &dropped}
+	if s.filter != nil {
+		return Answer{Refused: filterRefusal(s.filter)}
 	}
 	return answer
 }
 
-// bind makes the session see one binding, and returns its address.
+// markUnknownFields tells the conditions of checks and rules which facts the attempt lacks, so that they do not take
+// them for empty.
+func (rehearsal *Rehearsal) markUnknownFields(a *Attempt) {
+	v := rehearsal.v
+	v.unknownFields = v.unknownFields[:0]
+	if a.Hello == "" { // Postfix logs the HELO name only with refusals.
+		v.unknownFields = append(v.unknownFields, filter.Helo)
+	}
+	if a.Name == "" && !a.NameKnown && v.deps.Resolver == nil {
+		v.unknownFields = append(v.unknownFields, filter.ClientName)
+	}
+	if a.Name == "" { // A log has only the names that resolve back to their address.
+		v.unknownFields = append(v.unknownFields, filter.ReverseName)
+	}
+}
+
+// needsUTF8 reports whether an address of the attempt needs SMTPUTF8.
+func (a *Attempt) needsUTF8() bool {
+	return !mail.IsASCII(a.Sender) || slices.ContainsFunc(a.Recipients, func(to string) bool { return !mail.IsASCII(to) })
+}
+
+// filterRefusal describes how a message filter would end a message after its content.
+func filterRefusal(m *messageFilter) *Refusal {
+	reply := mail.Reply{Code: 250, Lines: []string{"dropped by message filter " + m.name}}
+	if m.denial() != nil {
+		reply = mail.Reply{Code: 554, Lines: []string{"refused by message filter " + m.name}}
+	}
+	return &Refusal{Reply: reply, Reason: reasonFilter, Setting: m.setting()}
+}
+
+// bind makes binding the only listening address of the simulated virtual server, and returns it as the connection's
+// local address. A binding without an IP address gives 0.0.0.0:25.
 func (rehearsal *Rehearsal) bind(binding string) netip.AddrPort {
 	if bound := rehearsal.v.bound.Load(); bound != nil && (*bound)[0].binding == binding {
 		return (*bound)[0].at
@@ -152,14 +175,16 @@ func (rehearsal *Rehearsal) bind(binding string) netip.AddrPort {
 	return at
 }
 
-// signIn is AUTH with the right password. Other servers log a name with its realm or its Windows
-// domain, which the client need not have sent, so the bare name is tried too.
+// signIn simulates AUTH with the right password, and returns the refusal or nil. An empty name stands for an unknown
+// user who may use any sender. Other servers log a name with its realm or its Windows domain, which the client need not
+// have sent, so the bare name is tried too.
 func (rehearsal *Rehearsal) signIn(s *session, mechanism, name string) *Refusal {
-	r, conf := s.rules(), rehearsal.v.deps.Directory.Config()
+	r := s.rules()
+	conf := rehearsal.v.deps.Directory.Config()
 	switch {
 	case mechanism == winauth.GSSAPI || mechanism == winauth.NTLM:
 		return rehearsal.signInWithWindows(s, mechanism, name)
-	case name == "" && len(s.windowsMechanisms()) > 0: // the log does not tell the mechanism either
+	case name == "" && len(s.windowsMechanisms()) > 0: // The log does not tell the mechanism either.
 		s.login(user{name: "unknown", sendAs: []string{directory.AnySender}}, credential{})
 		return nil
 	case r.noBasic:
@@ -174,10 +199,11 @@ func (rehearsal *Rehearsal) signIn(s *session, mechanism, name string) *Refusal 
 	if !known {
 		account, known = conf.Account(winauth.UserOf(name))
 	}
+	hasOtherUsers := r.dovecotSocket != "" || rehearsal.spec.Spec.GetAuthentication().GetLdap() != nil
 	switch {
 	case known && !account.Spec.GetDisabled():
 		s.loginAs(account)
-	case !known && (r.dovecotSocket != "" || rehearsal.spec.Spec.GetAuthentication().GetLdap() != nil):
+	case !known && hasOtherUsers:
 		s.login(user{name: name}, credential{})
 	default:
 		return signInRefusal(reasonCredentials, "there is no enabled Account "+name)
@@ -185,10 +211,12 @@ func (rehearsal *Rehearsal) signIn(s *session, mechanism, name string) *Refusal 
 	return nil
 }
 
+// signInRefusal returns the Refusal of a simulated AUTH.
 func signInRefusal(reason, text string) *Refusal {
 	return &Refusal{Reply: mail.Reply{Code: 535, Status: mail.Status{Class: 5, Subject: 7, Detail: 8}, Lines: []string{text}}, Reason: reason}
 }
 
+// refusalOf adds the setting and the reason to a refusal of the protocol engine. It returns nil for nil.
 func (rehearsal *Rehearsal) refusalOf(r *smtpd.Refusal) *Refusal {
 	if r == nil {
 		return nil

@@ -1,37 +1,44 @@
 package vserver
 
 import (
+	"net/netip"
+	"slices"
 	"strings"
 
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
-// relayRules say who may send to domains that are not ours.
-// By default only authenticated users may.
+// This file decides which clients may relay, which means to send to domains outside the organisation. Other nodes of
+// the cluster always may, and signed-in users may by default. A trusted client may because of its address or host name.
+// A connector, which is a route for outgoing mail, can open its domains to every client.
+
+// relayRules holds a virtual server's setting relay, and the domains that connectors open.
 type relayRules struct {
-	list             clientList
-	allExcept        bool
-	usersMayRelay    bool
-	onlyRelayClients bool // strangers who may not relay are refused for our own domains too
-	scanner          directoryv1.Scanner
-	// openDomains are patterns of domains that anybody may relay to, by connectors
-	// with allow_relay: "*", "*.example.com" or "example.com", as DomainKey
-	// writes domains.
+	// list has the trusted clients, or with allExcept the only clients that are not trusted.
+	list          clientList
+	allExcept     bool
+	usersMayRelay bool
+	// onlyRelayClients is relay.only: a client that neither signs in nor may relay is refused for our own domains too.
+	onlyRelayClients bool
+	// scanner is set if the trusted clients are content scanners, which hand back mail that we have sent to them.
+	scanner directoryv1.Scanner
+	// openDomains has the domains to which every client may relay, from connectors with allowRelay. Each is "*",
+	// "*.example.com" or "example.com", normalised by DomainKey.
 	openDomains []string
 }
 
+// newRelayRules reads the setting relay of a virtual server, and the organisation's enabled connectors.
 func newRelayRules(v directory.VirtualServer, conf *directory.Configuration) relayRules {
 	p := v.Spec.GetRelay()
 	r := relayRules{
-		// The directory refuses all_except without force; should one stand there
-		// all the same, an open relay is the worse mistake.
+		// Validation refuses allExcept without force. If it is stored all the same, it must not open the relay.
 		allExcept:        p.GetAllExcept() && p.GetForce(),
 		usersMayRelay:    !p.GetAuthenticatedMayNot(),
 		onlyRelayClients: p.GetOnly(),
 		scanner:          p.GetScanner(),
 	}
-	// all_except without force has no clients that may relay either.
+	// With allExcept but without force the list stays empty, because it names the clients that must not relay.
 	if p.GetAllExcept() == r.allExcept {
 		r.list = relayClients(v)
 	}
@@ -42,13 +49,15 @@ func newRelayRules(v directory.VirtualServer, conf *directory.Configuration) rel
 	}
 	for _, c := range conf.ForeignConnectors() {
 		if c.Spec.GetAllowRelay() && !c.Spec.GetDisabled() {
-			r.addOpenDomains(c.Spec.GetAddressSpaces(), false)
+			const forceOpenRelay = false // A foreign connector has no such setting.
+			r.addOpenDomains(c.Spec.GetAddressSpaces(), forceOpenRelay)
 		}
 	}
 	return r
 }
 
-// addOpenDomains lets any client send to the SMTP address spaces of a connector. The space "*" needs force.
+// addOpenDomains lets every client send to the SMTP address spaces of a connector. The space "*" would make an open
+// relay, so it counts only with force.
 func (r *relayRules) addOpenDomains(spaces []*directoryv1.AddressSpace, force bool) {
 	for _, s := range spaces {
 		if t := s.GetType(); t != "" && !strings.EqualFold(t, directory.TypeSMTP) {
@@ -60,8 +69,8 @@ func (r *relayRules) addOpenDomains(spaces []*directoryv1.AddressSpace, force bo
 	}
 }
 
-// spacePattern reads an address space up to its first wildcard from the right,
-// as routing does: "abc.*.example.com" is "*.example.com".
+// spacePattern normalises the domain pattern of an address space. As in routing, everything before the last wildcard is
+// ignored, so "abc.*.example.com" becomes "*.example.com".
 func spacePattern(s string) string {
 	i := strings.LastIndexByte(s, '*')
 	if i < 0 {
@@ -74,8 +83,8 @@ func spacePattern(s string) string {
 	return "*." + directory.DomainKey(suffix)
 }
 
-// trusts says whether the client is one that may relay by where it is. With an
-// error nobody knows, and it may not.
+// trusts reports whether the client may relay because of its address or host name. If DNS fails, it returns false and
+// the error.
 func (r *relayRules) trusts(c client) (bool, error) {
 	listed, err := r.list.has(c)
 	if err != nil {
@@ -84,17 +93,39 @@ func (r *relayRules) trusts(c client) (bool, error) {
 	return listed != r.allExcept, nil
 }
 
-// allows says whether the client may relay to a domain that is not ours.
+// allows reports whether the client may relay to a domain outside the organisation. An error means that the answer
+// depends on the client's host name, and that DNS has failed.
 func (r *relayRules) allows(c client, domain string) (bool, error) {
-	if c.isNode || c.account != "" && r.usersMayRelay {
+	isPermittedUser := c.account != "" && r.usersMayRelay
+	if c.isNode || isPermittedUser {
 		return true, nil
 	}
 	domain = directory.DomainKey(domain)
-	for _, p := range r.openDomains {
-		suffix, wild := strings.CutPrefix(p, "*")
-		if domain == p || wild && strings.HasSuffix(domain, suffix) {
+	for _, pattern := range r.openDomains {
+		suffix, isWildcard := strings.CutPrefix(pattern, "*")
+		matchesWildcard := isWildcard && strings.HasSuffix(domain, suffix)
+		if domain == pattern || matchesWildcard {
 			return true, nil
 		}
 	}
 	return r.trusts(c)
+}
+
+// Trusts reports whether a virtual server lets the client at an address relay. known is false if that depends on the
+// client's host name, which is not looked up.
+func Trusts(conf *directory.Configuration, v directory.VirtualServer, ip netip.Addr) (trusted, known bool) {
+	r := newRelayRules(v, conf)
+	trusted, _ = r.trusts(client{ip: ip})
+	return trusted, len(r.list.domains) == 0 || r.list.hasAddress(ip)
+}
+
+// MayTrust reports whether a virtual server may trust any client of a network: by its address, by the name of its host,
+// or by a password that Dovecot or an LDAP directory checks.
+func MayTrust(conf *directory.Configuration, v directory.VirtualServer, network netip.Prefix) bool {
+	r := newRelayRules(v, conf)
+	auth := v.Spec.GetAuthentication()
+	byAddress := r.allExcept || slices.ContainsFunc(r.list.networks, network.Overlaps) || v.Devices.Overlaps(network)
+	byName := len(r.list.domains) > 0
+	byPassword := auth.GetDovecotSocket() != "" || auth.GetLdap() != nil
+	return byAddress || byName || byPassword
 }

@@ -1,8 +1,6 @@
 package vserver
 
 import (
-	"errors"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -16,26 +14,41 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Rewritable describes a message on a server for the rewrite rules, with the rights that its
-// virtual server gives the client. fields is nil while the content is not known.
+// This file applies the organisation's rewrite rules, which change the addresses and header fields of a message.
+// Arrival rules run once, when the message enters the organisation and its content is complete. The dialogue also tries
+// them earlier, to judge the addresses that they will produce. A rule is open while its condition depends on facts that
+// are not known yet.
+//
+// A scanner is a content scanner of ours, to which mail is sent and which hands it back by SMTP.
+
+// Rewritable describes a message on a server for the rewrite rules. That includes how far its author can be believed,
+// and to which addresses its client may send, so that a rule cannot be used to relay. fields is nil while the content
+// is not known.
 func Rewritable(conf *directory.Configuration, server string, e *mail.Envelope, to []mail.Address, fields header.Fields) rewrite.Message {
 	entry, _ := conf.VirtualServerByGUID(e.Source().VirtualServer)
 	m := rewrite.Message{Envelope: e, Sender: e.From, Recipients: to, Header: fields, Server: server, VirtualServer: entry.Name, Now: time.Now()}
 	first, _ := conf.VirtualServerByGUID(e.BeforeScanner.VirtualServer)
 	m.FirstVirtualServer = first.Name
-	if e.Account == "" && !e.System { // relay networks and local programs pass on mail of strangers too
+	if e.Account == "" && !e.System { // Relay clients and local programs may pass on mail from outside too.
 		found := authenticate.Known(e.Authentication, fields, conf.AuthservID())
-		m.Foreign, m.Forged = found.Checked(), found.Failed()
+		m.Foreign = found.Checked()
+		m.Forged = found.Failed()
 	}
-	m.OwnAuthors = conf.Strict() && (e.Authenticated() || e.BeforeScanner.Authenticated) && !e.System
-	var relay *relayRules
+	signedIn := e.Authenticated() || e.BeforeScanner.Authenticated
+	m.OwnAuthors = conf.Strict() && signedIn && !e.System
+
+	var relay *relayRules // It is built when it is first needed.
 	m.MayName = func(a mail.Address) bool {
-		if ours, _ := conf.Domain(a.Domain); ours || e.Trusted || e.Local || e.System {
+		ours, _ := conf.Domain(a.Domain)
+		maySendAnywhere := e.Trusted || e.Local || e.System
+		if ours || maySendAnywhere {
 			return true
 		}
 		if relay == nil {
 			relay = new(newRelayRules(entry, conf))
-			relay.list, relay.allExcept = clientList{}, false // e.Trusted has their answer
+			// e.Trusted has already said that the client's address gives it no right.
+			relay.list = clientList{}
+			relay.allExcept = false
 		}
 		allowed, _ := relay.allows(client{account: e.Account}, a.Domain)
 		return allowed
@@ -43,9 +56,11 @@ func Rewritable(conf *directory.Configuration, server string, e *mail.Envelope, 
 	return m
 }
 
-// RewriteNew applies the arrival rules to a message that enters the organisation.
+// RewriteNew applies the arrival rules to the envelope and the header of a message that enters the organisation. The
+// envelope keeps the old addresses, for message tracking and bounces.
 func RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, d *draft.Draft) {
-	e.Size, e.MessageID = d.Size(), messageIDOf(d.Header)
+	e.Size = d.Size()
+	e.MessageID = messageIDOf(d.Header)
 	old := make([]mail.Address, len(e.Recipients))
 	for i, r := range e.Recipients {
 		old[i] = r.Address
@@ -57,10 +72,13 @@ func RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, 
 	}
 	e.RewriteTrail = res.Trail(m)
 	e.Rewritten = &mail.Rewritten{From: e.From, Recipients: old, Summary: res.Summary()}
-	e.From, e.ReportsTo, e.Recipients, d.Header = res.Sender, res.ReportsTo, slices.Clone(e.Recipients), res.Header
+	e.From = res.Sender
+	e.ReportsTo = res.ReportsTo
+	e.Recipients = slices.Clone(e.Recipients)
+	d.Header = res.Header
 	for i, a := range res.Recipients {
 		r := &e.Recipients[i]
-		if a != r.Address && r.Original == "" { // reports name the address that the sender knows
+		if a != r.Address && r.Original == "" { // A bounce must name the address that the sender knows.
 			r.Original = r.Address.Original()
 		}
 		if a != r.Address {
@@ -70,28 +88,14 @@ func RewriteNew(conf *directory.Configuration, server string, e *mail.Envelope, 
 	}
 }
 
-// Trusts says whether a virtual server lets the client at an address relay. known is false if that
-// depends on the name of the client's host.
-func Trusts(conf *directory.Configuration, v directory.VirtualServer, ip netip.Addr) (trusted, known bool) {
-	r := newRelayRules(v, conf)
-	trusted, _ = r.trusts(client{ip: ip})
-	return trusted, len(r.list.domains) == 0 || r.list.hasAddress(ip)
-}
-
-// MayTrust says whether a virtual server may trust any client of a network: by its address, by the
-// name of its host, or by a password that is checked elsewhere than in the Accounts.
-func MayTrust(conf *directory.Configuration, v directory.VirtualServer, network netip.Prefix) bool {
-	r, auth := newRelayRules(v, conf), v.Spec.GetAuthentication()
-	return r.allExcept || len(r.list.domains) > 0 || slices.ContainsFunc(r.list.networks, network.Overlaps) || v.Devices.Overlaps(network) ||
-		auth.GetDovecotSocket() != "" || auth.GetLdap() != nil
-}
-
+// serverName returns the name of this node's Server object.
 func (s *session) serverName(conf *directory.Configuration) string {
 	self, _ := conf.ServerByGUID(s.v.deps.Self)
 	return self.Name
 }
 
-// beforeContent describes a transaction whose content has not come yet.
+// beforeContent describes a transaction for the rewrite rules while its content has not come, and marks the facts that
+// are not known yet.
 func (s *session) beforeContent(conf *directory.Configuration, e *mail.Envelope, to ...mail.Address) rewrite.Message {
 	m := Rewritable(conf, s.serverName(conf), e, to, nil)
 	m.Unknown = []filter.Field{filter.Size, filter.MessageID, filter.Priority, filter.Authentication}
@@ -99,8 +103,8 @@ func (s *session) beforeContent(conf *directory.Configuration, e *mail.Envelope,
 	return m
 }
 
-// arrivalRules are the rewrite rules if any can apply to this transaction. Mail from a node or a
-// scanner has met them before.
+// arrivalRules returns the rewrite rules, or nil if none is an arrival rule. It also returns nil for mail from another
+// node of the cluster or from a scanner, which has met them before.
 func (s *session) arrivalRules(conf *directory.Configuration) rewrite.Set {
 	if set := conf.Rewrites(); set.Has(rewrite.Arrival) && !s.client.isNode && !s.env.Scanned {
 		return set
@@ -108,8 +112,9 @@ func (s *session) arrivalRules(conf *directory.Configuration) rewrite.Set {
 	return nil
 }
 
-// expectedEnvelope is the envelope with the sender that the rules will give it, for routes and
-// restrictions that depend on the sender. It is nil if only the rest of the transaction can tell.
+// expectedEnvelope returns the envelope with the sender that the rules will give it, because routes and restrictions
+// can depend on the sender. It returns nil if an open rule may still change the sender. The envelope of an untrusted
+// client is returned as it is.
 func (s *session) expectedEnvelope() *mail.Envelope {
 	conf := s.v.deps.Directory.Config()
 	set := s.arrivalRules(conf)
@@ -125,12 +130,8 @@ func (s *session) expectedEnvelope() *mail.Envelope {
 	return &e
 }
 
-func deniedFor(err error, reason string) bool {
-	d, ok := errors.AsType[*denial](err)
-	return ok && d.reason == reason
-}
-
-// rewriteStep is the step that applies the arrival rules; nil: none can match, so the message streams.
+// rewriteStep returns the content step that applies the arrival rules. It returns nil if no rule can match, so that the
+// message need not be held.
 func (s *session) rewriteStep() contentStep {
 	conf := s.v.deps.Directory.Config()
 	set := s.arrivalRules(conf)
@@ -146,9 +147,9 @@ func (s *session) rewriteStep() contentStep {
 	}
 }
 
-// requireOwnRewrites refuses an address that the account may use, but that a rule turns into one that it may
-// not use. field is where the address stands. A rule may change the domain alone, unless the new
-// address belongs to somebody else.
+// requireOwnRewrites refuses an address of a signed-in user if a rule may turn it into one that the user may not use. a
+// is the address, field says where it stands, and sender is the envelope sender. A rule that changes only the domain is
+// allowed, unless the new address belongs to another recipient.
 func (s *session) requireOwnRewrites(r *rules, sender mail.Address, field string, a mail.Address) error {
 	dir := s.v.deps.Directory
 	conf := dir.Config()
@@ -165,7 +166,8 @@ func (s *session) requireOwnRewrites(r *rules, sender mail.Address, field string
 		}
 		if err != nil {
 			return denyDirectoryDown(err)
-		} else if !may {
+		}
+		if !may {
 			return bySetting(r.sendAsSetting(s.user), deny(reasonSendAs, 550, mail.StatusNoPermission,
 				"Account %s does not have permission to send as %s, to which rule %s rewrites %s; "+
 					"ask your administrator to add the new address to sendAs of the Account",

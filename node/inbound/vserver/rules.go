@@ -14,6 +14,9 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file translates a VirtualServer object of the configuration into the rules by which sessions decide, and into
+// the configuration of the protocol engine (package smtpd). A node is a server of this cluster.
+
 // These defaults are those of Exchange 2000.
 const (
 	defaultMaxRecipients = 64000
@@ -23,41 +26,50 @@ const (
 	defaultLMTPGreeting  = "Postroad LMTP"
 )
 
-// rules are a virtual server's settings in the form in which they are asked
-// for. They are immutable: another configuration makes new ones.
+// rules holds a virtual server's settings, and those of the organisation that concern it, in the form in which sessions
+// use them. It is immutable, and a change of the configuration makes a new one.
 type rules struct {
 	guid             mail.GUID
 	fqdn             string
-	milterDaemonName string // its name for milters
-	hopCount         int
-	answersVRFY      bool // VRFY answers
-	paused           bool
-	reverseLookup    bool // look up each client's name
-	strict           bool // the organisation is
+	milterDaemonName string
+	// hopCount is the most Received fields that a client's message may have.
+	hopCount    int
+	answersVRFY bool
+	paused      bool
+	// reverseLookup puts each client's verified host name into the Received field.
+	reverseLookup bool
+	// strict is true if the organisation has strict security.
+	strict bool
 
-	onlyListedClients bool // it serves only the clients in a list
+	onlyListedClients bool
 	clients           []netip.Prefix
 	oldDevices        *directoryv1.OldDevices
 
 	admission  admission
 	senderAuth senderAuthentication
 
-	implicitTLS   bool
-	tlsRequired   bool
-	authRequired  bool
-	noBasic       bool
-	noIntegrated  bool
+	implicitTLS  bool
+	tlsRequired  bool
+	authRequired bool
+	// noBasic turns off the mechanisms that use a password.
+	noBasic bool
+	// noIntegrated keeps nodes from signing in with their certificates.
+	noIntegrated bool
+	// basicInClear allows passwords without TLS.
 	basicInClear  bool
 	dovecotSocket string
-	ldap          *ldapRules // nil: none
-	windows       *directoryv1.WindowsAuthentication
+	// ldap is nil unless an LDAP directory checks passwords.
+	ldap    *ldapRules
+	windows *directoryv1.WindowsAuthentication
 	// channelBinding offers SCRAM-SHA-256-PLUS.
 	channelBinding bool
 
-	maxMessageSize      int64 // octets; 0: no limit
-	organizationMaxSize int64 // is one of the limits of which maxMessageSize is the smaller
+	// maxMessageSize is the stricter of the virtual server's limit and organizationMaxSize. Sizes are in octets, and 0
+	// means no limit.
+	maxMessageSize      int64
+	organizationMaxSize int64
 	maxSessionSize      int64
-	// Recipients of one message, and of one message of a sender.
+	// These are the virtual server's and the organisation's limits for the recipients of one message.
 	maxRecipients, organizationMaxRecipients int
 
 	rateLimits []rateLimit
@@ -70,14 +82,16 @@ type rules struct {
 	displayNames displayNames
 	checks       []check
 
-	serverName  string
-	mailRules   mailrule.Rules
+	serverName string
+	mailRules  mailrule.Rules
+	// fieldLimits returns how long the header fields may be that rules search. It is computed at its first use.
 	fieldLimits func() mailrule.FieldLimits
 
-	// order has the entries of the settings that are set, and fullOrder has all.
+	// order has only the entries of the settings that are set, and fullOrder has all. See list.go.
 	order, fullOrder order
 }
 
+// newRules reads the settings of a virtual server.
 func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 	server, _ := conf.Server(v.Spec.GetServer())
 	auth := v.Spec.GetAuthentication()
@@ -128,12 +142,13 @@ func newRules(v directory.VirtualServer, conf *directory.Configuration) *rules {
 	return r
 }
 
-// inClients says whether the field clients lets a client in.
+// inClients reports whether the setting clients admits an address. An empty setting admits all.
 func (r *rules) inClients(ip netip.Addr) bool {
 	return !r.onlyListedClients || inNetworks(r.clients, ip) || r.relay.list.devices.Lists(ip)
 }
 
-// engineConfig is the part of the settings that the protocol engine keeps itself.
+// engineConfig returns the settings that the protocol engine enforces itself. TLS certificates and the node's own
+// dependencies are added by virtual.prepare.
 func (r *rules) engineConfig(v *directoryv1.VirtualServer) smtpd.Config {
 	l, p := v.GetLimits(), v.GetProtocol()
 	timeout := cmp.Or(l.GetTimeout().AsDuration(), defaultTimeout)
@@ -183,7 +198,7 @@ func (r *rules) engineConfig(v *directoryv1.VirtualServer) smtpd.Config {
 	return c
 }
 
-// extensionsNamed reads EHLO keywords.
+// extensionsNamed returns the SMTP extensions that EHLO keywords name. It ignores unknown keywords.
 func extensionsNamed(keywords []string) smtpd.Extensions {
 	named := map[string]smtpd.Extensions{
 		"PIPELINING":  smtpd.ExtPipelining,
@@ -206,24 +221,32 @@ func extensionsNamed(keywords []string) smtpd.Extensions {
 	return e
 }
 
-// stricterLimit is the stricter of two limits, of which 0 means none.
+// stricterLimit returns the smaller of two limits, where 0 means no limit.
 func stricterLimit(a, b int64) int64 {
-	if a == 0 || b != 0 && b < a {
+	switch {
+	case a == 0:
 		return b
+	case b == 0:
+		return a
 	}
-	return a
+	return min(a, b)
 }
 
-// client is what the rules need to know of the other end.
+// client describes the other end of a connection for the rules.
 type client struct {
-	ip      netip.Addr
-	host    *hostLookup // its name, when it is asked for; nil: it has none
-	account string      // "" if not authenticated as a user
-	isNode  bool
-	// revision of the directory that the node had when it sent the message.
+	ip netip.Addr
+	// host looks up the client's host name. It is nil if the client is taken to have none.
+	host *hostLookup
+	// account is the name of the user who has signed in, or empty.
+	account string
+	// isNode is true if the client has signed in as a node.
+	isNode bool
+	// revision is the revision of the directory that the node had when it sent the present message.
 	revision int64
-	supposed *suppositions // nil except in [Inquire]
+	// supposed is nil except for the simulated clients of [Inquire].
+	supposed *suppositions
 }
 
-// isStranger is who has not said who he is.
+// isStranger reports whether the client is neither a node nor signed in. A stranger may still be trusted to relay
+// because of its address.
 func (c client) isStranger() bool { return !c.isNode && c.account == "" }

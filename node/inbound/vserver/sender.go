@@ -11,155 +11,30 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// addressSet holds addresses, by their keys, whole domains, as "@domain", and all that is below
-// a domain, as "@*.domain".
-type addressSet map[string]bool
+// This file decides which sender addresses a client may use (the settings senderPolicy and sendAs). A stranger is a
+// client that is neither signed in nor a node of this cluster, and a trusted client may relay because of its address or
+// host name. The fields named supposed are nil for real clients. For `postroadctl route explain` they guess the facts
+// that its question leaves open.
 
-func newAddressSet(list []string) addressSet {
-	if len(list) == 0 {
-		return nil
-	}
-	s := make(addressSet, len(list))
-	for _, a := range list {
-		a = directory.AddressPattern(a)
-		if domain, ok := strings.CutPrefix(a, "@*."); ok {
-			s["@*."+directory.DomainKey(domain)] = true
-		} else if domain, ok := strings.CutPrefix(a, "@"); ok {
-			s["@"+directory.DomainKey(domain)] = true
-		} else {
-			s[directory.AddressKey(a)] = true
-		}
-	}
-	return s
-}
-
-func (s addressSet) has(a mail.Address) bool {
-	if len(s) == 0 || a.IsZero() {
-		return false
-	}
-	domain := mail.DomainKey(a.Domain)
-	if s[a.Key()] || s["@"+domain] {
-		return true
-	}
-	for _, above, ok := strings.Cut(domain, "."); ok; _, above, ok = strings.Cut(above, ".") {
-		if s["@*."+above] {
-			return true
-		}
-	}
-	return false
-}
-
-// covers is has, and follows tags: an entry staff@ also means staff+x@, unless that is
-// somebody's own address.
-func (s addressSet) covers(dir Directory, a mail.Address) (bool, error) {
-	if has := s.has(a); has || len(s) == 0 {
-		return has, nil
-	}
-	_, key, err := holderOf(dir, a)
-	return s[key], err
-}
-
-// messageFilter is one MessageFilter of the directory.
-type messageFilter struct {
-	name         string
-	senders      addressSet
-	blankSenders bool
-	action       directoryv1.FilterAction
-	archive      bool
-}
-
-// filters are the message filters of a virtual server. Unlike in Exchange 2000, they apply
-// by default, because an administrator who writes a filter expects it to work.
-type filters struct {
-	list []messageFilter
-	// unfiltered are the bindings at which none applies.
-	unfiltered map[string]bool
-	supposed   *suppositions // nil except in [Inquire]
-}
-
-func newFilters(u *directoryv1.FilterUse, conf *directory.Configuration) filters {
-	f := filters{unfiltered: map[string]bool{}}
-	if u.GetDisabled() {
-		return f
-	}
-	used := map[string]bool{}
-	for _, name := range u.GetFilters() {
-		used[name] = true
-	}
-	for _, b := range u.GetUnfilteredBindings() {
-		f.unfiltered[b] = true
-	}
-	for _, m := range conf.MessageFilters() {
-		if len(used) > 0 && !used[m.Name] {
-			continue
-		}
-		f.list = append(f.list, messageFilter{
-			name: m.Name, senders: newAddressSet(m.Spec.GetSenders()), blankSenders: m.Spec.GetBlankSenders(),
-			action: m.Spec.GetAction(), archive: m.Spec.GetArchive(),
-		})
-	}
-	return f
-}
-
-// match is the first filter, by name, that a sender is caught by, with or without its tag.
-func (f *filters) match(dir Directory, sender mail.Address, binding string) (*messageFilter, error) {
-	if len(f.list) == 0 || f.unfiltered[binding] {
-		return nil, nil
-	}
-	if f.supposed.lacks(filter.Sender) {
-		return f.supposed.catchingFilter(f.list), nil
-	}
-	key, err := untaggedKey(dir, sender)
-	if err != nil {
-		return nil, err
-	}
-	for i := range f.list {
-		if m := &f.list[i]; m.senders.has(sender) || m.senders[key] || m.blankSenders && sender.IsZero() {
-			return m, nil
-		}
-	}
-	return nil, nil
-}
-
-// untaggedKey is the key of a sender without its tag. What a "+" means in the domains of others
-// is theirs to say (RFC 5321 section 2.3.11).
-func untaggedKey(dir Directory, a mail.Address) (string, error) {
-	if ours, _ := dir.Config().Domain(a.Domain); ours {
-		_, key, err := holderOf(dir, a)
-		return key, err
-	}
-	return a.Key(), nil
-}
-
-// setting is the filter's name as a refusal gives it.
-func (m *messageFilter) setting() string { return "MessageFilter " + m.name }
-
-// denial is what the client is told; nil lets it believe that all is well.
-func (m *messageFilter) denial() error {
-	switch m.action {
-	case directoryv1.FilterAction_FILTER_ACTION_SILENT:
-		return nil
-	case directoryv1.FilterAction_FILTER_ACTION_DISCONNECT:
-		return denyFilteredSender(m, true)
-	}
-	return denyFilteredSender(m, false)
-}
-
-// needsContent says whether the message is taken to its end first.
-func (m *messageFilter) needsContent() bool { return m.archive || m.denial() == nil }
-
-// senderRules say under whose address a client may send.
+// senderRules holds the setting senderPolicy.
 type senderRules struct {
-	refuseOwnDomains  bool // strangers with own domains
-	ownDomainsFrom    clientList
-	ownAddressesOnly  bool // accounts with the addresses of others
-	anyAddress        bool // accounts without sendAs have every address
-	refuseNullMX      bool // strangers from domains that take no mail
-	usePrimaryAddress bool // other addresses of a mailbox become its primary one
+	// refuseOwnDomains refuses untrusted strangers whose sender is in the organisation's domains.
+	refuseOwnDomains bool
+	// ownDomainsFrom has the clients that are exempt from refuseOwnDomains.
+	ownDomainsFrom clientList
+	// ownAddressesOnly limits users without a sendAs list to their own addresses.
+	ownAddressesOnly bool
+	// anyAddress lets users without a sendAs list use every address, even with strict security.
+	anyAddress bool
+	// refuseNullMX refuses untrusted strangers whose sender's domain takes no mail.
+	refuseNullMX bool
+	// usePrimaryAddress replaces an alias of a mailbox by its primary address.
+	usePrimaryAddress bool
 
-	supposed *suppositions // nil except in [Inquire]
+	supposed *suppositions
 }
 
+// newSenderRules reads the setting senderPolicy, which may be nil.
 func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
 	return senderRules{
 		refuseOwnDomains:  p.GetRefuseOwnDomains(),
@@ -171,7 +46,8 @@ func newSenderRules(p *directoryv1.SenderPolicy) senderRules {
 	}
 }
 
-// forgesOwnDomain reports whether an untrusted client uses a sender in one of our domains.
+// forgesOwnDomain reports whether refuseOwnDomains refuses a stranger's sender. Trusted clients and those in
+// ownDomainsFrom are exempt.
 func (r *rules) forgesOwnDomain(conf *directory.Configuration, c client, sender mail.Address) bool {
 	if !r.sender.refuseOwnDomains || sender.IsZero() {
 		return false
@@ -181,7 +57,7 @@ func (r *rules) forgesOwnDomain(conf *directory.Configuration, c client, sender 
 		ours = c.supposed.suppose("own domain", FactSender)
 	}
 	if !ours || shared {
-		return false // in a shared domain the other system's users are outside
+		return false // In a domain that we share with another mail system, its users send from outside.
 	}
 	if listed, _ := r.sender.ownDomainsFrom.has(c); listed {
 		return false
@@ -190,8 +66,8 @@ func (r *rules) forgesOwnDomain(conf *directory.Configuration, c client, sender 
 	return !trusted
 }
 
-// senderHasNullMX says whether a stranger's sender is in a domain that takes no mail, so
-// that no report could reach him (RFC 7505 section 4.2). While DNS is silent nobody is.
+// senderHasNullMX reports whether refuseNullMX refuses a stranger's sender, because no bounce could reach its domain
+// (RFC 7505 section 4.2). It is false for a trusted client, and if DNS fails.
 func (r *rules) senderHasNullMX(ctx context.Context, dns Resolver, c client, sender mail.Address) bool {
 	if !r.sender.refuseNullMX || sender.IsZero() || dns == nil {
 		return false
@@ -205,13 +81,15 @@ func (r *rules) senderHasNullMX(ctx context.Context, dns Resolver, c client, sen
 	return err == nil && null
 }
 
-// maySendAs says whether a user may use an address as sender. Reports, which
-// have none, are always allowed. An error means that nobody knows now.
+// maySendAs reports whether a user may use an address as sender. An error means that the directory cannot tell now.
 func (r *rules) maySendAs(dir Directory, u user, a mail.Address) (bool, error) {
 	may, err := r.allowsSender(dir, u, a)
 	return may || r.sender.supposed.excusesSender(), err
 }
 
+// allowsSender decides for maySendAs. The null sender is always allowed. A user with a sendAs list is limited to that
+// list. Any other user may use every address, unless ownAddressesOnly or the organisation's strict security limits
+// users to their own.
 func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error) {
 	if a.IsZero() {
 		return true, nil
@@ -219,20 +97,23 @@ func (r *rules) allowsSender(dir Directory, u user, a mail.Address) (bool, error
 	if len(u.sendAs) > 0 {
 		return SendAsCovers(dir, u.sendAs, a)
 	}
-	if !r.sender.ownAddressesOnly && (!r.strict || r.sender.anyAddress) {
+	limitedBySecurity := r.strict && !r.sender.anyAddress
+	if !r.sender.ownAddressesOnly && !limitedBySecurity {
 		return true, nil
 	}
-	o, _, err := holderOf(dir, a)
-	if err != nil {
+	holder, _, err := holderOf(dir, a)
+	switch {
+	case err != nil:
 		return false, err
+	case u.ldap != nil:
+		return u.ldap.ownsAddress(a, holder), nil
+	case holder != nil:
+		return u.owns(holder), nil
+	case !r.strict || u.recipient != "":
+		return false, nil
 	}
-	if u.ldap != nil {
-		return u.ldap.ownsAddress(a, o), nil
-	}
-	if o == nil { // such as a user of Dovecot in a shared domain, who signs in with the address
-		return r.strict && u.recipient == "" && strings.Contains(u.name, "@") && directory.AddressKey(u.name) == a.Key(), nil
-	}
-	return u.owns(o), nil
+	// No recipient has the address, but it may be the name with which the user signs in, as Dovecot's users often do.
+	return strings.Contains(u.name, "@") && directory.AddressKey(u.name) == a.Key(), nil
 }
 
 // sendAsSetting names the setting by which maySendAs refuses an address to a user.
@@ -246,7 +127,7 @@ func (r *rules) sendAsSetting(u user) string {
 	return "security"
 }
 
-// SendAsCovers says whether a sendAs list allows an address. An error means that nobody knows now.
+// SendAsCovers reports whether a sendAs list allows an address. An error means that the directory cannot tell now.
 func SendAsCovers(dir Directory, sendAs []string, a mail.Address) (bool, error) {
 	if slices.Contains(sendAs, directory.AnySender) {
 		return true, nil
@@ -254,17 +135,19 @@ func SendAsCovers(dir Directory, sendAs []string, a mail.Address) (bool, error) 
 	return newAddressSet(sendAs).covers(dir, a)
 }
 
-// user is somebody who has authenticated: an Account, or somebody whom another
-// source of accounts vouches for.
+// user is a person or program that has signed in, by an Account of the configuration or by Dovecot, LDAP or XCLIENT.
 type user struct {
-	name      string
+	name string
+	// recipient names the recipient object that the Account belongs to, and may be empty.
 	recipient string
-	sendAs    []string
-	ldap      *ldapUser // nil unless an LDAP directory has checked the password
+	// sendAs has the patterns of the senders that the Account may use, and may be empty.
+	sendAs []string
+	// ldap is nil unless the user comes from an LDAP directory.
+	ldap *ldapUser
 }
 
-// owns says whether a recipient is the user's own: the one that the account
-// names, or the one that has the account's name as name or address.
+// owns reports whether a recipient object is the user's own. If the Account names a recipient, only that one is.
+// Otherwise the recipient must have the user's name as its name or as one of its addresses.
 func (u user) owns(o *directory.Object) bool {
 	if u.recipient != "" {
 		return o.GetMetadata().GetName() == u.recipient

@@ -3,13 +3,9 @@ package vserver
 import (
 	"crypto/rand"
 	"crypto/tls"
-	"errors"
-	"fmt"
-	"io"
 	"strings"
 	"time"
 
-	"github.com/emersion/go-smtp"
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/budget"
@@ -17,61 +13,68 @@ import (
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
-	"github.com/postroad/postroad/store/directory"
 )
 
-// session is one client of a virtual server.
+// This file has the state of one client's SMTP session, and the small methods that the protocol engine (package smtpd)
+// asks of it. MAIL is in at_mail.go, RCPT in at_rcpt.go and the content in at_data.go. A transaction lasts from MAIL to
+// the end of the content, and a node is another server of this cluster.
+
+// session is the state of one client of a virtual server. It implements smtpd.Session, and only the goroutine of the
+// connection uses it.
 type session struct {
 	v    *virtual
 	conn *smtpd.Conn
 	log  *zap.Logger
 
-	client        client
-	user          user // of client.account
-	credential    credential
-	attemptedName string    // the name in the last attempt to sign in, for the record of a refusal
-	node          mail.GUID // zero for who is no node
-	cipher        string    // of the TLS connection, for the trace header
-	// hostName is the verified name of the client's address, if it is to be told.
-	hostName       string
-	acceptedOctets int64 // of accepted messages
+	// These fields outlast a transaction.
 
-	// These hold a command only while its entries decide on it.
+	client         client
+	user           user // This is the user named by client.account.
+	credential     credential
+	attemptedName  string            // The last attempt to sign in used this name, which the record of a refusal needs.
+	node           mail.GUID         // This is zero unless the client is a node.
+	cipher         string            // The TLS version and cipher go into the Received field. They are empty without TLS.
+	hostName       string            // The client's verified name goes into the Received field, if reverseLookup is set.
+	acceptedOctets int64             // This is the size of all accepted messages.
+	listSearch     *listSearch       // This is nil unless the client is looked up in block lists.
+	batch          Batch             // This is nil until a node sends a message.
+	milters        *milter.Session   // This is nil if the transaction meets no milters.
+	certNames      *certificateNames // This is nil until the client's certificate was verified for milters.
+
+	// These fields hold a command only while the entries of its list decide on it.
+
 	mail mailCommand
 	rcpt rcptCommand
 
-	openedWith *rules // the rules at MAIL
+	// The remaining fields describe the present transaction.
 
-	passport        *codec.Passport
-	env             *mail.Envelope // between MAIL and the end of the content
-	endedEnv        *mail.Envelope // env from Reset until the reply to the content, which may be a refusal
-	precheck        Precheck       // nil: none
-	oversize        oversizeGuard
-	usesPrimary     bool // senders get their primary addresses
-	protocolName    string
-	completesHeader bool
-	trusted         bool           // may relay by where it is
-	filter          *messageFilter // that the sender was caught by
-	listSearch      *listSearch    // the search in block lists; nil: none
-	priorityLowered bool           // it got another priority than it asked for
-	dryListsLogged  bool           // the dry runs of the transaction were counted
-	metering        *metering      // nil: no rate limit has met the transaction
+	openedWith      *rules          // These rules applied at MAIL.
+	passport        *codec.Passport // A node sends it with MAIL. See Passport.
+	env             *mail.Envelope  // This is nil outside a transaction.
+	endedEnv        *mail.Envelope  // Reset keeps env here, so that a refusal of the content can still be tracked.
+	protocolName    string          // The Received field has it after "with", such as ESMTPS.
+	trusted         bool            // The client may relay because of its address or host name.
+	completesHeader bool            // Missing header fields are added, because the client is a user or is trusted.
+	usesPrimary     bool            // The sender's aliases are replaced by its primary address.
+	priorityLowered bool            // The client has not got the MT-PRIORITY that it asked for.
+	dryListsLogged  bool            // The hits of block lists in dry run have been logged.
+	batched         bool            // The message waits in batch.
 
-	ruleRun          *ruleRun         // nil: no mail rule can refuse the transaction
-	checkRun         *checkRun        // nil: the transaction meets no checks
-	headerAllowances smtpd.Allowances // that the header has needed
+	precheck Precheck // This is nil if the transaction has no precheck.
+	oversize oversizeGuard
+	filter   *messageFilter // This filter has caught the sender, and acts after the content.
+	metering *metering      // This is nil unless rate limits apply.
+	ruleRun  *ruleRun       // This is nil if no mail rule can refuse the transaction.
+	checkRun *checkRun      // This is nil if the transaction meets no checks.
 
-	memory     *budget.Claim // nil: the transaction has needed little memory
-	paidGroups int           // of recipients
-
-	batch   Batch // nil until a node sends a message
-	batched bool  // the batch has the last message
-
-	milters          *milter.Session   // nil: the transaction meets none
-	removedByMilters []mail.Recipient  // by them
-	certNames        *certificateNames // for them; nil: not verified yet
+	headerAllowances smtpd.Allowances // The header has needed these allowances of oldDevices.
+	removedByMilters []mail.Recipient
+	memory           *budget.Claim // This is nil until the transaction needs much memory.
+	paidGroups       int           // memory covers this many groups of recipients.
 }
 
+// newSession returns the session for a connection. If a trusted proxy has named a user by XCLIENT, the session is
+// signed in as that user.
 func newSession(v *virtual, c *smtpd.Conn) *session {
 	s := &session{v: v, conn: c, client: v.clientOf(c)}
 	s.log = v.log.With(zap.Stringer("client", c.RemoteAddr()))
@@ -88,188 +91,23 @@ func newSession(v *virtual, c *smtpd.Conn) *session {
 	return s
 }
 
-// rules are those of now, so that a change applies to open connections too.
+// rules returns the virtual server's present rules, so that a change applies to open connections too.
 func (s *session) rules() *rules { return s.v.rules.Load() }
 
-// CheckData implements smtpd.DataChecker.
-func (s *session) CheckData() error {
-	r := s.rules()
-	if err := s.order(r).data.decide(s, r); err != nil {
-		return s.refuseMessage(err)
-	}
-	return nil
-}
+// isSecondHand reports whether the open transaction brings mail that was already accepted on the organisation's behalf.
+// Its client is then a node, one of our content scanners, or a provider from which this node fetches mail on a turned
+// connection (ATRN).
+func (s *session) isSecondHand() bool { return s.client.isNode || s.env.Scanned || s.conn.Turned() }
 
-// Data hands the message to the Submitter; its nil is this node's promise.
-func (s *session) Data(content io.Reader) error {
-	err := s.receive(content)
-	if err == nil {
-		s.recordSender()
-	}
-	return err
-}
-
-func (s *session) receive(content io.Reader) error {
-	if s.filter != nil {
-		return s.receiveFiltered(content)
-	}
-	r := s.rules()
-	if err := s.order(r).content.decide(s, r); err != nil {
-		return s.refuseMessage(err)
-	}
-	content = s.oversize.wrap(content, s.precheck)
-	sub := &mail.Submission{
-		Envelope: s.env,
-		By:       r.fqdn,
-		With:     s.protocolName,
-		Cipher:   s.cipher,
-		HostName: s.hostName,
-		HopLimit: r.hopCount,
-		MaxSize:  s.MaxMessageSize(),
-		Complete: s.completesHeader,
-		// A scanner or a provider brings other people's mail, whose signature may cover the field.
-		Original: s.completesHeader && !s.env.Scanned && !s.conn.Turned(),
-	}
-	if s.client.isNode {
-		sub.HopLimit = directory.MaxHopCount
-	}
-	if s.headerAllowances = 0; (r.oldDevices.GetSenderDomain() != "" || r.oldDevices.GetRecipientDomain() != "") && !s.client.isNode {
-		content = s.withDomains(content, r.oldDevices)
-		sub.MaxSize = 0 // the engine counts what the client sends
-	}
-	steps := s.contentSteps(r)
-	judgesAuthors := r.strict && s.client.account != "" && !s.client.isNode
-	if judgesAuthors || len(steps) > 0 {
-		content = s.withHeaderMemory(content)
-	}
-	if judgesAuthors {
-		var err error
-		if content, err = s.requireOwnAuthors(r, content); err != nil {
-			return s.refuseMessage(bySetting("security", err))
-		}
-	}
-	named := r.displayNames.appliesTo(s.client, s.trusted)
-	if named || s.usesPrimary || len(steps) > 0 {
-		// Limits are for what the client sends, which the engine counts; what is rewritten comes on top.
-		content, sub.MaxSize = countingReader{content, &s.env.SentSize}, 0
-	}
-	if len(steps) > 0 {
-		d, err := s.runContentSteps(steps, sub, content)
-		if errors.Is(err, errDiscarded) {
-			s.acceptedOctets += s.env.Size
-			return nil
-		}
-		if err != nil {
-			return s.refuseMessage(err)
-		}
-		defer d.Close()
-		content = d.Reader()
-	} else {
-		content = s.withDirectoryNames(r, content)
-	}
-	s.holdAboveRate()
-	if err := s.submitRemaining(sub, content); err != nil {
-		return s.refuseMessage(err)
-	}
-	s.settleRate(true)
-	s.countAllowances()
-	s.acceptedOctets += s.env.Size
-	return nil
-}
-
-// withDirectoryNames is content with primary addresses and display names, where they are wanted.
-func (s *session) withDirectoryNames(r *rules, content io.Reader) io.Reader {
-	if s.usesPrimary {
-		content = s.withPrimary(content)
-	}
-	if r.displayNames.appliesTo(s.client, s.trusted) {
-		content = r.displayNames.forClient(s.client, s.trusted).resolveNames(content, s.displayNameOf)
-	}
-	return content
-}
-
-func (s *session) refuseMessage(err error) error {
-	return s.v.refuse(s.log, "smtp_message_refused", submitDenial(err), zap.Stringer("sender", s.env.From),
-		zap.Int("recipients", len(s.env.Recipients)))
-}
-
-// countingReader adds what is read to n.
-type countingReader struct {
-	r io.Reader
-	n *int64
-}
-
-func (c countingReader) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	*c.n += int64(n)
-	return n, err
-}
-
-// receiveFiltered ends a message that a filter has caught.
-func (s *session) receiveFiltered(content io.Reader) error {
-	m := s.filter
-	s.env.ID, s.env.Received = newID(), time.Now().UTC()
-	content, err := s.noteMessageID(content)
-	if err != nil {
-		return err
-	}
-	if m.archive {
-		if err := s.v.deps.Archive(s.env, "message filter "+m.name, content); err != nil {
-			s.log.Error("filtered_message_not_kept", zap.String("filter", m.name), zap.Error(err))
-			return err // 451: what shall be kept is not lost
-		}
-	} else if _, err := io.Copy(io.Discard, content); err != nil {
-		return err
-	}
-	fields := []zap.Field{zap.String("filter", m.name), zap.Stringer("sender", s.env.From), zap.Bool("archived", m.archive)}
-	if err := m.denial(); err != nil {
-		return s.v.refuse(s.log, "smtp_message_filtered", err, fields...)
-	}
-	s.env.Origin = s.env.ID
-	if err := s.v.deps.NoteDiscarded(s.env, s.env.Recipients, "dropped by message filter "+m.name, nil); err != nil {
-		return s.refuseMessage(denyEventsNotStored(err))
-	}
-	s.v.metrics.refused.WithLabelValues(s.v.name, reasonFilter).Inc()
-	s.log.Info("smtp_message_filtered", append(fields, zap.String("reason", reasonFilter), zap.String("setting", m.setting()), zap.Bool("silently", true))...)
-	s.trackDropped(m.setting(), "dropped by message filter "+m.name+"; the client was told 250")
-	return nil
-}
-
+// newID returns a new ID for a message.
 func newID() mail.ID {
 	var random [10]byte
 	rand.Read(random[:]) // never fails, see crypto/rand
 	return mail.NewID(time.Now(), random)
 }
 
-// displayNameOf is the display name of a recipient of the directory. A directory that
-// does not answer costs the name, not the message.
-func (s *session) displayNameOf(a mail.Address) string {
-	o, _, err := holderOf(s.v.deps.Directory, a)
-	if err != nil {
-		return ""
-	}
-	return o.GetRecipient().GetDisplayName()
-}
-
-// DataReply has the wording of Exchange 2000, with the ID under which this node tracks the message.
-func (s *session) DataReply() (smtp.EnhancedCode, string) {
-	if q := s.conn.Request(); q != nil {
-		q.ID = s.env.ID
-	}
-	id := s.env.MessageID
-	if id == "" {
-		id = s.env.ID.String() + "@" + s.rules().fqdn
-	}
-	text := "<" + id + "> [InternalId=" + s.env.ID.String() + "] Queued mail for delivery"
-	if s.priorityLowered {
-		// RFC 6710 section 9: the code for another priority than was asked for, and which.
-		return smtp.EnhancedCode{2, 3, 6}, fmt.Sprintf("%d is the new priority. %s", s.env.MTPriority, text)
-	}
-	return smtp.EnhancedCode{2, 6, 0}, text
-}
-
-// MaxMessageSize in octets. What one node has accepted no other refuses for
-// its size.
+// MaxMessageSize returns the limit in octets, or 0 for none. Nodes have no limit, because mail that one node has
+// accepted must not be refused by the next for its size.
 func (s *session) MaxMessageSize() int64 {
 	if s.client.isNode {
 		return 0
@@ -277,49 +115,62 @@ func (s *session) MaxMessageSize() int64 {
 	return s.rules().maxMessageSize
 }
 
-// MaxRecipients returns the virtual server's limit. For a client that is not a node, the
-// organisation's limit applies too. A client that hears of the limit at RCPT sends the rest in
-// another transaction (RFC 5321 section 4.5.3.1.10) instead of getting a bounce.
+// MaxRecipients returns the most recipients of one message. The organisation's limit applies besides the virtual
+// server's, unless the client is a node or the precheck enforces a limit of the sender's own. A client that hears of
+// the limit at RCPT sends the rest in another transaction (RFC 5321 section 4.5.3.1.10) instead of getting a bounce.
 func (s *session) MaxRecipients() int {
 	r := s.rules()
-	if s.client.isNode || s.precheck != nil && s.precheck.Counts() {
+	hasOwnLimit := s.precheck != nil && s.precheck.Counts()
+	if s.client.isNode || hasOwnLimit {
 		return r.maxRecipients
 	}
 	return min(r.maxRecipients, r.organizationMaxRecipients)
 }
 
-// AcceptsPassport says that the client is a node.
+// AcceptsPassport reports whether the client may send a passport, which only a node may.
 func (s *session) AcceptsPassport() bool { return s.client.isNode }
 
-// Passport takes what the next message carries through the organisation.
+// Passport takes the parameter XPOSTROAD for the next message. A passport has the facts that travel with a message from
+// node to node, such as how it entered the organisation.
 func (s *session) Passport(value string) error {
 	p, err := codec.DecodePassport(value)
 	if err != nil {
 		s.log.Warn("smtp_passport_unreadable", zap.String("node", s.node.String()), zap.Error(err))
 		return denyBadPassport()
 	}
-	s.passport, s.client.revision = &p, p.Revision
+	s.passport = &p
+	s.client.revision = p.Revision
 	return nil
 }
 
-// Reset ends a transaction.
+// Reset ends the transaction, and gives back its memory and its reservations under the rate limits. The fields that it
+// leaves are set anew by the next transaction.
 func (s *session) Reset() {
-	s.batched, s.checkRun = false, nil
+	s.batched = false
+	s.checkRun = nil
 	s.openedWith = nil
-	s.settleRate(false)
+	s.settleRate(messageAbandoned)
 	s.releaseMemory()
-	s.endedEnv, s.oversize = s.env, oversizeGuard{recipients: s.oversize.recipients[:0]}
-	s.env, s.passport, s.client.revision, s.filter, s.dryListsLogged, s.precheck = nil, nil, 0, nil, false, nil
-	if s.removedByMilters = nil; s.milters != nil {
+	s.endedEnv = s.env
+	s.oversize = oversizeGuard{recipients: s.oversize.recipients[:0]}
+	s.env = nil
+	s.passport = nil
+	s.client.revision = 0
+	s.filter = nil
+	s.dryListsLogged = false
+	s.precheck = nil
+	s.removedByMilters = nil
+	if s.milters != nil {
 		s.milters.Reset()
 	}
 }
 
+// Logout ends the session. Messages in a batch that was not committed are dropped, and their client was never told 250.
 func (s *session) Logout() error {
 	if s.batch != nil {
 		s.batch.Discard()
 	}
-	s.settleRate(false)
+	s.settleRate(messageAbandoned)
 	s.releaseMemory()
 	s.closeMilters()
 	return nil

@@ -22,10 +22,15 @@ import (
 	"github.com/postroad/postroad/store/ldap"
 )
 
+// This file runs all virtual servers of one node, which is one server of the cluster, and keeps them in step with the
+// configuration. A virtual server is an SMTP listener with its own rules, and a binding is one of its listening
+// addresses. Unexported methods that do not take the Set's lock expect their caller to hold it.
+
 // Set runs the virtual servers of one node. It is safe for many goroutines.
 type Set struct {
-	deps        Deps
-	metrics     *metrics
+	deps    Deps
+	metrics *metrics
+	// guard counts failed sign-ins across all virtual servers.
 	guard       *smtpd.AuthGuard
 	connections connectionLimit
 
@@ -33,29 +38,38 @@ type Set struct {
 	passwords *ldap.Passwords
 	windows   *winauth.Acceptor
 
-	accepting  sync.WaitGroup // sockets
-	background sync.WaitGroup // PROXY headers, and the ends of removed virtual servers
-	// stopping ends when Shutdown begins, and ending when its time is up.
+	// accepting counts the goroutines that accept connections.
+	accepting sync.WaitGroup
+	// background counts the goroutines that read PROXY headers, or that shut down removed virtual servers and API
+	// listeners.
+	background sync.WaitGroup
+	// stopping ends when Shutdown begins, and graceOver when its time is up. stop and endGrace cancel them.
 	stopping, graceOver context.Context
 	stop, endGrace      context.CancelFunc
 
+	// mu guards the fields from here to closed.
 	mu      sync.Mutex
 	running map[directory.GUID]*virtual
-	leaving []*virtual // stopped, but their last connections may still be open
+	// leaving has the removed virtual servers whose last connections may still be open.
+	leaving []*virtual
 	faults  []*Fault
 	sockets map[socketKey]*socket
-	status  map[string]*Status // by name
-	closed  bool
+	// The key of status is the virtual server's name.
+	status map[string]*Status
+	closed bool
 
+	// listenStates lets Readiness work without the lock.
 	listenStates atomic.Pointer[[]listenState]
 }
 
-// Fault is what keeps a virtual server, or one of its bindings, from working.
+// Fault is an error that keeps a virtual server, or one of its bindings, from working.
 type Fault struct {
 	VirtualServer string
-	Binding       string // "" if the fault is not of one binding
-	API           bool   // the binding is one of api.bindings
-	Err           error
+	// Binding is empty if the fault concerns the whole virtual server.
+	Binding string
+	// API is true if the binding is one of api.bindings.
+	API bool
+	Err error
 }
 
 // Field names the setting that has the binding.
@@ -80,14 +94,17 @@ func (f *Fault) Unwrap() error { return f.Err }
 // Address is one binding in use.
 type Address struct {
 	VirtualServer string
-	Binding       string // as configured, ":25"
-	Addr          net.Addr
+	// Binding is written as in the configuration, such as ":25".
+	Binding string
+	Addr    net.Addr
 }
 
 // NewSet builds the set; nothing listens before Start.
 func NewSet(deps Deps) *Set {
 	s := &Set{deps: deps.withDefaults(), guard: smtpd.NewAuthGuard(), running: map[directory.GUID]*virtual{}, status: map[string]*Status{}}
-	s.rates, s.passwords, s.windows = newRates(), ldap.NewPasswords(), winauth.NewAcceptor()
+	s.rates = newRates()
+	s.passwords = ldap.NewPasswords()
+	s.windows = winauth.NewAcceptor()
 	s.connections.max = int64(s.deps.MaxConnections)
 	s.metrics = newMetrics(s, deps.Metrics)
 	s.sockets = map[socketKey]*socket{}
@@ -96,9 +113,8 @@ func NewSet(deps Deps) *Set {
 	return s
 }
 
-// Start listens for every virtual server that the configuration has for this
-// node. The error joins the [Fault]s; virtual servers without a fault run all
-// the same, so it is the caller's choice to go on or to Shutdown.
+// Start starts every virtual server that the configuration has for this node. The error joins the [Fault]s. Virtual
+// servers without a fault run all the same, so the caller chooses whether to go on or to call Shutdown.
 func (s *Set) Start() error {
 	s.Update()
 	var errs []error
@@ -108,17 +124,16 @@ func (s *Set) Start() error {
 	return errors.Join(errs...)
 }
 
-// Update makes the set agree with the configuration of now. Call it when that
-// has changed. What did not change is not touched; what failed before is tried
-// again; what fails now is logged, listed by Faults and told by Status, and
-// leaves what ran before running.
+// Update brings the virtual servers into line with the present configuration, and must be called when that has changed.
+// Sockets that are still needed stay open, and earlier failures are tried again. A virtual server whose new settings
+// fail keeps its old ones, and the fault shows in the log, in Faults and in Status.
 func (s *Set) Update() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return
 	}
-	before := s.faults
+	oldFaults := s.faults
 	s.faults = nil
 	conf := s.deps.Directory.Config()
 	self, _ := conf.ServerByGUID(s.deps.Self)
@@ -129,31 +144,39 @@ func (s *Set) Update() {
 			wanted = append(wanted, settings)
 		}
 	}
+
 	s.remove(wanted)
-	plans, prepared := s.prepare(wanted, conf)
+	plans, apply := s.prepare(wanted, conf)
 	s.bind(plans)
 	for _, p := range plans {
 		if !p.keepsOldSettings {
-			prepared[p]()
+			apply[p]()
 		}
 	}
 	s.bindAPI()
-	s.publishDispatchTables(all, conf) // only now, so that the first client of a socket finds the rules that belong there
+	// New sockets begin to accept only now, so that their first clients meet the new rules.
+	s.publishDispatchTables(all, conf)
+	s.logNewFaults(oldFaults)
+	s.updateStatus(all)
+}
+
+// logNewFaults logs the present faults that are not among the old ones, so that a retry does not repeat them.
+func (s *Set) logNewFaults(old []*Fault) {
 	for _, f := range s.faults {
-		if !slices.ContainsFunc(before, f.same) {
+		if !slices.ContainsFunc(old, f.same) {
 			s.deps.Logger.Error("virtual_server_fault", zap.String("virtual_server", f.VirtualServer),
 				zap.String("binding", f.Binding), zap.Error(f.Err))
 		}
 	}
-	s.updateStatus(all)
 }
 
+// same reports whether two faults have the same virtual server, binding and text.
 func (f *Fault) same(g *Fault) bool {
 	return f.VirtualServer == g.VirtualServer && f.Binding == g.Binding && f.Err.Error() == g.Err.Error()
 }
 
-// remove ends virtual servers that are gone or stopped. Their connections end
-// after the message they are at.
+// remove shuts down the running virtual servers that are not in wanted. Their connections get removalGrace to finish
+// the message that they are sending.
 func (s *Set) remove(wanted []directory.VirtualServer) {
 	s.leaving = slices.DeleteFunc(s.leaving, func(v *virtual) bool { return v.engine.Connections() == 0 })
 	for guid, v := range s.running {
@@ -177,15 +200,18 @@ func (s *Set) remove(wanted []directory.VirtualServer) {
 // messages that are being received.
 const removalGrace = time.Minute
 
-// prepare reads the settings of all; where they cannot work a new one stays out, and
-// an old one keeps its rules.
+// prepare reads the settings of the wanted virtual servers, and creates those that are new. It returns a plan for each,
+// and the function that makes its new settings take effect. If the settings cannot work, it records a fault: a new
+// virtual server then gets no plan, and a running one keeps its old settings.
 func (s *Set) prepare(wanted []directory.VirtualServer, conf *directory.Configuration) (plans []*listenPlan, apply map[*listenPlan]func()) {
 	apply = map[*listenPlan]func(){}
 	for _, settings := range wanted {
 		p := &listenPlan{v: s.running[settings.GUID], settings: settings}
 		if p.v == nil {
 			p.v = newVirtual(s.deps, s.metrics, s.guard, settings.Name)
-			p.v.rates, p.v.passwords, p.v.windows = s.rates, s.passwords, s.windows
+			p.v.rates = s.rates
+			p.v.passwords = s.passwords
+			p.v.windows = s.windows
 		}
 		var err error
 		if apply[p], err = p.v.prepare(settings, conf); err != nil {
@@ -193,40 +219,42 @@ func (s *Set) prepare(wanted []directory.VirtualServer, conf *directory.Configur
 			if s.running[settings.GUID] == nil {
 				continue
 			}
-			p.settings, p.keepsOldSettings = p.v.applied, true
+			p.settings = p.v.applied
+			p.keepsOldSettings = true
 		}
-		plans, s.running[settings.GUID] = append(plans, p), p.v
+		plans = append(plans, p)
+		s.running[settings.GUID] = p.v
 	}
 	return plans, apply
 }
 
-// Periods of Run.
+// These are the intervals of Run.
 const (
-	// portRetryInterval is how often a port that was taken is tried again.
+	// portRetryInterval is how often a binding that has failed is tried again.
 	portRetryInterval = 10 * time.Second
-	// filePollInterval is how often certificate files are looked at, also those that
-	// could not be read.
+	// filePollInterval is how often certificate files and protocol logs are looked at.
 	filePollInterval = time.Second
 )
 
-// Run tries faulty virtual servers again until ctx ends (a port gets free, a
-// certificate file appears), and reads certificates again that have changed.
+// Run looks after the virtual servers until ctx ends. It reloads changed certificates, watches the protocol logs, and
+// retries after faults, since a port may become free or a certificate file may appear.
 func (s *Set) Run(ctx context.Context) error {
-	var looks time.Duration
+	var elapsed time.Duration
 	pace.Every(ctx, filePollInterval, func() {
 		s.renewCertificates()
 		s.pollLogFaults()
-		looks += filePollInterval
-		// A missing file is looked for each time, and a port that is taken less often.
-		if slices.ContainsFunc(s.Faults(), func(f *Fault) bool { return f.Binding == "" || looks%portRetryInterval == 0 }) {
+		elapsed += filePollInterval
+		// A fault without a binding, such as a missing file, is retried each time, and a busy port less often.
+		isDue := func(f *Fault) bool { return f.Binding == "" || elapsed%portRetryInterval == 0 }
+		if slices.ContainsFunc(s.Faults(), isDue) {
 			s.Update()
 		}
 	})
 	return nil
 }
 
-// renewCertificates reads changed certificate files. New connections get the new
-// certificate; open ones are not touched.
+// renewCertificates reloads changed certificate files, and records whether a certificate is unreadable or out of date.
+// Open connections are not touched.
 func (s *Set) renewCertificates() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -251,14 +279,15 @@ func (s *Set) renewCertificates() {
 	}
 }
 
-// pollLogFaults brings protocol logs that fail, or work again, into the states.
+// pollLogFaults updates the status when a protocol log has begun to fail or works again.
 func (s *Set) pollLogFaults() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	changed := false
 	for _, v := range s.running {
 		if text := errorText(v.writeFault()); text != v.reportedWriteFault {
-			v.reportedWriteFault, changed = text, true
+			v.reportedWriteFault = text
+			changed = true
 		}
 	}
 	if changed {
@@ -266,6 +295,7 @@ func (s *Set) pollLogFaults() {
 	}
 }
 
+// errorText returns the text of an error, or "" for nil.
 func errorText(err error) string {
 	if err == nil {
 		return ""
@@ -273,7 +303,7 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// Faults lists what does not work now.
+// Faults lists the present faults.
 func (s *Set) Faults() []*Fault {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -304,7 +334,8 @@ func (s *Set) Shutdown(ctx context.Context) error {
 	s.closed = true
 	list := slices.Collect(maps.Values(s.running))
 	for at, sock := range s.sockets {
-		if l, kept := sock.Listener.(interface{ Leave() }); kept {
+		// Leave keeps the port open for the next process, so that a restart refuses no connection.
+		if l, ok := sock.Listener.(interface{ Leave() }); ok {
 			l.Leave()
 		}
 		s.closeSocket(at)
@@ -316,7 +347,8 @@ func (s *Set) Shutdown(ctx context.Context) error {
 	s.stop()
 	s.accepting.Wait()
 	defer s.endGrace()
-	defer context.AfterFunc(ctx, s.endGrace)()
+	stopWatching := context.AfterFunc(ctx, s.endGrace)
+	defer stopWatching()
 	errs := make([]error, len(list))
 	var wg sync.WaitGroup
 	for i, v := range list {

@@ -6,8 +6,10 @@ import (
 	"github.com/postroad/postroad/node/inbound/smtpd"
 )
 
-// settingOf names the setting behind a refusal, which is either the session's error or a limit
-// that the protocol engine enforces before it asks the session.
+// settingOf names the setting behind a refusal, as users write it, for message tracking and rehearsals. The refusal is
+// either err, which a session has returned, or a limit that the protocol engine (package smtpd) enforces by itself.
+// Where both the virtual server and the organisation have a limit, it names the one that applied. It returns "" if no
+// setting is the cause.
 func (v *virtual) settingOf(c *smtpd.Conn, err error, limit smtpd.Limit) string {
 	if d, ok := errors.AsType[*denial](err); ok {
 		return d.setting

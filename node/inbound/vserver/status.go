@@ -6,32 +6,40 @@ import (
 	"strings"
 	"time"
 
+	"github.com/postroad/postroad/node/border/milter"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )
 
-// States of a virtual server.
+// This file keeps the state of each virtual server of a node, for `postroadctl status` and the metrics. The unexported
+// methods of Set need its lock.
+
+// These are the states of a virtual server.
 const (
-	StateRunning  = "running"
-	StatePaused   = "paused"
-	StateStopped  = "stopped"
-	StateDegraded = "degraded" // a part does not work, or what ran before runs on
-	StateFailed   = "failed"   // nothing works
+	StateRunning = "running"
+	StatePaused  = "paused"
+	StateStopped = "stopped"
+	// StateDegraded means that it listens, but that a part does not work or that its old settings still apply.
+	StateDegraded = "degraded"
+	// StateFailed means that it should run, but has no SMTP socket.
+	StateFailed = "failed"
 )
 
-// Status is what a node made of a VirtualServer object.
+// Status describes how a configured virtual server is doing on this node.
 type Status struct {
-	Name   string
-	State  string
-	Reason string // why it is not as the object says; "" if it is
-	Since  time.Time
+	Name  string
+	State string
+	// Reason says why the virtual server is degraded or has failed, and is empty otherwise.
+	Reason string
+	// Since is when the state or the reason last changed.
+	Since time.Time
 
-	Addresses   []string // "address:port" in use, with "https://" before those of the API
+	// Addresses has each "address:port" in use, with "https://" before those of the mail API.
+	Addresses   []string
 	Connections int
 }
 
-// Status lists the virtual servers of this node by name, those that are stopped
-// included.
+// Status lists the virtual servers of this node in the order of their names, including the stopped ones.
 func (s *Set) Status() []Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,29 +49,36 @@ func (s *Set) Status() []Status {
 	}
 	slices.SortFunc(list, func(a, b Status) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range list {
-		for _, v := range s.running {
-			if v.name != list[i].Name {
-				continue
-			}
-			for b, sock := range v.listeners {
-				list[i].Addresses = append(list[i].Addresses, sock.addressOf(b).String())
-			}
-			for _, l := range v.api {
-				list[i].Addresses = append(list[i].Addresses, "https://"+l.Addr().String())
-			}
-			slices.Sort(list[i].Addresses)
-			list[i].Connections = v.engine.Connections()
-		}
-		for _, v := range s.leaving {
-			if v.name == list[i].Name {
-				list[i].Connections += v.engine.Connections()
-			}
-		}
+		s.addUsage(&list[i])
 	}
 	return list
 }
 
-// updateStatus brings the states up to date.
+// addUsage fills in the addresses and the open connections of a virtual server. The connections that are still
+// finishing after it was stopped count too.
+func (s *Set) addUsage(st *Status) {
+	for _, v := range s.running {
+		if v.name != st.Name {
+			continue
+		}
+		for binding, sock := range v.listeners {
+			st.Addresses = append(st.Addresses, sock.addressOf(binding).String())
+		}
+		for _, l := range v.api {
+			st.Addresses = append(st.Addresses, "https://"+l.Addr().String())
+		}
+		slices.Sort(st.Addresses)
+		st.Connections = v.engine.Connections()
+	}
+	for _, v := range s.leaving {
+		if v.name == st.Name {
+			st.Connections += v.engine.Connections()
+		}
+	}
+}
+
+// updateStatus recomputes the state of each virtual server in all, and forgets those that are no longer configured. It
+// also publishes the record that Readiness reads.
 func (s *Set) updateStatus(all []directory.VirtualServer) {
 	for name := range s.status {
 		if !slices.ContainsFunc(all, func(settings directory.VirtualServer) bool { return settings.Name == name }) {
@@ -83,13 +98,14 @@ func (s *Set) updateStatus(all []directory.VirtualServer) {
 	s.publishListenStates(all)
 }
 
-// refreshStatus is judge without a new configuration.
+// refreshStatus calls updateStatus for the present configuration, after a fault has appeared or gone.
 func (s *Set) refreshStatus() {
 	conf := s.deps.Directory.Config()
 	self, _ := conf.ServerByGUID(s.deps.Self)
 	s.updateStatus(conf.VirtualServersOf(self.Name))
 }
 
+// stateOf returns the state of a virtual server, and the texts of its faults as the reason.
 func (s *Set) stateOf(settings directory.VirtualServer) (state, reason string) {
 	if settings.Spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED {
 		return StateStopped, ""
@@ -118,4 +134,21 @@ func (s *Set) stateOf(settings directory.VirtualServer) (state, reason string) {
 		return StatePaused, ""
 	}
 	return StateRunning, ""
+}
+
+// withMilters returns the status as degraded, with the reasons, if the virtual server is running and one of its milters
+// fails.
+func (st Status) withMilters(set *milter.Set) Status {
+	reasons, since := set.Faults(st.Name)
+	isRunning := st.State == StateRunning || st.State == StateDegraded
+	if len(reasons) == 0 || !isRunning {
+		return st
+	}
+	if st.Reason != "" {
+		reasons = slices.Insert(reasons, 0, st.Reason)
+	}
+	st.State = StateDegraded
+	st.Reason = strings.Join(reasons, "; ")
+	st.Since = since
+	return st
 }

@@ -1,7 +1,6 @@
 package vserver
 
 import (
-	"context"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,70 +9,85 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Strangers answers what a virtual server allows a client that does not sign in and has no host
-// name. It applies the rules that sessions apply.
+// This file answers questions about a virtual server's configuration without a connection, so that `postroadctl doctor`
+// can find an open relay. A stranger is a client that neither signs in nor is a node of the cluster.
+
+// Strangers tells what a virtual server allows a stranger that has no host name. It applies the rules that sessions
+// apply.
 type Strangers struct {
-	rules  *rules
-	conf   *directory.Configuration
+	rules *rules
+	conf  *directory.Configuration
+	// routed has the sample recipients that MayRoute tries.
 	routed []mail.Address
 }
 
-// StrangersAt reads the rules of a virtual server.
+// StrangersAt returns the Strangers for the settings of a virtual server.
 func StrangersAt(v directory.VirtualServer, conf *directory.Configuration) Strangers {
 	r := newRules(v, conf)
 	return Strangers{r, conf, routedAddresses(conf, r.relay.openDomains)}
 }
 
-// routedAddresses has each form of sender-specified routing, at one domain of each kind: ours alone,
-// shared and relayed.
+// routedAddresses returns sample recipients with each form of sender-specified routing, which hides a second address in
+// the local part. It uses one domain of each kind that exists: a domain that is the organisation's alone, one that it
+// shares with another mail system, and one of the patterns in relayed, to which every client may relay.
 func routedAddresses(conf *directory.Configuration, relayed []string) (list []mail.Address) {
 	domains := []string{conf.FirstDomain()}
-	if i := slices.IndexFunc(conf.Domains(), func(d string) bool { _, shared := conf.Domain(d); return shared }); i >= 0 {
+	isShared := func(domain string) bool {
+		_, shared := conf.Domain(domain)
+		return shared
+	}
+	if i := slices.IndexFunc(conf.Domains(), isShared); i >= 0 {
 		domains = append(domains, conf.Domains()[i])
 	}
 	if len(relayed) > 0 {
 		domains = append(domains, strings.Replace(relayed[0], "*", "any", 1))
 	}
-	for _, d := range slices.DeleteFunc(domains, func(d string) bool { return d == "" }) {
+	for _, domain := range domains {
+		if domain == "" {
+			continue
+		}
 		for _, local := range []string{"eve%other.invalid", "other.invalid!eve", "eve@other.invalid"} {
-			list = append(list, mail.Address{Local: local, Domain: d})
+			list = append(list, mail.Address{Local: local, Domain: domain})
 		}
 	}
 	return list
 }
 
-// MaySend says whether the client at an address may connect and begin a message.
+// MaySend reports whether a stranger at an address may connect and send mail to any recipient at all.
 func (s Strangers) MaySend(ip netip.Addr) bool {
+	c := client{ip: ip}
 	if relay := &s.rules.relay; relay.onlyRelayClients && len(relay.openDomains) == 0 {
-		if trusted, _ := relay.trusts(client{ip: ip}); !trusted {
+		if trusted, _ := relay.trusts(c); !trusted {
 			return false
 		}
 	}
-	c := client{ip: ip}
 	admitted := s.rules.admission.byConnectionControl(c) == nil && s.rules.admission.byPreset(c) == nil
 	return admitted && s.rules.inClients(ip) && !s.rules.authRequired
 }
 
-// MayRelay says whether the client at an address may send to a domain that is not ours.
+// MayRelay reports whether a stranger at an address may send to a domain outside the organisation.
 func (s Strangers) MayRelay(ip netip.Addr, domain string) bool {
-	allowed, _ := s.rules.relay.allows(client{ip: ip}, domain) // only a host name can be unknown
+	allowed, _ := s.rules.relay.allows(client{ip: ip}, domain) // Only the lookup of a host name can fail, and there is none.
 	return allowed && s.MaySend(ip)
 }
 
-// MayRoute says whether the client at an address gets a recipient with sender-specified routing
-// accepted, which a host behind us would relay. See senderRouted.
+// MayRoute reports whether a stranger at an address can get a recipient with sender-specified routing accepted, which a
+// host behind this server might relay. See hasSenderRouting.
 func (s Strangers) MayRoute(ip netip.Addr) bool {
-	dir, c := withoutRecipients{s.conf}, client{ip: ip}
+	dir := withoutRecipients{s.conf}
+	c := client{ip: ip}
 	return s.MaySend(ip) && slices.ContainsFunc(s.routed, func(a mail.Address) bool {
 		return s.rules.controlSenderRouting(dir, c, a) == nil && s.rules.accept(dir, c, a) == nil
 	})
 }
 
-// withoutRecipients is a directory for addresses that nobody has.
+// withoutRecipients is a Directory that has the configuration, but in which no lookup finds a recipient.
 type withoutRecipients struct{ conf *directory.Configuration }
 
+// Config implements Directory.
 func (d withoutRecipients) Config() *directory.Configuration { return d.conf }
 
+// Lookup implements Directory.
 func (withoutRecipients) Lookup(string) (*directory.Object, bool, error) { return nil, false, nil }
 
 // RelaysForAnybody says whether a connector with allowRelay lets every client send to a domain.
@@ -81,9 +95,4 @@ func RelaysForAnybody(conf *directory.Configuration, domain string) bool {
 	rules := newRelayRules(directory.VirtualServer{}, conf)
 	allowed, _ := rules.allows(client{}, domain)
 	return allowed
-}
-
-// CheckDovecot returns nil if passwords can be checked at an auth socket. It asks about no user.
-func CheckDovecot(ctx context.Context, socket string) error {
-	return dovecot{socket}.talk(ctx, nil)
 }

@@ -12,6 +12,14 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file guesses facts for `postroadctl route explain`. That command asks what a virtual server would answer, and
+// may leave facts open, such as the client's address or what DNS says. The real session holds a simulated dialogue.
+// Where it needs an open fact, it asks a yes-or-no question here, and the answer is a supposition. [Inquire] repeats
+// the dialogue with the other answers.
+//
+// A check is an entry of the setting checks, a defect is a fault that a check refuses, and a finding is a check's
+// result.
+
 // These are the facts on which a refusal can depend. Their texts are part of the admin API.
 const (
 	FactClient  = "client"
@@ -35,36 +43,42 @@ const (
 // supposedText is the text of a refusal whose real words only DNS or another program can tell.
 const supposedText = "(supposed)"
 
-// suppositions answer the yes-or-no questions of one rehearsed dialogue that an open fact decides.
-// [Inquire] holds the dialogue again with the other answers. The pointer is nil for real clients.
+// suppositions answers and records the questions of one simulated dialogue. Real clients have a nil pointer, which
+// lacks, excusesSender, blockingList, noteFinding and defect accept.
 //
-// Questions are answered independently, so some rehearsed dialogues cannot really happen. That can
-// turn a certain answer into "depends", but never the reverse.
+// Questions are answered independently, so some simulated dialogues cannot really happen. That can turn a certain
+// answer into "depends", but never the reverse.
 type suppositions struct {
+	// unknownFields are the fields of the filter language whose values are open.
 	unknownFields []filter.Field
 	// unknownUser is set if the addresses that the signed-in user may use are not known.
 	unknownUser bool
 
-	script  []bool // the answers to the first questions; all later ones are no
+	// script has the answers to the first questions. All later answers are no.
+	script []bool
+	// asked has the different questions so far, in their order, and answers has their answers by key.
 	asked   []supposition
 	answers map[any]bool
 	// actions are the checks that have acted without refusing. The value is false if a check only may have.
-	actions     map[string]bool
-	discardedBy string // the check that drops the message
+	actions map[string]bool
+	// discardedBy names the check that drops the message, if one does.
+	discardedBy string
 }
 
+// supposition is the answer to one question, with the open facts that would really decide it.
 type supposition struct {
 	answer bool
 	facts  []string
 }
 
-// questionKey tells the questions about one setting apart.
+// questionKey identifies a question if one setting gives rise to several.
 type questionKey struct {
 	setting any
 	aspect  any
 }
 
-// suppose answers a question, and gives the same answer when the dialogue asks it again.
+// suppose answers a question, and gives the same answer when the dialogue asks it again. question is any comparable
+// value that identifies it, and facts are the open facts behind it.
 func (s *suppositions) suppose(question any, facts ...string) bool {
 	answer, repeated := s.answers[question]
 	if !repeated {
@@ -75,7 +89,7 @@ func (s *suppositions) suppose(question any, facts ...string) bool {
 	return answer
 }
 
-// lacks reports whether the dialogue is a rehearsed one that was not told a field.
+// lacks reports whether the dialogue is simulated and the field's value is open.
 func (s *suppositions) lacks(f filter.Field) bool {
 	return s != nil && slices.Contains(s.unknownFields, f)
 }
@@ -90,6 +104,7 @@ func (s *suppositions) factsOf(match *filter.Filter) (facts []string) {
 	return facts
 }
 
+// factOf returns the fact that determines a field of the filter language.
 func factOf(f filter.Field) string {
 	switch f {
 	case filter.Client, filter.ClientIP:
@@ -102,6 +117,7 @@ func factOf(f filter.Field) string {
 	return FactContent
 }
 
+// union returns list with those words of more that it lacks. It never writes to the array of list.
 func union(list []string, more ...string) []string {
 	for _, word := range more {
 		if !slices.Contains(list, word) {
@@ -111,17 +127,21 @@ func union(list []string, more ...string) []string {
 	return list
 }
 
-// onList reports whether the client is on a list.
+// onList reports whether the client is on a list. A match by host name is always supposed, and a match by address is
+// supposed if the address is open.
 func (s *suppositions) onList(l *clientList, ip netip.Addr) bool {
-	listed := l.hasAddress(ip)
+	byAddress := l.hasAddress(ip)
 	if s.lacks(filter.Client) {
-		hasDevices := len(l.devices.Ranges()) > 0
-		listed = (len(l.networks) > 0 || hasDevices) && s.suppose(questionKey{l, "address"}, FactClient)
+		hasAddresses := len(l.networks) > 0 || len(l.devices.Ranges()) > 0
+		byAddress = hasAddresses && s.suppose(questionKey{l, "address"}, FactClient)
 	}
-	return listed || len(l.domains) > 0 && s.suppose(questionKey{l, "name"}, FactDNS)
+	if byAddress {
+		return true
+	}
+	return len(l.domains) > 0 && s.suppose(questionKey{l, "name"}, FactDNS)
 }
 
-// catchingFilter returns the message filter that catches a sender who is not known, or nil.
+// catchingFilter supposes which message filter catches a sender that is open. It returns nil for none.
 func (s *suppositions) catchingFilter(filters []messageFilter) *messageFilter {
 	for i := range filters {
 		if s.suppose(&filters[i], FactSender) {
@@ -131,8 +151,8 @@ func (s *suppositions) catchingFilter(filters []messageFilter) *messageFilter {
 	return nil
 }
 
-// excusesSender reports whether a user may use a sender after all, because the session has judged
-// only a stand-in for one of them.
+// excusesSender is asked after a user was denied a sender address. If the address or the user is only a stand-in for an
+// open fact, it supposes whether the real ones would be allowed.
 func (s *suppositions) excusesSender() bool {
 	var facts []string
 	if s.lacks(filter.Sender) {
@@ -144,7 +164,8 @@ func (s *suppositions) excusesSender() bool {
 	return facts != nil && !s.suppose("foreign sender", facts...)
 }
 
-// blockingList returns the block list that has the client, or nil.
+// blockingList supposes whether the client is on a DNS block list. It returns the first list that is not in dry run if
+// so, and otherwise nil.
 func (s *suppositions) blockingList(lists []blockList) *blockList {
 	i := slices.IndexFunc(lists, func(l blockList) bool { return !l.dryRun })
 	if s == nil || i < 0 || !s.suppose("block lists", FactDNS) {
@@ -153,12 +174,14 @@ func (s *suppositions) blockingList(lists []blockList) *blockList {
 	return &lists[i]
 }
 
-// matches decides the condition of a check that an open fact leaves unknown. A check that can neither
-// refuse nor permit is only noted, because each such question would double the number of dialogues.
+// matches supposes whether the condition of a check matches, when an open fact leaves it undecided. A check that can
+// neither refuse nor permit is only noted as a possible action and does not match, because each question doubles the
+// number of dialogues.
 func (s *suppositions) matches(chk *check) bool {
 	verb := chk.action.Verb
 	refuses := len(chk.defects) > 0 || chk.action.Code != 0 || verb == access.Discard
-	if verb == access.OK || chk.service != nil || refuses && !chk.dryRun {
+	refusesInEarnest := refuses && !chk.dryRun
+	if verb == access.OK || chk.service != nil || refusesInEarnest {
 		return s.suppose(chk, s.factsOf(chk.match)...)
 	}
 	if verb != access.Dunno || refuses {
@@ -167,7 +190,7 @@ func (s *suppositions) matches(chk *check) bool {
 	return false
 }
 
-// noteFinding notes the finding of a check.
+// noteFinding records that a check has had an effect in this dialogue.
 func (s *suppositions) noteFinding(chk *check, f finding) {
 	if s == nil || f.Verb == "" || f.Verb == access.Dunno {
 		return
@@ -178,7 +201,8 @@ func (s *suppositions) noteFinding(chk *check, f finding) {
 	}
 }
 
-// defect tests for a defect that an open fact decides. It reports false if the session can test for itself.
+// defect supposes the result of the test for a defect. open is false if no open fact is involved, so that the session
+// must make the real test.
 func (s *suppositions) defect(chk *check, d directoryv1.Defect) (_ finding, open bool) {
 	if s == nil {
 		return finding{}, false
@@ -195,6 +219,7 @@ func (s *suppositions) defect(chk *check, d directoryv1.Defect) (_ finding, open
 	return finding{}, true
 }
 
+// factsOfDefect returns the open facts on which a defect depends, or nil if the session can test for it.
 func (s *suppositions) factsOfDefect(d directoryv1.Defect) []string {
 	ifLacking := func(f filter.Field, more ...string) []string {
 		if !s.lacks(f) {
@@ -233,21 +258,25 @@ func (s *suppositions) policy(chk *check) finding {
 	return finding{}
 }
 
+// supposedRefusal returns the finding of a check that is supposed to refuse, and whose real text is not known.
 func supposedRefusal() finding {
 	return rejectFinding(reasonCheck, 550, mail.StatusNoPermission, supposedText)
 }
 
-// supposedDNS asks nobody. Names of clients and block lists are supposed where they count, so it has none.
+// supposedDNS is the Resolver of a simulated dialogue, and sends no query. It finds no client names and no listings,
+// because onList, blockingList and the checks suppose those themselves.
 type supposedDNS struct{ *suppositions }
 
 func (supposedDNS) Names(context.Context, netip.Addr) ([]string, error)  { return nil, nil }
 func (supposedDNS) Addrs(context.Context, string) ([]netip.Addr, error)  { return nil, nil }
 func (supposedDNS) Listed(context.Context, string) ([]netip.Addr, error) { return nil, nil }
 
+// NullMX supposes whether a domain takes no mail.
 func (d supposedDNS) NullMX(_ context.Context, domain string) (bool, error) {
 	return d.suppose(questionKey{"null MX", domain}, FactDNS), nil
 }
 
+// Records supposes whether a name exists. If it does, it has one record of each type.
 func (d supposedDNS) Records(_ context.Context, name string, _ uint16) ([]string, bool, error) {
 	if d.suppose(questionKey{"no records", name}, FactDNS) {
 		return nil, false, nil

@@ -15,20 +15,25 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
-// Triggers gives out mail that waits to be asked for.
+// This file answers ETRN (RFC 1985), ATRN (RFC 2645) and TURN, by which a site that is not always online asks for its
+// waiting mail. That mail waits at a remote-triggered connector, which is a route for outgoing mail that sends only on
+// request. After ETRN this node opens a new connection. After ATRN or TURN it sends over the client's own connection,
+// so these need a signed-in account.
+
+// Triggers releases the mail that waits at remote-triggered connectors. Each method concerns the mail of the given
+// connectors for the domains that the function domain accepts.
 type Triggers interface {
-	// Start has this node send what waits for those connectors and domains, the way
-	// it goes anyway. It returns how many messages that are.
+	// Start makes this node send the mail by its usual route, and returns the number of messages.
 	Start(connectors []mail.GUID, domain func(string) bool) int
-	// Hand gives the same mail over a connection on which this node is to be the
-	// client; ok is false if there is none.
+	// Hand returns the function that sends the mail over a connection on which this node becomes the client. ok is
+	// false if there is no mail.
 	Hand(connectors []mail.GUID, domain func(string) bool) (serve func(context.Context, net.Conn), ok bool)
-	// Stopped says whether such mail waits that is not given out, as an administrator
-	// stopped it.
+	// Stopped reports whether such mail waits but is not released, because an administrator has stopped it.
 	Stopped(connectors []mail.GUID, domain func(string) bool) bool
 }
 
-// denyStoppedMail refuses for now what would otherwise be answered as if there were no mail.
+// denyStoppedMail builds the temporary refusal of a request for mail that an administrator has stopped. Without it the
+// client would be told that it has no mail.
 func denyStoppedMail(code int, text string) error {
 	s := mail.StatusNotAccepting
 	return &smtp.SMTPError{
@@ -36,39 +41,46 @@ func denyStoppedMail(code int, text string) error {
 	}
 }
 
-// triggerableConnectors are the remote-triggered connectors whose mail the client may ask
-// for: by its account, or, for ETRN alone, by where it is.
-func (s *session) triggerableConnectors(etrn bool) []directory.SMTPConnector {
+// triggerableConnectors returns the enabled remote-triggered connectors whose mail the client may ask for by the given
+// command. Its account must be in triggerAccounts. For ETRN, an address in etrnNetworks is enough.
+func (s *session) triggerableConnectors(command triggerCommand) []directory.SMTPConnector {
 	if s.v.deps.Triggers == nil {
 		return nil
 	}
+	isOwnAccount := func(account string) bool { return strings.EqualFold(account, s.client.account) }
+	hasOwnAddress := func(network netip.Prefix) bool { return network.Contains(s.client.ip.Unmap()) }
 	var list []directory.SMTPConnector
 	for _, c := range s.v.deps.Directory.Config().SMTPConnectors() {
 		if !c.Spec.GetRemoteTriggered() || c.Spec.GetDisabled() {
 			continue
 		}
-		byAccount := s.client.account != "" && slices.ContainsFunc(c.Spec.GetTriggerAccounts(), func(a string) bool {
-			return strings.EqualFold(a, s.client.account)
-		})
-		byPlace := etrn && s.client.ip.IsValid() && slices.ContainsFunc(parseNetworks(c.Spec.GetEtrnNetworks()), func(p netip.Prefix) bool {
-			return p.Contains(s.client.ip.Unmap())
-		})
-		if byAccount || byPlace {
+		byAccount := s.client.account != "" && slices.ContainsFunc(c.Spec.GetTriggerAccounts(), isOwnAccount)
+		byAddress := command == byETRN && s.client.ip.IsValid() && slices.ContainsFunc(parseNetworks(c.Spec.GetEtrnNetworks()), hasOwnAddress)
+		if byAccount || byAddress {
 			list = append(list, c)
 		}
 	}
 	return list
 }
 
-// anyServesDomain says whether one of the connectors has the domain in its address spaces.
+// triggerCommand is the kind of command by which a client asks for mail.
+type triggerCommand int
+
+const (
+	byETRN triggerCommand = iota
+	byATRNOrTURN
+)
+
+// anyServesDomain reports whether one of the connectors has the domain in its SMTP address spaces.
 func anyServesDomain(list []directory.SMTPConnector, domain string) bool {
 	for _, c := range list {
 		for _, a := range c.Spec.GetAddressSpaces() {
 			if t := a.GetType(); t != "" && !strings.EqualFold(t, directory.TypeSMTP) {
 				continue
 			}
-			switch pattern := spacePattern(a.GetPattern()); {
-			case pattern == "*", pattern == domain, strings.HasPrefix(pattern, "*.") && strings.HasSuffix(domain, pattern[1:]):
+			pattern := spacePattern(a.GetPattern())
+			isSubdomain := strings.HasPrefix(pattern, "*.") && strings.HasSuffix(domain, pattern[1:])
+			if pattern == "*" || pattern == domain || isSubdomain {
 				return true
 			}
 		}
@@ -76,6 +88,7 @@ func anyServesDomain(list []directory.SMTPConnector, domain string) bool {
 	return false
 }
 
+// guids returns the GUIDs of the connectors.
 func guids(list []directory.SMTPConnector) []mail.GUID {
 	out := make([]mail.GUID, len(list))
 	for i, c := range list {
@@ -84,22 +97,29 @@ func guids(list []directory.SMTPConnector) []mail.GUID {
 	return out
 }
 
-func (s *session) StartsQueues() bool { return len(s.triggerableConnectors(true)) > 0 }
+// StartsQueues reports whether this client may use ETRN.
+func (s *session) StartsQueues() bool { return len(s.triggerableConnectors(byETRN)) > 0 }
 
-// StartQueue implements smtpd.QueueStarter (RFC 1985 section 5.3): a domain,
-// "@domain" with all below it, "#" with a connector's name.
+// StartQueue implements smtpd.QueueStarter. It answers ETRN, and returns the number of messages that are being sent.
+// node is the command's argument (RFC 1985 section 5.3): a domain, "@domain" for a domain with its subdomains, or "#"
+// and a connector's name.
 func (s *session) StartQueue(node string) (int, error) {
-	list := s.triggerableConnectors(true)
+	list := s.triggerableConnectors(byETRN)
 	domain := func(string) bool { return true }
 	if name, ok := strings.CutPrefix(node, "#"); ok {
 		list = slices.DeleteFunc(list, func(c directory.SMTPConnector) bool { return !strings.EqualFold(c.Name, name) })
 	} else {
-		apex, below := strings.CutPrefix(node, "@")
+		apex, withSubdomains := strings.CutPrefix(node, "@")
 		key := directory.DomainKey(apex)
 		if !anyServesDomain(list, key) {
 			list = nil
 		}
-		domain = func(d string) bool { return d == key || below && strings.HasSuffix(d, "."+key) }
+		domain = func(d string) bool {
+			if d == key {
+				return true
+			}
+			return withSubdomains && strings.HasSuffix(d, "."+key)
+		}
 	}
 	if len(list) == 0 {
 		return 0, &smtp.SMTPError{
@@ -115,21 +135,25 @@ func (s *session) StartQueue(node string) (int, error) {
 	return n, nil
 }
 
+// OffersATRN reports whether EHLO announces ATRN. The client may not have signed in yet, so it is enough that some
+// account could use it.
 func (s *session) OffersATRN() bool {
 	return s.v.deps.Triggers != nil && slices.ContainsFunc(s.v.deps.Directory.Config().SMTPConnectors(), func(c directory.SMTPConnector) bool {
 		return c.Spec.GetRemoteTriggered() && !c.Spec.GetDisabled() && len(c.Spec.GetTriggerAccounts()) > 0
 	})
 }
 
-// AllowsATRN implements smtpd.Turner (RFC 2645 section 4: after AUTH).
-func (s *session) AllowsATRN() bool { return len(s.triggerableConnectors(false)) > 0 }
+// AllowsATRN implements smtpd.Turner. It reports whether the signed-in account may use ATRN (RFC 2645 section 4).
+func (s *session) AllowsATRN() bool { return len(s.triggerableConnectors(byATRNOrTURN)) > 0 }
 
-func (s *session) AllowsTURN() bool { return len(s.triggerableConnectors(false)) > 0 }
+// AllowsTURN reports whether the signed-in account may use TURN, which needs the same right as ATRN.
+func (s *session) AllowsTURN() bool { return len(s.triggerableConnectors(byATRNOrTURN)) > 0 }
 
-// Turn implements smtpd.Turner. Without domains it is all that the account may
-// have (RFC 2645 section 5.2.1).
+// Turn implements smtpd.Turner. It returns the function that sends the mail for the domains over this connection.
+// Without domains, that is all mail that the account may ask for. One domain that is not the account's refuses the
+// whole request (RFC 2645 section 5.2.1).
 func (s *session) Turn(domains []string) (smtpd.Reversal, error) {
-	list := s.triggerableConnectors(false)
+	list := s.triggerableConnectors(byATRNOrTURN)
 	keys := make(map[string]bool, len(domains))
 	for _, d := range domains {
 		key := directory.DomainKey(d)

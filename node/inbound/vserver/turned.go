@@ -9,15 +9,16 @@ import (
 	"strings"
 )
 
-// ErrNotRunning is why a connection cannot be served.
+// This file receives mail on a turned connection. This node has opened it to fetch mail from a provider, and after ATRN
+// or TURN the two have swapped roles, so that the provider is the SMTP client (RFC 2645 section 5.3).
+
+// ErrNotRunning means that the virtual server which was to serve a turned connection does not run.
 var ErrNotRunning = errors.New("the virtual server does not run")
 
-// ServeTurned serves a connection that this node opened to a provider and on which
-// the roles have changed (RFC 2645 section 5.3), by the rules of a virtual server;
-// "" is the first by name. The provider is a client like others: it brings mail for
-// domains that are ours, and may not relay. Who may connect, and what must come
-// before MAIL (TLS, AUTH), is not asked of whom we called. It returns how many
-// messages were taken, after the end of the connection.
+// ServeTurned serves a turned connection by the rules of the named virtual server. An empty name means the first
+// running one in the order of names. The provider's recipients are judged like those of any client. This node has
+// chosen to call it, so connection control and the demands for TLS and AUTH do not apply. ServeTurned returns after the
+// end of the connection, with the number of accepted messages.
 func (s *Set) ServeTurned(ctx context.Context, name string, conn net.Conn) (int, error) {
 	v := s.runningByName(name)
 	if v == nil {
@@ -27,6 +28,8 @@ func (s *Set) ServeTurned(ctx context.Context, name string, conn net.Conn) (int,
 	return v.engine.ServeTurned(ctx, conn), nil
 }
 
+// runningByName returns the running virtual server of a name, or for "" the one whose name sorts first. It returns nil
+// if there is none, or if the Set is shut down.
 func (s *Set) runningByName(name string) *virtual {
 	s.mu.Lock()
 	defer s.mu.Unlock()

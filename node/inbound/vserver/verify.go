@@ -6,10 +6,15 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// verifyingSession is a session whose virtual server answers VRFY.
+// This file answers VRFY from the organisation's directory. That tells any client which addresses exist, so it is done
+// only if the virtual server has the setting verifyRecipients.
+
+// verifyingSession is a session that also implements smtpd.Verifier. The protocol engine answers VRFY for any other
+// session with 252.
 type verifyingSession struct{ *session }
 
-// Verify implements smtpd.Verifier (RFC 5321 section 3.5.2).
+// Verify implements smtpd.Verifier (RFC 5321 section 3.5.2). It returns the text of the positive reply for an address
+// or a user name, or the refusal.
 func (s verifyingSession) Verify(arg string) (string, error) {
 	arg = strings.Trim(arg, "<> ")
 	if strings.IndexByte(arg, '@') < 0 {
@@ -28,14 +33,16 @@ func (s verifyingSession) Verify(arg string) (string, error) {
 	if _, found, err = conf.Find(a, s.v.deps.Directory.Lookup); err != nil {
 		return "", denyDirectoryDown(err)
 	}
-	if ours, _ := conf.Domain(a.Domain); found || ours && isPostmaster(a) {
+	ours, _ := conf.Domain(a.Domain)
+	isOurPostmaster := ours && isPostmaster(a)
+	if found || isOurPostmaster {
 		return "<" + a.String() + ">", nil
 	}
 	return "", denyUnknownUser(a)
 }
 
-// verifyName looks for a user name in the domains that are ours (RFC 5321 section
-// 3.5.1: names of local mailboxes must be understood). 553 lists those whom it may mean.
+// verifyName looks for a name without a domain in each of the organisation's domains (RFC 5321 section 3.5.1). If it is
+// found in several, the refusal lists them all.
 func (s verifyingSession) verifyName(name string) (string, error) {
 	conf := s.v.deps.Directory.Config()
 	if strings.EqualFold(name, "postmaster") {
@@ -64,7 +71,8 @@ func (s verifyingSession) verifyName(name string) (string, error) {
 	return "", denyAmbiguousUser(found)
 }
 
-// describeRecipient is "Full Name <address>" (RFC 5321 section 3.5.1).
+// describeRecipient returns "Full Name <address>" for an address that a recipient has, or only "<address>" if the
+// recipient has no display name.
 func (s verifyingSession) describeRecipient(a mail.Address) (text string, found bool, err error) {
 	o, _, err := holderOf(s.v.deps.Directory, a)
 	if err != nil {

@@ -14,7 +14,12 @@ import (
 	"github.com/postroad/postroad/store/ldap"
 )
 
-// reasonWindows is given only by rehearsals, whose users need another cure than for a password.
+// This file signs in users of a Windows domain by Kerberos (GSSAPI) or NTLM. Package winauth verifies the client, which
+// proves a principal, such as ann@EXAMPLE.COM. This file maps the principal to a user: either to an Account of
+// Postroad's configuration that lists it, or to an entry of the LDAP directory.
+
+// reasonWindows is given only in simulated dialogues, where a failed Windows sign-in needs other advice than a failed
+// password.
 const reasonWindows = "windows_auth"
 
 // windowsMechanisms lists the mechanisms of authentication.windows that the connection may use.
@@ -38,34 +43,48 @@ type windowsSignIn struct {
 	s *session
 }
 
+// authWindows begins an exchange of GSSAPI or NTLM.
 func (s *session) authWindows(mechanism string) windowsSignIn {
 	w := s.rules().windows
 	policy := winauth.Policy{KeytabFile: w.GetKeytabFile(), NTLM: w.GetNtlm(), Guess: s.conn.GuessUnseen}
 	return windowsSignIn{s.v.windows.Begin(s.conn.Context(), mechanism, policy), s}
 }
 
+// Next implements sasl.Server. When the exchange has proven a principal, it signs the user in.
 func (w windowsSignIn) Next(response []byte) (challenge []byte, done bool, err error) {
-	if challenge, done, err = w.Exchange.Next(response); done {
+	challenge, done, err = w.Exchange.Next(response)
+	if done {
 		err = w.s.loginPrincipal(w.Principal)
 	}
-	if _, limited := errors.AsType[*smtp.SMTPError](err); err == nil || limited {
+	// An error that is already a reply comes from the engine's limit on failed attempts.
+	if _, isReply := errors.AsType[*smtp.SMTPError](err); err == nil || isReply {
 		return challenge, done, err
 	}
+	return nil, false, w.refuseSignIn(err)
+}
+
+// refuseSignIn logs a failed exchange and returns its reply. The reply is permanent if the Windows domain, the Accounts
+// or the LDAP directory have rejected the user, and temporary after any other error. A wrong Kerberos ticket is also
+// reported to the engine.
+func (w windowsSignIn) refuseSignIn(err error) error {
+	s := w.s
 	if w.WrongTicket != nil {
-		w.s.conn.WrongTicket(w.WrongTicket)
+		s.conn.WrongTicket(w.WrongTicket)
 	}
 	fields := []zap.Field{zap.String("account", w.Principal), zap.String("source", "windows")}
 	_, byDomain := errors.AsType[winauth.Refusal](err)
-	if _, byLDAP := errors.AsType[ldap.Refusal](err); byDomain || byLDAP {
-		return nil, false, w.s.v.refuse(w.s.log, "smtp_auth_failed", denyBadCredentials(), append(fields, zap.String("cause", err.Error()))...)
+	_, byLDAP := errors.AsType[ldap.Refusal](err)
+	if byDomain || byLDAP {
+		return s.v.refuse(s.log, "smtp_auth_failed", denyBadCredentials(), append(fields, zap.String("cause", err.Error()))...)
 	}
-	return nil, false, w.s.v.refuse(w.s.log, "smtp_auth_failed", denyAuthUnavailable(err), fields...)
+	return s.v.refuse(s.log, "smtp_auth_failed", denyAuthUnavailable(err), fields...)
 }
 
 // loginPrincipal signs a proven principal in as the Account that lists it, or else as the user of the
 // LDAP directory. To be a member of the domain is not enough.
 func (s *session) loginPrincipal(principal string) error {
-	conf, l := s.v.deps.Directory.Config(), s.rules().ldap
+	conf := s.v.deps.Directory.Config()
+	l := s.rules().ldap
 	account, listed := conf.AccountOfPrincipal(principal)
 	switch {
 	case listed && account.Spec.GetDisabled():
@@ -93,15 +112,23 @@ func (s *session) loginPrincipal(principal string) error {
 	return err
 }
 
-// principalStillValid says whether the principal still signs in as the same Account, or as none.
+// principalStillValid reports whether Windows sign-in is still configured, and the session's principal still belongs to
+// the same Account, or still to none.
 func (s *session) principalStillValid() bool {
-	c := &s.credential
-	now, listed := s.v.deps.Directory.Config().AccountOfPrincipal(c.principal)
-	return s.rules().windows != nil && listed == (c.account != nil) && (!listed || now.Name == c.account.Name)
+	if s.rules().windows == nil {
+		return false
+	}
+	then := s.credential.account
+	now, listed := s.v.deps.Directory.Config().AccountOfPrincipal(s.credential.principal)
+	if then == nil {
+		return !listed
+	}
+	return listed && now.Name == then.Name
 }
 
-// signInWithWindows is AUTH with a valid ticket or response. Exchange logs DOMAIN\NAME for Kerberos
-// too, so principals are compared without their domains.
+// signInWithWindows simulates a successful exchange for `postroadctl replay`, and returns the refusal or nil. Exchange
+// logs DOMAIN\NAME for Kerberos too, so principals are compared without their domains. A user without an Account is
+// assumed to be in the LDAP directory, if there is one, but a computer is not.
 func (rehearsal *Rehearsal) signInWithWindows(s *session, mechanism, name string) *Refusal {
 	if !slices.Contains(s.windowsMechanisms(), mechanism) {
 		return signInRefusal(reasonWindows, "AUTH "+mechanism+" is not offered on this connection")
