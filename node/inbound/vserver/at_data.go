@@ -148,11 +148,8 @@ func (s *session) refuseMessage(err error) error {
 }
 
 // DataReply returns the reply to an accepted message. It has the wording of Exchange 2000, with the ID under which this
-// node tracks the message. A request of the mail API gets that ID too.
+// node tracks the message.
 func (s *session) DataReply() (smtp.EnhancedCode, string) {
-	if q := s.conn.Request(); q != nil {
-		q.ID = s.env.ID
-	}
 	id := s.env.MessageID
 	if id == "" {
 		id = s.env.ID.String() + "@" + s.rules().fqdn

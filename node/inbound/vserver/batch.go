@@ -26,7 +26,7 @@ type Batch interface {
 // which are stored together with the message.
 func (s *session) submit(sub *mail.Submission, content io.Reader) (err error) {
 	if q := s.conn.Request(); q != nil {
-		sub.ID = cmp.Or(sub.ID, newID())
+		sub.ID = cmp.Or(sub.ID, q.ID)
 		sub.Notes = append(sub.Notes, q.Notes(sub.ID)...)
 	}
 	if !s.client.isNode || s.v.deps.NewBatch == nil || s.v.protocolLog.Load() != nil {

@@ -67,7 +67,7 @@ func (s *session) beginCheckRun(r *rules) error {
 		Message:  mailrule.Message{Envelope: s.env, Directory: s.v.deps.Directory},
 		s:        s,
 		checks:   r.checks,
-		instance: newID(),
+		instance: s.newID(),
 		size:     s.mail.options.Size,
 	}
 	s.checkRun.senderMXOnce = sync.OnceValue(s.checkRun.senderMX)

@@ -61,14 +61,15 @@ func (o Obstacle) IsOfRecipient() bool {
 	return o.Reason == reasonUnknown || o.Reason == reasonPermanentFailure
 }
 
-// Inquire calls the function [Inquire] with this node's dependencies. The node knows routes, mailboxes and free space
-// only for its own virtual servers, so for those of other servers they stay open facts.
+// Inquire calls the function [Inquire] with this node's dependencies. Only for its own virtual servers does the node
+// know routes, mailboxes, free space, and whether a second copy can be stored.
 func (s *Set) Inquire(ctx context.Context, settings directory.VirtualServer, q Question) Prospect {
 	server, _ := s.deps.Directory.Config().Server(settings.Spec.GetServer())
 	deps := Deps{Self: server.GUID, Directory: s.deps.Directory}
 	if server.GUID == s.deps.Self {
 		deps.Precheck = s.deps.Precheck
 		deps.Full = s.deps.Full
+		deps.Copies = s.deps.HasKeeper
 	}
 	return Inquire(ctx, settings, deps, q)
 }

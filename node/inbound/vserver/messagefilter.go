@@ -114,7 +114,7 @@ func (m *messageFilter) needsContent() bool { return m.archive || m.denial() == 
 // so. It then returns the filter's refusal, or records the message as dropped and returns nil.
 func (s *session) receiveFiltered(content io.Reader) error {
 	m := s.filter
-	s.env.ID = newID()
+	s.env.ID = s.newID()
 	s.env.Received = time.Now().UTC()
 	content, err := s.noteMessageID(content)
 	if err != nil {

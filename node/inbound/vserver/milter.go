@@ -37,7 +37,7 @@ func (s *session) milterMail(r *rules) error {
 		s.closeMilters()
 		s.milters = milter.NewSession(s.conn.Context(), filters, c)
 	}
-	s.env.ID = newID() // Milters get the queue ID before the spool would assign one.
+	s.env.ID = s.newID() // Milters get the queue ID before the spool would assign one.
 	opts := s.mail.options
 	author := ""
 	if opts.Auth != nil {
