@@ -10,7 +10,6 @@ import (
 
 	"github.com/postroad/postroad/node/inbound/httpd"
 	"github.com/postroad/postroad/node/inbound/smtpd"
-	"github.com/postroad/postroad/node/mail"
 )
 
 // This file runs the listeners of the mail API, by which programs submit mail over HTTPS or gRPC. A request passes
@@ -120,12 +119,4 @@ func apiOf(c *smtpd.Conn) string {
 		return q.Protocol
 	}
 	return ""
-}
-
-// newID returns the ID for the session's next message. A request of the API brings its own.
-func (s *session) newID() mail.ID {
-	if q := s.conn.Request(); q != nil {
-		return q.ID
-	}
-	return newID()
 }

@@ -76,7 +76,7 @@ func (a arrival) refuseUnlisted(r *rules) error {
 
 // controlConnection applies the allow list or deny list of the setting connectionControl.
 func (a arrival) controlConnection(r *rules) error {
-	if a.conn.Turned() { // this node has called the provider
+	if a.conn.Turned() { // This node has chosen to call the provider.
 		return nil
 	}
 	return r.admission.byConnectionControl(a.client)

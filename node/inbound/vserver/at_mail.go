@@ -141,7 +141,8 @@ func (s *session) decideTrust(r *rules) error {
 	if !s.client.isNode {
 		s.trusted, _ = r.relay.trusts(s.client)
 	}
-	s.completesHeader = !s.client.isNode && (s.client.account != "" || s.trusted)
+	isUserOrTrusted := s.client.account != "" || s.trusted
+	s.completesHeader = isUserOrTrusted && !s.client.isNode
 	return nil
 }
 
@@ -211,7 +212,7 @@ func (s *session) requireOwnSender(r *rules) error {
 	}
 	account, ok := s.v.deps.Directory.Config().Account(s.client.account)
 	if ok && s.credential.account != nil {
-		s.user = userOf(account) // sendAs may have changed
+		s.user = userOf(account) // The Account's sendAs may have changed since the sign-in.
 	}
 	sender := s.mail.sender
 	may, err := r.maySendAs(s.v.deps.Directory, s.user, sender)

@@ -36,7 +36,7 @@ func (s *session) Rcpt(to string, opts *smtp.RcptOptions) error {
 	}
 	err := s.order(r).rcpt.decide(s, r)
 	decided := s.rcpt
-	s.rcpt = rcptCommand{} // an idle connection must not keep an old configuration in memory
+	s.rcpt = rcptCommand{} // An idle connection must not keep an old configuration in memory.
 	if err != nil {
 		s.tellMiltersOfRefusal(decided.Address, err)
 		s.v.refuse(s.log, "smtp_recipient_refused", err, zap.Stringer("sender", s.env.From), zap.Stringer("recipient", decided.Address))

@@ -57,7 +57,7 @@ func (s *session) Auth(mechanism string) (sasl.Server, error) {
 	case sasl.Plain:
 		return sasl.NewPlainServer(func(identity, user, password string) error {
 			s.attemptedName = user
-			// Nobody may act for somebody else.
+			// A user may not act as another identity. The attempt still counts as a guess.
 			if identity != "" && !strings.EqualFold(identity, user) {
 				return cmp.Or(s.conn.Guess(user, identity+"\x00"+password), denyBadCredentials())
 			}

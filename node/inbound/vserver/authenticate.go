@@ -90,7 +90,7 @@ func (s *session) authenticateSender(r *rules, sub *mail.Submission, d *draft.Dr
 		return err
 	}
 	if err := s.conn.Context().Err(); err != nil {
-		return err // the lookups were cut short, which must not let the message in
+		return err // The lookups were cut short, which must not let the message in.
 	}
 	env.Authentication = report.Summary()
 	action, err := a.enforce(report.DMARC, env)

@@ -62,7 +62,9 @@ func CheckBlockList(ctx context.Context, ask ListLookup, spec *directoryv1.Block
 	if err := l.testAddresses(ctx, ask); err != nil {
 		return err
 	}
-	l.codes, l.patterns = nil, nil // The test address need not have the codes that the administrator has chosen.
+	// The test address need not have the codes that the administrator has chosen.
+	l.codes = nil
+	l.patterns = nil
 	answers, err := ask(ctx, l.queryName(netip.AddrFrom4([4]byte{127, 0, 0, 2})))
 	err = ignoreNotFound(err)
 	switch {

@@ -80,7 +80,8 @@ func (run *checkRun) zoneAboveThreshold(chk *check) (zone string) {
 		run.listSearches[chk] = chk.weighted.search(s.conn.Context(), s.v.deps.Resolver, s.client.ip, s.log)
 	}
 	<-run.listSearches[chk].done
-	sum, heaviest := 0, 0
+	sum := 0
+	heaviest := 0
 	for _, l := range run.listSearches[chk].hits {
 		if l == nil {
 			continue

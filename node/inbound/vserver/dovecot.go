@@ -17,8 +17,7 @@ import (
 // This file is a client of Dovecot's authentication protocol, by which a virtual server checks the passwords of
 // Dovecot's users. The protocol consists of lines with fields that are separated by tabs.
 
-// dovecotTimeout bounds one question. Dovecot itself holds back the answer to a
-// wrong password for two seconds and more.
+// dovecotTimeout bounds one request. Dovecot itself delays the answer to a wrong password by two seconds and more.
 const dovecotTimeout = 20 * time.Second
 
 // maxDovecotLine bounds a line from Dovecot. It is above Dovecot's own AUTH_CLIENT_MAX_LINE_LENGTH.
@@ -27,9 +26,8 @@ const maxDovecotLine = 16 << 10
 // errDovecotRefused means that the user or the password is wrong, or that the user may not log in.
 var errDovecotRefused = errors.New("dovecot refused the user")
 
-// dovecot asks a Dovecot auth socket about a user, by version 1 of its
-// authentication protocol. A connection for each question costs a system call
-// or two and leaves no state that could break.
+// dovecot is the client of a Dovecot auth socket. It opens a connection for each request, which is cheap and leaves no
+// state that could break.
 type dovecot struct{ socket string }
 
 // dovecotRequest is one attempt to sign in. remote, local and tls describe the SMTP connection, which Dovecot's own
@@ -104,7 +102,7 @@ func (q dovecotRequest) line() string {
 // greetDovecot reads Dovecot's handshake up to DONE, and returns an error unless Dovecot speaks version 1 and offers
 // PLAIN.
 func greetDovecot(in *bufio.Reader) error {
-	version, plain := false, false
+	var sawVersion, offersPlain bool
 	for range 100 {
 		fields, err := dovecotLine(in)
 		if err != nil {
@@ -115,16 +113,16 @@ func greetDovecot(in *bufio.Reader) error {
 			if len(fields) < 2 || fields[1] != "1" {
 				return fmt.Errorf("speaks version %v of the protocol, must be 1", fields[1:])
 			}
-			version = true
+			sawVersion = true
 		case "MECH":
 			if len(fields) > 1 && strings.EqualFold(fields[1], "PLAIN") {
-				plain = true
+				offersPlain = true
 			}
 		case "DONE":
-			if !version {
+			if !sawVersion {
 				return errors.New("did not say which version it speaks; dovecotSocket must be an auth-client socket")
 			}
-			if !plain {
+			if !offersPlain {
 				return errors.New("does not offer PLAIN, by which passwords are checked; add plain to auth_mechanisms")
 			}
 			return nil

@@ -21,7 +21,7 @@ func (s *session) MailExtended(from string, opts *smtp.MailOptions, ext *smtpd.M
 	}
 	e := s.env
 	e.DeliverBy = ext.DeliverBy
-	if e.IsProbe() && e.DeliverBy.IsZero() { // The settings of this virtual server did not allow its BY.
+	if e.IsProbe() && e.DeliverBy.IsZero() { // This virtual server's settings have kept the probe from giving BY.
 		e.DeliverBy = mail.DeliverBy{Deadline: time.Now().Add(time.Minute), Return: true}
 	}
 	e.MTPriority = s.grantedPriority(ext.MTPriority)

@@ -5,6 +5,8 @@ import (
 	"strings"
 )
 
+// This file tests the syntax of host names as Postfix does, for the checks of HELO names, domains and DNS lists.
+
 // isHostName reports whether a name has the syntax of a host name. A name of only digits and dots does not.
 func isHostName(name string) bool {
 	if len(name) > 253 || strings.Trim(name, "0123456789.") == "" {

@@ -24,7 +24,7 @@ type ldapRules struct {
 	ldap.Realm
 }
 
-// newLDAPRules returns nil for a virtual server without authentication.ldap.
+// newLDAPRules reads the setting authentication.ldap of a virtual server. It returns nil if there is none.
 func newLDAPRules(v directory.VirtualServer, conf *directory.Configuration) *ldapRules {
 	a := v.Spec.GetAuthentication().GetLdap()
 	if a == nil {

@@ -13,7 +13,8 @@ const (
 	settingRelay             = "relay"
 	settingRefusedRecipients = "recipientFilter.refused"
 	settingOldDevices        = "oldDevices"
-	// settingPrecheck stands for all that the pipeline knows in advance: restrictions, quotas, sizes and routes.
+	// settingPrecheck stands for the reasons for a bounce that are known in advance: restrictions, quotas, sizes and
+	// routes.
 	settingPrecheck = "precheck"
 )
 

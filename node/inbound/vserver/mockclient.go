@@ -37,9 +37,9 @@ type Question struct {
 	SenderMatters bool
 }
 
-// These stand in for open facts. No setting judges them, and replies show a word in their place.
+// These values stand in for open facts. No setting judges them, and replies show a word in their place.
 const (
-	anyClient = "100::1" // RFC 6666
+	anyClient = "100::1" // This address is in the discard prefix of RFC 6666.
 	anyHello  = "helo.invalid"
 	anySender = "anybody@sender.invalid"
 )

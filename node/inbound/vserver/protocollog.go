@@ -131,10 +131,11 @@ func (v *virtual) Observe(c *smtpd.Conn, e smtpd.Exchange) {
 	if l == nil || isWelcome {
 		return
 	}
+	const withUTF8 = false // SMTPUTF8 belongs to a message, and the log names the protocol of the connection.
 	l.Add(&w3clog.Record{
 		Time: time.Now(), Client: addrPort(c.RemoteAddr()), Local: addrPort(c.LocalAddr()), Hello: c.Hostname(), Account: accountOf(c),
 		VirtualServer: v.name, Server: v.rules.Load().fqdn, Verb: cmp.Or(e.Verb, "CONNECT"), Argument: e.Argument,
-		Code: e.Code, Received: e.Received, Sent: e.Sent, Took: e.Took, Protocol: c.Protocol(false),
+		Code: e.Code, Received: e.Received, Sent: e.Sent, Took: e.Took, Protocol: c.Protocol(withUTF8),
 	})
 }
 

@@ -40,7 +40,7 @@ const (
 	reasonMilter           = "milter"
 	reasonMilterDown       = "milter_unavailable"
 	reasonCheck            = "check"
-	reasonCheckDry         = "check_dry_run" // counted and logged only
+	reasonCheckDry         = "check_dry_run" // The mail is not refused, only counted and logged.
 	reasonPolicy           = "policy_service"
 	reasonPolicyDown       = "policy_service_unavailable"
 	reasonOwnDomain        = "own_domain"
@@ -55,13 +55,13 @@ const (
 	reasonDirectory        = "directory"
 	reasonDNS              = "dns"
 	reasonContent          = "content"
-	reasonLoop             = "loop" // too many Received fields, or of this node
+	reasonLoop             = "loop" // The Received fields show a loop.
 	reasonPermanentFailure = "hopeless_recipient"
 	reasonRate             = "rate_limit"
-	reasonRateHold         = "rate_limit_hold"    // counted only
-	reasonRateDry          = "rate_limit_dry_run" // counted only
-	reasonNeighbour        = "no_neighbour"       // of X-LINK2STATE
-	reasonBlockListDry     = "block_list_dry_run" // counted and logged only
+	reasonRateHold         = "rate_limit_hold"    // The mail is not refused, only counted.
+	reasonRateDry          = "rate_limit_dry_run" // The mail is not refused, only counted.
+	reasonNeighbour        = "no_neighbour"       // A node may not exchange link state.
+	reasonBlockListDry     = "block_list_dry_run" // The mail is not refused, only counted and logged.
 )
 
 // denial is a refusal. It has the reply for the client, and details for the log, the metric and message tracking.

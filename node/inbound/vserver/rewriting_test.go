@@ -62,7 +62,7 @@ func TestForecastHasTheRewrittenSender(t *testing.T) {
 		p.begin()
 		p.say("MAIL FROM:<scan@mfp3.local>", "250")
 		if close(foreseen); <-foreseen != want {
-			t.Errorf("%s: the forecast is not for %q", match, want)
+			t.Errorf("%s: the precheck is not for %q", match, want)
 		}
 	}
 }

@@ -102,7 +102,7 @@ func (s *session) isSecondHand() bool { return s.client.isNode || s.env.Scanned 
 // newID returns a new ID for a message.
 func newID() mail.ID {
 	var random [10]byte
-	rand.Read(random[:]) // never fails, see crypto/rand
+	rand.Read(random[:]) // crypto/rand never returns an error.
 	return mail.NewID(time.Now(), random)
 }
 
@@ -174,4 +174,12 @@ func (s *session) Logout() error {
 	s.releaseMemory()
 	s.closeMilters()
 	return nil
+}
+
+// newID returns the ID for the session's next message. A request of the API brings its own.
+func (s *session) newID() mail.ID {
+	if q := s.conn.Request(); q != nil {
+		return q.ID
+	}
+	return newID()
 }

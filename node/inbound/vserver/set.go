@@ -326,9 +326,9 @@ func (s *Set) Addresses() []Address {
 	return list
 }
 
-// Shutdown stops listening, lets messages in transfer finish and be answered,
-// and returns when nothing of the set runs any more. When ctx ends first, the
-// rest is cut and ctx's error returned. A set cannot be started again.
+// Shutdown stops listening, lets the messages in transfer finish and be answered, and returns when nothing of the Set
+// runs any more. If ctx ends first, the remaining connections are cut and ctx's error is returned. A Set cannot be
+// started again.
 func (s *Set) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.closed = true

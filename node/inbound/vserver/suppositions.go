@@ -247,7 +247,7 @@ func (s *suppositions) factsOfDefect(d directoryv1.Defect) []string {
 	return []string{FactDNS}
 }
 
-// policy stands in for a policy service, which may refuse the mail, permit it or do neither.
+// policy supposes the answer of a check's policy service, which may refuse the mail, permit it or do neither.
 func (s *suppositions) policy(chk *check) finding {
 	switch {
 	case s.suppose(questionKey{chk, "refuses"}, FactPolicy):
@@ -267,8 +267,13 @@ func supposedRefusal() finding {
 // because onList, blockingList and the checks suppose those themselves.
 type supposedDNS struct{ *suppositions }
 
-func (supposedDNS) Names(context.Context, netip.Addr) ([]string, error)  { return nil, nil }
-func (supposedDNS) Addrs(context.Context, string) ([]netip.Addr, error)  { return nil, nil }
+// Names finds no host name.
+func (supposedDNS) Names(context.Context, netip.Addr) ([]string, error) { return nil, nil }
+
+// Addrs finds no address.
+func (supposedDNS) Addrs(context.Context, string) ([]netip.Addr, error) { return nil, nil }
+
+// Listed finds no listing.
 func (supposedDNS) Listed(context.Context, string) ([]netip.Addr, error) { return nil, nil }
 
 // NullMX supposes whether a domain takes no mail.

@@ -80,8 +80,8 @@ func (w windowsSignIn) refuseSignIn(err error) error {
 	return s.v.refuse(s.log, "smtp_auth_failed", denyAuthUnavailable(err), fields...)
 }
 
-// loginPrincipal signs a proven principal in as the Account that lists it, or else as the user of the
-// LDAP directory. To be a member of the domain is not enough.
+// loginPrincipal signs a proven principal in as the Account that lists it, or else as its user in the LDAP directory.
+// Membership of the Windows domain alone gives no right.
 func (s *session) loginPrincipal(principal string) error {
 	conf := s.v.deps.Directory.Config()
 	l := s.rules().ldap
