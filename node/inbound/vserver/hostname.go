@@ -12,7 +12,7 @@ func isHostName(name string) bool {
 	if len(name) > 253 || strings.Trim(name, "0123456789.") == "" {
 		return false
 	}
-	for label := range strings.SplitSeq(name, ".") {
+	for _, label := range strings.Split(name, ".") {
 		if !isHostLabel(label) {
 			return false
 		}
