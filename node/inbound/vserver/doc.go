@@ -56,6 +56,6 @@
 //   - Header fields: headeredit.go, names.go, primary.go and message_id.go.
 //   - Replies and records: replies.go, refusals.go, settingnames.go, metrics.go, devices.go, protocollog.go and
 //     outboundlog.go.
-//   - Answers without a connection: rehearsal.go, inquiry.go, mockclient.go, suppositions.go, strangers.go and
-//     entrances.go.
+//   - Answers without a connection: rehearsal.go, inquiry.go, inquiry_precheck.go, mockclient.go, suppositions.go,
+//     strangers.go and entrances.go.
 package vserver

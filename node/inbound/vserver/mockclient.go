@@ -57,7 +57,7 @@ type mockClient struct {
 func newMockClient(settings directory.VirtualServer, deps Deps, q Question) *mockClient {
 	c := &mockClient{q: q, supposed: &suppositions{}}
 	deps.Resolver = supposedDNS{c.supposed}
-	deps.Precheck = c.wrapPrecheck(deps.Precheck)
+	deps.Precheck = c.wrapPrecheck(withAnswerCache(deps.Precheck))
 	c.Rehearsal = newRehearsal(settings, deps, func(r *rules) {
 		r.filters.supposed = c.supposed
 		r.sender.supposed = c.supposed
