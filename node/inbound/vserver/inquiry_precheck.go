@@ -2,7 +2,11 @@ package vserver
 
 import "github.com/postroad/postroad/node/mail"
 
-// precheckQuestion has all that the precheck reads of a transaction with one recipient.
+// This file caches the precheck for `postroadctl route explain`. The precheck tells whether mail for a recipient could
+// only bounce. An inquiry (inquiry.go) simulates many dialogues for the same recipient, and each would ask it again.
+
+// precheckQuestion is the key of the cache. It has every fact that the precheck reads of a transaction with one
+// recipient.
 type precheckQuestion struct {
 	from, to          mail.Address
 	account           string
@@ -10,31 +14,34 @@ type precheckQuestion struct {
 	resolved, scanned bool
 }
 
-// remembering lets the dialogues of one inquiry share the answers of a precheck, which may have to
-// search all recipients for a member of a distribution group.
-func remembering(precheck func(*mail.Envelope, int64) Forecast) func(*mail.Envelope, int64) Forecast {
+// withAnswerCache wraps the function that begins a precheck, so that the dialogues of one inquiry share its answers. An
+// answer can be costly, since it may search all recipients for a member of a distribution group. It returns nil for
+// nil.
+func withAnswerCache(precheck func(*mail.Envelope, int64) Precheck) func(*mail.Envelope, int64) Precheck {
 	if precheck == nil {
 		return nil
 	}
 	answers := map[precheckQuestion]*mail.Outcome{}
-	return func(e *mail.Envelope, size int64) Forecast {
+	return func(e *mail.Envelope, size int64) Precheck {
 		question := precheckQuestion{from: e.From, account: e.Account, size: size, resolved: e.Resolved, scanned: e.Scanned}
-		return rememberingForecast{precheck(e, size), question, answers}
+		return cachingPrecheck{precheck(e, size), question, answers}
 	}
 }
 
-// rememberingForecast is right only for a transaction with one recipient.
-type rememberingForecast struct {
-	Forecast
+// cachingPrecheck is the Precheck of one dialogue, with the cache that all dialogues share. It is right only for a
+// transaction with one recipient, because a cached answer does not count towards the sender's limit of recipients.
+type cachingPrecheck struct {
+	Precheck
 	question precheckQuestion
 	answers  map[precheckQuestion]*mail.Outcome
 }
 
-func (f rememberingForecast) Recipient(to mail.Address) *mail.Outcome {
+// Recipient implements Precheck. It asks the real precheck only if the cache has no answer.
+func (f cachingPrecheck) Recipient(to mail.Address) *mail.Outcome {
 	f.question.to = to
 	outcome, known := f.answers[f.question]
 	if !known {
-		outcome = f.Forecast.Recipient(to)
+		outcome = f.Precheck.Recipient(to)
 		f.answers[f.question] = outcome
 	}
 	return outcome

@@ -7,16 +7,16 @@ import (
 	"github.com/postroad/postroad/node/mail"
 )
 
-// countedForecast refuses nobody, and counts the recipients that it is asked about.
-type countedForecast struct{ asked *int }
+// countedPrecheck refuses nobody, and counts the recipients that it is asked about.
+type countedPrecheck struct{ asked *int }
 
-func (f countedForecast) Recipient(mail.Address) *mail.Outcome {
+func (f countedPrecheck) Recipient(mail.Address) *mail.Outcome {
 	*f.asked++
 	return nil
 }
 
-func (countedForecast) Oversize(mail.Address, int64) *mail.Outcome { return nil }
-func (countedForecast) Counts() bool                               { return false }
+func (countedPrecheck) Oversize(mail.Address, int64) *mail.Outcome { return nil }
+func (countedPrecheck) Counts() bool                               { return false }
 
 // The precheck of a distribution group may have to search all recipients.
 func TestAnInquiryPrechecksItsRecipientOnce(t *testing.T) {
@@ -24,9 +24,9 @@ func TestAnInquiryPrechecksItsRecipientOnce(t *testing.T) {
 	dir := &book{}
 	dir.set(t, base+fmt.Sprintf(anyVirtualServer, checks))
 	var asked, dialogues int
-	deps := Deps{Self: guid(2), Directory: dir, Precheck: func(*mail.Envelope, int64) Forecast {
+	deps := Deps{Self: guid(2), Directory: dir, Precheck: func(*mail.Envelope, int64) Precheck {
 		dialogues++
-		return countedForecast{&asked}
+		return countedPrecheck{&asked}
 	}}
 	p := Inquire(t.Context(), dir.conf.VirtualServers()[0], deps, Question{SignedIn: true, Recipient: "bob@example.test"})
 	if !p.Accepts || dialogues < 4 || asked != 1 {

@@ -19,19 +19,24 @@ import (
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
-// Defaults of a protocol log.
+// This file writes a virtual server's protocol log, which has a line for each SMTP command in the W3C extended format.
+// It also holds Observe, by which the protocol engine reports each command and its reply.
+
+// These are the defaults of the setting protocolLog.
 const (
 	defaultLogKeep = 30
-	defaultLogSize = 20 << 20 // for rotation by size
+	// defaultLogSize is the size at which a file is closed, if the log rotates by size.
+	defaultLogSize = 20 << 20
 )
 
+// defaultLogFields returns the W3C fields of a log whose setting names none.
 func defaultLogFields() []string {
 	return []string{
 		"date", "time", "c-ip", "cs-username", "s-port", "cs-method", "cs-uri-query", "sc-status", "sc-bytes", "cs-bytes", "time-taken",
 	}
 }
 
-// logConfig is what the directory says of the log of a virtual server.
+// logConfig translates the setting protocolLog. data is the node's folder, and name is the virtual server's name.
 func logConfig(l *directoryv1.ProtocolLog, data, name string) w3clog.Config {
 	c := w3clog.Config{
 		Folder:  cmp.Or(l.GetDirectory(), filepath.Join(data, "protocol", name)),
@@ -52,24 +57,24 @@ func logConfig(l *directoryv1.ProtocolLog, data, name string) w3clog.Config {
 	return c
 }
 
+// sameLog reports whether an open log can go on under another configuration.
 func sameLog(a, b w3clog.Config) bool {
-	fields := slices.Equal(a.Fields, b.Fields)
-	a.Fields, b.Fields = nil, nil
-	return fields && a.Folder == b.Folder && a.Rotation == b.Rotation && a.MaxSize == b.MaxSize && a.Keep == b.Keep
+	sameRotation := a.Rotation == b.Rotation && a.MaxSize == b.MaxSize && a.Keep == b.Keep
+	return a.Folder == b.Folder && slices.Equal(a.Fields, b.Fields) && sameRotation
 }
 
-// follow opens, changes or closes the protocol log. One that cannot be written
-// is a fault, and no reason to refuse mail; the one before goes on.
-func (v *virtual) follow(l *directoryv1.ProtocolLog) {
-	v.logFault = v.followOutbound(l)
-	old := v.protocol.Load()
+// updateProtocolLogs opens, replaces or closes the inbound and the outbound log to match the setting. If a log cannot
+// be opened, the previous one goes on. The error is kept in v.logFault for the status, and is no reason to refuse mail.
+func (v *virtual) updateProtocolLogs(l *directoryv1.ProtocolLog) {
+	v.logFault = v.updateOutboundLog(l)
+	old := v.protocolLog.Load()
 	if !l.GetEnabled() {
-		v.protocol.Store(nil)
-		v.shutLog(old)
+		v.protocolLog.Store(nil)
+		v.closeLog(old)
 		return
 	}
 	c := logConfig(l, v.deps.Data, v.name)
-	if old != nil && sameLog(v.logged, c) {
+	if old != nil && sameLog(v.protocolConfig, c) {
 		return
 	}
 	next, err := w3clog.Open(c, time.Now, v.log)
@@ -77,14 +82,14 @@ func (v *virtual) follow(l *directoryv1.ProtocolLog) {
 		v.logFault = err
 		return
 	}
-	v.logged = c
-	v.protocol.Store(next)
-	v.shutLog(old)
+	v.protocolConfig = c
+	v.protocolLog.Store(next)
+	v.closeLog(old)
 }
 
-// writeFault is why the open log loses records now.
+// writeFault returns why an open log is losing records now, or nil.
 func (v *virtual) writeFault() (err error) {
-	if l := v.protocol.Load(); l != nil {
+	if l := v.protocolLog.Load(); l != nil {
 		err = l.Fault()
 	}
 	if l := v.outbound.Load(); l != nil && err == nil {
@@ -93,7 +98,8 @@ func (v *virtual) writeFault() (err error) {
 	return err
 }
 
-func (v *virtual) shutLog(l *w3clog.Log) {
+// closeLog closes a protocol log, which may be nil, and logs a failure to do so.
+func (v *virtual) closeLog(l *w3clog.Log) {
 	if l != nil {
 		if err := l.Close(); err != nil {
 			v.log.Error("protocol_log_failed", zap.Error(err))
@@ -101,42 +107,47 @@ func (v *virtual) shutLog(l *w3clog.Log) {
 	}
 }
 
-// Observing implements smtpd.Observer: errors are counted in any case.
+// Observing implements smtpd.Observer. It is true even without a protocol log, because refusals are always counted and
+// tracked.
 func (v *virtual) Observing() bool { return true }
 
-// Observe implements smtpd.Observer. A greeting is a record only if it turned the
-// client away.
+// Observe implements smtpd.Observer. It counts error replies, reports refusals to message tracking, and writes the
+// exchange to the debug log and the protocol log. An exchange without a verb is the greeting, which the protocol log
+// has only if it was a refusal.
 func (v *virtual) Observe(c *smtpd.Conn, e smtpd.Exchange) {
 	if e.Code >= 400 {
 		v.metrics.replies.WithLabelValues(v.name, strconv.Itoa(e.Code)).Inc()
 	}
-	if v.trackRefusal(c, e); e.Code == 0 {
+	v.trackRefusal(c, e)
+	if e.Code == 0 { // The client got no reply, as after a failed TLS handshake.
 		return
 	}
 	if v.log.Core().Enabled(zap.DebugLevel) {
-		v.log.Debug("smtp_command", zap.Stringer("client", c.RemoteAddr()), zap.String("command", shown(e)),
+		v.log.Debug("smtp_command", zap.Stringer("client", c.RemoteAddr()), zap.String("command", maskedCommand(e)),
 			zap.Int("code", e.Code), zap.Duration("took", e.Took))
 	}
-	l := v.protocol.Load()
-	if l == nil || e.Verb == "" && e.Code == 220 {
+	l := v.protocolLog.Load()
+	isWelcome := e.Verb == "" && e.Code == 220
+	if l == nil || isWelcome {
 		return
 	}
+	const withUTF8 = false // SMTPUTF8 belongs to a message, and the log names the protocol of the connection.
 	l.Add(&w3clog.Record{
 		Time: time.Now(), Client: addrPort(c.RemoteAddr()), Local: addrPort(c.LocalAddr()), Hello: c.Hostname(), Account: accountOf(c),
 		VirtualServer: v.name, Server: v.rules.Load().fqdn, Verb: cmp.Or(e.Verb, "CONNECT"), Argument: e.Argument,
-		Code: e.Code, Received: e.Received, Sent: e.Sent, Took: e.Took, Protocol: c.Protocol(false),
+		Code: e.Code, Received: e.Received, Sent: e.Sent, Took: e.Took, Protocol: c.Protocol(withUTF8),
 	})
 }
 
-// shown is the command of an exchange as every reader of the log may see it.
-func shown(e smtpd.Exchange) string {
+// maskedCommand returns the command of an exchange without its secrets, for the debug log.
+func maskedCommand(e smtpd.Exchange) string {
 	if e.Verb == "" {
 		return "CONNECT"
 	}
 	return dialog.MaskCommand(strings.TrimSpace(e.Verb + " " + e.Argument))
 }
 
-// accountOf is whom the session of a connection has authenticated as.
+// accountOf returns the name of the user who has signed in on a connection, or "".
 func accountOf(c *smtpd.Conn) string {
 	if s := sessionOf(c); s != nil {
 		return s.client.account
@@ -144,6 +155,8 @@ func accountOf(c *smtpd.Conn) string {
 	return ""
 }
 
+// addrPort converts a network address, and gives IPv4 addresses their plain form. The result is invalid if a is no IP
+// address.
 func addrPort(a net.Addr) netip.AddrPort {
 	p, _ := netip.ParseAddrPort(a.String())
 	return netip.AddrPortFrom(p.Addr().Unmap(), p.Port())

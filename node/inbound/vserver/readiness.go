@@ -5,6 +5,10 @@ import (
 	"github.com/postroad/postroad/store/directory"
 )
 
+// This file tells the node's readiness check whether each virtual server would take mail now. It must agree with the
+// entries in order.go that refuse all mail alike. "Nodes" are the other servers of the cluster, and "clients" are all
+// other senders.
+
 // Readiness says whether a virtual server takes any mail at all, whatever the message is.
 type Readiness struct {
 	VirtualServer string
@@ -13,30 +17,33 @@ type Readiness struct {
 	Clients, Nodes string
 }
 
-// gate is a virtual server as a new connection would find it.
-type gate struct {
-	name    string
+// listenState is a virtual server as a new connection would find it.
+type listenState struct {
+	name string
+	// stopped is true if an administrator has stopped the virtual server.
 	stopped bool
-	open    *virtual // nil: nothing listens
+	// listening is nil if the virtual server has no open socket.
+	listening *virtual
 }
 
-// noteGates records what listens. Readiness reads that record without the Set's lock, which is held
-// while files are read from a disk that may hang.
-func (s *Set) noteGates(all []directory.VirtualServer) {
-	gates := make([]gate, len(all))
-	for i, e := range all {
-		gates[i] = gate{name: e.Name, stopped: s.status[e.Name].State == StateStopped}
-		if v := s.running[e.GUID]; v != nil && len(v.listeners) > 0 {
-			gates[i].open = v
+// publishListenStates records which virtual servers listen. The caller holds the Set's lock. Readiness reads the record
+// without that lock, which is held while files are read from a disk that may hang.
+func (s *Set) publishListenStates(all []directory.VirtualServer) {
+	gates := make([]listenState, len(all))
+	for i, settings := range all {
+		gates[i] = listenState{name: settings.Name, stopped: s.status[settings.Name].State == StateStopped}
+		if v := s.running[settings.GUID]; v != nil && len(v.listeners) > 0 {
+			gates[i].listening = v
 		}
 	}
-	s.gates.Store(&gates)
+	s.listenStates.Store(&gates)
 }
 
-// Readiness has an entry for each virtual server of the node. It reads the rules and asks the
-// dependencies by which sessions refuse. The caller knows the spool and the back pressure itself.
+// Readiness returns an entry for each virtual server of the node, or nil before the first update. It reads the same
+// rules and dependencies by which sessions refuse. It leaves out the spool and back pressure, which the caller knows
+// itself.
 func (s *Set) Readiness() []Readiness {
-	gates := s.gates.Load()
+	gates := s.listenStates.Load()
 	if gates == nil {
 		return nil
 	}
@@ -44,22 +51,22 @@ func (s *Set) Readiness() []Readiness {
 	for i, g := range *gates {
 		why := s.refusesAll(g)
 		all[i] = Readiness{VirtualServer: g.name, Clients: why, Nodes: why}
-		if s.deps.drained() {
+		if s.deps.isDrained() {
 			all[i].Clients = "the node is drained"
 		}
 	}
 	return all
 }
 
-// refusesAll says why a virtual server refuses both clients and nodes, or is empty.
-func (s *Set) refusesAll(g gate) string {
+// refusesAll returns why a virtual server refuses both clients and nodes, or "" if it does not.
+func (s *Set) refusesAll(g listenState) string {
 	switch {
-	case g.open == nil && g.stopped:
+	case g.listening == nil && g.stopped:
 		return phrase.VirtualServerStopped
-	case g.open == nil:
+	case g.listening == nil:
 		return phrase.VirtualServerFailed
 	}
-	r := g.open.rules.Load()
+	r := g.listening.rules.Load()
 	switch {
 	case !s.deps.Directory.Config().HasOrganization():
 		return "the configuration is missing"
