@@ -10,8 +10,8 @@ import (
 
 	"github.com/emersion/go-smtp"
 
-	etcdmember "github.com/postroad/postroad/node/cluster/member"
-	"github.com/postroad/postroad/node/cluster/trust"
+	etcdmember "github.com/postroad/postroad/node/authority/member"
+	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 

@@ -21,7 +21,7 @@ import (
 	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/store/directory/document"
 	"github.com/postroad/postroad/store/textfile"
 )

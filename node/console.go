@@ -20,9 +20,9 @@ import (
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/console"
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/cluster/grants"
-	"github.com/postroad/postroad/node/cluster/identity"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/consoleusers"
+	"github.com/postroad/postroad/node/authority/grants"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
@@ -81,7 +81,7 @@ func (n *Node) openConsole(p *parts, v view) *webConsole {
 		return nil
 	}
 	w := &webConsole{sessions: &grants.Sessions{Node: n.cfg.Name, Call: v.directory.Call, Configuration: v.catalog.Config,
-		Folder: filepath.Join(n.cfg.Data, "console-sessions"), Idle: console.SessionIdle, Accounts: identity.NewClient()}}
+		Folder: filepath.Join(n.cfg.Data, "console-sessions"), Idle: console.SessionIdle, Accounts: consoleusers.NewClient()}}
 	if err := w.open(n, p, v); err != nil {
 		w.fault = fmt.Errorf("the console of %s could not start: %w; correct `console` in its node.yaml and restart the node", n.cfg.Name, err)
 		n.log.Error("console_failed", zap.Error(w.fault))

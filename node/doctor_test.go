@@ -16,7 +16,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	words "github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/observe/runs"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"

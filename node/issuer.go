@@ -3,7 +3,7 @@ package node
 import (
 	"context"
 
-	"github.com/postroad/postroad/node/cluster/issuer"
+	"github.com/postroad/postroad/node/authority/issuer"
 	"github.com/postroad/postroad/store/catalog"
 	"github.com/postroad/postroad/store/etcd"
 )

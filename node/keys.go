@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/postroad/postroad/node/authority/changes"
 	"github.com/postroad/postroad/node/border/keyring"
-	"github.com/postroad/postroad/node/cluster/changes"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/pipeline"
 	"github.com/postroad/postroad/store/catalog"

@@ -14,9 +14,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/intake"
 	"github.com/postroad/postroad/node/admin/operator"
-	"github.com/postroad/postroad/node/cluster/intake"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/pipeline"
 	"github.com/postroad/postroad/store/catalog"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	etcdmember "github.com/postroad/postroad/node/cluster/member"
+	etcdmember "github.com/postroad/postroad/node/authority/member"
 
 	"github.com/emersion/go-smtp"
 	"go.uber.org/zap"
@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/postroad/postroad/deploy/scenarios"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"

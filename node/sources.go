@@ -10,7 +10,7 @@ import (
 
 	"github.com/postroad/postroad/internal/phrase"
 	"github.com/postroad/postroad/linkstate"
-	"github.com/postroad/postroad/node/cluster/changes"
+	"github.com/postroad/postroad/node/authority/changes"
 	"github.com/postroad/postroad/node/cluster/dirsync"
 	"github.com/postroad/postroad/node/cluster/gossip"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/verify"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	"github.com/postroad/postroad/store/catalog"
 	"github.com/postroad/postroad/store/etcd"

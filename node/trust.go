@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 
 	"github.com/postroad/postroad/node/admin"
-	"github.com/postroad/postroad/node/cluster/changes"
-	"github.com/postroad/postroad/node/cluster/recovery"
-	"github.com/postroad/postroad/node/cluster/trustsync"
+	"github.com/postroad/postroad/node/authority/changes"
+	"github.com/postroad/postroad/node/authority/recovery"
+	"github.com/postroad/postroad/node/authority/trustsync"
 	"github.com/postroad/postroad/store/etcd"
 )
 

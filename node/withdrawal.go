@@ -14,7 +14,7 @@ import (
 	"github.com/postroad/postroad/node/admin"
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/examine"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	"github.com/postroad/postroad/store/etcd"
 	"github.com/postroad/postroad/store/etcd/protocol"

@@ -15,7 +15,7 @@ import (
 	"filippo.io/age/armor"
 	"github.com/spf13/pflag"
 
-	"github.com/postroad/postroad/node/cluster/recovery"
+	"github.com/postroad/postroad/node/authority/recovery"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory/document"
 	"github.com/postroad/postroad/store/textfile"

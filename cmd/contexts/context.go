@@ -12,7 +12,7 @@ import (
 
 	"github.com/postroad/postroad/internal/secret"
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 // Context is one user's access to one organisation.

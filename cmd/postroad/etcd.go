@@ -16,11 +16,11 @@ import (
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/journald"
 	"github.com/postroad/postroad/internal/syntax"
-	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/authority/member"
+	"github.com/postroad/postroad/node/authority/recovery"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/reach"
-	"github.com/postroad/postroad/node/cluster/recovery"
 	"github.com/postroad/postroad/node/cluster/transport"
-	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/store/directory"
 )
 

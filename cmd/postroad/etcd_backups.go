@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 
-	"github.com/postroad/postroad/node/cluster/member"
-	"github.com/postroad/postroad/node/cluster/recovery"
+	"github.com/postroad/postroad/node/authority/member"
+	"github.com/postroad/postroad/node/authority/recovery"
 	"github.com/postroad/postroad/store/etcd"
 )
 

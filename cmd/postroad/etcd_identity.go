@@ -8,11 +8,11 @@ import (
 
 	"github.com/postroad/postroad/internal/budget"
 	"github.com/postroad/postroad/node/admin/client"
-	"github.com/postroad/postroad/node/cluster/changes"
-	"github.com/postroad/postroad/node/cluster/grants"
-	"github.com/postroad/postroad/node/cluster/identity"
-	"github.com/postroad/postroad/node/cluster/member"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/changes"
+	"github.com/postroad/postroad/node/authority/consoleusers"
+	"github.com/postroad/postroad/node/authority/grants"
+	"github.com/postroad/postroad/node/authority/member"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/observe/pressure"
 	changev1 "github.com/postroad/postroad/proto/postroad/change/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -57,7 +57,7 @@ func changeService(l member.Local) changev1.ChangeServiceServer {
 func grantService(l member.Local) changev1.GrantServiceServer {
 	return &grants.Service{
 		Directory: localDirectory(l), Identity: l.Identity, Asker: l.Asker, Permit: l.Permit,
-		Methods: client.ConsoleActions(), SessionLife: client.ConsoleSessionLife, Accounts: identity.NewClient(), Log: l.Log,
+		Methods: client.ConsoleActions(), SessionLife: client.ConsoleSessionLife, Accounts: consoleusers.NewClient(), Log: l.Log,
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 	"strconv"
 
 	"github.com/postroad/postroad/cmd/postroad/setup"
-	"github.com/postroad/postroad/node/cluster/issuer"
-	"github.com/postroad/postroad/node/cluster/member"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/issuer"
+	"github.com/postroad/postroad/node/authority/member"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/store/directory"
 )
 

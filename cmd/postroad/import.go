@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/postroad/postroad/cmd/backupfile"
-	"github.com/postroad/postroad/node/cluster/trust"
-	"github.com/postroad/postroad/node/cluster/trustsync"
+	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/authority/trustsync"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd"

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/authority/member"
 )
 
 // --perimeter takes a server's name in every way that postroadctl does.

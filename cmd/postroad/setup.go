@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/postroad/postroad/cmd/postroad/setup"
-	"github.com/postroad/postroad/node/cluster/issuer"
+	"github.com/postroad/postroad/node/authority/issuer"
 	"github.com/postroad/postroad/store/textfile"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/recovery"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/recovery"
+	"github.com/postroad/postroad/node/authority/trust"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
 	"github.com/postroad/postroad/store/safefile"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
 	"github.com/postroad/postroad/store/textfile"
 )

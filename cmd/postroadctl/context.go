@@ -15,7 +15,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/store/textfile"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/cmd/endpoints"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 // greetWithin is how long one of several endpoints may take to answer. It has room for a TLS

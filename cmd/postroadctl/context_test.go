@@ -10,7 +10,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/cmd/endpoints"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 // workstation has an empty file of contexts, and a CA.

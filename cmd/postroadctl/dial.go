@@ -23,8 +23,8 @@ import (
 	"github.com/postroad/postroad/cmd/endpoints"
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/node/admin/client"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/transport"
-	"github.com/postroad/postroad/node/cluster/trust"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 )
 

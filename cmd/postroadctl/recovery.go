@@ -17,8 +17,8 @@ import (
 
 	"github.com/postroad/postroad/internal/container"
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/cluster/recovery"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/recovery"
+	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/safefile"
 )

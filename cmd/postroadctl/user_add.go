@@ -20,7 +20,7 @@ import (
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/verify"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
 	"github.com/postroad/postroad/store/directory"

@@ -19,7 +19,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/recovery"
+	"github.com/postroad/postroad/node/authority/recovery"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/layout"

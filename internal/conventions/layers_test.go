@@ -54,8 +54,8 @@ var rules = []rule{
 	// The stages, in the order in which a message meets them. smtpd and vserver are one stage:
 	// the protocol, and the rules for it.
 	{pkg: "node/inbound/smtpd", imports: []string{"node/mail", "node/mail/dialog"}},
-	{pkg: "node/inbound/httpd", imports: []string{"node/cluster/intake", "node/inbound/smtpd", "node/mail", "node/mail/journey", "node/mail/draft", "node/mail/header", "proto/"}},
-	{pkg: "node/inbound/vserver", imports: []string{"node/border/scanticket", "filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/border/policy", "node/mail/access", "node/border/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
+	{pkg: "node/inbound/httpd", imports: []string{"internal/intake", "node/inbound/smtpd", "node/mail", "node/mail/journey", "node/mail/draft", "node/mail/header", "proto/"}},
+	{pkg: "node/inbound/vserver", imports: []string{"node/border/scanticket", "filter", "node/inbound/httpd", "node/border/authenticate", "node/border/mailrule", "node/border/milter", "node/inbound/policy", "node/mail/access", "node/inbound/winauth", "node/cluster/cutoff", "node/inbound/ratelimit", "node/inbound/smtpd", "node/inbound/w3clog", "node/mail", "node/mail/codec", "node/mail/dialog", "node/mail/draft", "node/mail/header", "node/mail/recode", "node/mail/rewrite", "proto/", "store/directory", "store/ldap", "internal/syntax", "store/safefile"}},
 	{pkg: "node/inbound/submit", imports: []string{"node/border/dkim", "node/mail", "node/mail/codec", "node/mail/header", "store/spool"}},
 	{pkg: "node/inbound/dequeue", imports: []string{"node/mail"}},
 	{pkg: "node/inbound/pickup", imports: []string{"internal/syntax", "node/mail", "node/mail/codec", "node/mail/header", "store/safefile"}},
@@ -69,11 +69,11 @@ var rules = []rule{
 	{pkg: "node/queue", imports: []string{"filter", "node/border/mailrule", "node/mail", "node/mail/journey", "node/mail/codes", "node/mail/codec", "node/mail/header", "node/queue/schedule", "store/spool"}},
 	{pkg: "node/queue/providers", imports: []string{"node/mail", "node/queue", "node/queue/schedule", "proto/", "store/counts", "store/directory"}},
 	{pkg: "node/queue/schedule", imports: []string{"filter", "node/mail", "node/mail/codes"}, not: impure},
-	{pkg: "node/secondcopy", imports: []string{"node/cluster/intake", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
+	{pkg: "node/secondcopy", imports: []string{"internal/intake", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codec", "node/secondcopy/custody", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/secondcopy/custody", imports: []string{"node/mail"}, not: impure},
 
 	{pkg: "node/outbound/resolve", imports: []string{"node/border/dane", "node/mail", "store/directory"}},
-	{pkg: "node/outbound/deliver", imports: []string{"node/border/dane", "node/border/mtasts", "node/border/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
+	{pkg: "node/outbound/deliver", imports: []string{"node/border/dane", "node/border/mtasts", "node/outbound/signin", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "node/mail/codes", "node/mail/dialog", "node/mail/header", "node/mail/recode", "store/safefile", "store/textfile"}},
 	{pkg: "node/outbound/departure", imports: []string{"node/mail", "node/mail/header", "node/mail/rewrite", "node/mail/srs", "node/outbound/deliver", "store/catalog", "store/directory"}},
 	{pkg: "node/outbound/proofs", imports: []string{"node/border/mtasts", "node/mail", "node/outbound/deliver", "node/outbound/resolve", "proto/", "store/directory"}},
 	{pkg: "node/outbound/callout", imports: []string{"node/mail"}},
@@ -91,12 +91,12 @@ var rules = []rule{
 	{pkg: "node/observe/probe", imports: []string{"node/mail", "proto/", "store/directory"}},
 	{pkg: "node/observe/runs", imports: []string{"store/safefile"}},
 	{pkg: "node/observe/top", imports: []string{"node/mail", "proto/", "store/safefile"}},
-	{pkg: "node/observe/webhook", imports: []string{"filter", "node/border/post", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/spool"}},
+	{pkg: "node/observe/webhook", imports: []string{"filter", "node/post", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/spool"}},
 	{pkg: "node/observe/track", imports: []string{"node/mail", "store/safefile", "internal/syntax"}},
 
-	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/border/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
+	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/notice/troubles", imports: []string{"node/admin/doctor", "proto/"}, not: impure},
-	{pkg: "node/notice/channel", imports: []string{"node/border/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "node/notice/channel", imports: []string{"node/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
 
 	// border checks, filters and signs mail.
 	{pkg: "node/border/acme", imports: []string{"proto/", "store/directory", "store/safefile", "store/textfile"}},
@@ -109,37 +109,37 @@ var rules = []rule{
 	{pkg: "node/border/milter/miltertest"},
 	{pkg: "node/border/mtasts", imports: []string{"node/mail", "store/safefile", "store/textfile"}},
 	{pkg: "node/border/scanticket", imports: []string{"node/mail", "store/directory"}},
-	{pkg: "node/border/policy", imports: []string{"node/mail/access"}},
-	{pkg: "node/border/post", imports: []string{"store/textfile"}},
+	{pkg: "node/inbound/policy", imports: []string{"node/mail/access"}},
+	{pkg: "node/post", imports: []string{"store/textfile"}},
 	{pkg: "node/border/vouch", imports: []string{"node/border/authenticate", "node/border/dkim", "node/mail", "node/mail/header", "node/mail/srs", "store/directory"}},
-	{pkg: "node/border/winauth"},
-	{pkg: "node/border/signin", imports: []string{"internal/clientauth", "node/mail", "node/mail/codes", "store/textfile"}},
+	{pkg: "node/inbound/winauth"},
+	{pkg: "node/outbound/signin", imports: []string{"internal/clientauth", "node/mail", "node/mail/codes", "store/textfile"}},
 
 	// cluster knows the other nodes. mailsim is only a test: it puts the real map and the real
 	// routing on top of linkstate/sim, which must not know routing.
 	{pkg: "node/cluster/cutoff"},
 	{pkg: "node/cluster/dirsync", imports: []string{"proto/", "store/directory", "store/ldap"}},
-	{pkg: "node/cluster/gossip", imports: []string{"node/cluster/intake", "linkstate", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "proto/", "store/safefile"}},
+	{pkg: "node/cluster/gossip", imports: []string{"internal/intake", "linkstate", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/cluster/history", imports: []string{"proto/"}},
-	{pkg: "node/cluster/identity", imports: []string{"internal/clientauth", "proto/", "store/directory", "store/ldap", "store/textfile"}},
-	{pkg: "node/cluster/intake"},
-	{pkg: "node/cluster/intake/intaketest"},
-	{pkg: "node/cluster/issuer", imports: []string{"node/cluster/trust", "proto/", "store/directory", "store/safefile"}},
+	{pkg: "node/authority/consoleusers", imports: []string{"internal/clientauth", "proto/", "store/directory", "store/ldap", "store/textfile"}},
+	{pkg: "internal/intake"},
+	{pkg: "internal/intake/intaketest"},
+	{pkg: "node/authority/issuer", imports: []string{"node/authority/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/cluster/rollback", imports: []string{"proto/", "store/spool"}},
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
-	{pkg: "node/cluster/changes", imports: []string{"node/cluster/intake", "node/cluster/judge", "node/cluster/trust", "node/cluster/trustsync", "proto/", "store/directory", "store/etcd/"}},
-	{pkg: "node/cluster/grants", imports: []string{"node/cluster/identity", "node/cluster/judge", "node/cluster/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
-	{pkg: "node/cluster/judge", imports: []string{"node/mail", "node/cluster/trust", "proto/", "store/directory"}, not: impure},
-	{pkg: "node/cluster/member", imports: []string{"node/cluster/intake", "node/cluster/judge", "node/cluster/recovery", "node/cluster/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
+	{pkg: "node/authority/changes", imports: []string{"internal/intake", "node/authority/judge", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/etcd/"}},
+	{pkg: "node/authority/grants", imports: []string{"node/authority/consoleusers", "node/authority/judge", "node/authority/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
+	{pkg: "node/authority/judge", imports: []string{"node/mail", "node/authority/trust", "proto/", "store/directory"}, not: impure},
+	{pkg: "node/authority/member", imports: []string{"internal/intake", "node/authority/judge", "node/authority/recovery", "node/authority/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "node/cluster/reach", imports: []string{"node/cluster/transport", "store/safefile"}},
-	{pkg: "node/cluster/recovery", imports: []string{"node/cluster/trust", "node/cluster/trustsync", "proto/", "store/directory", "store/directory/document", "store/safefile", "store/textfile"}},
+	{pkg: "node/authority/recovery", imports: []string{"node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/document", "store/safefile", "store/textfile"}},
 	{pkg: "node/cluster/topo", imports: []string{"linkstate", "node/mail", "proto/", "routing", "store/directory"}, not: impure},
 	{pkg: "node/cluster/topo/mailsim"},
 	{pkg: "node/cluster/transport"},
-	{pkg: "node/cluster/trust", imports: []string{"proto/", "store/safefile"}},
-	{pkg: "node/cluster/trust/trusttest", imports: []string{"node/cluster/trust"}},
-	{pkg: "node/cluster/trustsync", imports: []string{"node/cluster/trust"}},
+	{pkg: "node/authority/trust", imports: []string{"proto/", "store/safefile"}},
+	{pkg: "node/authority/trust/trusttest", imports: []string{"node/authority/trust"}},
+	{pkg: "node/authority/trustsync", imports: []string{"node/authority/trust"}},
 
 	// mail has the types and formats that the stages share.
 	{pkg: "node/mail"},
@@ -158,9 +158,9 @@ var rules = []rule{
 	{pkg: "node/mail/srs", imports: []string{"node/mail"}, not: impure},
 
 	// admin serves the API. client, view, draw and verify are for every front end.
-	{pkg: "node/admin", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/cluster/grants", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
-	{pkg: "node/admin/client", imports: []string{"node/cluster/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "internal/syntax"}},
-	{pkg: "node/admin/console", imports: []string{"node/cluster/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/cluster/grants", "node/cluster/trust", "node/mail", "node/mail/journey", "node/mail/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
+	{pkg: "node/admin", imports: []string{"internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/verify", "node/cluster/cutoff", "node/authority/grants", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/observe/livelog", "node/mail", "node/mail/journey", "node/mail/dialog", "node/mail/header", "node/mail/preview", "node/observe/devices", "node/observe/probe", "node/observe/top", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}},
+	{pkg: "node/admin/client", imports: []string{"node/authority/trust", "node/admin/verify", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "internal/syntax"}},
+	{pkg: "node/admin/console", imports: []string{"internal/intake", "filter", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/authority/grants", "node/authority/trust", "node/mail", "node/mail/journey", "node/mail/codes", "proto/", "store/directory/", "store/textfile", "internal/syntax"}},
 	{pkg: "node/admin/doctor", imports: []string{"node/admin/verify", "node/mail", "proto/", "store/directory", "store/directory/vocabulary", "internal/syntax"}, not: impure},
 	{pkg: "node/admin/examine", imports: []string{"internal/container", "filter", "node/", "proto/", "routing", "store/", "internal/syntax"}},
 	{pkg: "node/admin/takeaway", imports: []string{"node/categorize", "node/cluster/topo", "node/mail", "node/route", "proto/", "store/directory", "internal/syntax"}, not: impure},
@@ -215,12 +215,12 @@ var rules = []rule{
 
 	// The programs. postroad imports the spool, the queue and pickup because `postroad spool` and
 	// `postroad sendmail` work without a node.
-	{pkg: "cmd/backupfile", imports: []string{"node/cluster/recovery", "proto/", "store/directory/document", "store/textfile"}},
+	{pkg: "cmd/backupfile", imports: []string{"node/authority/recovery", "proto/", "store/directory/document", "store/textfile"}},
 	{pkg: "cmd/buildinfo"},
-	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/cluster/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/contexts", imports: []string{"internal/container", "node/authority/trust", "store/directory/document", "store/safefile", "store/textfile", "internal/syntax"}},
 	{pkg: "cmd/endpoints", imports: []string{"store/safefile"}},
-	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/border/post", "node/cluster/changes", "node/cluster/grants", "node/cluster/identity", "node/cluster/issuer", "node/cluster/member", "node/cluster/reach", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/cluster/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
-	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/takeaway", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/cluster/recovery", "node/cluster/transport", "node/cluster/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroad/", imports: []string{"internal/container", "internal/journald", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "cmd/postroad/", "deploy/scenarios", "node", "node/admin/client", "node/admin/doctor", "node/admin/view", "node/post", "node/authority/changes", "node/authority/grants", "node/authority/consoleusers", "node/authority/issuer", "node/authority/member", "node/cluster/reach", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/authority/trustsync", "node/inbound/pickup", "node/inbound/smtpd", "node/mail", "node/observe/pressure", "node/queue", "node/secondcopy", "node/outbound/hostusers", "proto/", "store/directory/", "store/etcd/", "store/safefile", "store/spool", "store/textfile", "internal/syntax"}},
+	{pkg: "cmd/postroadctl/", imports: []string{"node/admin/takeaway", "internal/container", "cmd/backupfile", "cmd/buildinfo", "cmd/contexts", "cmd/endpoints", "filter", "movein/", "node/admin/client", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/admin/view", "node/border/mtasts", "node/authority/recovery", "node/cluster/transport", "node/authority/trust", "node/mail", "node/mail/codes", "proto/", "store/directory/", "store/export", "store/safefile", "store/textfile", "internal/syntax"}},
 
 	// End-to-end tests see the product from outside only. reference writes pages; only tests
 	// import the packages that those pages describe. The harness reads an organisation's file to make it strict.
@@ -235,9 +235,9 @@ var rules = []rule{
 // owners are the only packages that may use gRPC, etcd and Pebble. The etcd client's
 // errors are gRPC's, and so are its redial settings.
 var owners = map[string][]string{
-	"google.golang.org/grpc": {"store/etcd/", "node/cluster/changes", "node/cluster/cutoff", "node/cluster/gossip", "node/cluster/grants", "node/cluster/intake/", "node/cluster/member", "node/cluster/trust/trusttest", "node/secondcopy", "node/inbound/httpd", "node/admin", "node/admin/client", "node/admin/console", "cmd/postroadctl/", "cmd/postroad/", "proto/"},
-	"go.etcd.io/etcd":        {"store/etcd/", "node/cluster/member"},
-	"go.etcd.io/etcd/server": {"node/cluster/member"},
+	"google.golang.org/grpc": {"store/etcd/", "node/authority/changes", "node/cluster/cutoff", "node/cluster/gossip", "node/authority/grants", "internal/intake/", "node/authority/member", "node/authority/trust/trusttest", "node/secondcopy", "node/inbound/httpd", "node/admin", "node/admin/client", "node/admin/console", "cmd/postroadctl/", "cmd/postroad/", "proto/"},
+	"go.etcd.io/etcd":        {"store/etcd/", "node/authority/member"},
+	"go.etcd.io/etcd/server": {"node/authority/member"},
 	"github.com/cockroachdb": {"store/spool/", "store/catalog", "deploy/bench"},
 }
 
@@ -264,7 +264,7 @@ func TestImportsGoDown(t *testing.T) {
 		{"node/admin/verify", "node/admin/view"},
 		{"node/admin/client", "node/admin/operator"},
 		{"node/queue", "node/outbound/deliver"},
-		{"node/cluster/trust", "node/border/dkim"},
+		{"node/authority/trust", "node/border/dkim"},
 		{"store/spool", "node/queue"},
 		{"node/mail/codec", "store/spool"},
 		{"node/queue", "node/unplaced"},

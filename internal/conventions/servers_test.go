@@ -10,16 +10,16 @@ import (
 
 // bounded names the files that make an HTTP or gRPC server, each with the test that walks its routes or methods.
 var bounded = map[string]string{
-	"node/admin/console/server.go":  "TestEveryRouteBoundsItsBody",
-	"node/admin/server.go":          "TestEveryMethodClaimsItsMemory",
-	"node/admin/withdrawn.go":       "TestNoMethodOfAWithdrawnNodeTakesALargeRequest",
-	"node/border/acme/http01.go":    "TestTheChallengePortReadsNoBody",
-	"node/cluster/gossip/server.go": "TestEveryMethodClaimsItsMemory",
-	"node/cluster/intake/server.go": "TestRequestsAreBoundedByWhatTheyBecome",
-	"node/cluster/member/ports.go":  "TestNoMethodExpandsTheRequestOfARefusedClient",
-	"node/inbound/httpd/grpc.go":    "TestNoRouteOrMethodTakesMemoryWithoutAClaim",
-	"node/inbound/httpd/server.go":  "TestNoRouteReadsTheBodyOfAStranger",
-	"node/observatory.go":           "TestNoRouteOfTheMetricsPortReadsALargeBody",
+	"node/admin/console/server.go":   "TestEveryRouteBoundsItsBody",
+	"node/admin/server.go":           "TestEveryMethodClaimsItsMemory",
+	"node/admin/withdrawn.go":        "TestNoMethodOfAWithdrawnNodeTakesALargeRequest",
+	"node/border/acme/http01.go":     "TestTheChallengePortReadsNoBody",
+	"node/cluster/gossip/server.go":  "TestEveryMethodClaimsItsMemory",
+	"internal/intake/server.go":      "TestRequestsAreBoundedByWhatTheyBecome",
+	"node/authority/member/ports.go": "TestNoMethodExpandsTheRequestOfARefusedClient",
+	"node/inbound/httpd/grpc.go":     "TestNoRouteOrMethodTakesMemoryWithoutAClaim",
+	"node/inbound/httpd/server.go":   "TestNoRouteReadsTheBodyOfAStranger",
+	"node/observatory.go":            "TestNoRouteOfTheMetricsPortReadsALargeBody",
 }
 
 func TestEveryServerHasATestOfItsBounds(t *testing.T) {
@@ -43,7 +43,7 @@ func TestEveryServerHasATestOfItsBounds(t *testing.T) {
 	}
 	for file := range servers {
 		if bounded[file] == "" {
-			t.Errorf("%s makes a server: bound it with node/cluster/intake, write a test that walks its routes or methods, and name both in servers_test.go", file)
+			t.Errorf("%s makes a server: bound it with internal/intake, write a test that walks its routes or methods, and name both in servers_test.go", file)
 		}
 	}
 	for file, test := range bounded {

@@ -59,7 +59,7 @@ const (
 	Reset Phrase = "because apply replaces the whole object; to keep a setting, write it in the file"
 )
 
-// Phrases in the errors of node/cluster/trust, which [FaultOf] classifies.
+// Phrases in the errors of node/authority/trust, which [FaultOf] classifies.
 const (
 	CertificateExpired     Phrase = "certificate expired"
 	CertificateNotYetValid Phrase = "certificate not yet valid"
@@ -130,7 +130,7 @@ const (
 	FaultFiltered // the port is silent, and another port of the same host is not
 )
 
-// signs are the words of node/cluster/trust, crypto/tls and net for each fault. The first match wins:
+// signs are the words of node/authority/trust, crypto/tls and net for each fault. The first match wins:
 // a DNS question that times out is a fault of DNS.
 var signs = []struct {
 	words Phrase

@@ -19,8 +19,8 @@ import (
 
 	"github.com/postroad/postroad/deploy/scenarios"
 	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/cutoff"
-	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/inbound/vserver"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/track"

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/phrase"
-	"github.com/postroad/postroad/node/cluster/grants"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/grants"
+	"github.com/postroad/postroad/node/authority/trust"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 )
 

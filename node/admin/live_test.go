@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/node/observe/livelog"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"

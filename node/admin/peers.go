@@ -16,11 +16,11 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/intake"
 	"github.com/postroad/postroad/internal/phrase"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/cutoff"
-	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/transport"
-	"github.com/postroad/postroad/node/cluster/trust"
 )
 
 // peerTimeout is how long one node may take to answer another's question.

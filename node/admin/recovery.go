@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/postroad/postroad/node/cluster/recovery"
+	"github.com/postroad/postroad/node/authority/recovery"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"

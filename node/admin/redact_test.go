@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	logv1 "github.com/postroad/postroad/proto/postroad/log/v1"
 	probev1 "github.com/postroad/postroad/proto/postroad/probe/v1"

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/health"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/postroad/postroad/node/cluster/intake"
+	"github.com/postroad/postroad/internal/intake"
 )
 
 // Users read the comments with `grpcurl describe`, so each call, and all that it takes or returns,

@@ -12,7 +12,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/phrase"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"

@@ -23,9 +23,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/cutoff"
-	"github.com/postroad/postroad/node/cluster/intake"
-	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/mail/dialog"
 	"github.com/postroad/postroad/node/observe/livelog"
 	acmev1 "github.com/postroad/postroad/proto/postroad/acme/v1"

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/cluster/trust"
-	"github.com/postroad/postroad/node/cluster/trustsync"
+	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/authority/trustsync"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
 	"github.com/postroad/postroad/store/directory"
 )

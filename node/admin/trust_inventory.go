@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/verify"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/status"
 
-	"github.com/postroad/postroad/node/cluster/intake/intaketest"
+	"github.com/postroad/postroad/internal/intake/intaketest"
 )
 
 func TestNoMethodOfAWithdrawnNodeTakesALargeRequest(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/border/post"
 	"github.com/postroad/postroad/node/notice/channel"
 	"github.com/postroad/postroad/node/notice/troubles"
+	"github.com/postroad/postroad/node/post"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	noticev1 "github.com/postroad/postroad/proto/postroad/notice/v1"
 	"github.com/postroad/postroad/store/directory"

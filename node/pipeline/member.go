@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/cluster/gossip"
-	"github.com/postroad/postroad/node/cluster/trust"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	"github.com/postroad/postroad/store/catalog"

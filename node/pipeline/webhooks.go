@@ -3,10 +3,10 @@ package pipeline
 import (
 	"context"
 
-	"github.com/postroad/postroad/node/border/post"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/observe/pressure"
 	"github.com/postroad/postroad/node/observe/webhook"
+	"github.com/postroad/postroad/node/post"
 )
 
 // wireWebhooks loads the webhooks before any mail moves, so that none misses an event.

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/deploy/standin"
-	"github.com/postroad/postroad/node/border/signin"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/outbound/deliver"
+	"github.com/postroad/postroad/node/outbound/signin"
 )
 
 // contentAgent gives each transaction the content that the fake store lacks.

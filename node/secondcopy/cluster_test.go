@@ -31,8 +31,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/postroad/postroad/internal/budget"
+	"github.com/postroad/postroad/internal/intake"
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codec"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"

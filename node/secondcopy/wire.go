@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/postroad/postroad/node/cluster/intake"
+	"github.com/postroad/postroad/internal/intake"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/secondcopy/custody"

@@ -6,7 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/authority/member"
 	"github.com/postroad/postroad/store/directory"
 )
 

@@ -1,6 +1,6 @@
 // Package etcd keeps the organisation's configuration (store/directory) in etcd, changes
 // it in transactions and tells those who follow it. Package protocol describes the keys, and
-// node/cluster/member runs the server.
+// node/authority/member runs the server.
 //
 // # Transactions
 //

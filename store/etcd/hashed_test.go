@@ -14,9 +14,9 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/node/cluster/member"
-	"github.com/postroad/postroad/node/cluster/trust"
-	"github.com/postroad/postroad/node/cluster/trust/trusttest"
+	"github.com/postroad/postroad/node/authority/member"
+	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/authority/trust/trusttest"
 	"github.com/postroad/postroad/store/directory"
 )
 

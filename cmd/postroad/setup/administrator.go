@@ -10,7 +10,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/store/etcd"
 )
 

@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/postroad/postroad/node/cluster/issuer"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/issuer"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 // place is where the keys and certificates of this host go.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/postroad/postroad/node/border/post"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/post"
 )
 
 // channelFile holds the URL of the first channel.

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/postroad/postroad/node/cluster/issuer"
-	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/authority/issuer"
+	"github.com/postroad/postroad/node/authority/member"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 )
 

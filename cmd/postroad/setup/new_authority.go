@@ -14,9 +14,9 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node"
-	"github.com/postroad/postroad/node/cluster/issuer"
-	"github.com/postroad/postroad/node/cluster/member"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/issuer"
+	"github.com/postroad/postroad/node/authority/member"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd"
 	"github.com/postroad/postroad/store/safefile"

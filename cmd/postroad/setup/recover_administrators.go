@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/postroad/postroad/node/cluster/recovery"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/recovery"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 // findLostAdmins names the administrators whose contexts were on the lost hosts, and are still valid.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/postroad/postroad/node/cluster/recovery"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/recovery"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/store/etcd"
 )
 

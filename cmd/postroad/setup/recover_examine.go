@@ -14,8 +14,8 @@ import (
 
 	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/node"
-	"github.com/postroad/postroad/node/cluster/member"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/member"
+	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/etcd"

@@ -20,8 +20,8 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/client"
-	"github.com/postroad/postroad/node/cluster/trust"
-	"github.com/postroad/postroad/node/cluster/trustsync"
+	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/authority/trustsync"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"

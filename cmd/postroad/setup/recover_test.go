@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	trustv1 "github.com/postroad/postroad/proto/postroad/trust/v1"

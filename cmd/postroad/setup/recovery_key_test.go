@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/postroad/postroad/node/cluster/recovery"
+	"github.com/postroad/postroad/node/authority/recovery"
 )
 
 // A container's terminal is logged like any other output.

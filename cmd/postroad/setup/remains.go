@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node"
-	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/authority/member"
 )
 
 // checkRemains looks at a host that was set up before and may have lost files since, as after a purge

@@ -14,7 +14,7 @@ import (
 	"github.com/postroad/postroad/cmd/postroad/supervise"
 	"github.com/postroad/postroad/deploy/scenarios"
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"

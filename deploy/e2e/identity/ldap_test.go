@@ -8,7 +8,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
-	"github.com/postroad/postroad/node/cluster/identity"
+	"github.com/postroad/postroad/node/authority/consoleusers"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
@@ -25,14 +25,14 @@ func dn(name string) string { return "cn=" + name + "," + staff }
 type office struct {
 	*harness.LDAP
 	t      *testing.T
-	client *identity.Client
+	client *consoleusers.Client
 	spec   *directoryv1.SignIn
 	source *directoryv1.DirectorySource
 }
 
 func newOffice(t *testing.T, d *harness.LDAP, reader string) office {
 	fingerprint := harness.Command(t, "", harness.Program(t, "openssl"), "x509", "-noout", "-fingerprint", "-sha256", "-in", d.CertificateFile).OK(t).Stdout
-	o := office{d, t, identity.NewClient(), &directoryv1.SignIn{
+	o := office{d, t, consoleusers.NewClient(), &directoryv1.SignIn{
 		Ldap:      &directoryv1.LDAPAuthentication{Source: "corp", Filter: "(!(cn=out))"},
 		Admins:    &directoryv1.RoleHolders{Groups: []string{strings.ToUpper(admins)}},
 		Operators: &directoryv1.RoleHolders{Groups: []string{desk}},
@@ -63,7 +63,7 @@ func (o office) set(dn, attribute string, values ...string) {
 	harness.Must(o.t, o.Admin.Modify(req))
 }
 
-func (o office) signIn(name, password string) (identity.Person, error) {
+func (o office) signIn(name, password string) (consoleusers.Person, error) {
 	return o.client.CheckPassword(o.t.Context(), o.spec, o.source, name, password, nil)
 }
 

@@ -14,14 +14,14 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
-	"github.com/postroad/postroad/node/cluster/identity"
+	"github.com/postroad/postroad/node/authority/consoleusers"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 
 // outcome writes a result as "NAME ROLE", "refusal: TEXT" or "fault: TEXT".
-func outcome(p identity.Person, err error) string {
+func outcome(p consoleusers.Person, err error) string {
 	switch {
-	case identity.IsRefusal(err):
+	case consoleusers.IsRefusal(err):
 		return "refusal: " + err.Error()
 	case err != nil:
 		return "fault: " + err.Error()
@@ -36,23 +36,23 @@ func expect(t *testing.T, got, pattern string) {
 	}
 }
 
-func failure(_ any, err error) string { return outcome(identity.Person{}, err) }
+func failure(_ any, err error) string { return outcome(consoleusers.Person{}, err) }
 
 type relyingParty struct {
-	*identity.Client
+	*consoleusers.Client
 	provider *harness.OpenID
 	spec     *directoryv1.SignIn
-	attempt  identity.Attempt
+	attempt  consoleusers.Attempt
 }
 
 func newRelyingParty(t *testing.T) relyingParty {
 	p := harness.StartOpenID(t, true)
-	return relyingParty{identity.NewClient(), p, &directoryv1.SignIn{
+	return relyingParty{consoleusers.NewClient(), p, &directoryv1.SignIn{
 		Oidc:      &directoryv1.OpenIDProvider{Issuer: p.Issuer, ClientId: p.ClientID, SecretFile: p.SecretFile, CaFile: p.CAFile},
 		Admins:    &directoryv1.RoleHolders{Groups: []string{"mail-admins"}, Users: []string{"kim@example.test"}},
 		Operators: &directoryv1.RoleHolders{Groups: []string{"/staff/desk"}},
 		Viewers:   &directoryv1.RoleHolders{Groups: []string{"staff"}, Users: []string{"sub-of-wall"}},
-	}, identity.Attempt{RedirectURL: "https://console.example.test/back", State: "state", Nonce: "nonce", Verifier: oauth2.GenerateVerifier()}}
+	}, consoleusers.Attempt{RedirectURL: "https://console.example.test/back", State: "state", Nonce: "nonce", Verifier: oauth2.GenerateVerifier()}}
 }
 
 // visit does a browser's part, and returns the code.
@@ -74,7 +74,7 @@ func (r relyingParty) visit(t *testing.T, subject string, claims harness.Claims)
 	return back.Query().Get("code")
 }
 
-func (r relyingParty) tokens(t *testing.T, subject string, claims harness.Claims) identity.Tokens {
+func (r relyingParty) tokens(t *testing.T, subject string, claims harness.Claims) consoleusers.Tokens {
 	t.Helper()
 	tokens, err := r.Exchange(t.Context(), r.spec.GetOidc(), r.attempt, r.visit(t, subject, claims))
 	harness.Must(t, err)
@@ -184,8 +184,10 @@ func TestFaultsAreNoRefusals(t *testing.T) {
 	t.Parallel()
 	r := newRelyingParty(t)
 	ctx, spec := t.Context(), r.spec.GetOidc()
-	check := func() string { return failure(nil, errors.Join(identity.CheckSecret(spec), r.Check(ctx, r.spec, nil))) }
-	harness.Must(t, errors.Join(identity.CheckSecret(spec), r.Check(ctx, r.spec, nil)))
+	check := func() string {
+		return failure(nil, errors.Join(consoleusers.CheckSecret(spec), r.Check(ctx, r.spec, nil)))
+	}
+	harness.Must(t, errors.Join(consoleusers.CheckSecret(spec), r.Check(ctx, r.spec, nil)))
 
 	other := r.attempt
 	other.Verifier = oauth2.GenerateVerifier()

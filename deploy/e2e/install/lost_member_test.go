@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
-	"github.com/postroad/postroad/node/cluster/trust"
-	"github.com/postroad/postroad/node/cluster/trustsync"
+	"github.com/postroad/postroad/node/authority/trust"
+	"github.com/postroad/postroad/node/authority/trustsync"
 	"github.com/postroad/postroad/store/etcd"
 	"github.com/postroad/postroad/store/etcd/protocol"
 )

@@ -28,7 +28,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
-	"github.com/postroad/postroad/node/cluster/intake/intaketest"
+	"github.com/postroad/postroad/internal/intake/intaketest"
 	"github.com/postroad/postroad/node/mail/tnef/tneftest"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
 )

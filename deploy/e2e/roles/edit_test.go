@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 // edit runs the command with an editor that carries out the next shell script each time it is

@@ -30,7 +30,7 @@ import (
 
 	"github.com/postroad/postroad/cmd/contexts"
 	"github.com/postroad/postroad/deploy/e2e/harness"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	_ "github.com/postroad/postroad/proto/postroad/console/v1"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 	_ "github.com/postroad/postroad/proto/postroad/notice/v1"

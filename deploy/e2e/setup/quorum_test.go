@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/deploy/e2e/harness"
-	"github.com/postroad/postroad/node/cluster/member"
+	"github.com/postroad/postroad/node/authority/member"
 )
 
 const memberFolder = "/var/lib/postroad-etcd"

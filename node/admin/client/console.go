@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"

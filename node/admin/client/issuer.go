@@ -13,7 +13,7 @@ import (
 
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/node/admin/verify"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	issuerv1 "github.com/postroad/postroad/proto/postroad/issuer/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/node/cluster/intake/intaketest"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/internal/intake/intaketest"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )

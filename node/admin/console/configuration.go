@@ -16,7 +16,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/node/cluster/grants"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/grants"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 type Config struct {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/postroad/postroad/node/cluster/intake"
+	"github.com/postroad/postroad/internal/intake"
 )
 
 // crowd keeps one of the console's connections free, so that a client who opens them all cannot shut

@@ -12,7 +12,7 @@ import (
 	"github.com/postroad/postroad/internal/pace"
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 	"github.com/postroad/postroad/store/directory"

@@ -15,7 +15,7 @@ import (
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/client"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"

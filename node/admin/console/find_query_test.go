@@ -11,7 +11,7 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail/journey"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail/journey"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"

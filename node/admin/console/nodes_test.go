@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"

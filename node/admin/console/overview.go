@@ -7,7 +7,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/verify"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"
 	trackingv1 "github.com/postroad/postroad/proto/postroad/tracking/v1"
 )

@@ -17,7 +17,7 @@ import (
 
 	"github.com/postroad/postroad/node/admin/doctor"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 	topologyv1 "github.com/postroad/postroad/proto/postroad/topology/v1"

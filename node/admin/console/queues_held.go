@@ -11,7 +11,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/journey"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"

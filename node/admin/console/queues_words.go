@@ -6,7 +6,7 @@ import (
 
 	"github.com/postroad/postroad/internal/lazyregexp"
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	doctorv1 "github.com/postroad/postroad/proto/postroad/doctor/v1"
 )
 

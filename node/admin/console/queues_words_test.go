@@ -3,7 +3,7 @@ package console
 import (
 	"testing"
 
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 	queuev1 "github.com/postroad/postroad/proto/postroad/queue/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/client"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 const (

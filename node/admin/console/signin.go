@@ -10,9 +10,9 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/node/cluster/grants"
-	"github.com/postroad/postroad/node/cluster/intake"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/internal/intake"
+	"github.com/postroad/postroad/node/authority/grants"
+	"github.com/postroad/postroad/node/authority/trust"
 	consolev1 "github.com/postroad/postroad/proto/postroad/console/v1"
 )
 

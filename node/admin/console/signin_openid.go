@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/postroad/postroad/node/cluster/grants"
+	"github.com/postroad/postroad/node/authority/grants"
 	"github.com/postroad/postroad/store/directory"
 )
 

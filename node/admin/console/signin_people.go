@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/postroad/postroad/node/cluster/grants"
+	"github.com/postroad/postroad/node/authority/grants"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/postroad/postroad/node/cluster/grants"
-	"github.com/postroad/postroad/node/cluster/identity"
+	"github.com/postroad/postroad/node/authority/consoleusers"
+	"github.com/postroad/postroad/node/authority/grants"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
@@ -51,7 +51,7 @@ func refusingProvider(t *testing.T) (*grants.Sessions, *atomic.Int32) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &grants.Sessions{Node: "paris", Configuration: func() *directory.Configuration { return conf }, Accounts: identity.NewClient()}, codes
+	return &grants.Sessions{Node: "paris", Configuration: func() *directory.Configuration { return conf }, Accounts: consoleusers.NewClient()}, codes
 }
 
 func TestAStrangerCannotKeepTheProviderBusy(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/postroad/postroad/internal/syntax"
 	"github.com/postroad/postroad/node/admin/view"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 // templates holds one set for each page. Every set has the parts in templates/parts/ too.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/postroad/postroad/node/cluster/intake/intaketest"
+	"github.com/postroad/postroad/internal/intake/intaketest"
 	"github.com/postroad/postroad/store/directory/document"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/border/signin"
+	"github.com/postroad/postroad/node/outbound/signin"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/cluster/trust"
+	"github.com/postroad/postroad/node/authority/trust"
 )
 
 // withdrawals examines what the running node knows about withdrawn certificates.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/cluster/grants"
-	"github.com/postroad/postroad/node/cluster/identity"
+	"github.com/postroad/postroad/node/authority/consoleusers"
+	"github.com/postroad/postroad/node/authority/grants"
 	"github.com/postroad/postroad/store/directory"
 )
 
@@ -27,8 +27,8 @@ func (w *world) consoleSignIns(ctx context.Context) []doctor.Finding {
 	each(w.conf.SignIns(), func(i int, s directory.SignIn) {
 		a := &e.SignIns[i]
 		if a.Name = s.Name; s.Spec.GetOidc() != nil {
-			if a.AtNode = identity.CheckSecret(s.Spec.GetOidc()); a.AtNode == nil {
-				a.AtNode = identity.NewClient().Check(ctx, s.Spec, nil)
+			if a.AtNode = consoleusers.CheckSecret(s.Spec.GetOidc()); a.AtNode == nil {
+				a.AtNode = consoleusers.NewClient().Check(ctx, s.Spec, nil)
 			}
 		}
 		if a.AtNode == nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/cluster/grants"
+	"github.com/postroad/postroad/node/authority/grants"
 )
 
 func TestConsoleSignIn(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/postroad/postroad/node/admin/doctor"
-	"github.com/postroad/postroad/node/border/winauth"
+	"github.com/postroad/postroad/node/inbound/winauth"
 	"github.com/postroad/postroad/store/directory"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/postroad/postroad/node/cluster/intake/intaketest"
+	"github.com/postroad/postroad/internal/intake/intaketest"
 )
 
 func TestTheChallengePortReadsNoBody(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/postroad/postroad/internal/intake"
 	"github.com/postroad/postroad/linkstate"
-	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/cluster/transport"
 	"github.com/postroad/postroad/node/mail"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"

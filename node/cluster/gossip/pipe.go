@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/node/cluster/intake"
+	"github.com/postroad/postroad/internal/intake"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )
 

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/postroad/postroad/internal/intake/intaketest"
 	"github.com/postroad/postroad/linkstate"
-	"github.com/postroad/postroad/node/cluster/intake/intaketest"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )
 

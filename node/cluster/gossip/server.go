@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/postroad/postroad/internal/intake"
 	"github.com/postroad/postroad/linkstate"
-	"github.com/postroad/postroad/node/cluster/intake"
 	"github.com/postroad/postroad/node/mail"
 	linkstatev1 "github.com/postroad/postroad/proto/postroad/linkstate/v1"
 )

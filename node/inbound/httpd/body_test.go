@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/node/cluster/intake/intaketest"
+	"github.com/postroad/postroad/internal/intake/intaketest"
 	"github.com/postroad/postroad/node/mail/draft"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
 )

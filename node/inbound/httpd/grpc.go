@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/postroad/postroad/node/cluster/intake"
+	"github.com/postroad/postroad/internal/intake"
 	submissionv1 "github.com/postroad/postroad/proto/postroad/submission/v1"
 )
 

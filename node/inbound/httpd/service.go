@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/node/cluster/intake"
+	"github.com/postroad/postroad/internal/intake"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/draft"

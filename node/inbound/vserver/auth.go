@@ -11,8 +11,8 @@ import (
 	"github.com/emersion/go-sasl"
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
+	"github.com/postroad/postroad/node/inbound/winauth"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/directory"
 )

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/node/border/policy"
+	"github.com/postroad/postroad/node/inbound/policy"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/access"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"

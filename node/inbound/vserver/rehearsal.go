@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/postroad/postroad/filter"
-	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
+	"github.com/postroad/postroad/node/inbound/winauth"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/store/directory"
 )

@@ -15,8 +15,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/border/winauth"
 	"github.com/postroad/postroad/node/inbound/smtpd"
+	"github.com/postroad/postroad/node/inbound/winauth"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/ldap"

@@ -11,10 +11,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/filter"
-	"github.com/postroad/postroad/node/border/policy"
-	"github.com/postroad/postroad/node/border/winauth"
+	"github.com/postroad/postroad/node/inbound/policy"
 	"github.com/postroad/postroad/node/inbound/smtpd"
 	"github.com/postroad/postroad/node/inbound/w3clog"
+	"github.com/postroad/postroad/node/inbound/winauth"
 	"github.com/postroad/postroad/node/mail"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"

@@ -10,7 +10,7 @@ import (
 	"github.com/emersion/go-smtp"
 	"go.uber.org/zap"
 
-	"github.com/postroad/postroad/node/border/winauth"
+	"github.com/postroad/postroad/node/inbound/winauth"
 	"github.com/postroad/postroad/store/ldap"
 )
 

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/postroad/postroad/node/border/post"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/post"
 	"github.com/postroad/postroad/store/directory"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/postroad/postroad/node/border/post"
+	"github.com/postroad/postroad/node/post"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	"github.com/postroad/postroad/store/directory"
 )

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/postroad/postroad/node/border/post"
+	"github.com/postroad/postroad/node/post"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	"github.com/postroad/postroad/store/directory"
 )

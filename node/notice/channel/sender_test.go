@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/postroad/postroad/node/border/post"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/post"
 	channelv1 "github.com/postroad/postroad/proto/postroad/channel/v1"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/directory/document"

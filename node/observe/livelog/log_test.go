@@ -143,7 +143,7 @@ func TestEveryLoggerIsAPart(t *testing.T) {
 	named := regexp.MustCompile(`(?i)log(?:ger)?\.Named\("(\w+)"\)`)
 	found := map[string]bool{ownPart: true}
 	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
-		if path == "../../cluster/member" {
+		if path == "../../authority/member" {
 			return fs.SkipDir // A member of etcd is a process of its own.
 		}
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/postroad/postroad/node/border/post"
+	"github.com/postroad/postroad/node/post"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/postroad/postroad/node/border/post"
+	"github.com/postroad/postroad/node/post"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/postroad/postroad/filter"
 	"github.com/postroad/postroad/internal/pace"
-	"github.com/postroad/postroad/node/border/post"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/post"
 	"github.com/postroad/postroad/store/directory"
 	"github.com/postroad/postroad/store/spool"
 )

@@ -20,8 +20,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/filter"
-	"github.com/postroad/postroad/node/border/post"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/post"
 	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
 	nodev1 "github.com/postroad/postroad/proto/postroad/node/v1"
 	"github.com/postroad/postroad/store/directory"

@@ -14,10 +14,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/postroad/postroad/internal/budget"
-	"github.com/postroad/postroad/node/border/signin"
 	"github.com/postroad/postroad/node/cluster/cutoff"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/dialog"
+	"github.com/postroad/postroad/node/outbound/signin"
 )
 
 // Resolver finds mail hosts. An error that has the methods of [LookupError]

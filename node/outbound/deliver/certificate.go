@@ -6,9 +6,9 @@ import (
 	"net"
 	"strings"
 
-	"github.com/postroad/postroad/node/border/signin"
 	"github.com/postroad/postroad/node/mail"
 	"github.com/postroad/postroad/node/mail/codes"
+	"github.com/postroad/postroad/node/outbound/signin"
 )
 
 // present makes a handshake use the connector's client certificate. Without the certificate the mail

@@ -9,8 +9,8 @@ import (
 
 	"github.com/emersion/go-sasl"
 
-	"github.com/postroad/postroad/node/border/signin"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/outbound/signin"
 )
 
 // xoauth2 is the mechanism of Microsoft and Google. It is older than OAUTHBEARER (RFC 7628), and

@@ -17,8 +17,8 @@ import (
 	"testing/synctest"
 
 	"github.com/postroad/postroad/deploy/standin"
-	"github.com/postroad/postroad/node/border/signin"
 	"github.com/postroad/postroad/node/mail"
+	"github.com/postroad/postroad/node/outbound/signin"
 )
 
 const mailbox = "a@a.example" // the sender of message

@@ -1,4 +1,4 @@
-// Package protocol holds what the client of etcd (store/etcd) and its members (node/cluster/member)
+// Package protocol holds what the client of etcd (store/etcd) and its members (node/authority/member)
 // must agree on: the keys, their values, and the marks in gRPC metadata and errors.
 //
 // # Keys

@@ -1,0 +1,44 @@
+package recovery
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/postroad/postroad/node/authority/trust"
+	directoryv1 "github.com/postroad/postroad/proto/postroad/directory/v1"
+)
+
+func TestManifestThatWouldExplodeIsNotParsed(t *testing.T) {
+	ca, key := newAuthority(t), must(NewKey())(t)
+	good := must(write(t, ca.holder(t, trust.RoleMember, "paris"), ca.escrow(t, key), nil))(t)
+	for _, name := range []string{manifestFile, signatureFile} {
+		_, err := Open(bytes.NewReader(repack(t, good, key, name, "{", "{"+strings.Repeat(" ", smallManifest))), key)
+		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "more than") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestEndlessBackupIsNotReceived(t *testing.T) {
+	parts := [][]byte{{1}, make([]byte, maxTransfer)} // its pages are never touched
+	_, _, err := Receive(func() (*directoryv1.NewestBackupResponse, error) {
+		part := &directoryv1.NewestBackupResponse{Content: parts[0]}
+		parts = parts[1:]
+		return part, nil
+	})
+	if err == nil {
+		t.Error("the backup has no bound")
+	}
+}
+
+func TestOnlyTheEndOfACommandsOutputIsKept(t *testing.T) {
+	var said ending
+	for range 1000 {
+		said.Write(bytes.Repeat([]byte("x"), 700))
+	}
+	if said.Write([]byte("end")); len(said) != maxSaid || cap(said) > 4*maxSaid || !bytes.HasSuffix(said, []byte("xend")) {
+		t.Errorf("%d octets are kept in %d", len(said), cap(said))
+	}
+}
