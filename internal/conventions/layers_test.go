@@ -40,12 +40,12 @@ var layers = [][]string{
 	{"node/pipeline"},
 	{"node/pipeline/precheck"},
 	{"node/inbound/", "node/categorize", "node/route/", "node/queue/", "node/secondcopy/", "node/outbound/", "node/observe/", "node/notice/channel"},
-	{"node/border/"},
-	{"node/cluster/"},
+	{"node/border/", "node/post"},
+	{"node/authority/", "node/cluster/"},
 	{"store/"},
 	{"node/mail/"},
 	{"linkstate/", "routing", "filter"},
-	{"internal/clientauth", "internal/secret"},
+	{"internal/clientauth", "internal/intake/", "internal/secret"},
 	{"internal/syntax", "internal/budget", "internal/container", "internal/journald", "internal/lazyregexp", "internal/pace", "internal/phrase", "proto/", "deploy/scenarios"},
 }
 
@@ -62,6 +62,8 @@ var rules = []rule{
 	{pkg: "node/inbound/localsenders", imports: []string{"filter", "node/border/vouch", "node/inbound/pickup", "node/inbound/vserver", "node/mail", "node/mail/rewrite", "proto/postroad/directory/v1", "store/catalog", "store/directory"}},
 	{pkg: "node/inbound/ratelimit"},
 	{pkg: "node/inbound/w3clog"},
+	{pkg: "node/inbound/policy", imports: []string{"node/mail/access"}},
+	{pkg: "node/inbound/winauth"},
 
 	{pkg: "node/categorize", imports: []string{"node/mail", "proto/", "store/directory", "internal/syntax"}},
 	{pkg: "node/route", imports: []string{"node/mail", "proto/", "routing", "store/directory", "store/directory/document"}},
@@ -84,6 +86,7 @@ var rules = []rule{
 	{pkg: "node/outbound/dsn", imports: []string{"node/mail", "node/mail/header", "node/mail/codes"}, not: impure},
 	{pkg: "node/outbound/failed", imports: []string{"node/mail", "node/mail/codec", "store/safefile", "node/mail/header", "node/mail/rewrite", "store/directory"}},
 	{pkg: "node/outbound/badmail", imports: []string{"node/mail", "store/safefile"}},
+	{pkg: "node/outbound/signin", imports: []string{"internal/clientauth", "node/mail", "node/mail/codes", "store/textfile"}},
 
 	{pkg: "node/observe/devices", imports: []string{"proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/observe/livelog"},
@@ -97,6 +100,7 @@ var rules = []rule{
 	{pkg: "node/notice", imports: []string{"node/admin/doctor", "node/post", "node/notice/", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/notice/troubles", imports: []string{"node/admin/doctor", "proto/"}, not: impure},
 	{pkg: "node/notice/channel", imports: []string{"node/post", "node/mail", "proto/", "store/directory", "internal/syntax"}},
+	{pkg: "node/post", imports: []string{"store/textfile"}},
 
 	// border checks, filters and signs mail.
 	{pkg: "node/border/acme", imports: []string{"proto/", "store/directory", "store/safefile", "store/textfile"}},
@@ -109,11 +113,7 @@ var rules = []rule{
 	{pkg: "node/border/milter/miltertest"},
 	{pkg: "node/border/mtasts", imports: []string{"node/mail", "store/safefile", "store/textfile"}},
 	{pkg: "node/border/scanticket", imports: []string{"node/mail", "store/directory"}},
-	{pkg: "node/inbound/policy", imports: []string{"node/mail/access"}},
-	{pkg: "node/post", imports: []string{"store/textfile"}},
 	{pkg: "node/border/vouch", imports: []string{"node/border/authenticate", "node/border/dkim", "node/mail", "node/mail/header", "node/mail/srs", "store/directory"}},
-	{pkg: "node/inbound/winauth"},
-	{pkg: "node/outbound/signin", imports: []string{"internal/clientauth", "node/mail", "node/mail/codes", "store/textfile"}},
 
 	// cluster knows the other nodes. mailsim is only a test: it puts the real map and the real
 	// routing on top of linkstate/sim, which must not know routing.
@@ -121,22 +121,22 @@ var rules = []rule{
 	{pkg: "node/cluster/dirsync", imports: []string{"proto/", "store/directory", "store/ldap"}},
 	{pkg: "node/cluster/gossip", imports: []string{"internal/intake", "linkstate", "node/cluster/cutoff", "node/cluster/transport", "node/mail", "proto/", "store/safefile"}},
 	{pkg: "node/cluster/history", imports: []string{"proto/"}},
-	{pkg: "node/authority/consoleusers", imports: []string{"internal/clientauth", "proto/", "store/directory", "store/ldap", "store/textfile"}},
-	{pkg: "internal/intake"},
-	{pkg: "internal/intake/intaketest"},
-	{pkg: "node/authority/issuer", imports: []string{"node/authority/trust", "proto/", "store/directory", "store/safefile"}},
 	{pkg: "node/cluster/rollback", imports: []string{"proto/", "store/spool"}},
 	{pkg: "node/cluster/load", imports: []string{"proto/"}, not: impure},
 	{pkg: "node/cluster/mailports", imports: []string{"node/mail", "routing"}},
-	{pkg: "node/authority/changes", imports: []string{"internal/intake", "node/authority/judge", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/etcd/"}},
-	{pkg: "node/authority/grants", imports: []string{"node/authority/consoleusers", "node/authority/judge", "node/authority/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
-	{pkg: "node/authority/judge", imports: []string{"node/mail", "node/authority/trust", "proto/", "store/directory"}, not: impure},
-	{pkg: "node/authority/member", imports: []string{"internal/intake", "node/authority/judge", "node/authority/recovery", "node/authority/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
 	{pkg: "node/cluster/reach", imports: []string{"node/cluster/transport", "store/safefile"}},
-	{pkg: "node/authority/recovery", imports: []string{"node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/document", "store/safefile", "store/textfile"}},
 	{pkg: "node/cluster/topo", imports: []string{"linkstate", "node/mail", "proto/", "routing", "store/directory"}, not: impure},
 	{pkg: "node/cluster/topo/mailsim"},
 	{pkg: "node/cluster/transport"},
+
+	// authority decides who is who, and who may change what.
+	{pkg: "node/authority/changes", imports: []string{"internal/intake", "node/authority/judge", "node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/etcd/"}},
+	{pkg: "node/authority/consoleusers", imports: []string{"internal/clientauth", "proto/", "store/directory", "store/ldap", "store/textfile"}},
+	{pkg: "node/authority/grants", imports: []string{"node/authority/consoleusers", "node/authority/judge", "node/authority/trust", "proto/", "store/directory", "store/etcd", "store/safefile"}},
+	{pkg: "node/authority/issuer", imports: []string{"node/authority/trust", "proto/", "store/directory", "store/safefile"}},
+	{pkg: "node/authority/judge", imports: []string{"node/mail", "node/authority/trust", "proto/", "store/directory"}, not: impure},
+	{pkg: "node/authority/member", imports: []string{"internal/intake", "node/authority/judge", "node/authority/recovery", "node/authority/trust", "proto/", "store/directory", "store/etcd/protocol", "store/safefile"}},
+	{pkg: "node/authority/recovery", imports: []string{"node/authority/trust", "node/authority/trustsync", "proto/", "store/directory", "store/directory/document", "store/safefile", "store/textfile"}},
 	{pkg: "node/authority/trust", imports: []string{"proto/", "store/safefile"}},
 	{pkg: "node/authority/trust/trusttest", imports: []string{"node/authority/trust"}},
 	{pkg: "node/authority/trustsync", imports: []string{"node/authority/trust"}},
@@ -170,7 +170,7 @@ var rules = []rule{
 	{pkg: "node/admin/view", imports: []string{"filter", "node/admin/doctor", "node/admin/draw", "node/admin/verify", "node/mail", "node/mail/codes", "proto/", "store/directory", "store/directory/document", "store/directory/layout", "store/export", "internal/syntax"}, not: impure},
 
 	// pipeline connects the stages, and node starts and stops everything.
-	{pkg: "node/pipeline", imports: []string{"filter", "linkstate", "node/border/", "node/categorize", "node/cluster/", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
+	{pkg: "node/pipeline", imports: []string{"filter", "linkstate", "node/border/", "node/authority/", "node/categorize", "node/cluster/", "node/post", "node/inbound/", "node/mail/", "node/notice/channel", "node/outbound/", "node/pipeline/precheck", "node/observe/pressure", "node/observe/webhook", "node/observe/probe", "node/queue/", "node/route/", "node/secondcopy/", "node/observe/track", "proto/", "routing", "store/"}},
 	{pkg: "node/pipeline/precheck", imports: []string{"filter", "node/categorize", "node/mail", "node/outbound/local", "node/route", "proto/", "routing", "store/directory", "internal/syntax"}},
 	{pkg: "internal/testnode", imports: []string{"deploy/scenarios", "node/", "proto/", "store/"}},
 	{pkg: "node", imports: []string{"internal/container", "internal/journald", "linkstate", "node/", "proto/", "routing", "store/", "internal/syntax"}},
@@ -209,6 +209,8 @@ var rules = []rule{
 	{pkg: "internal/secret", not: impure},
 	{pkg: "internal/pace"},
 	{pkg: "internal/budget"},
+	{pkg: "internal/intake"},
+	{pkg: "internal/intake/intaketest"},
 	{pkg: "internal/container"},
 	{pkg: "internal/journald"},
 	{pkg: "proto/", imports: []string{"proto/"}},
