@@ -113,7 +113,8 @@ func (s *session) requireKnownRecipient(r *rules) error {
 	}
 	err = r.accept(dir, s.client, s.rcpt.expected)
 	if deniedFor(err, reasonRelay) {
-		// The rewrite rules have judged the right to relay. An address that they spell out is like an alias.
+		// Apply derives an outside address from the client's only if the client may relay to it (see [Rewritable]).
+		// An address that a rule spells out is like an alias, and needs no such right.
 		return nil
 	}
 	return err

@@ -91,7 +91,8 @@ func (run *checkRun) searchParts(d *draft.Draft) error {
 	return nil
 }
 
-// search reads the MIME header fields, and the body lines if a comparison in list needs them, until clock stops it.
+// search always reads the MIME header fields, so unreadable part headers fail a comparison of body-line too. It reads
+// the body lines only if a comparison in list needs them. The clock stops the comparing, but not the reading.
 func (p *partSearch) search(d *draft.Draft, list []filter.Compare, clock *searchClock) {
 	defer clock.end()
 	limit := filter.NewLimit(clock.mustStop)

@@ -25,8 +25,8 @@ var errDiscarded = errors.New("discarded by a milter or a check")
 
 // milterMail is the entry of mailOrder that begins a transaction with the milters. They hear of the connection only
 // now, because before STARTTLS and AUTH a node looks like any other client, and it must never wait for a milter. The
-// connections to the milters are reused while the milters and the client's details stay the same. A message that a
-// message filter has caught meets no milter.
+// connections to the milters are reused while the milters and the client's details stay the same. No milter is asked
+// if a MessageFilter has caught the envelope sender, because that message will be refused or dropped.
 func (s *session) milterMail(r *rules) error {
 	filters := s.v.deps.Milters.Of(r.guid)
 	if len(filters) == 0 || s.client.isNode || s.filter != nil {
@@ -140,6 +140,7 @@ func (deps *Deps) runMilters(milters *milter.Session, sub *mail.Submission, d *d
 	if v.Refusal != nil {
 		return nil, milterDenial(v.Refusal)
 	}
+	// The events about a dropped message or a removed recipient need these fields before the message is stored.
 	e.Origin = cmp.Or(e.Origin, e.ID)
 	e.Size = d.Size()
 	e.MessageID = messageIDOf(d.Header)

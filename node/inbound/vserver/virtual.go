@@ -121,7 +121,7 @@ func (v *virtual) prepare(settings directory.VirtualServer, conf *directory.Conf
 	if err != nil {
 		return nil, err
 	}
-	if r.strict {
+	if r.strict { // An organisation with strict security limits the connections of each client address.
 		c.ConnectionsOf = v.connectionsPerClient(r, c, conf)
 	}
 	return func() {

@@ -43,7 +43,8 @@ type windowsSignIn struct {
 	s *session
 }
 
-// authWindows begins an exchange of GSSAPI or NTLM.
+// authWindows begins an exchange of GSSAPI or NTLM. An NTLM response must pass the engine's limit on failed sign-ins
+// before the Windows domain checks it.
 func (s *session) authWindows(mechanism string) windowsSignIn {
 	w := s.rules().windows
 	policy := winauth.Policy{KeytabFile: w.GetKeytabFile(), NTLM: w.GetNtlm(), Guess: s.conn.GuessUnseen}
@@ -64,8 +65,8 @@ func (w windowsSignIn) Next(response []byte) (challenge []byte, done bool, err e
 }
 
 // refuseSignIn logs a failed exchange and returns its reply. The reply is permanent if the Windows domain, the Accounts
-// or the LDAP directory have rejected the user, and temporary after any other error. A wrong Kerberos ticket is also
-// reported to the engine.
+// or the LDAP directory have rejected the user, and temporary after any other error. A Kerberos ticket that no key opens
+// counts towards the engine's limit on failed sign-ins, because it may be a guess at the service's password.
 func (w windowsSignIn) refuseSignIn(err error) error {
 	s := w.s
 	if w.WrongTicket != nil {
@@ -126,9 +127,9 @@ func (s *session) principalStillValid() bool {
 	return listed && now.Name == then.Name
 }
 
-// signInWithWindows simulates a successful exchange for `postroadctl replay`, and returns the refusal or nil. Exchange
-// logs DOMAIN\NAME for Kerberos too, so principals are compared without their domains. A user without an Account is
-// assumed to be in the LDAP directory, if there is one, but a computer is not.
+// signInWithWindows simulates a successful exchange for `postroadctl replay`, and returns the refusal or nil. The
+// replayed logs of Microsoft Exchange have DOMAIN\NAME for Kerberos too, so principals are compared without their
+// domains. A user without an Account is assumed to be in the LDAP directory, if there is one, but a computer is not.
 func (rehearsal *Rehearsal) signInWithWindows(s *session, mechanism, name string) *Refusal {
 	if !slices.Contains(s.windowsMechanisms(), mechanism) {
 		return signInRefusal(reasonWindows, "AUTH "+mechanism+" is not offered on this connection")
