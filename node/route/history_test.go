@@ -85,6 +85,12 @@ func TestTriggers(t *testing.T) {
 			[]string{"connector paris-oslo: cost 40, was 10"}, []string{"connector paris-oslo: cost 10, was 40"},
 		},
 		{
+			"target group", func(top *routing.Topology) {
+				top.Connectors[0].Targets = []routing.Edge{{Group: guid("x"), Cost: 10}}
+			},
+			[]string{"connector paris-oslo: leads to another group"}, []string{"connector paris-oslo: leads to another group"},
+		},
+		{
 			"disabled", func(top *routing.Topology) { top.Connectors[1].Disabled = true },
 			[]string{"connector internet: disabled"}, []string{"connector internet: enabled"},
 		},

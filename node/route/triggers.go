@@ -99,7 +99,7 @@ func describeServerChange(was, is *routing.Server) string {
 
 // describeConnectorChange returns the most important change of a connector's settings, or "" if there is none. It ignores
 // the bridgeheads, which describeBridgeheadChanges covers. A target is a routing group to which the connector leads, with
-// a cost. Any change of a single target is reported as a change of cost, even if only the routing group differs.
+// a cost.
 func describeConnectorChange(was, is *routing.Connector) string {
 	withoutBridgeheads := func(connector routing.Connector) routing.Connector {
 		connector.Bridgeheads = nil
@@ -114,7 +114,9 @@ func describeConnectorChange(was, is *routing.Connector) string {
 		return "disabled"
 	case was.Disabled && !is.Disabled:
 		return "enabled"
-	case hasOneTarget && was.Targets[0] != is.Targets[0]:
+	case hasOneTarget && was.Targets[0].Group != is.Targets[0].Group:
+		return "leads to another group"
+	case hasOneTarget && was.Targets[0].Cost != is.Targets[0].Cost:
 		return "cost " + strconv.Itoa(is.Targets[0].Cost) + ", was " + strconv.Itoa(was.Targets[0].Cost)
 	}
 	return "configured otherwise"
