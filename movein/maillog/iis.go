@@ -33,7 +33,13 @@ func newIISAddresses(sender, recipient string) iisAddresses {
 }
 
 // iisQueue has the messages of one sender that have not been sent on to one recipient yet, oldest first.
-type iisQueue struct{ messages []*pendingMessage }
+type iisQueue struct{ messages []iisWaiting }
+
+// iisWaiting is a message that waits for the outbound RCPT of one recipient.
+type iisWaiting struct {
+	message *pendingMessage
+	result  int // This is the recipient's position in Results. The outbound RCPT may write the address in another case.
+}
 
 // weight returns the rough size of the queue, by which the table limits its memory. Each message counts with one result.
 func (q *iisQueue) weight() int { return 2 * len(q.messages) }
@@ -44,8 +50,8 @@ func newIISParser(r *reader) *iisParser {
 	p := &iisParser{reader: r}
 	p.sessions.onEvict = func(*dialogue) {}
 	p.waiting.onEvict = func(q *iisQueue) {
-		for _, m := range q.messages {
-			p.finishPart(m)
+		for _, waiting := range q.messages {
+			p.finishPart(waiting.message)
 		}
 	}
 	return p
@@ -134,7 +140,7 @@ func (p *iisParser) readRow(c *iisColumns, row []string) bool {
 // message without such recipients is emitted at once.
 func (p *iisParser) awaitOutbound(m *pendingMessage) {
 	m.awaitedParts = 1 // This extra part keeps an eviction during the loop from emitting the message early.
-	for _, result := range m.Results {
+	for i, result := range m.Results {
 		if result.Fate == Refused {
 			continue
 		}
@@ -145,7 +151,7 @@ func (p *iisParser) awaitOutbound(m *pendingMessage) {
 			p.waiting.add(key, q)
 		}
 		m.awaitedParts++
-		q.messages = append(q.messages, m)
+		q.messages = append(q.messages, iisWaiting{message: m, result: i})
 		p.waiting.setWeight(key, q.weight())
 	}
 	p.finishPart(m)
@@ -162,20 +168,18 @@ func (p *iisParser) recordOutbound(d *dialogue, to string, port int) {
 	if !ok {
 		return
 	}
-	m := q.messages[0]
+	oldest := q.messages[0]
 	q.messages = q.messages[1:]
 	if len(q.messages) == 0 {
 		p.waiting.remove(key)
 	} else {
 		p.waiting.setWeight(key, q.weight())
 	}
-	if i := m.findResult(to, to); i >= 0 {
-		result := &m.Results[i]
-		result.Fate = Sent
-		result.Addr = d.client.Addr // In an outbound session, this field holds the receiving host.
-		result.Port = port
-	}
-	p.finishPart(m)
+	result := &oldest.message.Results[oldest.result]
+	result.Fate = Sent
+	result.Addr = d.client.Addr // In an outbound session, this field holds the receiving host.
+	result.Port = port
+	p.finishPart(oldest.message)
 }
 
 // finishPart records that a message waits for one thing less, and emits the message when it waits for nothing more.
