@@ -177,16 +177,18 @@ func parseRFC5424(s string) (rec record, ok bool) {
 	return rec, beginsWithDate(rec.stamp)
 }
 
-// time parses the record's stamp. It returns zero if that fails, as with a month in another language or a stampISO
-// without a zone. A stampClassic or a stampDateTime is read as local time. modified is the file's modification time, which
-// supplies a missing year.
+// time parses the record's stamp. It returns zero if that fails, as with a month in another language. A stamp
+// without a zone is read as local time. modified is the file's modification time, which supplies a missing year.
 func (rec *record) time(modified time.Time) time.Time {
 	stamp := strings.TrimSpace(rec.stamp)
 	switch rec.stampFormat {
 	case stampISO:
 		t, err := time.Parse(time.RFC3339, stamp)
 		if err != nil {
-			t, _ = time.Parse("2006-01-02T15:04:05-0700", stamp)
+			t, err = time.Parse("2006-01-02T15:04:05-0700", stamp)
+		}
+		if err != nil {
+			t, _ = time.ParseInLocation("2006-01-02T15:04:05", stamp, time.Local)
 		}
 		return t
 	case stampDateTime:
@@ -202,19 +204,21 @@ func (rec *record) time(modified time.Time) time.Time {
 }
 
 // parseClassicStamp reads a time such as "Dec  6 05:58:04", or returns zero. It chooses the latest year in which the
-// time is not after the file's modification time, with some slack for time zones. If that year is no leap year,
-// February 29 becomes March 1.
-func parseClassicStamp(stamp string, modified time.Time) (t time.Time) {
+// time is not after the file's modification time, with some slack for time zones. February 29 gets a leap year.
+func parseClassicStamp(stamp string, modified time.Time) time.Time {
 	const slack = 48 * time.Hour
 	day, err := time.Parse(time.Stamp, stamp)
 	if err != nil {
 		return time.Time{}
 	}
 	hour, minute, second := day.Clock()
-	for year := modified.Year() + 1; t.IsZero() || t.Sub(modified) > slack; year-- {
-		t = time.Date(year, day.Month(), day.Day(), hour, minute, second, 0, time.Local)
+	for year := modified.Year() + 1; ; year-- {
+		t := time.Date(year, day.Month(), day.Day(), hour, minute, second, 0, time.Local)
+		yearLacksDay := day.Month() == time.February && t.Month() == time.March
+		if !yearLacksDay && t.Sub(modified) <= slack {
+			return t
+		}
 	}
-	return t
 }
 
 // parseUnixMicro reads a number of microseconds since 1970. It returns zero for any other text, and for a time that
