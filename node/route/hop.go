@@ -236,6 +236,10 @@ func (s *snapshot) toMX(hop mail.Hop, dest mail.Destination) mail.Hop {
 // toGroupByDNS completes a hop into another routing group over an SMTP connector that has no smart hosts. It addresses the
 // group's servers by their names in DNS: only the destination server if that is in the group, and otherwise all of them in
 // turn. It ignores the virtual server's smart host, which is for mail that leaves the organisation.
+//
+// Delivery looks up the first name as a mail domain, and treats the other names as smart hosts. A server that proves to be a
+// node gets no password, because nodes sign in by certificate. Any other host gets the connector's account, except that
+// the first of several names does not.
 func (s *snapshot) toGroupByDNS(hop mail.Hop, dest mail.Destination, group routing.GUID) mail.Hop {
 	var names []string
 	for _, member := range s.table.Members(group) {
