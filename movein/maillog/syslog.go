@@ -100,7 +100,8 @@ func isTag(word string) bool {
 }
 
 // readFromHost fills in the host, tag, process ID and text from the part of a line that follows the time. It looks for
-// the tag in the first maxWords words. The first word is the host, unless it is the tag.
+// the tag in the first maxWords words. The first word is the host, unless it is the tag. A line without a time gets a lower
+// maxWords, because nothing else shows that it comes from syslog.
 func (rec *record) readFromHost(rest string, maxWords int) {
 	for i := range maxWords {
 		var word string
