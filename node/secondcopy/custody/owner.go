@@ -154,7 +154,7 @@ func (o *Owner) Readable(id mail.ID) {
 		return
 	}
 	m.damaged = false
-	o.releaseParent(id)
+	o.releaseParent(id) // A parent that still waits is released only if the message has a copy.
 	o.queueForCopy(id)
 }
 
@@ -349,8 +349,8 @@ func (o *Owner) recordCopy(p *partner, id mail.ID, digest uint64) {
 }
 
 // staysWithOtherKeeper decides between two copies of the message. It reports whether the message has a keeper other than
-// candidate that is connected, has sent its whole list and is at least as good, which makes the candidate's copy
-// superfluous. A keeper is good if the settings name it and it is not stalled (silent for [Stall] while a response is due).
+// candidate that is connected, has sent its whole list and keeps the message. That keeper loses the message only if the
+// settings name the candidate, and the keeper is not named or is stalled (silent for [Stall] while a response is due).
 func (m *message) staysWithOtherKeeper(candidate *partner) bool {
 	current := m.keeper
 	if current == nil || current == candidate || !current.listComplete {
