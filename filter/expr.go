@@ -80,7 +80,8 @@ func (c Compare) String() string {
 	case formNumber:
 		value = formatNumber(c.Number)
 	default:
-		if value = quote(c.Text); c.Op == Regexp {
+		value = quote(c.Text)
+		if c.Op == Regexp {
 			value = quoteRegexp(c.Text)
 		}
 	}

@@ -45,7 +45,8 @@ func TestHeaderValuesAgainstRegexp(t *testing.T) {
 				equal = equal || strings.EqualFold(c.Text, v)
 			}
 			for op, want := range map[Op]bool{Like: like, Equal: equal, NotEqual: !equal} {
-				if c.Op = op; prepared.Satisfy(c) != want {
+				c.Op = op
+				if prepared.Satisfy(c) != want {
 					t.Fatalf("%s is %t", c, !want)
 				}
 			}

@@ -41,7 +41,8 @@ func parseValue(f Field, op Op, text string) (Compare, *SyntaxError) {
 	var ok bool
 	switch sp.form {
 	case formAddress:
-		if c.Text = unbracket(text); f != MessageID && strings.Contains(text, ":") {
+		c.Text = unbracket(text)
+		if f != MessageID && strings.Contains(text, ":") {
 			c.Text = syntax.BareAddress(c.Text)
 		}
 	case formWord:
@@ -60,14 +61,16 @@ func parseValue(f Field, op Op, text string) (Compare, *SyntaxError) {
 	case formSize:
 		c.Text = ""
 		n, err := syntax.ParseSize(text)
-		if c.Number = n; err != nil {
+		c.Number = n
+		if err != nil {
 			return c, &SyntaxError{Rule: fmt.Sprintf("%q is no size", text),
 				Cure: "write bytes as a whole number, with or without a unit: 500, 10K, 5M, 1GiB, 20MB"}
 		}
 	case formAge:
 		c.Text = ""
 		d, err := syntax.ParseTime(text)
-		if c.Number = d.Milliseconds(); err != nil && !errors.Is(err, syntax.ErrLong) || d < 0 { // nothing is as old as the longest time
+		c.Number = d.Milliseconds()
+		if err != nil && !errors.Is(err, syntax.ErrLong) || d < 0 { // nothing is as old as the longest time
 			return c, &SyntaxError{Rule: fmt.Sprintf("%q is no age", text), Cure: "write numbers with units s, m, h, d or w: 90s, 30m, 2h, 1h30m, 3d"}
 		}
 	case formNumber:

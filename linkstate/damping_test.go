@@ -191,7 +191,8 @@ func TestEndlessDecayIsCutToMaximum(t *testing.T) {
 	d := Damping{Penalty: 64, Suppress: 64, Reuse: 1e-307}.withDefaults(time.Second)
 	now := time.Unix(1000, 0)
 	var f flaps
-	if f.note(d, now); f.until.Sub(now) != d.Maximum {
+	f.note(d, now)
+	if f.until.Sub(now) != d.Maximum {
 		t.Errorf("suppressed for %v, want %v", f.until.Sub(now), d.Maximum)
 	}
 }

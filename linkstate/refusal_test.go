@@ -95,7 +95,8 @@ func TestHoldsArePublishedOnceInWholeRecords(t *testing.T) {
 	if _, patched := Diff(before, held); patched || len(held.Holds) != 2 || held.Sequence != before.Sequence+1 {
 		t.Errorf("after %+v comes %+v; as a patch: %v", before, held, patched)
 	}
-	if b.do(b.m.SetHolds(nil, b.now)); b.refuses("", 0).Holds != nil {
+	b.do(b.m.SetHolds(nil, b.now))
+	if b.refuses("", 0).Holds != nil {
 		t.Error("the holds have not ended")
 	}
 }

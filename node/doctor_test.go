@@ -45,7 +45,8 @@ func (c *cluster) awaitCauses(want string) {
 	api := doctorv1.NewDoctorServiceClient(c.api("paris-2"))
 	eventually(c.t, patience, func() error {
 		m, err := api.Examine(c.t.Context(), req)
-		if text := words.Diagnosis(m, false); err == nil && causesIn(m.GetFindings()) != want {
+		text := words.Diagnosis(m, false)
+		if err == nil && causesIn(m.GetFindings()) != want {
 			err = fmt.Errorf("want %q, got:\n%s", want, text)
 		} else if want != "" {
 			c.t.Log("\n" + text)
@@ -170,7 +171,8 @@ func (c *cluster) doctorOfStoppedNode(name string) {
 			t.Fatal(err)
 		}
 		found, _ := Diagnose(t.Context(), path)
-		if t.Log("\n" + words.Diagnosis(found, false)); causesIn(found.GetFindings()) != want {
+		t.Log("\n" + words.Diagnosis(found, false))
+		if causesIn(found.GetFindings()) != want {
 			t.Errorf("want %q", want)
 		}
 	}

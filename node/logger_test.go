@@ -121,7 +121,8 @@ func TestLogIsTouchedOnlyWhenLinesWait(t *testing.T) {
 			if len(log) != 1 || <-log != "one\ntwo\n" {
 				t.Fatal("the lines were not written together after logFlush")
 			}
-			if time.Sleep(time.Minute); len(log) > 0 {
+			time.Sleep(time.Minute)
+			if len(log) > 0 {
 				t.Fatalf("an idle log got %q", <-log)
 			}
 		}

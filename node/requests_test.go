@@ -26,7 +26,8 @@ func TestNoRouteOfTheMetricsPortReadsALargeBody(t *testing.T) {
 		for _, body := range intaketest.Bodies(40 << 20) {
 			req := httptest.NewRequestWithContext(ended, route.Method, route.Path, body)
 			req.Header.Set("Content-Type", body.Type)
-			if o.handler().ServeHTTP(httptest.NewRecorder(), req); body.Taken > 1 {
+			o.handler().ServeHTTP(httptest.NewRecorder(), req)
+			if body.Taken > 1 {
 				t.Errorf("%v has read %d octets of %s", route, body.Taken, body.Type)
 			}
 		}

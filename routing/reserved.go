@@ -27,7 +27,8 @@ func (l *level) add(s space, senders []Reservation) {
 		l.spaces = append(l.spaces, s)
 		return
 	}
-	if l.reserved = append(l.reserved, s); l.bySender == nil {
+	l.reserved = append(l.reserved, s)
+	if l.bySender == nil {
 		l.bySender = make(map[SenderID]*level)
 	}
 	for i := range senders {

@@ -110,7 +110,8 @@ func (q *question) pick(l *level) (best *space, price metric, open, fallback boo
 		if !ok {
 			continue
 		}
-		switch spreads := t.conns[s.conn].spreads; {
+		spreads := t.conns[s.conn].spreads
+		switch {
 		case best == nil || p < price:
 			tied, spread = false, spreads
 		case p == price:

@@ -63,7 +63,8 @@ func serveLocal(ctx context.Context, agent hostusers.Agent, socket string) error
 	var agents sync.WaitGroup
 	for _, name := range append(slices.Sorted(maps.Keys(agent.Config.Transports)), "") {
 		own, path := agent, socket
-		if own.Transport = name; name != "" {
+		own.Transport = name
+		if name != "" {
 			path = hostusers.TransportSocket(socket, name)
 		}
 		l, err := listenForNode(path)
@@ -73,7 +74,8 @@ func serveLocal(ctx context.Context, agent hostusers.Agent, socket string) error
 		}
 		agents.Go(func() { stop(own.Serve(serving, l)) })
 	}
-	if agents.Wait(); ctx.Err() != nil {
+	agents.Wait()
+	if ctx.Err() != nil {
 		return nil
 	}
 	return context.Cause(serving)

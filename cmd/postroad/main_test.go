@@ -36,12 +36,14 @@ func (f hungFile) Write(b []byte) (int, error) { <-f; return len(b), nil }
 func TestLastWordsDoNotHoldUpTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		if complain(&out, spool.ErrFailed); out.String() != "postroad: spool: storage failed\n" {
+		complain(&out, spool.ErrFailed)
+		if out.String() != "postroad: spool: storage failed\n" {
 			t.Errorf("said %q", out.String())
 		}
 		f := make(hungFile)
 		begin := time.Now()
-		if complain(f, spool.ErrFailed); time.Since(begin) != time.Second {
+		complain(f, spool.ErrFailed)
+		if time.Since(begin) != time.Second {
 			t.Errorf("it took %v", time.Since(begin))
 		}
 		close(f)

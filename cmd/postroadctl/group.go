@@ -33,7 +33,8 @@ Distribution groups are recipients, and these commands do not concern them.`
 // groupEdit completes a command that makes one edit.
 func groupEdit(c *cli, cmd *cobra.Command, mayCut bool, plan func(l layout.Layout, args []string) (layout.Edit, error)) *cobra.Command {
 	var how editing
-	if how.flags(cmd); mayCut {
+	how.flags(cmd)
+	if mayCut {
 		how.forceFlag(cmd)
 	}
 	cmd.RunE = c.runLong(func(ctx context.Context, args []string) error {

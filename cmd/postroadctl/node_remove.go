@@ -241,7 +241,8 @@ func (r *removal) removeMember(ctx context.Context) error {
 			return nil
 		}
 		m, err := directoryv1.NewDirectoryServiceClient(r.conn).RemoveMember(ctx, &directoryv1.RemoveMemberRequest{Member: r.member.GetId()})
-		if left = int(m.GetMembers()); status.Code(err) == codes.NotFound {
+		left = int(m.GetMembers())
+		if status.Code(err) == codes.NotFound {
 			return nil // the member itself took an earlier request, and stopped before it answered
 		}
 		return err

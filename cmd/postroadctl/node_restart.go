@@ -56,7 +56,8 @@ invalid node.yaml. In a strict organisation, the command needs an administrator'
 }
 
 func (r *rollingRestart) run(ctx context.Context, typed []string) error {
-	if r.progress = r.out; r.structured() {
+	r.progress = r.out
+	if r.structured() {
 		r.progress = r.stderr
 	}
 	names, err := r.choose(ctx, typed)
@@ -95,7 +96,8 @@ func (r *rollingRestart) choose(ctx context.Context, typed []string) (names []st
 	for _, n := range nodes.GetNodes() {
 		known = append(known, n.GetName())
 	}
-	if slices.Sort(known); err != nil || r.all {
+	slices.Sort(known)
+	if err != nil || r.all {
 		return known, err
 	}
 	for _, name := range typed {

@@ -43,7 +43,8 @@ not answer. To probe continuously, set probeInterval in the Organization.`,
 		RunE: c.runLong(func(ctx context.Context, _ []string) error {
 			ctx, cancel := context.WithTimeout(ctx, c.timeoutOr(matrixTimeout))
 			defer cancel()
-			if req.WaitMs = wait.Milliseconds(); len(req.From) == 0 && c.node != "" {
+			req.WaitMs = wait.Milliseconds()
+			if len(req.From) == 0 && c.node != "" {
 				req.From = []string{c.node}
 			}
 			m, err := probev1.NewProbeServiceClient(c.conn).Matrix(ctx, req)

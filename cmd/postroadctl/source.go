@@ -97,7 +97,8 @@ that the removals differ, the source stays held.`,
 		Example: "  postroadctl source confirm corp",
 		Args:    needs("SOURCE"),
 		RunE: c.runLong(func(ctx context.Context, args []string) error {
-			if req.Name = args[0]; req.Confirm != "" {
+			req.Name = args[0]
+			if req.Confirm != "" {
 				return c.syncAndPrint(req)
 			}
 			m, err := client.SyncSource(ctx, c.timeout, c.conn, &directoryv1.SyncSourceRequest{Name: req.Name, DryRun: true})

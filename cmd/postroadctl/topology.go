@@ -34,7 +34,8 @@ and -o svg makes an image.`,
 			if done, err := c.message(c.out, m); done {
 				return cmp.Or(err, silent)
 			}
-			switch w := c.out; c.format {
+			w := c.out
+			switch c.format {
 			case "dot":
 				err = draw.Dot(w, m)
 			case "mermaid":

@@ -78,7 +78,8 @@ the name of a device or an account. TEXT, --state and --csv each imply --summary
 		if asCSV {
 			search = c.searchAsCSV
 		}
-		if err = search(ctx, req); req.GetSubject() != "" {
+		err = search(ctx, req)
+		if req.GetSubject() != "" {
 			c.warnOfUnrecordedSubjects(ctx)
 		}
 		return err

@@ -103,7 +103,8 @@ func (p *printer) printEventPages(answer proto.Message, pages iter.Seq2[*trackin
 				return err
 			}
 			text.WriteString(separator)
-			if text.Write(item); !asYAML {
+			text.Write(item)
+			if !asYAML {
 				separator = ",\n    "
 			}
 		}
@@ -142,7 +143,8 @@ type pageStack struct {
 
 func (s *pageStack) push(page *trackingv1.SearchResponse) (err error) {
 	below := s.top
-	if s.top = page; below == nil {
+	s.top = page
+	if below == nil {
 		return nil
 	}
 	if s.file == nil {

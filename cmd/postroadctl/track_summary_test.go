@@ -37,7 +37,8 @@ func TestSummarySaysWhyMailWaits(t *testing.T) {
 	} {
 		e := &trackingv1.Event{Node: c.node, Recipients: []string{c.recipient}, Detail: "as recorded"}
 		m := &trackingv1.SearchResponse{Messages: []*trackingv1.MessageSummary{{Outcomes: []*trackingv1.Outcome{{State: c.state, Event: e}}}}}
-		if (&connection{conn: twoQueues{}}).explainWaiting(t.Context(), m); e.GetDetail() != c.want {
+		(&connection{conn: twoQueues{}}).explainWaiting(t.Context(), m)
+		if e.GetDetail() != c.want {
 			t.Errorf("%+v: got %q", c, e.GetDetail())
 		}
 	}

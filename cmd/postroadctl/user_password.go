@@ -143,7 +143,8 @@ func (c *cli) readNewPassword() (password string, err error) {
 		for i, prompt := range []string{"New password: ", "The same again: "} {
 			fmt.Fprint(c.stderr, prompt)
 			typed[i], err = term.ReadPassword(int(in.(*os.File).Fd()))
-			if fmt.Fprintln(c.stderr); err != nil {
+			fmt.Fprintln(c.stderr)
+			if err != nil {
 				return "", err
 			}
 		}

@@ -63,7 +63,8 @@ const (
 func runNull(next string) {
 	var store keeper
 	var err error
-	if dir := os.Getenv(nullDir); os.Getenv(nullStore) == onLog {
+	dir := os.Getenv(nullDir)
+	if os.Getenv(nullStore) == onLog {
 		store, err = newJournal(dir)
 	} else {
 		store, err = newPebbleKeeper(dir)

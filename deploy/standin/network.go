@@ -29,7 +29,8 @@ func (n *Network) Listen(address string) net.Listener {
 func (n *Network) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	refused := &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	found, ok := n.listeners.Load(address)
-	if _, port, _ := net.SplitHostPort(address); !ok {
+	_, port, _ := net.SplitHostPort(address)
+	if !ok {
 		if found, ok = n.listeners.Load(":" + port); !ok {
 			return nil, refused
 		}

@@ -103,7 +103,8 @@ func put(t *testing.T, spec map[string]any, e document.Explanation, fields, valu
 		group = map[string]any{}
 	}
 	e = e.Fields[slices.IndexFunc(e.Fields, func(f document.Explanation) bool { return f.Name == name })]
-	if spec[name] = group; strings.HasPrefix(e.Type, "list") {
+	spec[name] = group
+	if strings.HasPrefix(e.Type, "list") {
 		spec[name] = []any{group}
 	}
 	put(t, group, e, rest, value)

@@ -40,7 +40,8 @@ func FuzzParseMounts(f *testing.F) {
 	f.Add(root)
 	f.Fuzz(func(t *testing.T, text string) {
 		all := ParseMounts(text)
-		if all.Transient(Data); len(all) > strings.Count(text, " - ") {
+		all.Transient(Data)
+		if len(all) > strings.Count(text, " - ") {
 			t.Errorf("%q gives %v", text, all)
 		}
 	})

@@ -60,7 +60,8 @@ func foldMatch(object, match string) string {
 		if at[2]-start > lineWidth {
 			breakAt(last)
 		}
-		if last = at[2] - 1; match[at[2]:at[3]] == "and" {
+		last = at[2] - 1
+		if match[at[2]:at[3]] == "and" {
 			breakAt(last)
 		}
 	}

@@ -50,7 +50,8 @@ func newPlace(t Target, host, label string) (*place, error) {
 	}
 	var servers []string
 	for _, o := range t.Existing {
-		if name := o.GetMetadata().GetName(); o.GetServer() != nil {
+		name := o.GetMetadata().GetName()
+		if o.GetServer() != nil {
 			servers = append(servers, name)
 			if t.Server == "" || strings.EqualFold(t.Server, name) {
 				p.server, p.group = name, o.GetServer().GetRoutingGroup()

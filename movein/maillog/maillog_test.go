@@ -195,7 +195,8 @@ func TestFormsOfSyslog(t *testing.T) {
 		}
 		got := ""
 		s, err := Read(t.Context(), Input{Paths: []string{path}}, func(m *Message) {
-			if got += show(m); !m.Time.Equal(at) {
+			got += show(m)
+			if !m.Time.Equal(at) {
 				t.Errorf("%s: the time is %v", name, m.Time)
 			}
 		})
@@ -267,7 +268,8 @@ func TestTablesAreBounded(t *testing.T) {
 	if r.postfix.messages.weight > maxWeight || handed < n/2 {
 		t.Errorf("the table weighs %d, and %d messages were handed over", r.postfix.messages.weight, handed)
 	}
-	if r.flush(); handed != n {
+	r.flush()
+	if handed != n {
 		t.Errorf("%d of %d messages", handed, n)
 	}
 }
@@ -319,7 +321,8 @@ func FuzzRead(f *testing.F) {
 		})
 		r.modified = time.Unix(1e9, 0)
 		for line := range strings.Lines(string(log)) {
-			if timeOfLine(line, r.modified); r.journal.inBinaryField() {
+			timeOfLine(line, r.modified)
+			if r.journal.inBinaryField() {
 				r.journal.addBinaryLine(line)
 			} else if r.readLine(trimLine(line)) != nil {
 				break

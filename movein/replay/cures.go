@@ -76,7 +76,8 @@ func (c *Cause) warnOfDenied(denied map[string]bool) {
 			names = append(names, m.Name)
 		}
 	}
-	if usual := c.Cure; len(names) > 0 {
+	usual := c.Cure
+	if len(names) > 0 {
 		c.Cure = "Do not let " + strings.Join(names, ", ") + " relay, because the old server denied that. Add the domains of that mail instead."
 		if len(names) < len(c.Most) {
 			c.Cure += " For the other clients: " + usual

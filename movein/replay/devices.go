@@ -90,7 +90,8 @@ func (y *tally) device(m *maillog.Message, t *trial, recipients int, different, 
 	if c.Account != "" {
 		d.Accounts = withName(d.Accounts, c.Account)
 	}
-	if e := t.entrance; showsRelaying(m, t) {
+	e := t.entrance
+	if showsRelaying(m, t) {
 		d.relayed = true
 		if e != nil && directory.WhyNoDevices(e.Spec) == "" && !directory.TakesAllDevices(e.Spec, t.server.Spec) {
 			d.at = withName(d.at, e.Name)

@@ -107,7 +107,8 @@ func (s *server) fareWithTicket(ctx context.Context, m *maillog.Message, to []st
 		return t
 	}
 	e := s.entrances[i]
-	if t.entrance = e; e.Spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED {
+	t.entrance = e
+	if e.Spec.GetState() == directoryv1.RunState_RUN_STATE_STOPPED {
 		t.stopAll(stopped(maillog.Refused, reasonStopped, "the virtual server is stopped"))
 		return t
 	}
@@ -305,7 +306,8 @@ func (s *server) route(list []outcome, j journey, t mail.Target) []outcome {
 			o.ticket, _ = scanticket.Attach(s.cluster.conf, &leaving)
 		}
 	}
-	if o.Final = cmp.Or(t.Foreign, t.Address.String()); rule != nil {
+	o.Final = cmp.Or(t.Foreign, t.Address.String())
+	if rule != nil {
 		o.rule = rule.Name
 	}
 	return append(list, o)

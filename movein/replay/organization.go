@@ -118,7 +118,8 @@ func (o *Organization) fill(group, filter string, people []*directory.Object) er
 		return err
 	}
 	for _, p := range people {
-		if name := p.GetMetadata().GetName(); q.Fits(p) {
+		name := p.GetMetadata().GetName()
+		if q.Fits(p) {
 			o.fitting[group], o.groupsOf[name] = append(o.fitting[group], name), append(o.groupsOf[name], group)
 		}
 	}

@@ -62,7 +62,8 @@ func logOf(client, from, to string, results ...maillog.Result) *maillog.Message 
 	m := &maillog.Message{Sender: from, Size: 1000, Complete: true}
 	m.Client.Addr, _ = netip.ParseAddr(client)
 	for _, r := range results {
-		if r.Recipient = to; r.Final == "" {
+		r.Recipient = to
+		if r.Final == "" {
 			r.Final = to
 		}
 		m.Results = append(m.Results, r)

@@ -140,7 +140,8 @@ func (y *tally) add(m *maillog.Message, t *trial, to []string, verdicts []verdic
 			y.Same++
 			continue
 		case NotJudged:
-			if y.NotJudged++; v.needsMX() {
+			y.NotJudged++
+			if v.needsMX() {
 				needMX++
 				y.sole.see(v)
 			}
@@ -177,7 +178,8 @@ func (y *tally) note(f finding) {
 	subject, name := f.subject()
 	if c == nil {
 		c = &Cause{Kind: f.kind, Code: f.code, Subject: subject, Example: f.example(), counts: map[string]*int64{}}
-		if c.Text, c.Cure = f.words(); general {
+		c.Text, c.Cure = f.words()
+		if general {
 			c.Text = fmt.Sprintf("The report has room for %d causes. This one stands for all further ones like it. %s", maxCauses, c.Text)
 		}
 		y.causes[key] = c
@@ -223,7 +225,8 @@ func (r *Replay) Report(log maillog.Summary) *Report {
 	out.Log, out.Differences, out.Open = log, []*Cause{}, []*Cause{}
 	causes := maps.Clone(y.causes)
 	smartHost := !r.options.DNS && y.sole.isSmartHost()
-	if key := (causeKey{kind: NotJudged, code: codeDNS, needsMX: true}); smartHost {
+	key := (causeKey{kind: NotJudged, code: codeDNS, needsMX: true})
+	if smartHost {
 		c := y.sole.difference(*causes[key])
 		causes[key], out.Different, out.NotJudged = c, out.Different+c.Recipients, out.NotJudged-c.Recipients
 	}
@@ -235,7 +238,8 @@ func (r *Replay) Report(log maillog.Summary) *Report {
 		if c.Most = c.sorted(); len(c.Most) > maxMost {
 			c.Most, c.More = c.Most[:maxMost], true
 		}
-		if c.warnOfDenied(y.denied); c.Kind == NotJudged {
+		c.warnOfDenied(y.denied)
+		if c.Kind == NotJudged {
 			out.Open = append(out.Open, c)
 		} else {
 			out.Differences = append(out.Differences, c)

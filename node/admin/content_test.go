@@ -82,7 +82,8 @@ func TestWhoMayReadContent(t *testing.T) {
 			exportErr := export(ctx, c.conn, "oslo", someID, &whole)
 			var logged, want []string
 			for _, e := range logs.TakeAll() {
-				if f := e.ContextMap(); e.Message == "message_content_read" {
+				f := e.ContextMap()
+				if e.Message == "message_content_read" {
 					via, _ := f["via"].(string)
 					logged = append(logged, fmt.Sprintf("%s %s %s/%s", f["id"], f["content"], f["who"], via))
 				}
@@ -153,7 +154,8 @@ func TestContentThatCannotBeGiven(t *testing.T) {
 				failures <- c.failure
 			}
 			err := call()
-			if requireCode(t, err, c.code); !strings.Contains(err.Error(), c.says) {
+			requireCode(t, err, c.code)
+			if !strings.Contains(err.Error(), c.says) {
 				t.Errorf("%v does not say %q", err, c.says)
 			}
 		}

@@ -231,7 +231,8 @@ func TestDeleteWarnsOfAccountsThatAreLeft(t *testing.T) {
 	for _, warning := range m.GetWarnings() {
 		named = append(named, strings.Fields(warning)[0])
 	}
-	if slices.Sort(named); err != nil || !slices.Equal(named, []string{"Account/Ada", "Account/ada@example.test", "Account/phone"}) {
+	slices.Sort(named)
+	if err != nil || !slices.Equal(named, []string{"Account/Ada", "Account/ada@example.test", "Account/phone"}) {
 		t.Errorf("%q, %v", m.GetWarnings(), err)
 	}
 }

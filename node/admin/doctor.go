@@ -204,7 +204,8 @@ func membersBeside(ctx context.Context, node string, m *topologyv1.ShowResponse,
 	nodesAt := make(map[string]int)
 	for _, g := range m.GetGroups() {
 		for _, s := range g.GetServers() {
-			if nodesAt[hostOf(s.GetSmtpAddress())]++; s.GetName() == node {
+			nodesAt[hostOf(s.GetSmtpAddress())]++
+			if s.GetName() == node {
 				host = hostOf(s.GetSmtpAddress())
 			}
 		}

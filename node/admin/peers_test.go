@@ -171,7 +171,8 @@ func TestSilentNodeHidesNoAnswer(t *testing.T) {
 		t.Errorf("find: %v, %v; want to hear that mute is silent", f, err)
 	}
 	_, err = topologyv1.NewTopologyServiceClient(conn).Explain(within(), &topologyv1.ExplainRequest{From: "mute"})
-	if requireCode(t, err, codes.Unavailable); !strings.Contains(err.Error(), "mute at 127.0.0.1:") {
+	requireCode(t, err, codes.Unavailable)
+	if !strings.Contains(err.Error(), "mute at 127.0.0.1:") {
 		t.Errorf("explain: error %v does not name the silent node", err)
 	}
 }

@@ -122,7 +122,8 @@ func (p *probeService) Dialogue(ctx context.Context, req *probev1.DialogueReques
 			resp.Obstacles[i] = "on " + cmp.Or(resp.GetPath()...) + " for " + o
 		}
 		resp.Path, resp.Obstacles = append(before.GetPath(), resp.Path...), append(before.GetObstacles(), resp.Obstacles...)
-		if resp.OtherRecipients += before.GetOtherRecipients(); resp.GetNextNode() == "" {
+		resp.OtherRecipients += before.GetOtherRecipients()
+		if resp.GetNextNode() == "" {
 			return resp, nil
 		}
 		before, node, next.Address, next.Handover = resp, resp.GetNextNode(), resp.GetRecipient(), resp.GetHandover()

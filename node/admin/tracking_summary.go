@@ -222,7 +222,8 @@ func (q *inquiry) gather(req *trackingv1.SearchRequest) (events []*trackingv1.Ev
 		}
 		maps.Copy(q.incomplete, page.GetIncomplete())
 		for _, e := range slices.Backward(page.GetEvents()) {
-			if events, size = append(events, e), size+proto.Size(e); size > maxSummarySize {
+			events, size = append(events, e), size+proto.Size(e)
+			if size > maxSummarySize {
 				return events, true, nil
 			}
 		}

@@ -170,7 +170,8 @@ func (t *trustService) awaitNodes(ctx context.Context, added trust.Record, found
 			behind[name] = cmp.Or(behind[name], why) // the last round has little time, which is no reason
 		}
 		for name, a := range answers {
-			if behind[name] = "it has not read the change from etcd yet"; a.GetKnows() {
+			behind[name] = "it has not read the change from etcd yet"
+			if a.GetKnows() {
 				done[name] = ""
 				delete(behind, name)
 			}

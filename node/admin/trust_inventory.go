@@ -186,7 +186,8 @@ func (v *inventory) effect(before, after *trust.Identity, own []*x509.Certificat
 	w := verify.Withdrawal{Members: len(v.members) + len(v.silentMembers), Silent: map[string]string{}}
 	was, now := v.describe(before), time.Now()
 	for i, c := range v.describe(after) {
-		switch c.InUse = was[i].GetInUse(); {
+		c.InUse = was[i].GetInUse()
+		switch {
 		case was[i].GetWithdrawal() != nil, now.After(v.entries[i].cert.NotAfter) && !trust.Role(c.GetRole()).IsHost(): // a host may still renew
 		case c.GetWithdrawal() != nil:
 			w.Lost = append(w.Lost, c)

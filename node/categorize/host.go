@@ -54,7 +54,8 @@ func HostRecipient(dir Directory, server string, a mail.Address) mail.Address {
 		}
 		return a
 	}
-	if a.Domain = HostDomain(conf, server, a.Domain); a.Local != "root" {
+	a.Domain = HostDomain(conf, server, a.Domain)
+	if a.Local != "root" {
 		return a
 	}
 	if _, found, err := dir.Lookup(a.Key()); found || err != nil {

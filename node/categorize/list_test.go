@@ -77,7 +77,8 @@ func TestListsAgainstOracle(t *testing.T) {
 		}
 		want := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !reached[n] || !keeps[n] })
 		served := slices.DeleteFunc(strings.Fields(strings.ReplaceAll(got, "]", "")), func(w string) bool { return strings.Contains(w, ":") })
-		if slices.Sort(served); got == "" || !slices.Equal(served, want) {
+		slices.Sort(served)
+		if got == "" || !slices.Equal(served, want) {
 			rt.Fatalf("%sgot %q, want %v", text, got, want)
 		}
 	})

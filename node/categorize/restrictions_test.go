@@ -82,7 +82,8 @@ func message(t testing.TB, text string) *mail.Envelope {
 			if !strings.Contains(word, "@") {
 				word += "@example.test"
 			}
-			if to := envelope(t, word).Recipients[0]; i == 0 {
+			to := envelope(t, word).Recipients[0]
+			if i == 0 {
 				e.From = to.Address
 			} else {
 				e.Recipients = append(e.Recipients, to)

@@ -252,7 +252,8 @@ func (r *run) redirect(name, to string, from mail.Address) (bool, error) {
 		r.fail(r.index, from, mail.Fail(mail.StatusBadSyntax, fmt.Sprintf("Mail for %s is redirected to %q, which is no address.", name, to)))
 		return true, nil
 	}
-	if tagged := (mail.Address{Local: a.Local + r.tag, Domain: a.Domain}); r.tag != "" {
+	tagged := (mail.Address{Local: a.Local + r.tag, Domain: a.Domain})
+	if r.tag != "" {
 		// A target whose domain has another separator, or none, would be unknown with the tag.
 		if ours, shared := r.conf.Domain(a.Domain); !ours || shared || r.conf.HasTag(tagged) {
 			a = tagged

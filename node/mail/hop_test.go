@@ -29,7 +29,8 @@ func TestKeyHasEveryOptionOfAConnection(t *testing.T) {
 			v.Set(reflect.New(field.Type.Elem()))
 			for inner, value := range v.Elem().Fields() {
 				before := changed.Key()
-				if value.SetString("x"); changed.Key() == before {
+				value.SetString("x")
+				if changed.Key() == before {
 					t.Errorf("mail would go on over a connection that was opened with another %s.%s", field.Name, inner.Name)
 				}
 			}

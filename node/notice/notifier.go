@@ -133,7 +133,8 @@ func (n *Notifier) survey(ctx context.Context, now time.Time) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.surveying = (time.Time{}); ctx.Err() == nil && n.watch == watch {
+	n.surveying = (time.Time{})
+	if ctx.Err() == nil && n.watch == watch {
 		watch.Observe(s, names, now)
 		n.missing = s.Missing
 		pace.Wake(n.changed)

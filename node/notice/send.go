@@ -131,7 +131,8 @@ func (n *Notifier) try(ctx context.Context, ch directory.Channel, nodes []string
 		if answer.GetError() == "" || answer.GetRetryAfterMs() > 0 {
 			return node, answer
 		}
-		if via = nodes[(i+1)%len(nodes)]; len(reasons) < mostAttempts {
+		via = nodes[(i+1)%len(nodes)]
+		if len(reasons) < mostAttempts {
 			reasons = append(reasons, node+": "+answer.GetError())
 		}
 		if !answer.GetUnable() {
@@ -152,7 +153,8 @@ func (n *Notifier) finish(ch directory.Channel, o *outlet, items []troubles.Item
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	now := time.Now()
-	if o.busy, o.via = false, via; outcome.GetError() != "" {
+	o.busy, o.via = false, via
+	if outcome.GetError() != "" {
 		pause := n.cfg.Speed.Of(min(troubles.Round<<min(o.failures, 10)/2, longestRetry))
 		o.failures, o.retryAt = o.failures+1, now.Add(max(pause, min(time.Duration(outcome.GetRetryAfterMs())*time.Millisecond, time.Hour)))
 		n.cfg.Logger.Warn("notice_failed", zap.String("channel", ch.Name), zap.String("error", outcome.GetError()))

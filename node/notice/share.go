@@ -93,7 +93,8 @@ func (n *Notifier) spread(ctx context.Context, claim bool) (senders []string, mi
 			}
 			n.mu.Lock()
 			defer n.mu.Unlock()
-			if senders = append(senders, answer.GetSender()); err != nil {
+			senders = append(senders, answer.GetSender())
+			if err != nil {
 				missing[s.Name] = err.Error()
 			}
 		})

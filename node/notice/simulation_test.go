@@ -229,7 +229,8 @@ func (h *host) Check(directory.Channel) (err error) {
 func (h *host) Send(_ context.Context, _ directory.Channel, notices []channel.Notice) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.attempts++; h.refusal != nil {
+	h.attempts++
+	if h.refusal != nil {
 		return h.refusal
 	}
 	if h.walled == h.name {
@@ -396,14 +397,16 @@ func TestChannelThatIsAway(t *testing.T) {
 		w.fail(fault(doctor.Fail, doctor.EtcdDown, doctor.Etcd))
 		w.expect(19 * time.Minute)
 		w.set(func() {
-			if w.refusal = errors.New("connection refused"); w.attempts != 1 {
+			w.refusal = errors.New("connection refused")
+			if w.attempts != 1 {
 				t.Errorf("%d attempts in spite of Retry-After", w.attempts)
 			}
 		})
 		w.fail()
 		w.expect(time.Hour)
 		w.set(func() {
-			if w.refusal = nil; w.attempts > 60 {
+			w.refusal = nil
+			if w.attempts > 60 {
 				t.Errorf("%d attempts in an hour", w.attempts)
 			}
 		})
@@ -450,7 +453,8 @@ func TestLoadOfAHealthyDay(t *testing.T) {
 		})
 	})
 	simulate(t, "a b c", "", func(w *world) {
-		if w.expect(time.Hour); len(w.runs) > 0 {
+		w.expect(time.Hour)
+		if len(w.runs) > 0 {
 			t.Errorf("without a channel, these checks ran: %v", w.runs)
 		}
 	})

@@ -33,7 +33,8 @@ func (p *Pipeline) ProbeDown(selected func(connector string) bool, dryRun bool) 
 	own := p.Links.Table().Get(linkstate.GUID(p.member.guid()))
 	for _, c := range p.Catalog.Config().SMTPConnectors() {
 		if state, _ := own.Connector(linkstate.GUID(c.GUID)); state.Down && selected(c.Name) {
-			if names = append(names, c.Name); !dryRun {
+			names = append(names, c.Name)
+			if !dryRun {
 				p.Links.LookAtLink(c.GUID)
 			}
 		}

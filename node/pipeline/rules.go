@@ -43,7 +43,8 @@ func (o *Rules) rules(conf *directory.Configuration) (list []queue.Rule) {
 
 func (o *Rules) forQueue(r mailrule.Rule) queue.Rule {
 	rule := queue.NewRule(r, o.Match(r.Filter))
-	if rule.Elsewhere = !r.On(o.node); len(r.Servers) > 0 {
+	rule.Elsewhere = !r.On(o.node)
+	if len(r.Servers) > 0 {
 		rule.AppliesTo = func(g mail.GUID) bool { return r.On(serverName(o.config(), g)) }
 	}
 	return rule

@@ -74,11 +74,13 @@ func TestATRNWaitsForKeepers(t *testing.T) {
 			_, err := io.WriteString(client, "220 x.test\r\n") // returns when it is read
 			served.Store(err == nil)
 		})
-		if time.Sleep(time.Second); served.Load() {
+		time.Sleep(time.Second)
+		if served.Load() {
 			t.Error("served while the keeper is being called")
 		}
 		close(callEnds)
-		if time.Sleep(time.Second); !served.Load() {
+		time.Sleep(time.Second)
+		if !served.Load() {
 			t.Error("not served when that call has ended")
 		}
 	})

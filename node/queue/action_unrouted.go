@@ -165,7 +165,8 @@ func (e unroutedAction) with(o *Action) unroutedAction {
 		e.Paused += max(o.Note.At-e.Note.At, 0)
 		e.Note = schedule.Note{}
 	case VerbRedirect:
-		if e.Sent = nil; !o.To.auto() {
+		e.Sent = nil
+		if !o.To.auto() {
 			e.Sent = &redirection{o.To, o.Note}
 		}
 	}

@@ -76,7 +76,8 @@ func TestActionsOnMailThatTakesTurns(t *testing.T) {
 			g.store.accept(env)
 			g.Enqueue(env.ID, env)
 			pass(time.Millisecond)
-			switch want[to] = 1; {
+			want[to] = 1
+			switch {
 			case n < 10: // these may have left already
 			case n%10 == 0:
 				frozen = append(frozen, env.ID)

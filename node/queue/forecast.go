@@ -105,7 +105,8 @@ func (rd *reader) forecastEntry(rec *record, queue string, o *Forecast) error {
 	}
 	o.Leaves, o.InFlight, o.Blocks, o.Beside, o.Connections = mail.TimeOf(p.Leaves), p.InFlight, p.Blocks, p.Beside, p.Connections
 	o.NextAttempt, o.Clients = o.Leaves, p.Clients
-	if o.Ahead = p.Ahead; !p.InMemory {
+	o.Ahead = p.Ahead
+	if !p.InMemory {
 		if err := rd.countAhead(queue, ref, o); err != nil {
 			return err
 		}
@@ -158,7 +159,8 @@ func (rd *reader) countAhead(queue string, ref schedule.Ref, o *Forecast) error 
 			o.AheadOpen = true
 			return nil
 		}
-		if read++; o.Clients == 0 || rd.c.clientOf(e.ID) == ref.Client {
+		read++
+		if o.Clients == 0 || rd.c.clientOf(e.ID) == ref.Client {
 			o.Ahead++
 		}
 	}
@@ -183,7 +185,8 @@ func (rd *reader) forecastUnrouted(rec *record) Forecast {
 	o.Expires = mail.TimeOf(end)
 	o.NextAttempt = time.Time{}
 	working, until, poison, reason := rd.intake.waiting(rec.id)
-	if o.InFlight = working; working || len(o.Blocks) > 0 {
+	o.InFlight = working
+	if working || len(o.Blocks) > 0 {
 		return o
 	}
 	o.Leaves = rec.now

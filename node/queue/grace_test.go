@@ -43,7 +43,8 @@ func TestOldMailIsTriedWhenItResumes(t *testing.T) {
 					s := &brittle{fakeStore: g.store, bad: map[spool.ID]string{}}
 					g.agent.answer = openingFirst
 					g.agent.dial = func(hop mail.Hop) error {
-						if time.Sleep(time.Second); away && hop.Name == "x" && time.Since(start) > weekend {
+						time.Sleep(time.Second)
+						if away && hop.Name == "x" && time.Since(start) > weekend {
 							return errAway
 						}
 						return nil

@@ -66,7 +66,8 @@ func TestRefusedMailWaitsForTheOtherBridgehead(t *testing.T) {
 		if a := g.Alarms(); len(a) != 1 || a[0].Messages != 0 || a[0].HandedTo != "other" {
 			t.Errorf("after the handover, the alarms are %+v", a)
 		}
-		if pass(2 * time.Hour); len(g.Alarms()) > 0 {
+		pass(2 * time.Hour)
+		if len(g.Alarms()) > 0 {
 			t.Errorf("the alarm never ends: %+v", g.Alarms())
 		}
 	})
@@ -109,11 +110,13 @@ func TestFrozenMailKeepsNoAlarmOnceOtherMailPasses(t *testing.T) {
 		if _, err := g.Act(t.Context(), Selection{}, Action{Verb: VerbFreeze, Hold: schedule.HoldByHand}, false); err != nil {
 			t.Fatal(err)
 		}
-		if pass(2 * watchEvery); len(g.Alarms()) != 1 {
+		pass(2 * watchEvery)
+		if len(g.Alarms()) != 1 {
 			t.Errorf("while the smart host refuses, the alarms are %+v", g.Alarms())
 		}
 		g.send(2, "welcome@x")
-		if pass(2 * watchEvery); len(g.Alarms()) > 0 {
+		pass(2 * watchEvery)
+		if len(g.Alarms()) > 0 {
 			t.Errorf("after a delivery, the alarms are %+v", g.Alarms())
 		}
 	})

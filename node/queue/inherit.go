@@ -64,7 +64,8 @@ func (r *Runner) Inherit(env *mail.Envelope, content io.Reader, progress []byte,
 		s = from.ruled(d, env, p.Sender, *t, s, len(progress) > 0)
 		return frozen(s, orders.queue(r.c, from, from.keyOf(r.c, env, p.Sender, *t, s)), now)
 	})
-	if env.Inherited = p; p.Planned {
+	env.Inherited = p
+	if p.Planned {
 		narrow(env)
 	}
 }

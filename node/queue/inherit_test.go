@@ -207,7 +207,8 @@ func TestRestoreOrders(t *testing.T) {
 			func() { g.ThawStages([]string{schedule.IDRouting}) },
 		} {
 			thaw()
-			if pass(2 * time.Minute); len(g.agent.got()) != n {
+			pass(2 * time.Minute)
+			if len(g.agent.got()) != n {
 				t.Errorf("step %d: %q", n, g.agent.got())
 			}
 		}

@@ -250,7 +250,8 @@ func (in *intake) retryNow(dry bool, now int64) (n int) {
 		if in.later[i].poison || !in.current(in.later[i]) {
 			continue
 		}
-		if n++; !dry {
+		n++
+		if !dry {
 			in.later[i].at = now
 		}
 	}

@@ -179,7 +179,8 @@ func TestAHoldAtTheExitKeepsMailAtEarlierSites(t *testing.T) {
 			defer g.start(noNotice, func(cf *Config) { cf.Retry.Subsequent = time.Hour }).stop()
 			g.send(1, "b@x")
 			for age := time.Duration(0); age < c.ends; age += 5 * time.Minute {
-				if equal(t, name+": early reports", g.reporter.got(), nil); t.Failed() {
+				equal(t, name+": early reports", g.reporter.got(), nil)
+				if t.Failed() {
 					t.Fatalf("after %s", age)
 				}
 				if age < c.heard && g.ExchangeHolds([]string{"provider"}) != nil {
@@ -227,10 +228,12 @@ func TestReportsKnowTheExit(t *testing.T) {
 			r := exitReporter{g.reporter, make(chan string, 10)}
 			defer g.start(func(cf *Config) { cf.Reporter, cf.Rules = r, c.rules }).stop()
 			g.send(1, "b@x")
-			if pass(time.Second); c.order != nil {
+			pass(time.Second)
+			if c.order != nil {
 				g.act(t, Selection{}, *c.order)
 			}
-			if pass(2 * testPolicy.Expiration); len(r.exits) == 0 {
+			pass(2 * testPolicy.Expiration)
+			if len(r.exits) == 0 {
 				t.Errorf("%s: there is no report", name)
 			}
 			for len(r.exits) > 0 {

@@ -73,7 +73,8 @@ func TestWhenItLeaves(t *testing.T) {
 				}
 				// And then it does.
 				bad.Store(false)
-				if pass(time.Until(want) - time.Second); len(g.agent.got()) != 0 {
+				pass(time.Until(want) - time.Second)
+				if len(g.agent.got()) != 0 {
 					t.Errorf("it left before %s", want)
 				}
 				pass(2 * time.Second)

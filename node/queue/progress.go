@@ -98,7 +98,8 @@ func (pl *planner) inheritKey(key schedule.Key, env *mail.Envelope, t mail.Targe
 	key, rule := pl.ruleSet.ruled(key, env, t, part.Exempt, d)
 	if to := (RouteOverride{Host: part.Via, Connector: part.Connector}); !to.auto() {
 		// The redirection is kept even if its connector is unreachable now, because that may end when the owner is back.
-		if key.Via = to.Host; key.Destination.Place == mail.PlaceForeign {
+		key.Via = to.Host
+		if key.Destination.Place == mail.PlaceForeign {
 			key.Destination.Connector = to.Connector
 		}
 		if rule != nil && rule.Action.Verb == VerbRedirect {
@@ -117,7 +118,8 @@ func inheritTag(t schedule.Tag, env *mail.Envelope, part *mail.Part) schedule.Ta
 	t.Notified, t.Exempt = t.Notified || part.Notified, part.Exempt
 	t.Unfiltered, t.Released, t.Excused = part.Unfiltered, part.Released, part.Excused
 	if by := env.DeliverBy; !by.IsZero() && !by.Return {
-		if t.By = by.Deadline.UnixMilli(); part.NotifiedLate {
+		t.By = by.Deadline.UnixMilli()
+		if part.NotifiedLate {
 			t.By = 0
 		}
 	}

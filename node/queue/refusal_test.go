@@ -240,7 +240,8 @@ func TestOverlappingTransactionsBounceNoHeldMail(t *testing.T) {
 			if refusing.Load() {
 				o = mail.FromReply(mail.Reply{Code: 554}, "")
 			}
-			if o.Remote = "relay"; to.Address.Local == "slow" {
+			o.Remote = "relay"
+			if to.Address.Local == "slow" {
 				time.Sleep(10 * time.Second)
 			}
 			return o

@@ -120,7 +120,8 @@ func TestDamageWithACopyIsToldLate(t *testing.T) {
 		g.store.reports([]spool.Incoming{{ID: spool.ID(id), Envelope: []byte("?")}})
 		g.Enqueue(id, nil)
 		for n, wait := range []time.Duration{time.Minute, noticeWait} {
-			if pass(wait); len(g.reporter.notices()) != n {
+			pass(wait)
+			if len(g.reporter.notices()) != n {
 				t.Errorf("after %s: %v", wait, g.reporter.notices())
 			}
 		}

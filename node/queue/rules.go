@@ -116,7 +116,8 @@ func (rs *ruleSet) set(all []Rule) {
 		if rule.Action.Verb != VerbFreeze {
 			continue
 		}
-		if rs.holds[schedule.InheritedHold(rule.Name)] = rule.Until; !rule.Elsewhere {
+		rs.holds[schedule.InheritedHold(rule.Name)] = rule.Until
+		if !rule.Elsewhere {
 			rs.holds[rule.Action.Hold] = rule.Until
 		}
 	}

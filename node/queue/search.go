@@ -316,7 +316,8 @@ func (f *finder) each() error {
 
 // look matches one message in each of its queues. It returns false if the page is full or the budget is spent.
 func (f *finder) look(id mail.ID, st *spool.Stored) (more bool) {
-	if f.found.Looked++; !f.upTo(id) {
+	f.found.Looked++
+	if !f.upTo(id) {
 		return false
 	}
 	if f.noted[id] != nil {

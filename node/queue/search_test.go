@@ -177,7 +177,8 @@ func TestSearchBudget(t *testing.T) {
 			if err != nil || len(got.Messages) > 0 {
 				t.Fatal(got, err)
 			}
-			if looked += got.Looked; got.Next == nil {
+			looked += got.Looked
+			if got.Next == nil {
 				if pages < 7 || looked < 1000 {
 					t.Errorf("%d pages, looked at %d", pages, looked)
 				}
@@ -205,7 +206,8 @@ func TestSearchIsStable(t *testing.T) {
 		}
 		stays, goes := map[string]bool{}, []mail.ID{}
 		for range rapid.IntRange(1, 20).Draw(rt, "messages") {
-			if id := put(); rapid.Bool().Draw(rt, "stays") {
+			id := put()
+			if rapid.Bool().Draw(rt, "stays") {
 				stays[id.String()] = true
 			} else {
 				goes = append(goes, id)

@@ -39,7 +39,8 @@ func (in *intake) takeSlow() (it item, ok bool) {
 			break
 		}
 		it, in.slow.items[0] = in.slow.items[0], item{}
-		if in.slow.items = in.slow.items[1:]; in.current(it) {
+		in.slow.items = in.slow.items[1:]
+		if in.current(it) {
 			in.working[it.id], in.slow.last = struct{}{}, it.id
 			return it, true
 		}

@@ -181,7 +181,8 @@ func TestFrozenBeforeRouting(t *testing.T) {
 		}
 		g3 := g2.killed()
 		g2.stop()
-		if g3.start(); g3.unrouted.Load() != 0 {
+		g3.start()
+		if g3.unrouted.Load() != 0 {
 			t.Errorf("%d messages are remembered that have a plan", g3.unrouted.Load())
 		}
 		pass(20 * time.Minute)

@@ -81,7 +81,8 @@ func TestMailWithoutAConnectionIsDeferredOnceAndExpires(t *testing.T) {
 		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
 		g.send(1, "b@x")
 		for range 200 {
-			if pass(7 * time.Second); g.NoteWaiting(t.Context()) != nil {
+			pass(7 * time.Second)
+			if g.NoteWaiting(t.Context()) != nil {
 				t.Fatal("NoteWaiting has failed")
 			}
 		}
@@ -99,7 +100,8 @@ func TestSlowConnectionAttemptsRepeatNoEvent(t *testing.T) {
 		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
 		g.send(1, "b@x")
 		for range 300 {
-			if pass(5 * time.Second); g.NoteWaiting(t.Context()) != nil {
+			pass(5 * time.Second)
+			if g.NoteWaiting(t.Context()) != nil {
 				t.Fatal("NoteWaiting has failed")
 			}
 		}

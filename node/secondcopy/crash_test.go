@@ -116,7 +116,8 @@ func moments(t *testing.T) (all []string) {
 }
 
 func mostWereMet(t *testing.T, met, runs int) {
-	if t.Logf("%d crashes in %d runs", met, runs); met < runs*3/4 {
+	t.Logf("%d crashes in %d runs", met, runs)
+	if met < runs*3/4 {
 		t.Error("too few for a verdict")
 	}
 }
@@ -143,7 +144,8 @@ func TestCrashAtEveryFaultPoint(t *testing.T) {
 					var said []string
 					script(c, func() bool { return len(restart) > 0 }, func(word string) { said = append(said, word) })
 					disarm()
-					if runs++; len(restart) > 0 {
+					runs++
+					if len(restart) > 0 {
 						met++
 						(<-restart)()
 					}
@@ -198,8 +200,10 @@ func TestKilledAtEveryCommit(t *testing.T) {
 			child := exec.Command(os.Args[0], "-test.run=^TestKilledProcess$", dir)
 			child.Env = append(os.Environ(), killedAt+"="+at)
 			said, err := child.CombinedOutput()
-			if runs++; err != nil {
-				if met++; err.Error() != "signal: killed" {
+			runs++
+			if err != nil {
+				met++
+				if err.Error() != "signal: killed" {
 					t.Fatalf("%v\n%s", err, said)
 				}
 			}

@@ -236,7 +236,8 @@ func (k *keeper) forget(w *ownerState, ids []mail.ID) error {
 	k.locked(func() {
 		ids = slices.DeleteFunc(ids, func(id mail.ID) bool { return !w.core.HasTaken(id) })
 		for _, id := range ids {
-			if t.Notes = append(t.Notes, spool.Note{Key: noteKey(noteTaken, id)}); k.strays[id] {
+			t.Notes = append(t.Notes, spool.Note{Key: noteKey(noteTaken, id)})
+			if k.strays[id] {
 				remove(&strays, id)
 			}
 		}

@@ -78,7 +78,8 @@ func openOwner(c *Config) *owner {
 		}
 		return true
 	})
-	if o.Configure(c.Directory()); o.Wanted() {
+	o.Configure(c.Directory())
+	if o.Wanted() {
 		o.reviewAll(context.Background(), custody.Found)
 	}
 	return o
@@ -209,7 +210,8 @@ func (o *owner) checkPeers() (paused bool) {
 // AwaitKeepers blocks until this node may deliver: each keeper has listed its takeovers or is unreachable.
 func (o *owner) AwaitKeepers(ctx context.Context) error {
 	for paused := o.used.Load(); paused; {
-		if o.change(func() { paused = o.checkPeers() }); paused && !pace.Sleep(ctx, 10*time.Millisecond) {
+		o.change(func() { paused = o.checkPeers() })
+		if paused && !pace.Sleep(ctx, 10*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

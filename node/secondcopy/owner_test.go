@@ -37,7 +37,8 @@ func TestManyClientsAtOnce(t *testing.T) {
 					name := fmt.Sprint("m", i, ".", n)
 					h.accept(name)
 					h.copied(name, c.hosts[(i+1)%3])
-					if h.advance(name); n > 0 {
+					h.advance(name)
+					if n > 0 {
 						h.finish(name)
 					}
 				}
@@ -67,7 +68,8 @@ func TestBadKeeperIsReplaced(t *testing.T) {
 					c.a.copied(m, c.c)
 					c.b.delay.Store(0)
 					c.b.pressed.Store(false)
-					if c.b.full.Store(false); name == "dead" {
+					c.b.full.Store(false)
+					if name == "dead" {
 						start(c.b)
 					}
 					sleep(2 * custody.Penalty)
@@ -197,7 +199,8 @@ func TestBacklogSparesAPressedKeeper(t *testing.T) {
 		if n, _ := c.b.Kept(); n == 0 || n > fullWindow {
 			t.Errorf("b keeps %d", n)
 		}
-		if start(c.c); c.a.Status().Without > 0 {
+		start(c.c)
+		if c.a.Status().Without > 0 {
 			t.Errorf("%+v", c.a.Status())
 		}
 		c.drain()

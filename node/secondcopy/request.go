@@ -153,7 +153,8 @@ func (r *requester) addLarge() {
 	}
 	if len(r.turns) > 0 {
 		m := r.turns[0]
-		if r.turns = r.turns[1:]; r.addPiece(m) {
+		r.turns = r.turns[1:]
+		if r.addPiece(m) {
 			r.turns = append(r.turns, m)
 		}
 	}

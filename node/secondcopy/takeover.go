@@ -132,7 +132,8 @@ func (k *keeper) TakeOver(ctx context.Context, owner mail.GUID, by string) (mess
 // to the node's spool, and only then deletes the copies. w.disk must be locked.
 func (k *keeper) takeSome(w *ownerState) (more bool, err error) {
 	var due, taken []custody.Takeover
-	if k.locked(func() { due = w.core.Due(stepMessages) }); len(due) == 0 {
+	k.locked(func() { due = w.core.Due(stepMessages) })
+	if len(due) == 0 {
 		w.misreads = 0
 		return false, nil
 	}

@@ -51,7 +51,8 @@ func TestOwnerStartsBeforeItsKeeper(t *testing.T) {
 			c.b.takeOver(c.a, 1)
 			c.b.kill()
 			start(c.a)
-			if sleep(late); c.a.Status().Paused != (late == 0) {
+			sleep(late)
+			if c.a.Status().Paused != (late == 0) {
 				t.Errorf("after %s: %+v", late, c.a.Status())
 			}
 			start(c.b)
@@ -185,7 +186,8 @@ func TestListsOfManyPages(t *testing.T) {
 		c.b.takeOver(c.a, batches*each)
 		c.a.start()
 		c.must(c.a.AwaitKeepers(t.Context()))
-		if settle(); c.a.spool.Stats().Messages > 0 || len(c.b.Status().Owners) > 0 {
+		settle()
+		if c.a.spool.Stats().Messages > 0 || len(c.b.Status().Owners) > 0 {
 			t.Errorf("%+v, %+v", c.a.spool.Stats(), c.b.Status())
 		}
 	})
@@ -211,7 +213,8 @@ func TestDamagedCopyIsSentAgain(t *testing.T) {
 		c.a.accept("Large", "sound")
 		c.b.spoil("spool/copies/bodies", "text of Large")
 		c.a.kill()
-		if c.b.takeOver(c.a, 1); c.logged("copy_unreadable") != 1 {
+		c.b.takeOver(c.a, 1)
+		if c.logged("copy_unreadable") != 1 {
 			t.Error("the log does not tell")
 		}
 		start(c.a)
@@ -296,7 +299,8 @@ func TestTakeoverOutlastsAShortage(t *testing.T) {
 			c.a.accept("Large")
 			short.Store(true)
 			c.a.restartOn(vfs.NewMem())
-			if c.b.has(); c.logged("takeover_failed") != 1 {
+			c.b.has()
+			if c.logged("takeover_failed") != 1 {
 				t.Errorf("without %s: %d attempts", of, c.logged("takeover_failed"))
 			}
 			short.Store(false)

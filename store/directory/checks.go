@@ -105,10 +105,12 @@ func (c *checker) zones(at string, k *directoryv1.Check) {
 	case single:
 		c.failf(at+".refuse", "has no defect that uses zone and answers; add one such as listed-sender-domain, or remove them")
 	}
-	if c.notNegative(at+".threshold", int64(k.GetThreshold())); k.GetThreshold() != 0 && len(k.GetZones()) == 0 {
+	c.notNegative(at+".threshold", int64(k.GetThreshold()))
+	if k.GetThreshold() != 0 && len(k.GetZones()) == 0 {
 		c.failf(at+".zones", "is missing, and threshold applies only to its weights; remove threshold")
 	}
-	if c.replyText(at+".reply", k.GetReply()); k.GetReply() != "" && !listed && !slices.ContainsFunc(k.GetRefuse(), NeedsCallout) {
+	c.replyText(at+".reply", k.GetReply())
+	if k.GetReply() != "" && !listed && !slices.ContainsFunc(k.GetRefuse(), NeedsCallout) {
 		c.failf(at+".refuse", "has no defect that uses reply; add one such as listed-client, or remove reply")
 	}
 }

@@ -23,7 +23,8 @@ func Compare(stored, want []*Object, label string, prune bool) (changes []Change
 	hasPassword := map[Key]bool{}
 	for _, o := range stored {
 		all[KeyOf(o)] = o
-		if name := o.GetMetadata().GetName(); o.GetRecipient() != nil {
+		name := o.GetMetadata().GetName()
+		if o.GetRecipient() != nil {
 			recipients[name] = o
 		} else if o.GetAccount() != nil || o.GetConsoleUser() != nil {
 			hasPassword[KeyOf(o)] = true

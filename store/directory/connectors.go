@@ -79,7 +79,8 @@ func (c *checker) oneWay() {
 
 func (c *checker) smtpConnector(s *directoryv1.SMTPConnector) {
 	known := len(c.problems)
-	if c.connectorPreset(s); len(c.problems) == known {
+	c.connectorPreset(s)
+	if len(c.problems) == known {
 		s = WithConnectorPreset(s) // a host that is derived from a wrong field would be reported too
 	}
 	c.group("routingGroup", s.GetRoutingGroup())
@@ -391,7 +392,8 @@ func JoinBridgeheads(o *Object) *Object {
 	}
 	*by = nil
 	back := proto.CloneOf(joined)
-	if SplitBridgeheads(back); !proto.Equal(back, o) {
+	SplitBridgeheads(back)
+	if !proto.Equal(back, o) {
 		return o
 	}
 	return joined

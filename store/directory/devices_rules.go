@@ -25,7 +25,8 @@ func (c *checker) indexDevices() {
 	for _, o := range c.byKind[KindDevice] {
 		devices = append(devices, entry(GUID{}, o, o.GetDevice()))
 	}
-	if c.deviceIndex = newDeviceIndex(devices); len(devices) == 0 {
+	c.deviceIndex = newDeviceIndex(devices)
+	if len(devices) == 0 {
 		return
 	}
 	for _, o := range c.byKind[KindVirtualServer] {
@@ -119,7 +120,8 @@ func (c *checker) devicesExposure() {
 		var widest *Device
 		for _, r := range wide {
 			if v.Devices == nil || v.Devices.grants(r.device) {
-				if all.AddRange(netipx.IPRangeFrom(r.First, r.Last)); widest == nil {
+				all.AddRange(netipx.IPRangeFrom(r.First, r.Last))
+				if widest == nil {
 					widest = r.device
 				}
 			}

@@ -107,7 +107,8 @@ func (f flatSpec) addBlock(path string, block protoreflect.Message) {
 				name = fmt.Sprintf("%s #%d", name, count[name])
 			}
 			entry := field + "[" + name + "]"
-			if f.values[entry] = ""; fd.Message() != nil {
+			f.values[entry] = ""
+			if fd.Message() != nil {
 				f.add(entry, fd, v.List().Get(i))
 			}
 			if slices.Contains(orderedLists, fd.JSONName()) {

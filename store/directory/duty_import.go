@@ -15,7 +15,8 @@ func IsInside(s *directoryv1.Server) bool {
 
 // MayImport says why an inside server may not import a source without an administrator.
 func MayImport(server, name string, s *directoryv1.DirectorySource) error {
-	switch key := (Key{KindDirectorySource, name}); {
+	key := (Key{KindDirectorySource, name})
+	switch {
 	case s.GetPasswordsOnly():
 		return fmt.Errorf("%s has passwordsOnly, and imports nothing", key)
 	case s.GetPaused():

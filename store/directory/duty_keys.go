@@ -92,7 +92,8 @@ func signers(keys map[string]*directoryv1.DKIMKey, k *directoryv1.DKIMKey) (n in
 // isNextStep knows the steps of a rotation. is is nil for a deletion, and replaces says whether
 // another key signs for the domain now.
 func isNextStep(was, is *directoryv1.DKIMKey, replaces bool, now time.Time) bool {
-	switch to := is.GetState(); was.GetState() {
+	to := is.GetState()
+	switch was.GetState() {
 	case KeyNext:
 		return to == KeySeen || to == KeySigning && !replaces
 	case KeySeen:

@@ -85,7 +85,8 @@ func (c *Configuration) PresumedSender(chosen GUID) []uint64 {
 	var accepts [][]uint64
 	var ids, never []uint64
 	note := func(r *directoryv1.Restrictions, passes bool) {
-		if rejected := recipientIDs(r.GetRejectFrom()); passes {
+		rejected := recipientIDs(r.GetRejectFrom())
+		if passes {
 			accepts, never = append(accepts, recipientIDs(r.GetAcceptFrom())), append(never, rejected...)
 		} else {
 			ids = append(ids, rejected...)

@@ -139,7 +139,8 @@ func (im *importer) owns(o *Object) bool {
 // fault is the first problem that a rule finds; empty: none.
 func (im *importer) fault(rule func(c *checker)) string {
 	im.check.problems, im.check.warnings = nil, nil
-	if rule(im.check); len(im.check.problems) > 0 {
+	rule(im.check)
+	if len(im.check.problems) > 0 {
 		return im.check.problems[0].Error()
 	}
 	return ""
@@ -234,7 +235,8 @@ func (im *importer) build() {
 		if first, twice := places[r.entry.GetId()]; twice && r.entry.GetId() != "" {
 			r.skip("has the ID of %s; remove one of them", first)
 		}
-		if places[r.entry.GetId()] = r.place(); r.skipped {
+		places[r.entry.GetId()] = r.place()
+		if r.skipped {
 			continue
 		}
 		was, wish := r.current.GetMetadata(), r.wish()
@@ -248,7 +250,8 @@ func (im *importer) build() {
 		meta.Source = &directoryv1.Provenance{Name: im.req.GetSource(), Id: printable(r.entry.GetId()), Dn: printable(r.entry.GetDn())}
 		spec := withoutReferences(r.spec)
 		r.next = &Object{Metadata: meta, Spec: &directoryv1.Object_Recipient{Recipient: spec}}
-		if im.relay(r); r.current != nil {
+		im.relay(r)
+		if r.current != nil {
 			im.update(r)
 		}
 		tidyContact(spec)
@@ -357,7 +360,8 @@ func (im *importer) grantPrimaries() (settled bool) {
 			if stored != (r.current != nil) || len(list) == 0 || im.grant(r, AddressKey(list[0])) {
 				continue
 			}
-			if delete(im.after, r.next.Metadata.Name); stored {
+			delete(im.after, r.next.Metadata.Name)
+			if stored {
 				im.after[r.next.Metadata.Name], settled = r.current, false
 			}
 			r.skip("%s", im.whose(list[0]))

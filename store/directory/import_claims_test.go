@@ -74,7 +74,8 @@ func TestStrongerClaimWins(t *testing.T) {
 			}
 			var entries texts
 			for _, i := range present {
-				if entries = append(entries, claimants[i]); ids {
+				entries = append(entries, claimants[i])
+				if ids {
 					entries[len(entries)-1] += fmt.Sprint("|entryUUID: ", i)
 				}
 			}

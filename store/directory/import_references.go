@@ -241,7 +241,8 @@ func (im *importer) forward(r *importRow, find func(string) string) {
 func (im *importer) forgetDeleted(r *directoryv1.Recipient) {
 	gone := func(name string) bool { return im.after[name] == nil }
 	if g := r.GetGroup(); g != nil {
-		if g.Members = slices.DeleteFunc(g.Members, gone); gone(g.Owner) {
+		g.Members = slices.DeleteFunc(g.Members, gone)
+		if gone(g.Owner) {
 			g.Owner, g.ReportToOwner = "", false
 		}
 	}

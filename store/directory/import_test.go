@@ -175,10 +175,12 @@ func TestRemovalsWait(t *testing.T) {
 			t.Fatalf("hold is %v, want %q", hold, want)
 		}
 		other := o.request(all[20:]...)
-		if other.MaxRemoval, other.Confirm = 0, hold.GetToken(); o.run(other).Hold == nil {
+		other.MaxRemoval, other.Confirm = 0, hold.GetToken()
+		if o.run(other).Hold == nil {
 			t.Errorf("%q: its token confirms other removals", want)
 		}
-		if req.Confirm = hold.GetToken(); o.run(req).Hold != nil {
+		req.Confirm = hold.GetToken()
+		if o.run(req).Hold != nil {
 			t.Errorf("%q: held though it is confirmed", want)
 		}
 	}
@@ -266,7 +268,8 @@ func BenchmarkPlanImport(b *testing.B) {
 			for g, i := req.Entries[0].Recipient.GetGroup(), 1; i < n; i++ {
 				e := proto.CloneOf(req.Entries[1])
 				e.Id, e.Dn, e.Recipient.Addresses = fmt.Sprint(i), fmt.Sprint("cn=", i), texts{fmt.Sprintf("u%d@x.test", i)}
-				if req.Entries = append(req.Entries, e); i%5 == 0 {
+				req.Entries = append(req.Entries, e)
+				if i%5 == 0 {
 					g.Members = append(g.Members, e.Dn)
 				}
 			}

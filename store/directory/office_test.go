@@ -49,7 +49,8 @@ func (o *office) apply(texts ...string) (changes []directory.Change) {
 		if err != nil {
 			o.t.Fatal(err)
 		}
-		if changes = append(changes, ch); want.GetRecipient() == nil {
+		changes = append(changes, ch)
+		if want.GetRecipient() == nil {
 			o.config[directory.KeyOf(want)] = ch.After
 		}
 	}

@@ -116,7 +116,8 @@ func (c *checker) contact(r *directoryv1.Recipient, t *directoryv1.Contact) {
 		}
 	}
 	for i, a := range t.GetCopyTo() {
-		if c.address(item("contact.copyTo", i), a); domainOf(a) == "" || HasAddress(r, a) {
+		c.address(item("contact.copyTo", i), a)
+		if domainOf(a) == "" || HasAddress(r, a) {
 			c.failf(item("contact.copyTo", i), "is %s, must be the SMTP address of somebody else; correct or remove it", a)
 		}
 	}

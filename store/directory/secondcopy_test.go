@@ -48,7 +48,8 @@ func TestSecondCopyAsWritten(t *testing.T) {
 		if err == nil {
 			err = document.EncodeYAML(&got, all)
 		}
-		if fmt.Fprint(&got, err); !strings.Contains(got.String(), want) {
+		fmt.Fprint(&got, err)
+		if !strings.Contains(got.String(), want) {
 			t.Errorf("%s: %s, want %s", text, &got, want)
 		}
 	}

@@ -38,7 +38,8 @@ func parseTemplate(text string) (t template, err error) {
 		if err := mail.CheckDomain(strings.ToLower(rest[at+1:])); err != nil {
 			return t, err
 		}
-		if text, t.tail, t.domain = rest[:at], strings.ToLower(rest[at:]), rest[at+1:]; text == "" {
+		text, t.tail, t.domain = rest[:at], strings.ToLower(rest[at:]), rest[at+1:]
+		if text == "" {
 			text = "%m"
 		}
 	} else if !validType(typ) {

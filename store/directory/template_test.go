@@ -56,7 +56,8 @@ func FuzzTemplate(f *testing.F) {
 			return
 		}
 		c, a := newChecker(nil), p.address(stem, 12)
-		if c.address("", a); len(c.problems) > 0 || !p.made(stem, a) {
+		c.address("", a)
+		if len(c.problems) > 0 || !p.made(stem, a) {
 			t.Errorf("%q gives %q: %v", text, a, c.problems)
 		}
 	})

@@ -461,7 +461,8 @@ func WithPreset(v *directoryv1.VirtualServer) *directoryv1.VirtualServer {
 		v.Tls.Implicit = v.Tls.Implicit || preset == directoryv1.Preset_PRESET_SUBMISSIONS
 	case directoryv1.Preset_PRESET_RELAY:
 		v.Authentication.NoBasic = true
-		if completeRelay(v); RelaysForClients(v) {
+		completeRelay(v)
+		if RelaysForClients(v) {
 			v.Relay.Networks = ClientNetworks(v)
 		}
 		v.Relay.AllExcept, v.Relay.Force = false, false

@@ -53,7 +53,8 @@ func (c *checker) webhook(w *directoryv1.Webhook) {
 			n, maxWebhookSecrets)
 	}
 	for i, file := range w.GetSecretFiles() {
-		if c.secretFile(item("secretFiles", i), file); file == "" {
+		c.secretFile(item("secretFiles", i), file)
+		if file == "" {
 			c.failf(item("secretFiles", i), "is empty; write the path of a file")
 		}
 	}

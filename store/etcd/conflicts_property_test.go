@@ -77,7 +77,8 @@ func (m *model) changed(who string, next settings, revision int64) {
 func (m *model) applyFile(rt *rapid.T) {
 	name := rapid.SampledFrom([]string{"own", "other", "git"}).Draw(rt, "file")
 	file, ask := m.files[name], named(name)
-	if m.commits++; name == "git" { // a new runner each time
+	m.commits++
+	if name == "git" { // a new runner each time
 		ask = fromFile(fmt.Sprint(m.commits), &directoryv1.File{Name: name, Commit: fmt.Sprint(m.commits), CommitUnix: m.commits})
 	}
 	if rapid.Bool().Draw(rt, "adopts") {
@@ -110,7 +111,8 @@ func (m *model) applyFile(rt *rapid.T) {
 		}
 	}
 	slices.Sort(got)
-	if slices.Sort(want); err != nil || !slices.Equal(got, want) || strings.Count(fmt.Sprint(warnings), "takes that back") != len(want) {
+	slices.Sort(want)
+	if err != nil || !slices.Equal(got, want) || strings.Count(fmt.Sprint(warnings), "takes that back") != len(want) {
 		rt.Fatalf("conflicts %q, warnings %v, error %v; want %q", got, warnings, err, want)
 	}
 	m.changed(name, next, revision)

@@ -22,7 +22,8 @@ func besideCutOff(t *testing.T) (d, writer *Directory) {
 	succeeds(t, err)
 	var asked atomic.Bool
 	cutOff := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
-		if asked.Store(true); len(metadata.ValueFromIncomingContext(s.Context(), rpctypes.MetadataRequireLeaderKey)) > 0 {
+		asked.Store(true)
+		if len(metadata.ValueFromIncomingContext(s.Context(), rpctypes.MetadataRequireLeaderKey)) > 0 {
 			return rpctypes.ErrGRPCNoLeader
 		}
 		return rpctypes.ErrGRPCDeadlineExceeded

@@ -78,7 +78,8 @@ func (b *border) hashedIn(r *replica, when string) {
 	succeeds(b.T, err)
 	salt, want := get(b, b.admin, directory.KindServer, "mx").Metadata.Guid, map[directory.Key]*directory.Object{}
 	for _, o := range objs {
-		if revision := o.Metadata.Revision; o.GetRecipient() != nil {
+		revision := o.Metadata.Revision
+		if o.GetRecipient() != nil {
 			o = directory.Hashed(salt, o)
 			o.Metadata.Revision = revision
 		}

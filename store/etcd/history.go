@@ -118,7 +118,8 @@ func (d *Directory) catchUp(ctx context.Context, p *plan, ch directory.Change) e
 			return err
 		}
 		if logged.After == nil || logged.Before == nil && e.GetCommand() != "apply" {
-			if h.Since, h.pristine = revision, logged.After != nil; h.revision > 0 && logged.After == nil {
+			h.Since, h.pristine = revision, logged.After != nil
+			if h.revision > 0 && logged.After == nil {
 				h.Missed(revision)
 			}
 			break

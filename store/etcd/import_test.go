@@ -87,7 +87,8 @@ func TestImportInSteps(t *testing.T) {
 		}
 		d.client.KV = failing{kv, d, revision}
 		_, err = d.Import(t.Context(), staff(40, 100, 1))
-		if d.client.KV = kv; !errors.Is(err, context.Canceled) {
+		d.client.KV = kv
+		if !errors.Is(err, context.Canceled) {
 			break
 		}
 	}

@@ -56,7 +56,8 @@ func TestAnUpgradedFollowerReadsAllAgain(t *testing.T) {
 	for _, partial := range []bool{false, true} {
 		last.Position.Partial = partial
 		requireIs(t, d.Watch(t.Context(), last.Position, func(e directory.Event) error {
-			if last = e; e.End || !e.Snapshot {
+			last = e
+			if e.End || !e.Snapshot {
 				return io.EOF
 			}
 			return nil

@@ -69,13 +69,15 @@ func (d *Directory) FollowTrustRecord(ctx context.Context, fn func(record []byte
 	known := int64(unknown)
 	for pause := time.Duration(0); pace.Sleep(ctx, pause); {
 		value, revision, err := d.lookAtTrustRecord(ctx, clientv3.WithKeysOnly())
-		if pause = pace.Aligned(lookAtTrustRecord); err == nil && revision == known {
+		pause = pace.Aligned(lookAtTrustRecord)
+		if err == nil && revision == known {
 			continue
 		}
 		if err == nil {
 			value, revision, err = d.lookAtTrustRecord(ctx)
 		}
-		if known = revision; err != nil {
+		known = revision
+		if err != nil {
 			known, pause = unknown, lookAgain // another etcd may come up at the same address
 		}
 		if ctx.Err() == nil {

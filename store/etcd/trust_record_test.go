@@ -36,7 +36,8 @@ func TestFollowerOfTheTrustRecordHearsOfAChange(t *testing.T) {
 		switch {
 		case err != nil: // a busy machine
 		case len(record) > 0:
-			if stop(); string(record) != "new" {
+			stop()
+			if string(record) != "new" {
 				t.Errorf("the record is %q", record)
 			}
 		default:

@@ -59,7 +59,8 @@ func TestServerThatDoesNotSignReadsNoDKIMKey(t *testing.T) {
 	events := 0
 	for r := range b.older.Watch(ctx, key, clientv3.WithRev(first), clientv3.WithPrevKV()) {
 		for _, e := range r.Events {
-			if events++; strings.Contains(string(e.Kv.GetValue())+string(e.PrevKv.GetValue()), "PRIVATE KEY") {
+			events++
+			if strings.Contains(string(e.Kv.GetValue())+string(e.PrevKv.GetValue()), "PRIVATE KEY") {
 				t.Errorf("a watch of the history shows the key at revision %d", e.Kv.ModRevision)
 			}
 		}

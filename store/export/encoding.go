@@ -58,7 +58,8 @@ func guess(data []byte) (text []byte, first int) {
 	}
 	n := 0
 	for line := range bytes.Lines(bytes.TrimPrefix(data, []byte("\uFEFF"))) {
-		if n++; utf8.Valid(line) {
+		n++
+		if utf8.Valid(line) {
 			text = append(text, line...)
 			continue
 		}

@@ -146,7 +146,8 @@ func (p *Passwords) find(ctx context.Context, r Realm, name string, then func(_ 
 			p.working.Store(list, at)
 			return then(ctx, c, u, err)
 		}
-		if faults = append(faults, fmt.Errorf("%s: %w", urls[at], err)); RefusesAccount(err) {
+		faults = append(faults, fmt.Errorf("%s: %w", urls[at], err))
+		if RefusesAccount(err) {
 			break
 		}
 		if ctx.Err() != nil { // dead servers have used up the time, so the next sign-in begins behind them

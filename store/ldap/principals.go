@@ -31,7 +31,8 @@ func (u User) Principals() []string {
 // domain is not that user.
 func (p *Passwords) FindPrincipal(ctx context.Context, r Realm, principal string) (found User, err error) {
 	err = p.find(ctx, r, LoginOf(principal), func(_ context.Context, _ *conn, u User, refusal error) error {
-		if found = u; refusal == nil && !u.isPrincipal(principal) {
+		found = u
+		if refusal == nil && !u.isPrincipal(principal) {
 			return errOtherDomain
 		}
 		return refusal

@@ -53,7 +53,8 @@ func agrees(t rapid.TB, r *Reader, s *server, full bool) Result {
 			}
 		}
 	})
-	if slices.Sort(want); !slices.EqualFunc(got, want, strings.EqualFold) {
+	slices.Sort(want)
+	if !slices.EqualFunc(got, want, strings.EqualFold) {
 		t.Fatalf("%d entries: %.500s\nwant %d: %.500s", len(got), fmt.Sprint(got), len(want), fmt.Sprint(want))
 	}
 	return res

@@ -50,7 +50,8 @@ var localPart = lazyregexp.New(`^[^\s.@"(),:;<>\[\]\\]+(\.[^\s.@"(),:;<>\[\]\\]+
 
 // value cleans a value, and makes an address of a user name. It is empty for a name that makes no address.
 func (m *Mapping) value(f field, v string) string {
-	if v = clean(v); m.domain == "" || f != address && f != routingAddress {
+	v = clean(v)
+	if m.domain == "" || f != address && f != routingAddress {
 		return v
 	}
 	if !localPart().MatchString(v) || v == "*" { // * would be a catch-all

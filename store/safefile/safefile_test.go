@@ -69,7 +69,8 @@ func TestMakeFolderStopsAtABrokenDisk(t *testing.T) {
 		order := []string{filepath.Dir(root), root, filepath.Join(root, "a")}
 		var syncs []string
 		d := disk{func(f *os.File) error {
-			if syncs = append(syncs, f.Name()); f.Name() == order[broken] {
+			syncs = append(syncs, f.Name())
+			if f.Name() == order[broken] {
 				return syscall.EIO
 			}
 			return nil
@@ -79,7 +80,8 @@ func TestMakeFolderStopsAtABrokenDisk(t *testing.T) {
 			t.Errorf("%v, synced %q", err, syncs)
 		}
 		syncs = nil
-		if _ = d.makeFolder(path, 0o700); syncs[0] != order[broken] {
+		_ = d.makeFolder(path, 0o700)
+		if syncs[0] != order[broken] {
 			t.Errorf("the second attempt skips %s, which was never synced: %q", order[broken], syncs)
 		}
 	}

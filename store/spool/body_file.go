@@ -173,7 +173,8 @@ func readFrame(f vfs.File, b bodyID, chunk uint32, content []byte) error {
 	if _, err := f.ReadAt(content, at+frameHead); err != nil {
 		return err
 	}
-	if appendFrameHead(want[:0], b, chunk, content); head != want {
+	appendFrameHead(want[:0], b, chunk, content)
+	if head != want {
 		return fmt.Errorf("%w: chunk %d is not what was written", ErrCorrupt, chunk)
 	}
 	return nil

@@ -201,7 +201,8 @@ func TestMergingWaitsForATableThatDoesNotOpen(t *testing.T) {
 		if op.Kind != errorfs.OpOpen || !disk.IsTable(op.Path) {
 			return nil
 		}
-		if bad.CompareAndSwap(nil, &op.Path); *bad.Load() == op.Path {
+		bad.CompareAndSwap(nil, &op.Path)
+		if *bad.Load() == op.Path {
 			met <- struct{}{}
 			<-gate
 			return syscall.EIO

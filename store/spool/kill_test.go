@@ -75,7 +75,8 @@ func TestKilledProcess(t *testing.T) {
 				id[8], id[15] = byte(worker+1), byte(n)
 				b := s.NewBody()
 				_, err := b.Write(textOf(id))
-				switch in := (Incoming{ID: id, Body: b, Envelope: id[:], Recipients: 2}); {
+				in := (Incoming{ID: id, Body: b, Envelope: id[:], Recipients: 2})
+				switch {
 				case err != nil:
 				case worker == 0:
 					err = s.Transfer(Transfer{In: []Incoming{in}})
@@ -202,7 +203,8 @@ func lifeAndDeath(t *testing.T, dir string, life int, early bool, after time.Dur
 	}
 	time.AfterFunc(after, func() { _ = child.Process.Kill() }) // the moment is the point of the test
 	_, err = io.Copy(&said, lines)
-	if wait := child.Wait(); err != nil || complaint.Len() > 0 {
+	wait := child.Wait()
+	if err != nil || complaint.Len() > 0 {
 		t.Fatalf("life %d: %v, %v\n%s", life, err, wait, &complaint)
 	}
 	return said.String()

@@ -143,7 +143,8 @@ func (m *machine) Settle(t *rapid.T) {
 		k := rapid.SampledFrom(keys).Draw(t, "entry")
 		e := Settlement{ID: id, Queue: k.queue, Due: k.due}
 		delete(x.entries, k)
-		if target := rapid.Uint32Range(0, 2).Draw(t, "target"); rapid.Bool().Draw(t, "outcome") {
+		target := rapid.Uint32Range(0, 2).Draw(t, "target")
+		if rapid.Bool().Draw(t, "outcome") {
 			text := fmt.Sprint("outcome ", len(list))
 			e.Outcomes = []OutcomeRecord{{target, []byte(text)}}
 			x.outcomes[target] = text

@@ -19,7 +19,8 @@ const keyNote = "\x00note"
 
 func addNotes(batch *pebble.Batch, notes []Note) (err error) {
 	for _, n := range notes {
-		if key := []byte(keyNote + n.Key); len(n.Value) == 0 {
+		key := []byte(keyNote + n.Key)
+		if len(n.Value) == 0 {
 			err = errors.Join(err, batch.Delete(key, nil))
 		} else {
 			err = errors.Join(err, batch.Set(key, n.Value, nil))

@@ -234,7 +234,8 @@ func (m *history) judgeRepaired(t *rapid.T, h repairRecord, lost map[string]int)
 		}
 		var text bytes.Buffer
 		_, err = r.WriteTo(&text)
-		switch _ = r.Close(); {
+		_ = r.Close()
+		switch {
 		case err != nil && !bodies[id]:
 			t.Fatalf("message %x lost its body: %v", id, err)
 		case err != nil && !errors.Is(err, ErrCorrupt):

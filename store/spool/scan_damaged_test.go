@@ -106,7 +106,8 @@ func listed(t *testing.T, s *Spool, queue string) (all []QueueEntry) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if all = append(all, page...); len(page) < 37 {
+		all = append(all, page...)
+		if len(page) < 37 {
 			return all
 		}
 		at = Position{page[36].Due, page[36].ID}

@@ -35,7 +35,8 @@ func (w *writer) Transfer(t Transfer) error {
 	if err != nil {
 		return err
 	}
-	if err = w.space.admitChange(); size > 0 {
+	err = w.space.admitChange()
+	if size > 0 {
 		err = w.space.admit(size)
 	}
 	if err != nil {

@@ -65,7 +65,8 @@ func TestAnnex(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	open := func(fs vfs.FS, there bool) *Spool {
 		s := opened(t, fs, weighed)
-		if expectEmpty(t, s); s.HasAnnex("copies") != there {
+		expectEmpty(t, s)
+		if s.HasAnnex("copies") != there {
 			t.Errorf("HasAnnex is %v", !there)
 		}
 		annex, err := s.OpenAnnex("copies", there)

@@ -111,7 +111,8 @@ func (c *cleaner) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err er
 			if len(rest) == 1 && !atEOF {
 				return nDst, nSrc, transform.ErrShortSrc
 			}
-			if nSrc++; len(rest) == 1 || rest[1] != '\n' {
+			nSrc++
+			if len(rest) == 1 || rest[1] != '\n' {
 				dst[nDst] = '\n'
 				nDst, c.line, c.start = nDst+1, c.line+1, true
 			}
@@ -119,7 +120,8 @@ func (c *cleaner) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err er
 		}
 		n := len(rest)
 		if i := bytes.IndexAny(rest, "\r\n"); i >= 0 {
-			if n = i; rest[i] == '\n' {
+			n = i
+			if rest[i] == '\n' {
 				n++
 			}
 		}

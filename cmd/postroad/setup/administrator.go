@@ -51,7 +51,8 @@ func (f *founder) openAsAdministrator(ctx context.Context, a Answers) (store, er
 // keepContext renews the administrator's certificate until ctx ends. Nobody would think of that in a container.
 func (f *founder) keepContext(ctx context.Context, a Answers) {
 	pace.NowAndEvery(ctx, time.Hour, func() {
-		if _, err := renewContext(a, time.Now()); f.follows() { // without a file, the context may have been moved on purpose
+		_, err := renewContext(a, time.Now())
+		if f.follows() { // without a file, the context may have been moved on purpose
 			f.noteUnapplied("The next change of "+f.File, err, "Put the context and the CA's folder back, or import a renewed context with `postroadctl context import`.")
 		}
 	})

@@ -283,7 +283,8 @@ func TestObjectsLeaveTheFile(t *testing.T) {
 	next := newContainer(t)
 	putFile(t, next.File, rule)
 	next.File, next.Foreground = "", true
-	if noError(t, newFounder(next).chooseFile(saved)); next.follows() {
+	noError(t, newFounder(next).chooseFile(saved))
+	if next.follows() {
 		t.Errorf("a container without the flag follows %s again", next.File)
 	}
 

@@ -59,7 +59,8 @@ func (f *follower) adopt(ctx context.Context) {
 		if errors.Is(err, errNoContext) {
 			cure = "Put the context back, and restart the container. With --file " + NoFile + ", you can take the context away again afterwards."
 		}
-		if h.noteUnapplied("--file", err, cure); err != nil {
+		h.noteUnapplied("--file", err, cure)
+		if err != nil {
 			return
 		}
 	}
@@ -92,7 +93,8 @@ func (f *follower) watch(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if due = (time.Time{}); err != nil {
+		due = (time.Time{})
+		if err != nil {
 			due = time.Now().Add(retryEvery)
 		}
 		f.host.noteUnapplied(path, err, fmt.Sprintf("Correct the file, which is then applied by itself. To run without a file, start with --file %s.", NoFile))

@@ -153,7 +153,8 @@ func (r *rootReplacement) moveToNewRoot(ctx context.Context, d *etcd.Directory, 
 	}
 	for _, o := range servers {
 		name, s := o.GetMetadata().GetName(), o.GetServer()
-		if addresses[name] = directory.AdminAddress(s); name == r.node.Name.Name && (s.GetPerimeter() || s.GetHashedRecipients()) {
+		addresses[name] = directory.AdminAddress(s)
+		if name == r.node.Name.Name && (s.GetPerimeter() || s.GetHashedRecipients()) {
 			return fmt.Errorf("%s is in the perimeter, and must not hold the organisation's keys; choose a host inside", name)
 		}
 	}

@@ -44,7 +44,8 @@ func (f findings) lostHosts(steps []step) (advice []string) {
 	if len(f.lost) > 0 {
 		lines := "Replace each lost host. Run 'node add', then on the new host the line that it prints, and then 'node replace':"
 		for _, name := range f.lost {
-			if lines += "\n    postroadctl node add " + name; f.isVoter(name) {
+			lines += "\n    postroadctl node add " + name
+			if f.isVoter(name) {
 				lines += " --etcd"
 			}
 			lines += "\n    postroadctl node replace " + name
@@ -81,7 +82,8 @@ func (f findings) waysOut(c *directory.Configuration) (advice []string) {
 		var all, alive []string
 		for _, s := range c.Servers() {
 			if s.Spec.GetRoutingGroup() == group {
-				if all = append(all, s.Name); !slices.Contains(f.lost, s.Name) {
+				all = append(all, s.Name)
+				if !slices.Contains(f.lost, s.Name) {
 					alive = append(alive, s.Name)
 				}
 			}

@@ -86,7 +86,8 @@ func (r *rescue) takePlace(ctx context.Context) error {
 	case exposed(s):
 		return fmt.Errorf("%s is in the perimeter, where the certificate authority and etcd must not be; use a server inside", s.Name)
 	}
-	if r.server = s.Name; !r.fresh && !r.interrupted {
+	r.server = s.Name
+	if !r.fresh && !r.interrupted {
 		return nil
 	}
 	if r.Address != "" {

@@ -109,7 +109,8 @@ func aheadOf(at directory.Position, found map[string]*survivor) (ahead string) {
 func gatherWithdrawals(record trust.Record, found map[string]*survivor, root trust.KeyID, now time.Time) (_ trust.Record, leftOut []string) {
 	var doubtful []trust.Withdrawal
 	for _, s := range found {
-		if known := believable(s.withdrawals, root, now); s.exposed {
+		known := believable(s.withdrawals, root, now)
+		if s.exposed {
 			doubtful = append(doubtful, known...)
 		} else {
 			record, _ = record.Merge(trust.Record{Withdrawn: known})

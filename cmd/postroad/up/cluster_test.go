@@ -50,7 +50,8 @@ func TestNodesBootInTurns(t *testing.T) {
 			most = max(most, started-ready)
 			return nil
 		}, func(i int) error {
-			if ready++; i == tc.failing {
+			ready++
+			if i == tc.failing {
 				return errors.New("not ready")
 			}
 			return nil

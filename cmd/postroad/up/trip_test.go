@@ -38,7 +38,8 @@ func TestTrip(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", b.String(), want)
 	}
 	b.Reset()
-	if printTrip(&b, nil); b.Len() != 0 {
+	printTrip(&b, nil)
+	if b.Len() != 0 {
 		t.Errorf("no events print %q", b.String())
 	}
 }
@@ -49,7 +50,8 @@ func TestUndelivered(t *testing.T) {
 	if got := undelivered(trip(), l); !slices.Equal(got, []mailbox{oda}) || arrived(trip(), l) {
 		t.Errorf("undelivered %v, want oda, to whom the letter was only sent on", got)
 	}
-	if l.expected = []mailbox{olav}; !arrived(trip(), l) {
+	l.expected = []mailbox{olav}
+	if !arrived(trip(), l) {
 		t.Error("olav's copy has arrived")
 	}
 }

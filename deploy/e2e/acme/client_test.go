@@ -34,7 +34,8 @@ func presents(t *testing.T, c *harness.Cluster, node, name string) {
 		fmt.Sprintf(`{kind: SMTPConnector, name: out, spec: {routingGroup: oslo, localBridgeheads: [%s],
   addressSpaces: [example.net], smartHosts: ["[127.0.0.1]:%d"], implicitTls: true, clientCertificate: {acmeName: %s}}}`, node, l.Addr().(*net.TCPAddr).Port, name))).OK(t)
 	harness.Eventually(t, 30*time.Second, func() error {
-		if r := c.Ctl("doctor", "--check", "smart-host"); len(shown) == 0 {
+		r := c.Ctl("doctor", "--check", "smart-host")
+		if len(shown) == 0 {
 			return fmt.Errorf("the node has not connected: %s", r.Stdout)
 		}
 		return nil

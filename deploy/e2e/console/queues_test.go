@@ -22,7 +22,8 @@ func reloadUntil(t *testing.T, tab *harness.Tab, address, text string) {
 	harness.Eventually(t, time.Minute, func() error {
 		var shown bool
 		tab.Open(address)
-		if tab.Eval("document.body.innerText.includes(`"+text+"`)", &shown); !shown {
+		tab.Eval("document.body.innerText.includes(`"+text+"`)", &shown)
+		if !shown {
 			return fmt.Errorf("%s does not show %q", address, text)
 		}
 		return nil

@@ -65,7 +65,8 @@ func news(channel *harness.Notices) []harness.Notice {
 // standing returns the notices whose end has not been told.
 func standing(all []harness.Notice) (open []harness.Notice) {
 	for _, n := range all {
-		if open = slices.DeleteFunc(open, func(o harness.Notice) bool { return n.Ended && o.Code == n.Code && o.Object == n.Object }); !n.Ended {
+		open = slices.DeleteFunc(open, func(o harness.Notice) bool { return n.Ended && o.Code == n.Code && o.Object == n.Object })
+		if !n.Ended {
 			open = append(open, n)
 		}
 	}

@@ -105,7 +105,8 @@ func (c *Clients) Account(t testing.TB, mailboxes map[string][]string, track fun
 			}
 		}
 	}
-	if slices.Sort(missing); len(missing) > 0 {
+	slices.Sort(missing)
+	if len(missing) > 0 {
 		t.Errorf("%d acknowledged copies are in no mailbox, the first: %s\n%s", len(missing), missing[0], track(strings.Fields(missing[0])[0]))
 	}
 	t.Logf("%d of %d messages were acknowledged; the mailboxes have %d copies", len(c.Acknowledged()), len(c.sent), len(copies))
@@ -122,7 +123,8 @@ func (c *Clients) Repeated(t testing.TB, folders []string, faults []Fault) (repe
 		}
 		origins[e.MessageID] = e.Origin
 		for _, r := range e.Recipients {
-			if key := [2]string{e.MessageID, r}; e.Event == "DELIVER" {
+			key := [2]string{e.MessageID, r}
+			if e.Event == "DELIVER" {
 				deliveries[key] = append(deliveries[key], time.UnixMicro(e.At))
 			}
 		}

@@ -76,7 +76,8 @@ func UpAgain(t testing.TB, data string, flags ...string) *Cluster {
 	cmd := exec.Command(Binary(t, "postroad"), append([]string{"up", "--quiet", "--data", data}, flags...)...)
 	c := &Cluster{t: t, Data: data, up: StartOn(t, nil, log, cmd)}
 	t.Cleanup(func() {
-		if c.Stop(); t.Failed() && first {
+		c.Stop()
+		if t.Failed() && first {
 			for _, l := range must(filepath.Glob(filepath.Join(data, "log", "*.log"))) {
 				text := File(l)()
 				t.Logf("%s ends:\n%s", filepath.Base(l), text[max(0, len(text)-6000):])

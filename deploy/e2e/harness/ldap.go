@@ -76,7 +76,8 @@ func (d *LDAP) begin(program string, args ...string) *exec.Cmd {
 			_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 			_ = cmd.Wait()
 		}
-		if b, _ := os.ReadFile(out.Name()); d.t.Failed() && !cmd.ProcessState.Success() {
+		b, _ := os.ReadFile(out.Name())
+		if d.t.Failed() && !cmd.ProcessState.Success() {
 			d.t.Logf("%s printed:\n%s", program, b[max(0, len(b)-3000):])
 		}
 	})

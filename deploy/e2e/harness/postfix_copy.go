@@ -66,7 +66,8 @@ func (p *Postfix) moveServices() map[int]string {
 			master += line
 			continue
 		}
-		if f[4] = "n"; f[1] == "inet" {
+		f[4] = "n"
+		if f[1] == "inet" {
 			port := must(strconv.Atoi(strings.Replace(strings.TrimPrefix(f[0], "127.0.0.1:"), "smtp", "25", 1)))
 			p.Port = Ports(p.t, 1)
 			f[0], moved[port] = p.Address(), p.Address()

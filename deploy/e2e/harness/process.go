@@ -46,7 +46,8 @@ func StartOn(t testing.TB, host *wan.Host, log string, cmd *exec.Cmd) *Process {
 	p := &Process{PID: cmd.Process.Pid, Log: log, t: t, cmd: cmd, done: make(chan struct{})}
 	go func() { _ = cmd.Wait(); close(p.done) }()
 	t.Cleanup(func() {
-		if p.Kill(); t.Failed() {
+		p.Kill()
+		if t.Failed() {
 			text := p.Output()
 			t.Logf("%v ends:\n%s", cmd.Args[:min(len(cmd.Args), 4)], text[min(len(text), max(int(earlier), len(text)-3000)):])
 		}

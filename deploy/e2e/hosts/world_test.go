@@ -204,7 +204,8 @@ func (w *world) load(from *wan.Host, organization, etcd string) {
 	args := append([]string{"import", "--file", w.path("atlas.yaml"), "--organization", organization, "--etcd", etcd}, w.identity("ada")...)
 	harness.Eventually(w.t, time.Minute, func() error {
 		p := w.process(from, args...)
-		if p.start(); p.ExitCode() != 0 {
+		p.start()
+		if p.ExitCode() != 0 {
 			return errors.New(p.Output())
 		}
 		return nil

@@ -34,7 +34,8 @@ func measure(b *testing.B, people int) {
 		const runs = `postroad_source_runs_total{result="ok",source="corp"}`
 		before, tick := w.metric("first", runs), time.Tick(500*time.Millisecond) // asking costs what is measured
 		harness.Eventually(b, 5*time.Minute, func() error {
-			if <-tick; w.metric("first", runs) == before {
+			<-tick
+			if w.metric("first", runs) == before {
 				return fmt.Errorf("no run after the first %v", before)
 			}
 			return nil

@@ -114,7 +114,8 @@ func unitTest(story string, minute int, query string, has bool) object {
 		}
 		name, values, _ := strings.Cut(s, " ")
 		labels := ""
-		if open, end := strings.Index(s, "{"), strings.Index(s, "}"); open >= 0 {
+		open, end := strings.Index(s, "{"), strings.Index(s, "}")
+		if open >= 0 {
 			name, labels, values = s[:open], s[open+1:end], s[end+2:]
 		}
 		series = append(series, object{"series": fmt.Sprintf(`%s{job="postroad",instance="a:9691",%s}`, name, labels), "values": values})

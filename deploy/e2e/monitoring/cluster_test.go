@@ -91,7 +91,8 @@ func TestWatchingACluster(t *testing.T) {
 		t.Helper()
 		harness.Eventually(t, time.Minute, func() error {
 			got, code := top(t, c, args...)
-			if slices.Sort(got); code != 0 || !slices.Equal(got, want) {
+			slices.Sort(got)
+			if code != 0 || !slices.Equal(got, want) {
 				return fmt.Errorf("exit code %d:\n%s\nwant:\n%s", code, strings.Join(got, "\n"), strings.Join(want, "\n"))
 			}
 			return nil

@@ -109,7 +109,8 @@ func signatures(message []byte) (verdicts []string) {
 		return []string{err.Error()}
 	}
 	for _, v := range all {
-		if verdicts = append(verdicts, "valid"); v.Err != nil {
+		verdicts = append(verdicts, "valid")
+		if v.Err != nil {
 			verdicts[len(verdicts)-1] = v.Err.Error()
 		}
 	}

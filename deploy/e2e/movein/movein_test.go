@@ -115,7 +115,8 @@ func start(t *testing.T, files map[string]string, exitCode int, startPeers func(
 			t.Logf("the source:\n%s\nthe result:\n%s", files["main.cf"], converted.Stdout)
 		}
 	})
-	if p.file = converted.Stdout; converted.Code != exitCode {
+	p.file = converted.Stdout
+	if converted.Code != exitCode {
 		t.Fatalf("convert ended with %d, not %d:\n%s", converted.Code, exitCode, converted.Stderr)
 	}
 	startUnits(t)
@@ -235,7 +236,8 @@ func (p *pair) settled() error {
 		return fmt.Errorf("Postroad has not collected %q", files)
 	}
 	var queued struct{ Messages []json.RawMessage }
-	if p.decode(harness.Ctl(p, "", "queue", "messages", "-o", "json"), &queued); len(queued.Messages) != len(reasons)+held {
+	p.decode(harness.Ctl(p, "", "queue", "messages", "-o", "json"), &queued)
+	if len(queued.Messages) != len(reasons)+held {
 		return fmt.Errorf("these messages are in Postroad's queue: %s", queued.Messages)
 	}
 	return harness.Contains(harness.Ctl(p, "", "queue", "list", "-o", "json").Stdout, reasons...)

@@ -103,7 +103,8 @@ func (p probe) commands(c *textproto.Conn) (seen string) {
 	for command := range strings.SplitSeq(p.options["talk"], ";") {
 		_ = c.PrintfLine("%s", strings.ReplaceAll(command, " + ", "\r\n")) // the reply shows a connection that has ended
 		code, text, _ := c.ReadResponse(0)
-		if all += text; strings.HasPrefix(command, "VRFY") || strings.HasPrefix(command, "ETRN") {
+		all += text
+		if strings.HasPrefix(command, "VRFY") || strings.HasPrefix(command, "ETRN") {
 			seen += fmt.Sprint(" done=", code == 250)
 		} else {
 			seen += fmt.Sprint(" ", code/100)

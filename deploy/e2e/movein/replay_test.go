@@ -30,7 +30,8 @@ func (p *pair) replay(organization string) (r report) {
 		harness.WriteFile(p, name, text)
 	}
 	result := harness.Ctl(p, "", "replay", "--cluster", "--dns", "-o", "json", "-f", file, log)
-	if p.decode(result, &r); result.Code != min(len(r.Differences), 1) {
+	p.decode(result, &r)
+	if result.Code != min(len(r.Differences), 1) {
 		p.Errorf("replay ended with %d for %d differences: %s", result.Code, len(r.Differences), result.Stderr)
 	}
 	r.Differences = slices.DeleteFunc(r.Differences, func(d difference) bool {

@@ -44,7 +44,8 @@ func accepts(t *testing.T, server, from string, commands ...string) bool {
 			t.Fatalf("%s before %s: %d, %v", server, command, code, err)
 		}
 		text.PrintfLine("%s", command)
-		if code, _, err = text.ReadResponse(0); command == "STARTTLS" {
+		code, _, err = text.ReadResponse(0)
+		if command == "STARTTLS" {
 			text = textproto.NewConn(tls.Client(conn, &tls.Config{InsecureSkipVerify: true}))
 		}
 	}

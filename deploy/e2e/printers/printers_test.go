@@ -133,7 +133,8 @@ func TestGuide(t *testing.T) {
 			}
 			for _, line := range commands {
 				line = strings.NewReplacer("CONNECTOR\n", own.yaml, "RULE\n", rule).Replace(line)
-				if r := s.run(t, line).OK(t); strings.HasPrefix(line, "postroadctl doctor") {
+				r := s.run(t, line).OK(t)
+				if strings.HasPrefix(line, "postroadctl doctor") {
 					// Other warnings, such as those of a full disk, depend on the machine.
 					if needless := regexp.MustCompile(`WARN +(internal-certificate|dkim|spf|smart-host|rewriting|connector)`); needless.MatchString(r.Stdout) {
 						t.Errorf("doctor warns of the guide's own setup:\n%s", r.Stdout)

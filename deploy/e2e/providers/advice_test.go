@@ -23,7 +23,8 @@ func TestPlainSMTPOnPort465(t *testing.T) {
 
 	c.Apply(connector(host + ", tls: none")).OK(t)
 	harness.Eventually(t, patience, func() error {
-		if c.Ctl("queue", "retry"); len(postfix.Known()) != 1 {
+		c.Ctl("queue", "retry")
+		if len(postfix.Known()) != 1 {
 			return fmt.Errorf("the mail has not arrived:\n%s", c.Ctl("queue", "list").Stdout)
 		}
 		return nil

@@ -203,7 +203,8 @@ func (s *site) diagnosis(want ...string) {
 				got = append(got, f.Code+" "+f.Object)
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			return fmt.Errorf("doctor finds %q, want %q", got, want)
 		}
 		return nil

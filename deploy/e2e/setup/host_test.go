@@ -88,7 +88,8 @@ func (h *host) files() map[string]string {
 	h.t.Helper()
 	all := map[string]string{}
 	harness.Must(h.t, filepath.WalkDir(h.path("/etc/postroad"), func(path string, d os.DirEntry, err error) error {
-		if path = strings.TrimPrefix(path, h.root); err == nil && !d.IsDir() {
+		path = strings.TrimPrefix(path, h.root)
+		if err == nil && !d.IsDir() {
 			all[path] = h.read(path)
 		}
 		return err

@@ -29,7 +29,8 @@ func TestThreeSites(t *testing.T) {
 	lines, running := map[string]string{}, map[string]*process{}
 	commands := 0
 	for _, line := range guide(t) {
-		switch words := strings.Fields(line); {
+		words := strings.Fields(line)
+		switch {
 		case line == "sudo postroad join TOKEN": // counted where `node add` prints it
 			for _, name := range names[1:] {
 				running[name] = hosts[name].start(lines[name])

@@ -270,7 +270,8 @@ func TestForgedMailIsNotVouchedFor(t *testing.T) {
 		harness.Must(t, err)
 		client := smtp.NewClient(conn)
 		err = client.SendMail(m.sender, []string{"away@example.test"}, strings.NewReader(m.fields+harness.Letter(m.from, "away@example.test", id, "pay")))
-		if client.Close(); err != nil {
+		client.Close()
+		if err != nil {
 			t.Fatal(err)
 		}
 		got := partner.WaitMail(time.Minute, "mx", "pat@partner.test", id)

@@ -168,7 +168,8 @@ func (w *world) hears(t *testing.T, messageID string, want ...string) (id string
 			}
 			got = append(got, harness.OneLine(strings.Join(words, " ")))
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			return fmt.Errorf("%s:\n got %q\nwant %q", messageID, got, want)
 		}
 		return nil

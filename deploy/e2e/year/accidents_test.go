@@ -118,7 +118,8 @@ var accidents = []action{
 		},
 		begin: func(m *model, args ...string) work {
 			f := &fault{hits: append(whole(args[0]), "dns"), causes: pairs([]string{"mail-lost", "issuer-broken"}, args[0]), hidden: true}
-			if m.add(f); m.rotated {
+			m.add(f)
+			if m.rotated {
 				f.hits, f.causes = append(f.hits, m.issuer, "etcd"), pairs([]string{"mail-lost", "node-silent", "etcd-member-down"}, args[0])
 				f.repair = func(w *world) { w.destroy(w.hosts[args[0]]); w.replace(args[0]) }
 			}
@@ -203,7 +204,8 @@ func (m *model) harmLines(f *fault, path wan.Path, site string, others ...string
 	m.add(f)
 	return func(w *world) {
 		over = w.record.disturb()
-		if w.setLines(path, site, others...); path.Cut { // A cut line breaks transfers only once.
+		w.setLines(path, site, others...)
+		if path.Cut { // A cut line breaks transfers only once.
 			over()
 		}
 	}

@@ -90,7 +90,8 @@ func (w *world) mend(faults []*fault) {
 	left, pasted := slices.Clone(faults), map[string]bool{}
 	repair := func(some []*fault) {
 		for _, f := range some {
-			if left = where(left, func(other *fault) bool { return other != f }); f.repair != nil {
+			left = where(left, func(other *fault) bool { return other != f })
+			if f.repair != nil {
 				f.repair(w)
 			}
 		}

@@ -33,7 +33,8 @@ func (w *world) checkPromises() {
 
 // checkEnd waits for the last mail, and fails if a kind of message was tried 30 times and never accepted.
 func (w *world) checkEnd() {
-	if w.stopTraffic(); w.calm() {
+	w.stopTraffic()
+	if w.calm() {
 		w.checkMail()
 		w.ctl("node ledger")
 	}
@@ -176,7 +177,8 @@ func (w *world) checkRoute() {
 // trace waits for a message, and returns the nodes that it has passed.
 func (w *world) trace(l *letter) (nodes []string) {
 	w.eventually(func() error {
-		if w.collect(); w.record.header(l) == "" {
+		w.collect()
+		if w.record.header(l) == "" {
 			return fmt.Errorf("%s does not get from %s to %s, although a path works", l.id, l.entry, l.to)
 		}
 		return nil

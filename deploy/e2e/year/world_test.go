@@ -204,7 +204,8 @@ func (w *world) feed(stdin, command string) (output string) {
 	w.t.Helper()
 	w.eventually(func() error {
 		r := w.try(stdin, command)
-		if output = r.Stdout; r.Code != 0 && (r.Code != someNodesSilent || w.calm()) {
+		output = r.Stdout
+		if r.Code != 0 && (r.Code != someNodesSilent || w.calm()) {
 			w.note("repeating %s: %s", command, harness.OneLine(r.Stderr))
 			return fmt.Errorf("%s: %w", command, r.Err())
 		}

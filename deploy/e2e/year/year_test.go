@@ -87,7 +87,8 @@ func together[T any](t *testing.T, values []T, f func(T)) {
 	for _, v := range values {
 		all.Go(func() { f(v) })
 	}
-	if all.Wait(); t.Failed() {
+	all.Wait()
+	if t.Failed() {
 		t.FailNow()
 	}
 }

@@ -150,11 +150,13 @@ func (c *conversion) scope(inside func(own string) filter.Expr) func(string, []s
 	return func(_ string, values []string) (filter.Expr, error) {
 		var own []string
 		for _, p := range c.inside {
-			if own = append(own, regexp.QuoteMeta(p.domain)); p.subdomains {
+			own = append(own, regexp.QuoteMeta(p.domain))
+			if p.subdomains {
 				own[len(own)-1] = `(.+\.)?` + own[len(own)-1]
 			}
 		}
-		switch e := inside("@" + alternatives(own) + "$"); {
+		e := inside("@" + alternatives(own) + "$")
+		switch {
 		case len(own) == 0:
 			return nil, errors.New("the accepted domains are needed, and the files have none")
 		case values[0] == "InOrganization":

@@ -86,7 +86,8 @@ func (c *conversion) acceptedDomains() error {
 	relays := map[string]*directoryv1.SMTPConnector{} // by the name of the connector that they copy
 	for _, o := range c.objects[acceptedDomain] {
 		p, external := parseDomain(o.text("DomainName")), o.is("DomainType", "ExternalRelay")
-		if p.subdomains = o.is("MatchSubDomains", "true") || p.subdomains; !p.valid() {
+		p.subdomains = o.is("MatchSubDomains", "true") || p.subdomains
+		if !p.valid() {
 			o.fail("DomainName", "a domain")
 			return o.err
 		}

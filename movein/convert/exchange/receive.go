@@ -143,7 +143,8 @@ func (c *conversion) dialogue(o *object, v *directoryv1.VirtualServer, name stri
 	read := []string{"RequireEHLODomain", "BareLinefeedRejectionEnabled"}
 	for _, e := range [][2]string{{"PipeliningEnabled", "PIPELINING"}, {"DeliveryStatusNotificationEnabled", "DSN"}, {"EightBitMimeEnabled", "8BITMIME"},
 		{"ChunkingEnabled", "CHUNKING"}, {"BinaryMimeEnabled", "BINARYMIME"}, {"SmtpUtf8Enabled", "SMTPUTF8"}} {
-		if read = append(read, e[0]); o.is(e[0], "false") {
+		read = append(read, e[0])
+		if o.is(e[0], "false") {
 			p.Without = append(p.Without, e[1])
 		}
 	}

@@ -77,7 +77,8 @@ func (c *conversion) transportRule(o *object, now time.Time) (*directoryv1.MailR
 	if err != nil {
 		return nil, err
 	}
-	if rule.Match = m.text(); rule.Action != directoryv1.MailRuleAction_MAIL_RULE_ACTION_REWRITE {
+	rule.Match = m.text()
+	if rule.Action != directoryv1.MailRuleAction_MAIL_RULE_ACTION_REWRITE {
 		rule.Match = cmp.Or(rule.Match, "recipient ~ *")
 		o.list("StopRuleProcessing") // the first such rule that matches is the only one anyway
 	} else if m.perRecipient {

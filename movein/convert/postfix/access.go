@@ -173,7 +173,8 @@ func (r *restrictionReader) result(e *entry, s step) bool {
 	case isOK(e.value):
 		r.add(s, permit)
 	case isVerdict:
-		if r.refuse(s, always, v); v.action != actionRefuse && s.when != always && r.changesOnArrival(s.key) {
+		r.refuse(s, always, v)
+		if v.action != actionRefuse && s.when != always && r.changesOnArrival(s.key) {
 			r.skip(e, "The rule sees addresses after aliases and rewriting, so it misses the mail whose address they change.",
 				"Write the new address into match of the rule.")
 		}
@@ -219,7 +220,8 @@ func (c *converter) changesOnArrival(k accessKey) bool {
 func (r *restrictionReader) addressAccess(field filter.Field, t *table, base step) (passed []step) {
 	for _, k := range r.keys(field, t) {
 		s := base
-		if s.when = and(base.when, k.when); base.when == always {
+		s.when = and(base.when, k.when)
+		if base.when == always {
 			s.key = k.key
 		} else {
 			s.key = accessKey{}

@@ -234,7 +234,8 @@ func (d *checkDraft) absorb(next checkDraft) bool {
 		return true
 	}
 	same := proto.CloneOf(next.spec)
-	if same.Refuse = d.spec.Refuse; d.when != next.when || len(d.spec.Refuse) == 0 || len(next.spec.Refuse) == 0 || !proto.Equal(d.spec, same) {
+	same.Refuse = d.spec.Refuse
+	if d.when != next.when || len(d.spec.Refuse) == 0 || len(next.spec.Refuse) == 0 || !proto.Equal(d.spec, same) {
 		return false
 	}
 	if !slices.Contains(d.spec.Refuse, next.spec.Refuse[0]) {

@@ -45,7 +45,8 @@ func join(joiner string, neutral, decisive condition, parts []condition) conditi
 		if seen[p] {
 			continue
 		}
-		if only, seen[p] = p, true; p.joiner != "" && p.joiner != joiner {
+		only, seen[p] = p, true
+		if p.joiner != "" && p.joiner != joiner {
 			p.text = "(" + p.text + ")"
 		}
 		texts = append(texts, p.text)
@@ -75,7 +76,8 @@ func not(c condition) condition {
 func matching(f filter.Field, e *entry) condition {
 	var parts []condition
 	for _, p := range append(slices.Clip(e.within), e.pattern) {
-		switch c := compare(f, filter.Regexp, p.text); {
+		c := compare(f, filter.Regexp, p.text)
+		switch {
 		case p.negated:
 			parts = append(parts, not(c))
 		case !p.matchesAll() || !p.re.MatchString("<>"):

@@ -17,7 +17,8 @@ func (r *routes) mxPort() string {
 	ports := map[string]bool{}
 	for _, route := range r.list {
 		for host := range strings.SplitSeq(route.hosts, " ") {
-			if _, port, _ := strings.Cut(host, ":"); !strings.HasPrefix(host, "[") && route.lmtp == "" {
+			_, port, _ := strings.Cut(host, ":")
+			if !strings.HasPrefix(host, "[") && route.lmtp == "" {
 				ports[port] = true
 			}
 		}
@@ -46,7 +47,8 @@ func (r *routes) addConnector(route *route, mxPort string) {
 		bare, port, _ := strings.Cut(host, ":")
 		switch {
 		case strings.HasPrefix(host, "["):
-			if bare, _, _ = strings.Cut(host[1:], "]"); mxPort != "" && strings.HasSuffix(host, "]") {
+			bare, _, _ = strings.Cut(host[1:], "]")
+			if mxPort != "" && strings.HasSuffix(host, "]") {
 				host += ":25"
 			}
 		case mxPort != "":
@@ -59,7 +61,8 @@ func (r *routes) addConnector(route *route, mxPort string) {
 				"Postfix looked this name up as an MX record. With a port of its own, Postroad connects to the host of that name.",
 				"Nothing changes if `dig MX "+bare+"` shows no record. Otherwise list its hosts in smartHosts.")
 		}
-		if spec.SmartHosts = append(spec.SmartHosts, host); i == 0 {
+		spec.SmartHosts = append(spec.SmartHosts, host)
+		if i == 0 {
 			name = bare
 		}
 	}

@@ -79,10 +79,12 @@ func (r *restrictionReader) convertListReply(argument string, k *directoryv1.Che
 	if code < 400 || code > 599 { // as Postfix does
 		code = 450
 	}
-	if k.Code = int32(code); code == 554 {
+	k.Code = int32(code)
+	if code == 554 {
 		k.Code = 0
 	}
-	if k.Reply = cmp.Or(reason(strings.Map(printable, text)), "Service unavailable"); err != nil || !complete {
+	k.Reply = cmp.Or(reason(strings.Map(printable, text)), "Service unavailable")
+	if err != nil || !complete {
 		r.notPossible(name, "A reply uses a $name that Postroad does not have, so that part of its text is missing.", "Edit reply of the check.")
 	} else {
 		r.converted(name, "code and reply of the checks, without the list's own TXT record")

@@ -87,7 +87,8 @@ func (c *converter) readDomains(name string, of class) {
 			return
 		}
 		cs.patterns = append(cs.patterns, pattern)
-		if cs.class[pattern] = of; excluded {
+		cs.class[pattern] = of
+		if excluded {
 			cs.class[pattern] = foreign
 		}
 	}
@@ -105,7 +106,8 @@ func (c *converter) readDomains(name string, of class) {
 			case !isDomain(domain):
 				c.NotNeeded(c.main.label(name)+", "+domain, "Postfix matches no domain with this entry.")
 			default:
-				if add(domain, it.excluded); children && !c.isHostName(domain) { // an old default puts those names here
+				add(domain, it.excluded)
+				if children && !c.isHostName(domain) { // an old default puts those names here
 					add("*."+domain, it.excluded)
 				}
 			}

@@ -68,7 +68,8 @@ func TestWhatInitHasLeft(t *testing.T) {
 		must(t, err)
 		r, err := Convert(folderOf(t, usual+c.source+"\n"), convert.Target{Existing: existing, Server: "new"})
 		must(t, err)
-		if must(t, r.Finish()); !strings.Contains(r.File(), c.want) {
+		must(t, r.Finish())
+		if !strings.Contains(r.File(), c.want) {
 			t.Errorf("%s: the file lacks %q:\n%s", c.name, c.want, r.File())
 		}
 	}

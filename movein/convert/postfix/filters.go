@@ -39,7 +39,8 @@ func (c *converter) findFilters() {
 			i, c.filters, found.mail = len(c.filters), append(c.filters, &found), never
 		}
 		f := c.filters[i]
-		if f.mail = or(f.mail, e.mail); !slices.Contains(f.settings, e.label("content_filter")) {
+		f.mail = or(f.mail, e.mail)
+		if !slices.Contains(f.settings, e.label("content_filter")) {
 			f.settings = append(f.settings, e.label("content_filter"))
 		}
 	}
@@ -48,7 +49,8 @@ func (c *converter) findFilters() {
 		kind, into = directoryv1.Scanner_SCANNER_INBOUND, into+"; that mail may be a stranger's, so Postroad's own DKIM keys do not sign it"
 	}
 	for _, f := range c.filters {
-		if server := c.ServerSpec(); f.user != "" {
+		server := c.ServerSpec()
+		if f.user != "" {
 			server.LocalSenders = append(slices.DeleteFunc(server.LocalSenders, func(s *directoryv1.LocalSender) bool { return s.User == f.user }),
 				&directoryv1.LocalSender{User: f.user, SendAs: []string{"*"}, Scanner: kind})
 		}
@@ -115,7 +117,8 @@ func (e entrance) filter() (f contentFilter) {
 		return f
 	}
 	t, lacks := s.pipe(cmp.Or(next, e.main.get("default_filter_nexthop")), true)
-	if f.user, _, _ = strings.Cut(t.User, ":"); lacks != "" {
+	f.user, _, _ = strings.Cut(t.User, ":")
+	if lacks != "" {
 		e.reportPipe(s, lacks)
 		e.notPossible("content_filter", "Its pipe is not converted, so this filter sees no mail.", "Change the pipe, or use the filter's milter.")
 	} else if f.user == "nobody" {

@@ -57,7 +57,8 @@ func (c *headerChecks) convertLine(e *entry, h headerCheck, action string) bool 
 			"Write a rewrite rule with the stage departure, whose pattern names the client's address.")
 	case removes:
 		edit := &directoryv1.HeaderEdit{Remove: filter.AnyField, Pattern: h.pattern}
-		if c.addEdits(always, edit); c.stage == arrival && h.mayMatch("Received") {
+		c.addEdits(always, edit)
+		if c.stage == arrival && h.mayMatch("Received") {
 			c.traces = append(c.traces, edit)
 		}
 		return true

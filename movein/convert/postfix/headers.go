@@ -49,7 +49,8 @@ func parseHeaderCheck(e *entry) (h headerCheck, ok bool) {
 		return h, false
 	}
 	h.blank = value == m[5] && value[0] == '('
-	if h.pattern = m[1] + "^" + value; strings.HasPrefix(value, ".*") && !strings.Contains(value, "(") {
+	h.pattern = m[1] + "^" + value
+	if strings.HasPrefix(value, ".*") && !strings.Contains(value, "(") {
 		h.pattern = m[1] + strings.TrimPrefix(value[2:], "?")
 	}
 	_, err := regexp.Compile(h.pattern)

@@ -41,9 +41,11 @@ func (c *converter) convertListeners() {
 			continue
 		}
 		l := &listener{view: view{c, s}, spec: &directoryv1.VirtualServer{}}
-		if s.used = true; s.command == "postscreen" {
+		s.used = true
+		if s.command == "postscreen" {
 			behind := c.source.service(l.get("smtpd_service_name"), "pass")
-			if l.service = cmp.Or(behind, s); behind != nil {
+			l.service = cmp.Or(behind, s)
+			if behind != nil {
 				behind.used = true
 			}
 		}
@@ -52,7 +54,8 @@ func (c *converter) convertListeners() {
 				"From "+s.String()+", with the smtpd settings of main.cf.", l.spec)
 			c.Converted(s.String(), "VirtualServer "+l.name)
 			c.listeners = append(c.listeners, l)
-			if l.convert(); s.command == "postscreen" && (view{c, s}).screens() {
+			l.convert()
+			if s.command == "postscreen" && (view{c, s}).screens() {
 				postscreen{view{c, s}, l}.convert()
 			}
 			l.convertRestrictions(&drafts)
@@ -253,7 +256,8 @@ func (v view) certificate(side, into string) (certificate, key string) {
 		return chain[len(chain)-1], chain[0]
 	}
 	for _, kind := range []string{"_tls_", "_tls_ec"} {
-		if certificate, key = v.get(side+kind+"cert_file"), v.get(side+kind+"key_file"); side == "smtpd" && certificate == snakeOil {
+		certificate, key = v.get(side+kind+"cert_file"), v.get(side+kind+"key_file")
+		if side == "smtpd" && certificate == snakeOil {
 			for _, name := range []string{side + kind + "cert_file", side + kind + "key_file"} {
 				v.NotNeeded(v.label(name), "It names the self-signed certificate that Debian makes for each host. The node shows its own instead.")
 			}
@@ -323,7 +327,8 @@ func (l *listener) convertLimits() {
 		return
 	}
 	rate.Per, rate.Period = directoryv1.RateLimitKey_RATE_LIMIT_KEY_CLIENT, durationpb.New(l.time("anvil_rate_time_unit", time.Second))
-	if l.convertedIfSet("rateLimits", "anvil_rate_time_unit", "smtpd_client_event_limit_exceptions"); l.changed("smtpd_client_event_limit_exceptions") {
+	l.convertedIfSet("rateLimits", "anvil_rate_time_unit", "smtpd_client_event_limit_exceptions")
+	if l.changed("smtpd_client_event_limit_exceptions") {
 		rate.Except = l.addressList("smtpd_client_event_limit_exceptions").within(l.all).networks()
 	} else {
 		rate.Except = l.myNetworks().within(l.all).networks()
@@ -357,7 +362,8 @@ func (l *listener) convertProtocol() {
 		p.XclientNetworks = l.addressList("smtpd_authorized_xclient_hosts").networks()
 		l.converted("smtpd_authorized_xclient_hosts", "protocol.xclientNetworks")
 	}
-	if excluded := l.get("smtpd_forbid_bare_newline_exclusions"); l.get("smtpd_forbid_bare_newline") != "reject" {
+	excluded := l.get("smtpd_forbid_bare_newline_exclusions")
+	if l.get("smtpd_forbid_bare_newline") != "reject" {
 		p.LineEnds = directoryv1.LinePolicy_LINE_POLICY_REPAIR
 		l.converted("smtpd_forbid_bare_newline", "protocol.lineEnds; a device that also ends its commands with a bare LF needs oldDevices.bareLineFeeds")
 	} else if excluded != "" {

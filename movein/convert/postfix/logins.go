@@ -87,7 +87,8 @@ func (c *converter) addAccount(name string, a *account) {
 
 // loginMismatch reads the restrictions that compare a sender with its owners in smtpd_sender_login_maps.
 func (r *restrictionReader) loginMismatch(word string, s step) {
-	if s.setting += ", " + word; !r.signIn {
+	s.setting += ", " + word
+	if !r.signIn {
 		r.NotNeeded(s.setting, "Postfix ignores the restriction on a service without SASL.")
 		return
 	}
@@ -116,7 +117,8 @@ func (r *restrictionReader) loginMismatch(word string, s step) {
 			r.refuse(s, and(sender, others), v)
 		}
 	}
-	if r.Converted(s.setting, "mail rules, and sendAs of the Accounts"); users && !known {
+	r.Converted(s.setting, "mail rules, and sendAs of the Accounts")
+	if users && !known {
 		r.add(s, ownSenders)
 	}
 }
@@ -139,7 +141,8 @@ func (r *restrictionReader) senderOwners() map[string][]string {
 				keys = inDomains(e.key, r.classes.ownNames())
 			}
 			for _, key := range keys {
-				if _, value := r.findAddress(ts, example(key)); isAddress(example(key)) {
+				_, value := r.findAddress(ts, example(key))
+				if isAddress(example(key)) {
 					owners[key] = list(strings.ToLower(value))
 				}
 			}

@@ -27,7 +27,8 @@ func (r *recipients) convertMailboxes() {
 	}
 	transport, next, _ := strings.Cut(r.main.get("mailbox_transport"), ":")
 	address := "unix:" + hostusers.Socket
-	switch r.fillsMailboxes = r.stores["local"] && transport == ""; {
+	r.fillsMailboxes = r.stores["local"] && transport == ""
+	switch {
 	case !r.stores["local"]:
 		return
 	case len(r.stores) > 1:
@@ -66,7 +67,8 @@ func (r *recipients) convertMailboxes() {
 func (r *recipients) usersConfig() hostusers.Config {
 	config := hostusers.Config{Command: r.main.get("mailbox_command"), Commands: r.userCommands, Aliases: r.aliasCommands, AliasUsers: r.aliasUsers,
 		TagSeparators: strings.ReplaceAll(r.main.get("recipient_delimiter"), "+", "")}
-	if home, spool := r.main.get("home_mailbox"), r.main.get("mail_spool_directory"); home != "" {
+	home, spool := r.main.get("home_mailbox"), r.main.get("mail_spool_directory")
+	if home != "" {
 		config.Mailbox = "~/" + home
 	} else if strings.HasSuffix(spool, "/") {
 		config.Mailbox = spool + "%u/"
@@ -99,7 +101,8 @@ func (r *recipients) configureAgent() {
 	}
 	step := "Run `systemctl enable --now postroad-local` on " + r.Server() + ", which delivers to the users of that host. " +
 		"Mail waits until the service runs and the user exists there."
-	if config.Transports = r.transports; len(r.transports) > 0 {
+	config.Transports = r.transports
+	if len(r.transports) > 0 {
 		step += " The host also needs the programs, the mailboxes and the users of the service's transports."
 	}
 	if limit := r.main.number("message_size_limit"); limit == 0 || limit > hostusers.DefaultMaxMessageSize/2 {

@@ -341,7 +341,8 @@ func (v view) findHosts(hosts []string) {
 	for i, host := range hosts {
 		if disabled && host[0] != '[' {
 			bare, port, hasPort := strings.Cut(host, ":")
-			if hosts[i] = "[" + bare + "]"; hasPort {
+			hosts[i] = "[" + bare + "]"
+			if hasPort {
 				hosts[i] += ":" + port
 			}
 			v.converted(name, "brackets around the smart hosts, which are not looked up as MX records")

@@ -9,7 +9,8 @@ func (c *converter) convertNotices() {
 		return
 	}
 	for _, class := range list(strings.ToLower(c.main.get(name))) {
-		switch setting := c.main.label(name) + ", " + class; class {
+		setting := c.main.label(name) + ", " + class
+		switch class {
 		case "resource", "software": // parameters.txt has the reason
 		case "bounce":
 			c.copyBounces(setting)

@@ -30,7 +30,8 @@ func cutPattern(text string, posix bool) (p pattern, rest string, err error) {
 		return p, "", errors.New("its pattern is not enclosed in two delimiters, as in /pattern/")
 	}
 	flags, rest := cutWord(text[end+1:])
-	if p.text = text[1:end]; posix {
+	p.text = text[1:end]
+	if posix {
 		p.text = fromPOSIX(p.text)
 	}
 	if !posix && strings.Count(flags, "x") == 1 && !strings.Contains(p.text, "#") {

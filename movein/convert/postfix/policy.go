@@ -32,7 +32,8 @@ func (r *recipients) addPolicy() {
 		}
 		policy.Domains = append(policy.Domains, &directoryv1.PolicyDomain{Domain: domain, Shared: r.acceptsAll(domain)})
 		name := []string{local: "mydestination", virtualAlias: "virtual_alias_domains", virtualMailbox: "virtual_mailbox_domains", relayed: "relay_domains"}[of]
-		if r.main.converted(name, "a recipient policy"); !slices.Contains(from, name) {
+		r.main.converted(name, "a recipient policy")
+		if !slices.Contains(from, name) {
 			from = append(from, name)
 		}
 	}

@@ -85,7 +85,8 @@ func TestValuesAreThoseOfPostconf(t *testing.T) {
 			if s.main[name] == nil && !known || slices.Contains(fromTheHost, name) {
 				continue
 			}
-			if compared++; !slices.Equal(strings.Fields(v.get(name)), strings.Fields(want)) {
+			compared++
+			if !slices.Equal(strings.Fields(v.get(name)), strings.Fields(want)) {
 				t.Errorf("%s = %s\ngives %q, postconf says %q", name, v.raw(name), v.get(name), want)
 			}
 		}

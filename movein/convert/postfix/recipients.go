@@ -372,7 +372,8 @@ func (r *recipients) build(a *alias) {
 	})
 	needsGroup := len(others) > 1 || reachable || owner != nil
 	if self == "" && needsGroup {
-		if r.buildGroup(a, spec, others); owner != nil {
+		r.buildGroup(a, spec, others)
+		if owner != nil {
 			r.build(owner)
 			spec.GetGroup().Owner, spec.GetGroup().ReportToOwner = owner.name, true
 		}
@@ -396,7 +397,8 @@ func (r *recipients) build(a *alias) {
 		box := &directoryv1.Mailbox{HomeServer: r.Server()}
 		spec.Type = &directoryv1.Recipient_Mailbox{Mailbox: box}
 		w, _ := r.wayFor(r.destinationOf(strings.ToLower(self)), "*")
-		if r.stores[w.transport] = true; w.transport != "local" {
+		r.stores[w.transport] = true
+		if w.transport != "local" {
 			r.Converted(a.origin+", "+self, "a mailbox, whose new mail goes into a maildir in the node's data folder")
 		}
 		if len(others) > 1 && !spec.KeepTag { // a mailbox forwards to one address, and a group outside our domains takes no tags
@@ -434,7 +436,8 @@ func (r *recipients) buildGroup(a *alias, spec *directoryv1.Recipient, targets [
 				"Add the members that are missing.")
 			continue
 		}
-		if r.build(m); !slices.Contains(group.Members, m.name) {
+		r.build(m)
+		if !slices.Contains(group.Members, m.name) {
 			group.Members = append(group.Members, m.name)
 		}
 	}

@@ -90,7 +90,8 @@ func (l *listener) passage(list restrictionList) passage {
 			p.audience, left = p.minus(met), left.minus(met)
 			stop(met.anonymous)
 		case s.effect == permit && s.conditional():
-			if permissions = append(permissions, s); s.clients != nil || !permitted.equal(l.all) {
+			permissions = append(permissions, s)
+			if s.clients != nil || !permitted.equal(l.all) {
 				permitted = permitted.plus(l.everybody().meeting(s).anonymous)
 			}
 		case s.conditional():

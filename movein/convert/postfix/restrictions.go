@@ -88,7 +88,8 @@ func (r *restrictionReader) read(words []string, base step) {
 			words = words[1:]
 		}
 		word, argument := words[0], ""
-		if words = words[1:]; strings.Contains(word, ":") {
+		words = words[1:]
+		if strings.Contains(word, ":") {
 			word, argument = "check_"+r.stage+"_access", word
 		} else if takesArgument(word) && len(words) > 0 {
 			argument, words = words[0], words[1:]
@@ -105,7 +106,8 @@ func takesArgument(word string) bool {
 }
 
 func (r *restrictionReader) add(s step, e effect) {
-	switch s.effect = e; {
+	s.effect = e
+	switch {
 	case s.trial && e == act && s.verdict.action == actionRefuse:
 		s.effect, s.check = inspect, &directoryv1.Check{Action: s.verdict.written()}
 	case s.trial && (e == rejectForeign || e == mayReject):

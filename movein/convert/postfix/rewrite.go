@@ -39,7 +39,8 @@ func (c *converter) convertCanonical() {
 	for _, kind := range []string{"sender_canonical", "recipient_canonical", "canonical"} {
 		ts := c.main.lookupTables(kind + "_maps")
 		entries := c.addressRewrites(ts)
-		if c.rewriteOnArrival(kind+"_maps", kind+"_classes", entries); c.followChains(ts, entries) {
+		c.rewriteOnArrival(kind+"_maps", kind+"_classes", entries)
+		if c.followChains(ts, entries) {
 			c.rewriteOnArrival(kind+"_maps", kind+"_classes", entries)
 			c.rules[len(c.rules)-1].origin += " Postfix looks each result up again, so the table is applied twice."
 		}
@@ -166,7 +167,8 @@ func (c *converter) addressRewrites(ts tables) []*directoryv1.AddressRewrite {
 
 // newAddress is the result of an entry, as the field `to` takes it.
 func (c *converter) newAddress(e *entry, f form) (to string, ok bool) {
-	if to = strings.ReplaceAll(e.value, "$", "$$"); f == patterns {
+	to = strings.ReplaceAll(e.value, "$", "$$")
+	if f == patterns {
 		to = template(e.value)
 	}
 	to = c.qualified(to)

@@ -75,7 +75,8 @@ func (r *routes) listKeys() {
 	}
 	byDomain, bySender := slices.Clone(r.router.transports), slices.Concat(r.router.senderHosts, r.router.senderTransports)
 	for _, s := range r.source.services {
-		if v := (view{r.converter, s}); s.command == "smtp" {
+		v := (view{r.converter, s})
+		if s.command == "smtp" {
 			byDomain = append(byDomain, v.lookupTables("smtp_tls_policy_maps")...)
 			if v.yes("smtp_sasl_auth_enable") && v.yes("smtp_sender_dependent_authentication") {
 				bySender = append(bySender, v.lookupTables("smtp_sasl_password_maps")...)
@@ -317,7 +318,8 @@ func (r *routes) exceptionsTo(pattern string) []condition {
 	if r.narrower == nil {
 		r.narrower = map[string][]condition{}
 		for _, p := range r.patterns {
-			if parent, _ := r.inherited(p); p != "*" {
+			parent, _ := r.inherited(p)
+			if p != "*" {
 				r.narrower[parent] = append(r.narrower[parent], inDomain(filter.Recipient, p))
 			}
 		}
@@ -392,7 +394,8 @@ func (r *routes) singleAddresses() {
 				i, r.list = len(r.list), append(r.list, &route{way: w, senders: []string{"*"}})
 			}
 			route, name := r.list[i], "route-"+strconv.Itoa(i+1)+".invalid"
-			if r.router.mailHosts[address] = name; len(route.patterns) == 0 || route.patterns[len(route.patterns)-1] != name {
+			r.router.mailHosts[address] = name
+			if len(route.patterns) == 0 || route.patterns[len(route.patterns)-1] != name {
 				route.patterns, route.by = append(route.patterns, name), append(route.by, "transport_maps")
 			}
 		}

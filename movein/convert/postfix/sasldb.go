@@ -56,7 +56,8 @@ func (c *collector) sasldbOf(v view, name string) string {
 		}
 		return usual
 	}
-	switch daemon, _ := readFile("/etc/default/saslauthd"); option("pwcheck_method", "auxprop") {
+	daemon, _ := readFile("/etc/default/saslauthd")
+	switch option("pwcheck_method", "auxprop") {
 	case "auxprop":
 		if option("auxprop_plugin", "sasldb") == "sasldb" {
 			return option("sasldb_path", "/etc/sasldb2")

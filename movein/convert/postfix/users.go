@@ -133,7 +133,8 @@ func (r *recipients) included(e *entry) *entry {
 func (r *recipients) localTargets(e *entry, addresses []string, commands map[string]string) (targets []string) {
 	rest, command := *e, ""
 	if rest.value = nullTarget().ReplaceAllString(e.value, ","); len(list(rest.value)) == 0 && rest.value != e.value {
-		if command = "cat >/dev/null"; commands == nil {
+		command = "cat >/dev/null"
+		if commands == nil {
 			commands = r.aliasCommands // it needs no rights
 		}
 	} else if m := commandTarget().FindStringSubmatch(rest.value); m != nil && commands != nil {
@@ -144,7 +145,8 @@ func (r *recipients) localTargets(e *entry, addresses []string, commands map[str
 		r.Step("If " + m[1] + " is an mbox file, it must belong to the user who delivers there. Otherwise its mail waits.")
 	}
 	name := localPart(addresses[0])
-	if targets = r.targets(&rest, addresses); r.unconverted[&rest] {
+	targets = r.targets(&rest, addresses)
+	if r.unconverted[&rest] {
 		return nil
 	}
 	if command != "" {
@@ -224,7 +226,8 @@ func (r *recipients) readUsers() {
 		if u.Name != strings.ToLower(u.Name) || !isAddress(addresses[0]) { // Postfix does not find such a user either
 			continue
 		}
-		if r.readForward(u); listed && r.aliases[u.Name] == nil && !r.broken[addresses[0]] {
+		r.readForward(u)
+		if listed && r.aliases[u.Name] == nil && !r.broken[addresses[0]] {
 			r.add("mydestination", addresses, []string{r.pastVirtual(addresses[0])})
 		}
 	}
@@ -238,7 +241,8 @@ func (r *recipients) readForward(u user) {
 	for _, name := range u.Forwards {
 		text, err := r.open(path.Join(u.Home, name))
 		e := &entry{where: path.Join(u.Home, name), value: fileTargets(text)}
-		switch delimiters := r.main.get("recipient_delimiter"); {
+		delimiters := r.main.get("recipient_delimiter")
+		switch {
 		case e.where != file:
 			if strings.ContainsAny(name[len(".forward"):][:1], delimiters) {
 				r.skip(e, "Mail with this tag goes where the user's other mail goes.", "Add a Recipient for the address with the tag.")

@@ -93,7 +93,8 @@ func (w *walk) permit(s step) {
 		w.left, w.scoped = w.left.minus(w.left.meeting(s)), false
 		return
 	}
-	if s.when = and(s.when, s.unless); s.clients != nil || s.effect == permitSignedIn {
+	s.when = and(s.when, s.unless)
+	if s.clients != nil || s.effect == permitSignedIn {
 		s.when = and(w.describe(w.everybody().meeting(s)), s.when)
 	}
 	w.earlier = append(w.earlier, s)

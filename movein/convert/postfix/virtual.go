@@ -27,7 +27,8 @@ func (v view) virtualAddress() string {
 		e, box := boxes.find(keys...)
 		_, uid := uids.find(keys...)
 		_, gid := gids.find(keys...)
-		switch owner := uid + ":" + gid; {
+		owner := uid + ":" + gid
+		switch {
 		case e == nil:
 		case strings.Contains(box, anybody):
 			v.skip(e, "A pattern builds the path of the mailbox from the address, so the mail waits.", "List the mailboxes in a hash table in your copy.")

@@ -89,7 +89,8 @@ func routed(ch *directoryv1.Change) *directoryv1.Object {
 	case *directoryv1.Object_RoutingGroupConnector:
 		s.RoutingGroupConnector.Disabled = true
 	case *directoryv1.Object_SmtpConnector:
-		if s.SmtpConnector.Disabled = true; len(s.SmtpConnector.GetSenders()) > 0 {
+		s.SmtpConnector.Disabled = true
+		if len(s.SmtpConnector.GetSenders()) > 0 {
 			s.SmtpConnector.AddressSpaces = nil // its senders would wait for a disabled one
 		}
 	case *directoryv1.Object_ForeignConnector:

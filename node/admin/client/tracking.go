@@ -67,7 +67,8 @@ func EventPages(req *trackingv1.SearchRequest,
 				}
 				ask.UntilUnixUs = EndPage(page)
 			}
-			if left -= len(page.GetEvents()); !yield(page, nil) || last {
+			left -= len(page.GetEvents())
+			if !yield(page, nil) || last {
 				return
 			}
 		}

@@ -42,7 +42,8 @@ func TestEveryRouteBoundsItsBody(t *testing.T) {
 			for _, body := range intaketest.Bodies(40 << 20) {
 				req := httptest.NewRequest(route.Method, "http://localhost"+route.Path, body)
 				req.Header.Set("Content-Type", body.Type)
-				if r.do(role, req); body.Taken > most+1 {
+				r.do(role, req)
+				if body.Taken > most+1 {
 					t.Errorf("%v has read %d octets of %s for the role %q", route, body.Taken, body.Type, role)
 				}
 			}

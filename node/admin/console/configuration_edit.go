@@ -64,7 +64,8 @@ func editPage(r *request) (*content, error) {
 		if e.original, answer, err = readObject(r, key); err != nil {
 			return nil, err
 		}
-		if e.ComesFrom = view.ComesFrom(key.Kind, answer.GetFile()); !view.MayEdit(key.Kind, answer.GetFile()) {
+		e.ComesFrom = view.ComesFrom(key.Kind, answer.GetFile())
+		if !view.MayEdit(key.Kind, answer.GetFile()) {
 			return nil, status.Error(codes.FailedPrecondition, e.ComesFrom)
 		}
 		if answer.GetFromCatalog() {
@@ -95,7 +96,8 @@ func (e *objectEditor) submit(r *request) (done string, err error) {
 	apply := func(dryRun bool, reason string) (*directoryv1.ApplyResponse, error) {
 		return e.apply(r, dryRun, reason)
 	}
-	if done = e.run(r, e.text, apply); status.Code(e.err) != codes.Aborted || e.original == nil {
+	done = e.run(r, e.text, apply)
+	if status.Code(e.err) != codes.Aborted || e.original == nil {
 		return done, nil
 	}
 

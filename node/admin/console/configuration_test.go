@@ -169,7 +169,8 @@ func TestDeleteAsksAgainAfterAChange(t *testing.T) {
 	c.get(trust.RoleAdmin, target+"&"+form.Encode()).is(http.StatusOK)
 	c.stored = configRecipient("ann", "Ann Berg", 9)
 	p := c.post(trust.RoleAdmin, target, form).is(http.StatusConflict).has("Ann Berg")
-	if c.post(trust.RoleAdmin, target, configForm(p, "left")).is(http.StatusSeeOther); c.stored != nil {
+	c.post(trust.RoleAdmin, target, configForm(p, "left")).is(http.StatusSeeOther)
+	if c.stored != nil {
 		t.Error("the object was not deleted")
 	}
 }

@@ -88,7 +88,8 @@ func loadDevices(r *request) (*content, error) {
 	found := view.SearchDevices(all, tidy(r.Form.Get("q")))
 	p := devicesPage{Tabs: deviceTabs(), Pager: pager}
 	for i, tab := range p.Tabs {
-		if p.Tabs[i].Total = len(view.DevicesIn(found, tab.List)); tab.List == "refused" {
+		p.Tabs[i].Total = len(view.DevicesIn(found, tab.List))
+		if tab.List == "refused" {
 			p.Tabs[i].Total = len(found.GetRefused())
 		}
 	}

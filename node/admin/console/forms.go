@@ -96,7 +96,8 @@ func (t task) load(r *request) (*content, error) {
 		f.Unchanged = !f.Reviewed && f.err == nil
 		f.blameFields()
 	}
-	if c.status = f.status(); f.Faulty() {
+	c.status = f.status()
+	if f.Faulty() {
 		c.status = http.StatusBadRequest
 	}
 	return c, nil

@@ -50,7 +50,8 @@ func allowDevice(f *form) error {
 	if !f.ready() {
 		return nil
 	}
-	if f.reason, f.done = "Change the device "+name, link("/devices", "list", "allowed", "q", name); stored {
+	f.reason, f.done = "Change the device "+name, link("/devices", "list", "allowed", "q", name)
+	if stored {
 		f.change(o)
 	} else if directory.ValidName(name) {
 		o.Metadata, f.reason = &directoryv1.Metadata{Name: name}, "Allow the device "+name

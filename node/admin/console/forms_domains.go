@@ -140,7 +140,8 @@ func mailHosts(r *request) ([]string, error) {
 			continue
 		}
 		host := cmp.Or(v.GetFqdn(), servers[i].GetServer().GetFqdn())
-		if all = append(all, host); servers[i].GetServer().GetPerimeter() {
+		all = append(all, host)
+		if servers[i].GetServer().GetPerimeter() {
 			perimeter = append(perimeter, host)
 		}
 	}

@@ -215,7 +215,8 @@ func (f *form) listGroups() error {
 	recipients, err := f.search(directory.KindRecipient, "", largestObjectPage)
 	t := plainTable(view.NewTable("GROUP", "ADDRESS"))
 	for _, o := range recipients {
-		if name := o.GetMetadata().GetName(); o.GetRecipient().GetGroup() != nil && len(t.Rows) < configPageSize {
+		name := o.GetMetadata().GetName()
+		if o.GetRecipient().GetGroup() != nil && len(t.Rows) < configPageSize {
 			t.Rows = append(t.Rows, row{Cells: []cell{{Text: name, Link: link("/tasks/group", "group", name)}, {Text: directory.PrimaryKey(o.GetRecipient())}}})
 		}
 	}

@@ -85,7 +85,8 @@ func endRule(f *form) error {
 	}
 	var choices []choice
 	for _, o := range rules {
-		if name := o.GetMetadata().GetName(); stopsMail(o.GetMailRule()) {
+		name := o.GetMetadata().GetName()
+		if stopsMail(o.GetMailRule()) {
 			choices = append(choices, choice{Value: name, Label: name + ": " + o.GetMailRule().GetMatch()})
 		}
 	}

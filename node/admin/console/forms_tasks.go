@@ -80,7 +80,8 @@ func objectTasks(o *directoryv1.Object, file *directoryv1.File) (links []formLin
 	if spaces := addressSpaces(o); len(spaces) > 0 {
 		add(free, "Change a cost", "/tasks/cost", "connector", costValue(key, spaces[0]))
 	}
-	if domains := directory.DomainsOf([]*directoryv1.Object{o}); o.GetRecipientPolicy() != nil {
+	domains := directory.DomainsOf([]*directoryv1.Object{o})
+	if o.GetRecipientPolicy() != nil {
 		add(true, "Add a domain", "/tasks/domain", "", "")
 		add(len(domains) > 0, "See the DNS records", "/tasks/dns", "domain", cmp.Or(domains...))
 	}

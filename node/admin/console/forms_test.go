@@ -221,7 +221,8 @@ func TestANewPersonReplacesNobody(t *testing.T) {
 	p := c.send("/tasks/person", reply{}, "address", "bo@example.test", "server", "mail").is(http.StatusOK)
 	theirs := configRecipient("bo", "Another Bo", 9)
 	c.beforeSave = func() { c.stored[key] = theirs }
-	if c.send("/tasks/person", p).has("Recipient/bo exists already"); c.stored[key] != theirs {
+	c.send("/tasks/person", p).has("Recipient/bo exists already")
+	if c.stored[key] != theirs {
 		t.Error("the other person was replaced")
 	}
 }
@@ -262,7 +263,8 @@ func TestSettingsKeepTheFieldsThatStayUntouched(t *testing.T) {
 		reviewed := r.send(target, r.get(trust.RoleAdmin, target).is(http.StatusOK), "set."+c.field, "new.test").is(http.StatusOK)
 		r.send(target, reviewed).is(http.StatusSeeOther)
 		got, want := r.stored[key], object(", "+c.field+": new.test")
-		if want.Metadata = got.GetMetadata(); !proto.Equal(got, want) {
+		want.Metadata = got.GetMetadata()
+		if !proto.Equal(got, want) {
 			t.Errorf("stored %v, want %v", got, want)
 		}
 	}

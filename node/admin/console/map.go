@@ -80,7 +80,8 @@ func loadMap(r *request) (*content, error) {
 		d.failed("The route cannot be shown", err)
 	}
 	if site := r.Form.Get("site"); site != "" {
-		if d.Site = site; !p.focus(site) {
+		d.Site = site
+		if !p.focus(site) {
 			d.Site, d.Problems = "", append(d.Problems, "The map has no site "+site+". The tables list all sites.")
 		}
 	}

@@ -322,7 +322,8 @@ func serverRows(g *topologyv1.Group, out ...string) (rows []serverRow) {
 		rows = append(rows, row)
 	}
 	slices.SortFunc(rows, func(a, b serverRow) int { return cmp.Compare(a.Name, b.Name) })
-	if last := draw.BoxRows - 1; len(rows) > draw.BoxRows {
+	last := draw.BoxRows - 1
+	if len(rows) > draw.BoxRows {
 		slices.SortStableFunc(rows, func(a, b serverRow) int { return gravity(b.State) - gravity(a.State) })
 		rows = append(rows[:last], serverRow{Name: fmt.Sprintf("%d more", len(rows)-last), State: state{Level: rows[last].State.Level}})
 	}

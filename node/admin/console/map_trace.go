@@ -55,7 +55,8 @@ func doubtsOf(refusals []*topologyv1.Refusal) string {
 		wantsSignIn := slices.ContainsFunc(refusals, func(other *topologyv1.Refusal) bool {
 			return other.GetVirtualServer() == r.GetVirtualServer() && other.GetSetting() == "authentication.required" && len(other.GetDependsOn()) == 0
 		})
-		switch cause := cmp.Or(r.GetSetting(), r.GetReply()); {
+		cause := cmp.Or(r.GetSetting(), r.GetReply())
+		switch {
 		case wantsSignIn:
 		case len(r.GetDependsOn()) == 0:
 			return fmt.Sprintf("virtual server %s stops the mail by %s.", r.GetVirtualServer(), cause)

@@ -262,7 +262,8 @@ func etcdTable(members []*directoryv1.Member) table {
 	t.Columns[0].Name = "MEMBER"
 	for i, m := range members {
 		c := &t.Rows[i].Cells[2]
-		if c.Text, c.Level = strings.Replace(c.Text, "DOWN", "down", 1), good; m.GetRole() == "" || m.GetError() != "" || len(m.GetAlarms()) > 0 {
+		c.Text, c.Level = strings.Replace(c.Text, "DOWN", "down", 1), good
+		if m.GetRole() == "" || m.GetError() != "" || len(m.GetAlarms()) > 0 {
 			c.Level = bad
 		}
 	}

@@ -97,7 +97,8 @@ func newDiagnosis(last reading[examination], moved bool, now time.Time) diagnosi
 		d.Unknown = view.FirstUnknown(m.GetFindings())
 		d.unknown = int64(doctor.CountUnknown(m.GetFindings()))
 	}
-	if d.Age = "just now"; now.Sub(last.At) >= 2*time.Minute {
+	d.Age = "just now"
+	if now.Sub(last.At) >= 2*time.Minute {
 		d.Age = view.RoughSpan(now.Sub(last.At)) + " ago"
 	}
 	ofLinks := []string{doctor.NetworkPartition, doctor.NodeSilent,

@@ -44,7 +44,8 @@ func (r *rig) answeredSince(ctx context.Context, since time.Time) bool {
 	cases := []reflect.SelectCase{{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(ctx.Done())}}
 	s.mu.Lock()
 	for _, q := range s.inquiries {
-		if answered = answered || !q.last.at.Before(since); q.done != nil {
+		answered = answered || !q.last.at.Before(since)
+		if q.done != nil {
 			cases = append(cases, reflect.SelectCase{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(q.done)})
 		}
 	}

@@ -105,7 +105,8 @@ func queuesPage(r *request) (*content, error) {
 	l := &queueList{mailList: mailList{Of: "queues", Filter: strings.TrimSpace(r.FormValue("filter")), Fields: filter.Fields(filter.Queues),
 		Examples: []string{"state = retry and oldest > 2h", "state = frozen", "destination ~ *example.com*", "messages > 100"}}}
 	if l.Filter == "" {
-		if l.Filter = busyQueues; r.FormValue("empty") != "" {
+		l.Filter = busyQueues
+		if r.FormValue("empty") != "" {
 			l.Filter = allQueues
 		}
 	}
@@ -157,7 +158,8 @@ func (l *queueList) count(m *queuev1.ListResponse) {
 	if n.Messages+n.Files > 0 {
 		l.Oldest = view.RoughSpan(time.Duration(oldest) * time.Millisecond)
 	}
-	if l.Total = view.Thousands(n.Messages); n.AtMost {
+	l.Total = view.Thousands(n.Messages)
+	if n.AtMost {
 		l.Total = "up to " + l.Total
 	}
 	// The sizes of the queues would count a message once for each destination too.
@@ -205,7 +207,8 @@ func (l *queueList) sort(r *request, queues []*queuev1.Queue) []*queuev1.Queue {
 		head.Link = address(r.URL.Path, r.URL.Query(), []string{"sort", next, "page", ""})
 		if o.key == key {
 			sign := 1
-			if head.Sorted = "ascending"; descending {
+			head.Sorted = "ascending"
+			if descending {
 				head.Sorted, sign = "descending", -1
 			}
 			slices.SortStableFunc(queues, func(a, b *queuev1.Queue) int {

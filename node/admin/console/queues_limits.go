@@ -10,7 +10,8 @@ func limitTable(accounts []*queuev1.ProviderAccount) table {
 	t := plainTable(view.ProviderLimits(accounts))
 	for i, a := range accounts {
 		for j, l := range view.Allowances(a)[:2] {
-			switch c := &t.Rows[i].Cells[2+j]; {
+			c := &t.Rows[i].Cells[2+j]
+			switch {
 			case l.GetLimit() == 0:
 			case l.GetUsed() >= l.GetLimit():
 				c.Level = bad

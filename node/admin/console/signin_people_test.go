@@ -122,7 +122,8 @@ func TestNoRequestWaitsForTheDiskOfAnEndedSession(t *testing.T) {
 		}
 		s.end("signed out")
 		time.Sleep(time.Hour)
-		if s.find("expired"); len(forgotten) != 2 {
+		s.find("expired")
+		if len(forgotten) != 2 {
 			t.Errorf("only these files were removed: %v", forgotten)
 		}
 	})

@@ -68,7 +68,8 @@ func newFlowChart(title string, top reading[*trackingv1.TopResponse]) flowChart 
 		c.Failed = view.Thousands(sum.GetFailed())
 	}
 	steps, unit := len(series)-1, "min"
-	if c.Unit = "recipients per minute"; top.Value.GetStepSeconds() > 60 {
+	c.Unit = "recipients per minute"
+	if top.Value.GetStepSeconds() > 60 {
 		c.Unit, unit = "recipients per hour", "h"
 	}
 	c.Start, c.Half = fmt.Sprintf("%d %s ago", steps, unit), fmt.Sprintf("%d %s ago", steps/2, unit)

@@ -50,7 +50,8 @@ func JudgeConsoleEntry(e ConsoleEntry) (found []Finding) {
 		return []Finding{f}
 	}
 	for _, s := range e.SignIns {
-		switch object := directory.KindSignIn + "/" + s.Name; {
+		object := directory.KindSignIn + "/" + s.Name
+		switch {
 		case s.AtNode != nil:
 			found = append(found, signInFault(object, "Nobody can sign in this way, because it fails on the console's node: %s.", s.AtNode))
 		case s.AtMember != nil && phrase.StateHidden.Begins(s.AtMember.Error()):

@@ -132,7 +132,8 @@ func votes(members []*directoryv1.Member) (voters, working int) {
 		if m.GetRole() == "learner" {
 			continue
 		}
-		if voters++; works(m) {
+		voters++
+		if works(m) {
 			working++
 		}
 	}

@@ -99,7 +99,8 @@ func (l layout) onlyExit(host string, whole map[way]bool) (groups []string, exit
 		}
 		if only(host, senders) && survives(host, l.servers[group]) {
 			// A connector that another group can use serves the host's own group too.
-			if groups = append(groups, group); exit == "" || group != l.group[host] {
+			groups = append(groups, group)
+			if exit == "" || group != l.group[host] {
 				exit = usable
 			}
 		}

@@ -28,7 +28,8 @@ func (c ClusterFacts) Confine(node string, answer, own, judged []*doctorv1.Findi
 	cut := 0
 	for _, f := range answer {
 		sameCheck := func(other *doctorv1.Finding) bool { return other.GetCode() == f.GetCode() }
-		switch f.Nodes = []string{node}; {
+		f.Nodes = []string{node}
+		switch {
 		case len(kept) == mostFromPerimeter || proto.Size(f) > longestFromPerimeter:
 			cut++
 		case slices.ContainsFunc(own, sameCheck) || !slices.ContainsFunc(judged, sameCheck):

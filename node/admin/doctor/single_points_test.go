@@ -136,7 +136,8 @@ func TestSinglePointsAgreeWithAnOracleAndTheirCuresWork(t *testing.T) {
 			key, cured := f.Code+" "+f.Nodes[0], world()
 			got = append(got, key)
 			seen[f.Code+" "+strings.Fields(f.Paste)[2]]++
-			if carryOut(t, cured, f.Paste); slices.Contains(oracle(cured), key) {
+			carryOut(t, cured, f.Paste)
+			if slices.Contains(oracle(cured), key) {
 				t.Fatalf("seed %d: %s remains after\n%s\nin %v", seed, key, f.Paste, world())
 			}
 		}

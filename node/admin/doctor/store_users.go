@@ -37,7 +37,8 @@ func JudgeStoreUsers(s StoreUsers) (found []Finding) {
 		}
 		found = append(found, f)
 	}
-	if found = Shortened(found); s.Unasked > 0 {
+	found = Shortened(found)
+	if s.Unasked > 0 {
 		found = append(found, Finding{Code: LMTPUser, Result: Skip, Object: s.Object,
 			Text: fmt.Sprintf("The mailbox store has not answered for %s. Each run asks for a random choice of them.", syntax.Count(s.Unasked, "recipient"))})
 	}

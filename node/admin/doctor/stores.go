@@ -59,7 +59,8 @@ func JudgeMilters(all []MilterAnswer) (found []Finding) {
 // the first, if the check lists itself as a cause.
 func (f Finding) forEach(objects []string) (found []Finding) {
 	for i, object := range objects {
-		if f.Object = object; i > 0 {
+		f.Object = object
+		if i > 0 {
 			f.DependsOn = objects[:1]
 		}
 		found = append(found, f)

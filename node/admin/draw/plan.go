@@ -219,7 +219,8 @@ func (p *picture) links(compact bool) (links [][]int) {
 		single[forth] = append(single[forth], len(links))
 		links = append(links, []int{i})
 		p.arrows[i], p.drawn[i] = route(p.boxes, ends[0], ends[1], parallel[ends], tries)
-		if parallel[ends]++; forth != ends {
+		parallel[ends]++
+		if forth != ends {
 			p.arrows[i] = p.arrows[i].reversed()
 		}
 	}

@@ -19,7 +19,8 @@ func (n *Node) failedMail() []doctor.Finding {
 	if time.Since(kept.Lost.Last) < f.Settings.MaxAge {
 		f.Lost = kept.Lost.Messages
 	}
-	if f.Messages, f.Oldest = kept.Messages, kept.Oldest; err != nil {
+	f.Messages, f.Oldest = kept.Messages, kept.Oldest
+	if err != nil {
 		f.Unreadable = err.Error()
 	} else if m, err := n.Stages.Failed.Load(kept.Latest); err == nil {
 		f.LastError = m.Outcomes[len(m.Outcomes)-1].Explained()

@@ -56,7 +56,8 @@ func (w *Watcher) Run(ctx context.Context) error {
 		for i, e := range exams {
 			exams[i] = w.alone(e)
 		}
-		if found := Run(ctx, w.node, exams, func(c doctor.Check) bool { return c.Cheap }); ctx.Err() == nil {
+		found := Run(ctx, w.node, exams, func(c doctor.Check) bool { return c.Cheap })
+		if ctx.Err() == nil {
 			w.report(found)
 		}
 	}
@@ -91,7 +92,8 @@ func (w *Watcher) report(findings []*doctorv1.Finding) {
 		if f.GetResult() < doctor.Warn || faults[s] >= f.GetResult() {
 			continue
 		}
-		if faults[s] = f.GetResult(); w.faults[s] != f.GetResult() {
+		faults[s] = f.GetResult()
+		if w.faults[s] != f.GetResult() {
 			w.logFinding(f)
 		}
 	}

@@ -160,7 +160,8 @@ func (w *world) findListeners() (all []doctor.Listener) {
 				continue
 			}
 			list = slices.DeleteFunc(slices.Clone(list), func(ip netip.Addr) bool { return !ip.IsGlobalUnicast() })
-			if l.Addresses = append(l.Addresses, list...); port == "25" {
+			l.Addresses = append(l.Addresses, list...)
+			if port == "25" {
 				l.Port25 = append(l.Port25, list...)
 			}
 		}

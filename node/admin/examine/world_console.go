@@ -26,7 +26,8 @@ func (w *world) consoleSignIns(ctx context.Context) []doctor.Finding {
 	e.SignIns = make([]doctor.SignInAnswer, len(w.conf.SignIns()))
 	each(w.conf.SignIns(), func(i int, s directory.SignIn) {
 		a := &e.SignIns[i]
-		if a.Name = s.Name; s.Spec.GetOidc() != nil {
+		a.Name = s.Name
+		if s.Spec.GetOidc() != nil {
 			if a.AtNode = consoleusers.CheckSecret(s.Spec.GetOidc()); a.AtNode == nil {
 				a.AtNode = consoleusers.NewClient().Check(ctx, s.Spec, nil)
 			}

@@ -145,7 +145,8 @@ func (w *world) serverSets() (sets []*serverSet) {
 		at := slices.IndexFunc(sets, func(s *serverSet) bool { return s.resolver == r })
 		if at < 0 {
 			s := &serverSet{resolver: r, names: []string{w.self.Spec.GetFqdn(), "."}}
-			if s.Object = systemServers; own {
+			s.Object = systemServers
+			if own {
 				s.Object = directory.KindVirtualServer + "/" + v.Name
 			}
 			if err != nil {
@@ -280,7 +281,8 @@ const mostNames = 10
 func lookUpFace(ctx context.Context, dns *resolve.Resolver, f doctor.Face) doctor.Face {
 	var err error
 	f.Published, err = dns.Addrs(ctx, f.Name)
-	if f.Unknown = unknown(err); !f.Sends {
+	f.Unknown = unknown(err)
+	if !f.Sends {
 		return f
 	}
 	outside := f.Outside()
@@ -291,7 +293,8 @@ func lookUpFace(ctx context.Context, dns *resolve.Resolver, f doctor.Face) docto
 		for _, name := range slices.Sorted(slices.Values(names))[:min(len(names), mostNames)] {
 			name = strings.ToLower(name)
 			back, err := dns.Addrs(ctx, name)
-			if r.Names = append(r.Names, name); slices.Contains(back, ip) {
+			r.Names = append(r.Names, name)
+			if slices.Contains(back, ip) {
 				r.Confirmed = append(r.Confirmed, name)
 			}
 			r.Unknown = cmp.Or(r.Unknown, unknown(err))

@@ -78,14 +78,16 @@ func (w *world) newSurvey(ctx context.Context) *survey {
 	s := &survey{world: w, resolver: w.dns().fresh, faces: w.faces(), keys: map[string][]directory.DKIMKey{}, names: map[string]bool{}}
 	signs := slices.ContainsFunc(w.exits(), func(e route.Exit) bool { return e.Hop.Kind == mail.HopMX || e.Hop.Kind == mail.HopSmartHost })
 	for _, k := range w.conf.DKIMKeys() {
-		if domain := directory.DomainKey(k.Spec.GetDomain()); signs && k.Spec.GetState() == directory.KeySigning {
+		domain := directory.DomainKey(k.Spec.GetDomain())
+		if signs && k.Spec.GetState() == directory.KeySigning {
 			s.keys[domain] = append(s.keys[domain], k)
 		}
 	}
 	plain := false
 	for _, e := range w.byMX() {
 		domain := w.sender(e.Hop.VirtualServer).Spec.GetOutbound().GetMasqueradeDomain()
-		if plain = plain || e.AnyDomain && domain == ""; e.AnyDomain && domain != "" {
+		plain = plain || e.AnyDomain && domain == ""
+		if e.AnyDomain && domain != "" {
 			s.masquerade = append(s.masquerade, directory.DomainKey(domain))
 		}
 		s.milterMaySign = s.milterMaySign || len(w.Stages.Milters(e.Hop.Connector)) > 0
@@ -148,7 +150,8 @@ func (s *survey) ownDomains() (list []doctor.Domain) {
 
 func (s *survey) lookUp(ctx context.Context, d *doctor.Domain) {
 	hosts, exists, err := s.resolver.Records(ctx, d.Name, dns.TypeMX)
-	if d.Exists, d.Unknown = exists, plainDNS(err); !exists {
+	d.Exists, d.Unknown = exists, plainDNS(err)
+	if !exists {
 		return
 	}
 	s.mailHosts(ctx, d, hosts)

@@ -37,7 +37,8 @@ func (l *logins[T]) attempt(ctx context.Context, settings, passwordFile string, 
 	maps.DeleteFunc(l.tried, func(_ [sha256.Size]byte, t *login[T]) bool { return !t.until.IsZero() && !time.Now().Before(t.until) })
 	t, known := l.tried[key]
 	if !known {
-		if t = (&login[T]{done: make(chan struct{})}); l.tried == nil {
+		t = (&login[T]{done: make(chan struct{})})
+		if l.tried == nil {
 			l.tried = map[[sha256.Size]byte]*login[T]{}
 		}
 		l.tried[key] = t
@@ -51,7 +52,8 @@ func (l *logins[T]) attempt(ctx context.Context, settings, passwordFile string, 
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if t.until = time.Now(); t.refused {
+		t.until = time.Now()
+		if t.refused {
 			t.until = t.until.Add(doctor.RefusalLasts)
 		}
 		close(t.done)

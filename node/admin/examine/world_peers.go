@@ -97,7 +97,8 @@ func (w *world) answersOf(ctx context.Context, h mail.Hop) (answers []doctor.Hos
 		case c.Failed == "":
 			a.Code = ""
 		case h.Kind == mail.HopLMTP:
-			if a.Code = doctor.LMTP; strings.HasPrefix(a.Host, "unix:"+hostusers.Socket) {
+			a.Code = doctor.LMTP
+			if strings.HasPrefix(a.Host, "unix:"+hostusers.Socket) {
 				a.Cure = "Run `systemctl enable --now postroad-local` on this host. If the service does not start, `journalctl -u postroad-local` says why."
 				if a.Host != "unix:"+hostusers.Socket {
 					a.Cure += " The service opens this socket only if " + hostusers.ConfigFile + " had the transport when it started."
@@ -105,7 +106,8 @@ func (w *world) answersOf(ctx context.Context, h mail.Hop) (answers []doctor.Hos
 			}
 		case c.Outcome.Status == mail.StatusLoopsToSelf:
 		case c.Failed == deliver.PhaseDNS:
-			if a.Code = doctor.SmartHostName; c.Outcome.Result == mail.Failed {
+			a.Code = doctor.SmartHostName
+			if c.Outcome.Result == mail.Failed {
 				a.Cure = w.missingHostCure(ctx, h, a.Host)
 			}
 		case c.Failed == deliver.PhaseTLS:

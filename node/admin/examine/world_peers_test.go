@@ -65,7 +65,8 @@ func (p *provider) serve(c net.Conn) {
 			c = tls.Server(c, p.tls.Load())
 			in = bufio.NewScanner(c)
 		case "AUTH":
-			if p.logins.Add(1); words[2] == base64.StdEncoding.EncodeToString([]byte("\x00ada\x00right")) {
+			p.logins.Add(1)
+			if words[2] == base64.StdEncoding.EncodeToString([]byte("\x00ada\x00right")) {
 				fmt.Fprint(c, "235 welcome\r\n")
 			} else {
 				fmt.Fprint(c, "535 5.7.8 no\r\n")
@@ -102,7 +103,8 @@ func TestRepeatedRunsDoNotLockTheAccount(t *testing.T) {
 		t.Errorf("the wrong password was tried %d times", n)
 	}
 	write("right")
-	if r.expect(""); p.other.Load() > 0 {
+	r.expect("")
+	if p.other.Load() > 0 {
 		t.Error("the check has sent more than the opening commands")
 	}
 }

@@ -91,11 +91,13 @@ func (s *survey) tlsaHosts(ctx context.Context, domains []doctor.Domain) []docto
 	}
 	each(hosts, func(i int, h doctor.TLSAHost) {
 		records, err := s.resolver.PublishedTLSA(ctx, h.Name)
-		if h.Unknown = plainDNS(err); err == nil && len(records) == 0 {
+		h.Unknown = plainDNS(err)
+		if err == nil && len(records) == 0 {
 			h.Name = ""
 		} else if chain := s.chainFor(h.Object, h.Name); len(chain) > 0 {
 			// Senders only demand TLS if no record is usable.
-			if h.Record = dane.RecordFor(chain[0]).String(); len(dane.Usable(records)) > 0 {
+			h.Record = dane.RecordFor(chain[0]).String()
+			if len(dane.Usable(records)) > 0 {
 				h.Mismatch = errorText(dane.Verify(records, chain, names[i], time.Now()))
 			}
 		}

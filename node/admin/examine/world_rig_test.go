@@ -121,7 +121,8 @@ func (r *worldRig) ServeDNS(w dns.ResponseWriter, ask *dns.Msg) {
 		_ = w.WriteMsg(m.SetRcode(ask, dns.RcodeServerFailure))
 		return
 	}
-	if m.RecursionAvailable = true; r.rcode == 0 && len(r.zone[q.Name]) == 0 {
+	m.RecursionAvailable = true
+	if r.rcode == 0 && len(r.zone[q.Name]) == 0 {
 		m.Rcode = dns.RcodeNameError
 	}
 	for _, rr := range r.zone[q.Name] {
@@ -161,7 +162,8 @@ func (r *worldRig) expect(want string, codes ...string) (faults []*doctorv1.Find
 		if f.GetCausedBy() != "" {
 			word = "effect"
 		}
-		if got, faults = append(got, word+" "+f.GetCode()), append(faults, f); f.GetCure() == "" || f.GetObject() == "" {
+		got, faults = append(got, word+" "+f.GetCode()), append(faults, f)
+		if f.GetCure() == "" || f.GetObject() == "" {
 			r.t.Errorf("a fault lacks its object or its cure: %v", f)
 		}
 		r.t.Logf("%s %s: %s Cure: %s %s", f.GetCode(), f.GetObject(), f.GetText(), f.GetCure(), f.GetPaste())

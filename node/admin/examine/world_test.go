@@ -172,7 +172,8 @@ func TestUnsafeSettings(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newWorldRig(t, c.yaml, "", c.address)
-			if r.expect(c.want, doctor.SettingChecks()...); r.questions.Load() > 0 {
+			r.expect(c.want, doctor.SettingChecks()...)
+			if r.questions.Load() > 0 {
 				t.Error("a cheap check has asked DNS")
 			}
 		})

@@ -33,7 +33,8 @@ func TestWhatAnAddressInASettingCovers(t *testing.T) {
 			for i, form := range forms {
 				v := visit{id: fmt.Sprint(i, "@visits.test"), server: "a", client: otherClient, helo: "mx.partner.test", from: "x@partner.test", to: form.to}
 				h := node.receive(t, v)
-				if node.compare(t, v, h, v.question(), map[string]int{}); h.reply != "" {
+				node.compare(t, v, h, v.question(), map[string]int{})
+				if h.reply != "" {
 					stopped = append(stopped, form.name)
 				}
 			}

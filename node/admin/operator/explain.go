@@ -187,7 +187,8 @@ func summary(r *topologyv1.Route) string {
 func (x *explainer) way(m categorize.Message, t mail.Target, bucket uint8) (r *topologyv1.Route, spread bool) {
 	p := x.rehearsal.Place(m.Envelope, m.Sender, t, bucket)
 	met := p.Met
-	switch name := cmp.Or(t.Foreign, t.Address.String()); {
+	name := cmp.Or(t.Foreign, t.Address.String())
+	switch {
 	case p.Failed != nil:
 		r = failed(name, *p.Failed)
 	case p.Diverted != nil:

@@ -216,7 +216,8 @@ func (e *entrance) describe(res rewrite.Result, m rewrite.Message, when string) 
 			if s.Rule != rule.Name || !s.OfTable() && s.Withheld == "" {
 				continue
 			}
-			if say("%s", s); s.Edit == "" && s.Withheld == "" {
+			say("%s", s)
+			if s.Edit == "" && s.Withheld == "" {
 				list = append(list, &topologyv1.Rewriting{Rule: s.Rule, Field: s.Field, Old: s.Old.String(), New: s.New.String()})
 			}
 		}

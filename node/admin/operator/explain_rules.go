@@ -189,7 +189,8 @@ func (w *ruleWatch) describe(met []mailrule.Met) (list []*topologyv1.RuleEffect,
 
 // actionOf gives the fields action and to of a rule, and what it does in words.
 func actionOf(r *mailrule.Rule) (action, to, words string) {
-	switch address := r.Address.String(); {
+	address := r.Address.String()
+	switch {
 	case r.Refuses && r.Effect == mailrule.Hold:
 		return "refuse", "", "refuses it temporarily (451), or holds it if it does not come by SMTP"
 	case r.Refuses:

@@ -161,7 +161,8 @@ func (op *Operator) rewriteStatus(name string) (all []*nodev1.ObjectStatus) {
 	for _, r := range op.catalog.Config().Rewrites() {
 		if (name == "" || r.Name == name) && r.On(op.mailQueues.node) {
 			s := &nodev1.ObjectStatus{Node: op.mailQueues.node, Kind: directory.KindMailRule, Name: r.Name, State: "in force"}
-			if all = append(all, s); r.Over(time.Now()) {
+			all = append(all, s)
+			if r.Over(time.Now()) {
 				s.State = "ended"
 			}
 		}

@@ -152,7 +152,8 @@ func (qs *mailQueues) freezeOrThaw(names, stages, kinds []string, o queue.Action
 	freeze := o.Verb == queue.VerbFreeze
 	for _, kind := range kinds {
 		changed, err := qs.freezeOrThawMatching(schedule.QueuePattern{Kind: kind}, o)
-		if note(0, err); changed {
+		note(0, err)
+		if changed {
 			done++
 		}
 	}
@@ -348,7 +349,8 @@ func (qs *mailQueues) messagesNamed(ctx context.Context, names []string) (ids []
 	copies, err := qs.copiesOf(ctx, headers)
 	for _, name := range headers {
 		found := copies[messageKey(name)]
-		if ids = append(ids, found...); len(found) == 0 {
+		ids = append(ids, found...)
+		if len(found) == 0 {
 			unknown = append(unknown, name)
 		}
 	}
@@ -396,7 +398,8 @@ func (qs *mailQueues) Acted() map[string]int64 {
 // failure.
 func (qs *mailQueues) force(req *queuev1.ActRequest, like schedule.QueuePattern, res *queuev1.ActResult) error {
 	var meant []schedule.Info
-	switch err := error(nil); {
+	err := error(nil)
+	switch {
 	case req.GetOnMessages():
 		return errors.New("retry: a connection is forced for queues; name queues")
 	case like != (schedule.QueuePattern{}) && namesMail(req):

@@ -53,7 +53,8 @@ func (tp *topology) Dialogue(ctx context.Context, req *probev1.DialogueRequest) 
 	}
 	var m categorize.Message
 	for _, each := range category.Messages {
-		if resp.OtherRecipients += int32(len(each.Targets)); len(m.Targets) == 0 && (len(each.Targets) > 0 || len(m.Failed) == 0) {
+		resp.OtherRecipients += int32(len(each.Targets))
+		if len(m.Targets) == 0 && (len(each.Targets) > 0 || len(m.Failed) == 0) {
 			m = each
 		}
 	}

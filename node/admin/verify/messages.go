@@ -34,7 +34,8 @@ func Entries(queues []*queuev1.Queue) (sum int64) {
 func CountMessages(m *queuev1.ListResponse, queues []*queuev1.Queue) (c MessageCount) {
 	sums, longest := map[string]int64{}, map[string]int64{}
 	for _, q := range queues {
-		if node := q.GetNode(); strings.HasPrefix(q.GetKind(), FolderKind) {
+		node := q.GetNode()
+		if strings.HasPrefix(q.GetKind(), FolderKind) {
 			c.Files += q.GetMessages()
 		} else {
 			sums[node], longest[node] = sums[node]+q.GetMessages(), max(longest[node], q.GetMessages())

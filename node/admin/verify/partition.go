@@ -28,7 +28,8 @@ func MarkPartition(m *topologyv1.ShowResponse, outOfReach []string, answers []*t
 	}
 	for len(heard) > 0 {
 		name := heard[0]
-		if heard = heard[1:]; beyond[name] && up[name] {
+		heard = heard[1:]
+		if beyond[name] && up[name] {
 			delete(beyond, name)
 			heard = append(heard, neighboursOf(m, name)...)
 		}

@@ -66,7 +66,8 @@ func PublicationOf(domain string, policy mtasts.Policy, all []*nodev1.ObjectStat
 		}
 	}
 	slices.Sort(p.TLSA)
-	if p.TLSA = slices.Compact(p.TLSA); p.fromFiles {
+	p.TLSA = slices.Compact(p.TLSA)
+	if p.fromFiles {
 		p.warn(renewalWarning)
 	}
 	return p, nil

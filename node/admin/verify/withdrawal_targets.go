@@ -21,7 +21,8 @@ const shortestKey = 8
 // key's ID. Letter case does not count for what the list knows.
 func Targets(list *trustv1.ListResponse, text string) ([]*trustv1.Withdrawal, error) {
 	role, name, qualified := strings.Cut(text, "/")
-	if role = strings.ToLower(role); !qualified {
+	role = strings.ToLower(role)
+	if !qualified {
 		role, name = "", text
 	}
 	var holders, keys, hostAuthorities []*trustv1.Withdrawal

@@ -17,7 +17,8 @@ func Groups(l layout.Layout) (groups, connectors Table) {
 	bridgeheads := func(names []string) string { return cmp.Or(strings.Join(names, ", "), "all") }
 	for _, o := range l.Of(directory.KindRoutingGroupConnector) {
 		r, note := o.GetRoutingGroupConnector(), ""
-		if mode := directory.DrainWord(r.GetDrain()); r.GetDisabled() {
+		mode := directory.DrainWord(r.GetDrain())
+		if r.GetDisabled() {
 			note = "disabled"
 		} else if mode != "none" {
 			note = drainState(mode)

@@ -114,7 +114,8 @@ func (o Overview) Figures() []Figure {
 	}
 	waiting, in, out := unknown("Waiting", "/queues"), unknown("In, last hour", "/traffic"), unknown("Out, last hour", "/traffic")
 	if w := o.Waiting; w.Known {
-		if waiting.Value, waiting.Detail = Thousands(w.Messages-w.Files), "messages"; w.Messages-w.Files == 1 {
+		waiting.Value, waiting.Detail = Thousands(w.Messages-w.Files), "messages"
+		if w.Messages-w.Files == 1 {
 			waiting.Detail = "message"
 		}
 		if w.Messages > w.Files {
@@ -124,7 +125,8 @@ func (o Overview) Figures() []Figure {
 			waiting.Detail += partly
 		}
 	}
-	if t := o.Hour.GetTotals(); o.Hour != nil {
+	t := o.Hour.GetTotals()
+	if o.Hour != nil {
 		in.Value, in.Detail = Thousands(t.GetRecipients()), "recipients, "+syntax.RoundSize(t.GetBytes())
 		out.Value, out.Detail = Thousands(t.GetDelivered()+t.GetSent()), fmt.Sprintf("recipients, %s failed", Thousands(t.GetFailed()))
 	}

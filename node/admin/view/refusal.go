@@ -38,7 +38,8 @@ func refusal(e *trackingv1.Event, at string) Whereabouts {
 		Sentence: fmt.Sprintf("Our server %s did not accept the message from %s on %s.", e.GetNode(), e.GetPeer(), at)}
 	status, known := mail.ParseStatus(e.GetStatus())
 	check := refusingCheck(e)
-	switch server := "virtual server " + e.GetVirtualServer(); {
+	server := "virtual server " + e.GetVirtualServer()
+	switch {
 	case e.GetCommand() == "AUTH":
 		w.Word = "Sign-in failed"
 		w.Sentence = fmt.Sprintf("The client %s could not sign in%s at our server %s on %s.", e.GetPeer(), clause(" as ", e.GetAccount()), e.GetNode(), at)

@@ -194,7 +194,8 @@ func (o Overview) Verdict() Verdict {
 		all = append(all, o.failedChecks(faults, len(all) == 0)...)
 	}
 	messages := func(level string, n int64, one, many string) {
-		if count(level, "/queues", n, "message "+one, "messages "+many); n > 1 && w.AtMost {
+		count(level, "/queues", n, "message "+one, "messages "+many)
+		if n > 1 && w.AtMost {
 			all[len(all)-1].Text = "up to " + all[len(all)-1].Text
 		}
 	}

@@ -60,7 +60,8 @@ func WhereIs(o *trackingv1.Outcome) Whereabouts {
 	}
 	if s, ok := mail.ParseStatus(e.GetStatus()); ok && s.Class != 2 && w.Reply != "" {
 		if code, ok := codes.FindFor(s, e.GetDetail()); ok {
-			if w.Meaning = code.Cause; s.Class == 5 { // the cure is for a sender who has to try again
+			w.Meaning = code.Cause
+			if s.Class == 5 { // the cure is for a sender who has to try again
 				w.Meaning = strings.TrimSpace(code.Cause + " " + code.Cure)
 			}
 		}

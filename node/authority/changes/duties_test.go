@@ -298,7 +298,8 @@ func TestADryRunShowsWhatASessionMayNotDo(t *testing.T) {
 		signed, err := r.authority.Identity(trust.RoleAdmin, "ada").Sign(trust.Permit{Node: node.String(), Method: call.Method, Session: session}, time.Now())
 		r.must(err)
 		ctx := context.WithValue(metadata.AppendToOutgoingContext(t.Context(), trust.DelegationKey, string(signed)), trust.CallKey{}, call)
-		if _, _, _, err = r.node("reader").Apply(ctx, objs, true); !session {
+		_, _, _, err = r.node("reader").Apply(ctx, objs, true)
+		if !session {
 			r.must(err)
 		} else if err == nil || !strings.Contains(err.Error(), "may not take `security: strict`") {
 			t.Errorf("got %v, want the refusal of a session", err)

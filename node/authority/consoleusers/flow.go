@@ -174,7 +174,8 @@ func tokenError(config *oauth2.Config, err error, credential string) error {
 	}
 	words, _, _ := strings.Cut(cmp.Or(answer.ErrorDescription, answer.ErrorCode, answer.Response.Status), "Trace ID:")
 	words = secret.Hide(words, "[secret]", config.ClientSecret, credential)
-	switch words = oneLine(words); answer.ErrorCode {
+	words = oneLine(words)
+	switch answer.ErrorCode {
 	case "invalid_grant", "interaction_required", "access_denied":
 		return Refusal("the provider refuses the sign-in (" + words + ")")
 	case "invalid_client", "unauthorized_client":

@@ -25,7 +25,8 @@ func (c *Client) CheckPassword(ctx context.Context, s *directoryv1.SignIn, sourc
 ) (Person, error) {
 	var proven ldap.User
 	err := c.passwords.Check(ctx, realmOf(s, source), name, password, func(u ldap.User) error {
-		if proven = u; u.DN == "" {
+		proven = u
+		if u.DN == "" {
 			return ErrUnknownUser
 		} else if admit != nil {
 			return admit(u.Name)

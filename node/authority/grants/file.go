@@ -64,7 +64,8 @@ func (f *sessionFile) read(k *kept, idle time.Duration) error {
 func (f *sessionFile) remove() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.removed = true; os.Remove(f.path) == nil {
+	f.removed = true
+	if os.Remove(f.path) == nil {
 		_ = safefile.SyncFolder(filepath.Dir(f.path))
 	}
 }

@@ -180,7 +180,8 @@ func TestHowLongASessionLasts(t *testing.T) {
 		"until its end, also if a renewal follows": func(t *testing.T, w *world, s *Session) {
 			s.End()
 			time.Sleep(renewEvery)
-			if _ = s.Check(t.Context()); w.node("paris").Resume("secret") != nil {
+			_ = s.Check(t.Context())
+			if w.node("paris").Resume("secret") != nil {
 				t.Error("an ended session was resumed")
 			}
 		},

@@ -62,7 +62,8 @@ func TestClientAvoidsDroppedMembers(t *testing.T) {
 				running[name] = e
 			})
 		}
-		if starting.Wait(); t.Failed() {
+		starting.Wait()
+		if t.Failed() {
 			t.FailNow()
 		}
 	}

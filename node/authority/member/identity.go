@@ -57,7 +57,8 @@ func (p *presented) verify(id *trust.Identity) (holder, error) {
 	}
 	p.stale = id.Changed()
 	name, err := id.VerifyAt(p.chain, p.at)
-	if p.holder, p.err = (holder{}), err; err == nil {
+	p.holder, p.err = (holder{}), err
+	if err == nil {
 		p.holder = holder{name.Role, name.Name, trust.FirstIssuedAt(p.chain[0])}
 	}
 	return p.holder, p.err

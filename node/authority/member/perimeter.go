@@ -58,7 +58,8 @@ func (p Perimeter) logUnknown(ctx context.Context, store mvcc.ReadView, log *zap
 		if err != nil || slices.Equal(names, logged) {
 			continue
 		}
-		if logged = names; len(names) > 0 {
+		logged = names
+		if len(names) > 0 {
 			log.Warn("perimeter_unknown", zap.Strings("names", names), zap.String("cure", perimeterCure))
 		}
 	}

@@ -48,7 +48,8 @@ func TestServeFollowsTheCAFile(t *testing.T) {
 		served <- Serve(ctx, Config{Dir: t.TempDir(), ClientAddress: address, TLS: files}, func([]string) { starts.Add(1) })
 	}()
 	defer func() {
-		if stop(); <-served != nil {
+		stop()
+		if <-served != nil {
 			t.Error("Serve failed")
 		}
 	}()

@@ -79,7 +79,8 @@ func (v *hashedView) txn(ctx context.Context, r *pb.TxnRequest, identity *pb.Ran
 		return nil, err
 	}
 	resp := answer.(*pb.TxnResponse)
-	if resp.Responses = nil; !resp.GetSucceeded() {
+	resp.Responses = nil
+	if !resp.GetSucceeded() {
 		return resp, nil
 	}
 	for _, op := range r.GetSuccess() {

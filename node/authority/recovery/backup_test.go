@@ -95,7 +95,8 @@ func TestBackupHoldsAllThatRecoveryNeeds(t *testing.T) {
 	check(t, writeMissing(acme, map[string][]byte{"account.key": []byte("a"), "names/mx/certificate.pem": []byte("c"), "names/mx/attempt.json": nil}))
 	check(t, makeDeposit(t.Context(), store, node, acme))
 	deposited := store["paris"]
-	if check(t, makeDeposit(t.Context(), store, node, acme)); !bytes.Equal(store["paris"], deposited) {
+	check(t, makeDeposit(t.Context(), store, node, acme))
+	if !bytes.Equal(store["paris"], deposited) {
 		t.Error("unchanged keys were deposited again")
 	}
 
@@ -118,7 +119,8 @@ func TestBackupHoldsAllThatRecoveryNeeds(t *testing.T) {
 		t.Error("the folder of another CA was taken")
 	}
 	empty := memory{}
-	if check(t, b.PutBack(t.Context(), empty)); !bytes.Equal(empty[""], e.Encode()) || !bytes.Equal(empty["paris"], deposited) {
+	check(t, b.PutBack(t.Context(), empty))
+	if !bytes.Equal(empty[""], e.Encode()) || !bytes.Equal(empty["paris"], deposited) {
 		t.Error("a new etcd did not get the escrow and the deposit")
 	}
 	if b.Withdrawn(trust.Record{}) != nil || b.Withdrawn(trust.Record{Withdrawn: []trust.Withdrawal{{Role: trust.RoleMember, Name: "paris", At: time.Now()}}}) == nil {
@@ -187,7 +189,8 @@ func TestWithdrawnAnchors(t *testing.T) {
 	if got := b.WithdrawnAnchors(); !slices.Equal(got, []trust.KeyID{root}) {
 		t.Errorf("after the root is retired: %v, want %s", got, root)
 	}
-	if b.Escrow = next.escrow(t, must(NewKey())(t)); b.WithdrawnAnchors() != nil {
+	b.Escrow = next.escrow(t, must(NewKey())(t))
+	if b.WithdrawnAnchors() != nil {
 		t.Error("a new recovery key vouches for the retired root")
 	}
 }

@@ -38,7 +38,8 @@ func TestOnlyTheEndOfACommandsOutputIsKept(t *testing.T) {
 	for range 1000 {
 		said.Write(bytes.Repeat([]byte("x"), 700))
 	}
-	if said.Write([]byte("end")); len(said) != maxSaid || cap(said) > 4*maxSaid || !bytes.HasSuffix(said, []byte("xend")) {
+	said.Write([]byte("end"))
+	if len(said) != maxSaid || cap(said) > 4*maxSaid || !bytes.HasSuffix(said, []byte("xend")) {
 		t.Errorf("%d octets are kept in %d", len(said), cap(said))
 	}
 }

@@ -159,7 +159,8 @@ func (m *Maker) report(e *Escrow, path string, failure error) {
 	if failure != nil && m.status.Fault == "" {
 		m.log.Error("backup_failed", zap.Error(failure))
 	}
-	if m.status.Fault = ""; failure != nil {
+	m.status.Fault = ""
+	if failure != nil {
 		m.status.Fault = failure.Error()
 	}
 	if e != nil {

@@ -201,7 +201,8 @@ func TestNoOrderWhileAnotherNodeMayHaveTheKey(t *testing.T) {
 		t.Errorf("the node does not wait for the silent node: %s", cause)
 	}
 	r.host.silentSince = time.Now().Add(-keyPatience)
-	if r.round(t); r.asked.Load() == 0 {
+	r.round(t)
+	if r.asked.Load() == 0 {
 		t.Error("the node waits for ever")
 	}
 }
@@ -239,7 +240,8 @@ func TestAnotherNodeGetsOnlyItsOwnNames(t *testing.T) {
 	}
 	for url, answered := range map[string]bool{"MX.example.test:80" + challengePath + "t": true, "a.example.test" + challengePath + "t": false, mx + challengePath + "u": false} {
 		w := httptest.NewRecorder()
-		if r.answers.ServeHTTP(w, httptest.NewRequest("GET", "http://"+url, nil)); (w.Body.String() == "t.k") != answered {
+		r.answers.ServeHTTP(w, httptest.NewRequest("GET", "http://"+url, nil))
+		if (w.Body.String() == "t.k") != answered {
 			t.Errorf("%s: %d %s", url, w.Code, w.Body)
 		}
 	}

@@ -13,7 +13,8 @@ func TestTheChallengePortReadsNoBody(t *testing.T) {
 		for _, body := range intaketest.Bodies(40 << 20) {
 			req := httptest.NewRequest(http.MethodPost, path, body)
 			req.Header.Set("Content-Type", body.Type)
-			if new(answers).ServeHTTP(httptest.NewRecorder(), req); body.Taken > 0 {
+			new(answers).ServeHTTP(httptest.NewRecorder(), req)
+			if body.Taken > 0 {
 				t.Errorf("%s has read %d octets of %s", path, body.Taken, body.Type)
 			}
 		}

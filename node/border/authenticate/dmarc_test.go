@@ -114,7 +114,8 @@ func oracle(psd map[string]string, start string) (organization, policyOf string)
 	for labels := strings.Split(start, "."); len(labels) > 0; {
 		name := strings.Join(labels, ".")
 		if psd[name] != "" {
-			if found = append(found, name); psd[name] != "u" {
+			found = append(found, name)
+			if psd[name] != "u" {
 				break
 			}
 		}
@@ -126,7 +127,8 @@ func oracle(psd map[string]string, start string) (organization, policyOf string)
 		return start, ""
 	}
 	last := found[len(found)-1]
-	if organization = last; psd[last] == "y" && last != start {
+	organization = last
+	if psd[last] == "y" && last != start {
 		organization = start[len(start)-len(last)-2:] // labels have one letter
 	}
 	for _, name := range []string{start, organization} {
@@ -158,7 +160,8 @@ func TestWalkAgainstOracle(t *testing.T) {
 			}
 		}
 		want := Verdict{Finding{Fail, author, ""}, PolicyReject}
-		if theirs, _ := oracle(psd, other); policyOf == "" {
+		theirs, _ := oracle(psd, other)
+		if policyOf == "" {
 			want.Result, want.Policy = None, PolicyNone
 		} else if theirs == ours {
 			want.Result, want.Policy = Pass, PolicyNone

@@ -167,7 +167,8 @@ func (g *Keyring) find(ctx context.Context, k *key) finding {
 		return finding{state: dnsUnknown, problem: err.Error()}
 	}
 	f := compare(k.DKIMKey, records)
-	if f.ttl = ttl; f.state == dnsMissing && k.waits() {
+	f.ttl = ttl
+	if f.state == dnsMissing && k.waits() {
 		// Web forms add the domain to the name, and so do zone files without the last dot.
 		doubled := name + "." + k.domain
 		if records, _, _ := g.cfg.TXT(ctx, doubled); compare(k.DKIMKey, records).state == dnsOK {
@@ -223,7 +224,8 @@ func (g *Keyring) step(ctx context.Context, conf *directory.Configuration, told 
 		case r.spent(k) && k.dns.state == dnsOK:
 			reason = "DNS still has the key"
 		}
-		if reasons[k.name] = reason; reason != "" && reason != told[k.name] {
+		reasons[k.name] = reason
+		if reason != "" && reason != told[k.name] {
 			g.cfg.Logger.Warn("dkim_rotation_waits", zap.String("key", k.name), zap.String("reason", reason), zap.String("cure", cure))
 		}
 	}

@@ -103,7 +103,8 @@ func (w *world) SetKeys(ctx context.Context, seen *directory.Configuration, keys
 	changes, err := directory.KeyChanges(seen, w.objects, keys)
 	w.revision++
 	for _, ch := range changes {
-		if w.objects[ch.Key()] = ch.At(w.revision).After; ch.After == nil {
+		w.objects[ch.Key()] = ch.At(w.revision).After
+		if ch.After == nil {
 			delete(w.objects, ch.Key())
 		}
 	}

@@ -71,7 +71,8 @@ func Choose[R any, P embeds[R]](rules []R, q Question, judge func(*R) filter.Ver
 		switch verdict := judge(&rules[i]); {
 		case verdict == filter.No:
 		case r.Spent(q.Envelope, q.Recipient):
-			if q.meet(r, verdict, errSpent); verdict == filter.Yes {
+			q.meet(r, verdict, errSpent)
+			if verdict == filter.Yes {
 				return &rules[i], false
 			}
 		case r.Obstacle != nil:

@@ -43,7 +43,8 @@ type Content struct {
 }
 
 func (m *Message) Text(f filter.Field) ([]string, bool) {
-	switch e := m.Envelope; {
+	e := m.Envelope
+	switch {
 	case slices.Contains(m.Unknown, f):
 	case f == filter.Node:
 		return []string{m.Node}, true

@@ -111,7 +111,8 @@ func (e *edit) change(c gomilter.ModifyAction) (err error) {
 	case gomilter.ActionQuarantine:
 		e.quarantine = cmp.Or(oneLine(c.Reason), "no reason given")
 	case gomilter.ActionChangeFrom:
-		if e.from = (mail.Address{}); bare(c.From) != "" {
+		e.from = (mail.Address{})
+		if bare(c.From) != "" {
 			if e.from, err = parseAddress(c.From, e.c.Sender); err != nil {
 				return fmt.Errorf("it sets a bad sender: %w", err)
 			}

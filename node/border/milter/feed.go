@@ -199,7 +199,8 @@ func (f *Feed) rewrite(a *attempt, m *Message) (*mail.Transaction, error) {
 	}
 	var added []mail.Recipient
 	for _, r := range m.Recipients {
-		if after[r.Address.Key()] = true; !before[r.Address.Key()] {
+		after[r.Address.Key()] = true
+		if !before[r.Address.Key()] {
 			added = append(added, r)
 		}
 	}

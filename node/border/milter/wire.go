@@ -62,7 +62,8 @@ func (w *wire) Write(p []byte) (int, error) {
 	if w.muted {
 		return len(p), nil
 	}
-	if w.budget = maxAnswer; len(p) > w.out.Available() {
+	w.budget = maxAnswer
+	if len(p) > w.out.Available() {
 		w.arm()
 	}
 	return w.out.Write(p)

@@ -32,7 +32,8 @@ func NewSigner(config func() *directory.Configuration, r prometheus.Registerer, 
 // ReversePath gives the sender for a host outside, and logs when it avoids vouching for the message.
 func (s *Signer) ReversePath(hop mail.Hop, hello string, t *mail.Transaction) mail.Address {
 	from, withheld := reversePath(s.config(), hop, hello, t)
-	if e := t.Envelope; withheld {
+	e := t.Envelope
+	if withheld {
 		s.log.Info("sender_not_vouched_for", zap.Stringer("id", e.ID), zap.Stringer("sender", e.From),
 			zap.Stringer("sent_as", from), zap.String("results", e.Authentication))
 	}

@@ -34,7 +34,8 @@ func (c *Conn) Watch(s *Set, chain []*x509.Certificate) {
 func (c *Conn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed = true; c.release != nil {
+	c.closed = true
+	if c.release != nil {
 		c.release()
 	}
 	return c.Conn.Close()

@@ -163,7 +163,8 @@ func (r *Runner) Status(ctx context.Context, name string) ([]*directoryv1.Source
 	var list []*directoryv1.SourceStatus
 	for _, s := range sources {
 		st, notes := s.snapshot()
-		if st.Notes = notes; name == "" {
+		st.Notes = notes
+		if name == "" {
 			st.Notes = notes[:min(fewNotes, len(notes))]
 		}
 		list = append(list, st)

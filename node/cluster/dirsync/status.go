@@ -49,7 +49,8 @@ func (s *source) snapshot() (*directoryv1.SourceStatus, []*directoryv1.ImportNot
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := proto.CloneOf(s.status)
-	if st.Reader = reader; reader == "" {
+	st.Reader = reader
+	if reader == "" {
 		st.State, st.Error = stateFailed, "none of its servers is up; start one, or name another in servers"
 	}
 	return st, s.notes

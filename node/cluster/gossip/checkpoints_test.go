@@ -127,10 +127,12 @@ func TestALoneServerHasAWitness(t *testing.T) {
 		if lost := s.run(t, always); lost != 5 {
 			t.Errorf("with an empty disk it misses %d messages, want 5", lost)
 		}
-		if s.run(t, time.Minute); len(s.record) != 0 {
+		s.run(t, time.Minute)
+		if len(s.record) != 0 {
 			t.Error("the record stays although neighbours have taken over")
 		}
-		if s.run(t, 0); s.writes != 0 {
+		s.run(t, 0)
+		if s.writes != 0 {
 			t.Errorf("a server with neighbours has written %d records", s.writes)
 		}
 	})

@@ -128,7 +128,8 @@ func (r *Runner) dialGRPC(ctx context.Context, n *neighbour) (opened bool, err e
 	defer unreached.Stop()
 	busy := time.AfterFunc(busyTimeout, func() { giveUp(busyTimeout) })
 	stream, with, err := r.open(ctx, conn, n.guid)
-	if busy.Stop(); ctx.Err() != nil {
+	busy.Stop()
+	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
 	if err != nil {

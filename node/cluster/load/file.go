@@ -24,7 +24,8 @@ func (c *Counter) File(now time.Time) ([]byte, error) {
 		s := c.series[p]
 		one := &topologyv1.LoadSeries{Connector: p.Connector, TargetGroup: p.Group, AddressSpace: p.Space}
 		for i, h := range s.hour {
-			if n := s.count[i]; h > hourOf(now)-Hours {
+			n := s.count[i]
+			if h > hourOf(now)-Hours {
 				one.Hours = append(one.Hours, &topologyv1.LoadHour{
 					Hour: h, Messages: n.Messages, Bytes: n.Bytes, EnteredMessages: n.Entered, EnteredBytes: n.EnteredBytes,
 				})

@@ -44,7 +44,8 @@ func newPort() *port {
 		p.noting.Lock()
 		p.probes = append(p.probes, time.Since(p.began))
 		p.noting.Unlock()
-		if sleep(ctx, p.takes); !p.open.Load() {
+		sleep(ctx, p.takes)
+		if !p.open.Load() {
 			return errors.New("refused")
 		}
 		return ctx.Err()

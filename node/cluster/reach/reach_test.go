@@ -285,7 +285,8 @@ func TestResolver(t *testing.T) {
 	for _, delay := range []time.Duration{0, silent} {
 		n.set("192.0.2.1 2001:db8::1", delay)
 		got, err := r.LookupHost(t.Context(), "a.test.")
-		if slices.Sort(got); !slices.Equal(got, []string{"192.0.2.1", "2001:db8::1"}) {
+		slices.Sort(got)
+		if !slices.Equal(got, []string{"192.0.2.1", "2001:db8::1"}) {
 			t.Errorf("answers take %v: %v (%v)", delay, got, err)
 		}
 	}

@@ -22,7 +22,8 @@ func Carriers(conf *directory.Configuration, self mail.GUID) map[mail.GUID]direc
 		remote := ends.servers(s.GetRemoteBridgeheads(), s.GetTargetGroup())
 		others := remote
 		if !slices.Contains(local, linkstate.GUID(self)) {
-			if others = local; !slices.Contains(remote, linkstate.GUID(self)) {
+			others = local
+			if !slices.Contains(remote, linkstate.GUID(self)) {
 				continue
 			}
 		}

@@ -32,7 +32,8 @@ func (r *rig) useUpMemory() (release func()) {
 	var claims []*budget.Claim
 	for size := int64(1 << 30); size > 0; {
 		claim := r.memory.Open(budget.SignedIn, "")
-		if claims = append(claims, claim); claim.Grow(size) != nil {
+		claims = append(claims, claim)
+		if claim.Grow(size) != nil {
 			size /= 2
 		}
 	}
@@ -49,7 +50,8 @@ func TestNoRouteReadsTheBodyOfAStranger(t *testing.T) {
 		for _, body := range intaketest.Bodies(31 << 20) {
 			req := httptest.NewRequest(route.Method, route.Path, body)
 			req.Header.Set("Content-Type", body.Type)
-			if routes.ServeHTTP(httptest.NewRecorder(), req); body.Taken > 0 {
+			routes.ServeHTTP(httptest.NewRecorder(), req)
+			if body.Taken > 0 {
 				t.Errorf("%v has read %d octets of %s", route, body.Taken, body.Type)
 			}
 		}

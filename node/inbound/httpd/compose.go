@@ -155,7 +155,8 @@ func (m *message) build(req *submissionv1.SendRequest, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		if lists[f.field] = addressesOf(list); f.name != "" && len(list) > 0 {
+		lists[f.field] = addressesOf(list)
+		if f.name != "" && len(list) > 0 {
 			h.AddRaw(addressField(f.name, list))
 		}
 	}

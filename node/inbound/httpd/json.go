@@ -27,7 +27,8 @@ func parseJSON(content []byte) (*submissionv1.SendRequest, error) {
 	if err := r.message("", req.ProtoReflect()); err != nil {
 		return nil, err
 	}
-	if r.skipBlanks(); len(r.rest) > 0 {
+	r.skipBlanks()
+	if len(r.rest) > 0 {
 		return nil, errors.New("body: has more text after the closing }; send one JSON object in each request")
 	}
 	return req, nil

@@ -74,7 +74,8 @@ type session struct {
 func (s *session) AuthMechanisms() []string { return []string{sasl.Plain} }
 func (s *session) Auth(string) (sasl.Server, error) {
 	return sasl.NewPlainServer(func(_, name, password string) error {
-		if s.account = name; password != "secret" {
+		s.account = name
+		if password != "secret" {
 			return smtp.ErrAuthFailed
 		}
 		return nil
@@ -104,7 +105,8 @@ func (s *session) Data(content io.Reader) error {
 	notes := q.Notes(q.ID)
 	s.mu.Lock()
 	for _, n := range notes {
-		if s.notes[n.Key] = n.Value; len(n.Value) == 0 {
+		s.notes[n.Key] = n.Value
+		if len(n.Value) == 0 {
 			delete(s.notes, n.Key)
 		}
 	}

@@ -22,7 +22,8 @@ func TestHostNames(t *testing.T) {
 		return d
 	}
 	k.c.Recipient = func(a mail.Address) mail.Address {
-		if a.Domain = k.c.Domain(a.Domain); a.Local == "root" {
+		a.Domain = k.c.Domain(a.Domain)
+		if a.Local == "root" {
 			a.Local = "postmaster"
 		}
 		return a

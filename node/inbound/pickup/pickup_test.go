@@ -315,7 +315,8 @@ func TestOnlyProgramsAreLocal(t *testing.T) {
 		err := Leave(k.c.Dir, func(w io.Writer) error {
 			return Write(w, &mail.Envelope{Origin: origin}, to, strings.NewReader("Subject: s\r\n\r\n"))
 		})
-		if k.look(t.Context()); err != nil || got == nil || got.Local != want {
+		k.look(t.Context())
+		if err != nil || got == nil || got.Local != want {
 			t.Errorf("origin %s: %+v, %v", origin, got, err)
 		}
 	}
@@ -331,7 +332,8 @@ func TestImportedSMTPMailIsNotRefused(t *testing.T) {
 		err := Leave(k.c.Dir, func(w io.Writer) error {
 			return Write(w, &mail.Envelope{Origin: mail.ID{1}, Local: local}, to, strings.NewReader("Subject: s\r\n\r\n"))
 		})
-		if k.look(t.Context()); err != nil || got == nil || (got.Screened == math.MaxInt64) == local {
+		k.look(t.Context())
+		if err != nil || got == nil || (got.Screened == math.MaxInt64) == local {
 			t.Errorf("local %v: %+v, %v", local, got, err)
 		}
 	}
@@ -345,11 +347,13 @@ func TestPostponedFileRests(t *testing.T) {
 		k.look(t.Context())
 		p.err = nil
 		leave(t, k, "From: a@x.test\nTo: c@x.test\n\n\n")
-		if k.look(t.Context()); len(p.got) != 1 || !strings.HasSuffix(k.Waiting().Reason, "milter m: 451 later") {
+		k.look(t.Context())
+		if len(p.got) != 1 || !strings.HasSuffix(k.Waiting().Reason, "milter m: 451 later") {
 			t.Errorf("accepted %q, and %+v waits", p.got, k.Waiting())
 		}
 		time.Sleep(31 * time.Second)
-		if k.look(t.Context()); len(p.got) != 2 {
+		k.look(t.Context())
+		if len(p.got) != 2 {
 			t.Errorf("accepted %q", p.got)
 		}
 	})

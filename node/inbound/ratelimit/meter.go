@@ -118,7 +118,8 @@ func (m *Meter) Lower(t *Ticket, total Amount) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	t.sender.reserved = t.sender.reserved.minus(t.Amount).plus(total)
-	if t.Amount = total; total == (Amount{}) {
+	t.Amount = total
+	if total == (Amount{}) {
 		t.sender = nil // it may be forgotten now
 	}
 }

@@ -144,7 +144,8 @@ func (c *Conn) keywords() []string {
 	add(c.offersUTF8(), "SMTPUTF8")
 	add(c.offersTLS(), "STARTTLS")
 	m := c.mechanisms()
-	if c.tickets = slices.Contains(m, gssapi); len(m) > 0 {
+	c.tickets = slices.Contains(m, gssapi)
+	if len(m) > 0 {
 		list = append(list, "AUTH "+strings.Join(m, " "))
 	}
 	add(c.offersRequireTLS(), "REQUIRETLS")

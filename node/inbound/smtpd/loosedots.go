@@ -49,7 +49,8 @@ func (d *looseDots) next() ([]byte, error) {
 			if i := bytes.Index(win, []byte("\n.")); i >= 0 {
 				win = win[:i+1]
 			}
-			if d.last = [2]byte{d.last[1], win[len(win)-1]}; len(win) > 1 {
+			d.last = [2]byte{d.last[1], win[len(win)-1]}
+			if len(win) > 1 {
 				d.last[0] = win[len(win)-2]
 			}
 			in.advance(len(win))
@@ -79,7 +80,8 @@ func (d *looseDots) dot(win []byte) (err error) {
 	d.last[1] = '.'
 	switch {
 	case d.done:
-		if c.in.advance(end); !regular {
+		c.in.advance(end)
+		if !regular {
 			c.tx.allowed |= BareLineFeeds
 		}
 	case afterCRLF || d.lfLines || isDoubled:

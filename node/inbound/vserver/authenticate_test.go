@@ -80,7 +80,8 @@ func TestSenderAuthenticationActs(t *testing.T) {
 			s := newSite(t, ", senderAuthentication: {"+k.setting+"}", "", withPolicyDNS)
 			p := s.connect()
 			p.say("EHLO c.example", "250")
-			if p.claims(k.domain, k.to, k.reply); k.reply != "250" {
+			p.claims(k.domain, k.to, k.reply)
+			if k.reply != "250" {
 				return
 			}
 			sub, text := s.tray.only(t)

@@ -17,7 +17,8 @@ func TestBccIsRemovedForOwnSendersOnly(t *testing.T) {
 	} {
 		s, f, _ := milterSite(t, c.settings, nil)
 		p := s.connect()
-		if p.begin(); c.signIn {
+		p.begin()
+		if c.signIn {
 			p.say("AUTH PLAIN "+plain("alice", "s3cret"), "235")
 		}
 		p.mailToBob("alice@example.test", "Bcc: secret@x.test\r\nResent-Bcc: secret@x.test\r\n\r\ntext", "250")

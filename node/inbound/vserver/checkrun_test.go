@@ -209,7 +209,8 @@ func policyServer(t *testing.T, actions map[string]string) (address string, requ
 					}
 					local, _, _ := strings.Cut(request["sender"], "@")
 					requests <- request
-					if request = map[string]string{}; actions[local] != "" {
+					request = map[string]string{}
+					if actions[local] != "" {
 						io.WriteString(c, "action="+actions[local]+"\n\n")
 					}
 				}

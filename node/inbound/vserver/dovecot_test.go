@@ -157,7 +157,8 @@ func TestAccountsOfDovecotUsers(t *testing.T) {
 	} {
 		p := newSite(t, ", authentication: {dovecotSocket: "+f.path+"}", "\n---\n{kind: Account, name: "+c.name+", spec: {dovecot: true, "+c.spec+"}}\n").connect()
 		p.startTLS()
-		if p.say("AUTH PLAIN "+plain("carol", "right"), c.login); c.login == "235" {
+		p.say("AUTH PLAIN "+plain("carol", "right"), c.login)
+		if c.login == "235" {
 			p.say("MAIL FROM:<b@dovecot.test>", "5")
 			p.say("MAIL FROM:<a@dovecot.test>", "250")
 		}

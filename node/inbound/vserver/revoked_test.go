@@ -39,7 +39,8 @@ func TestSignInEndsWithItsPassword(t *testing.T) {
 
 			s.book.set(t, base+fmt.Sprintf(anyVirtualServer, guarded)+c.account)
 			for line, p := range next {
-				if p.say(line, c.want); c.want == ended {
+				p.say(line, c.want)
+				if c.want == ended {
 					p.expect("EOF")
 				}
 			}

@@ -61,7 +61,8 @@ func TestForecastHasTheRewrittenSender(t *testing.T) {
 		p := s.connect()
 		p.begin()
 		p.say("MAIL FROM:<scan@mfp3.local>", "250")
-		if close(foreseen); <-foreseen != want {
+		close(foreseen)
+		if <-foreseen != want {
 			t.Errorf("%s: the precheck is not for %q", match, want)
 		}
 	}

@@ -164,7 +164,8 @@ func TestSharedPortBehindAProxy(t *testing.T) {
 		c := p.from("127.0.9.9", "127.0.0.1")
 		io.WriteString(c.conn, "PROXY TCP4 "+client)
 		io.WriteString(c.conn, " 192.0.2.1 4000 25\r\n")
-		if c.expect(want); want[0] == '2' {
+		c.expect(want)
+		if want[0] == '2' {
 			c.say("HELO c", want[:1]+"50 "+want[4:]+" Hello ["+client+"]")
 		}
 	}

@@ -61,7 +61,8 @@ type step func(token []byte) ([]byte, error)
 // Begin starts an exchange, which must be closed.
 func (a *Acceptor) Begin(ctx context.Context, mechanism string, p Policy) *Exchange {
 	e := &Exchange{acceptor: a, ctx: ctx, policy: p}
-	if e.next = e.gssapi; mechanism == NTLM {
+	e.next = e.gssapi
+	if mechanism == NTLM {
 		e.next = e.negotiateNTLM
 	}
 	return e

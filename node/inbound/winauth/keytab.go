@@ -52,7 +52,8 @@ func ReadKeytab(path string) (*Keytab, error) {
 		if !isAES(e.Key.KeyType) {
 			continue
 		}
-		if k.keys = append(k.keys, e.Key); !slices.Contains(k.Names, e.Principal.String()) {
+		k.keys = append(k.keys, e.Key)
+		if !slices.Contains(k.Names, e.Principal.String()) {
 			k.Names = append(k.Names, e.Principal.String())
 		}
 	}

@@ -88,7 +88,8 @@ func refusal(verb Verb, code int, text, otherwise string) Action {
 	if status, ok := mail.ParseStatus(word); ok {
 		a.Status, a.Text = status, rest
 	}
-	if a.Status.Class = uint16(code / 100); a.Text == "" {
+	a.Status.Class = uint16(code / 100)
+	if a.Text == "" {
 		a.Text = otherwise
 	}
 	return a

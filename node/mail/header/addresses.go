@@ -89,7 +89,8 @@ func Qualify(value, domain string) string {
 	for _, it := range slices.Backward(items(value)) {
 		text := strings.TrimRight(it.text, ",; \t\r\n")
 		if i := opening(text); i >= 0 {
-			if named = i > 0; isUser(text[i+1 : len(text)-1]) {
+			named = i > 0
+			if isUser(text[i+1 : len(text)-1]) {
 				places = append(places, it.end-1)
 			}
 			continue

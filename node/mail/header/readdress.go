@@ -22,7 +22,8 @@ func Readdress(value string, replace func(mail.Address) mail.Address) string {
 		switch c := value[i]; {
 		case c == '"':
 			n := ends.Quoted(value[i:])
-			if word = i; n == 1 || !strings.HasPrefix(value[i+n:], "@") {
+			word = i
+			if n == 1 || !strings.HasPrefix(value[i+n:], "@") {
 				word = i + n
 			}
 			i += n - 1

@@ -181,7 +181,8 @@ func (w *walker) leaf(e *message.Entity, fault error) part {
 			source = decoded
 		}
 	}
-	if p.text = strings.ReplaceAll(string(source), "\r\n", "\n"); kind == "text/html" {
+	p.text = strings.ReplaceAll(string(source), "\r\n", "\n")
+	if kind == "text/html" {
 		p.text = textOfHTML(p.text)
 	}
 	p.text = strings.TrimSpace(p.text)

@@ -25,7 +25,8 @@ func (c *lineCollector) body(b []byte, crlf bool) error {
 		c.each(string(b))
 		c.size += len(b) + lineCost
 	}
-	if c.inPart += len(b); crlf {
+	c.inPart += len(b)
+	if crlf {
 		c.inPart++
 	}
 	if c.size > bytesInAll {

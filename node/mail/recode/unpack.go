@@ -243,7 +243,8 @@ func (f *tnefFinder) body(b []byte, end bool) error { return f.filler(b, end) }
 func (f *tnefFinder) frame(b []byte) error { return f.filler(b, false) }
 
 func (f *tnefFinder) filler(b []byte, end bool) error {
-	if f.at += int64(len(b)); end {
+	f.at += int64(len(b))
+	if end {
 		f.at += int64(len(crlf))
 	}
 	return nil

@@ -23,7 +23,8 @@ type Correction struct {
 func (s Set) Again(m Message) (c Correction, ok bool) {
 	env := *m.Envelope
 	t := trail{server: m.Server, sender: change{env.From, env.From}}
-	if c.traced, c.final = env.RewriteTrail != "", env.Resolved; c.traced {
+	c.traced, c.final = env.RewriteTrail != "", env.Resolved
+	if c.traced {
 		if t, ok = decodeTrail(env.RewriteTrail); !ok {
 			return c, false
 		}

@@ -58,7 +58,8 @@ func TestAgainReplacesOnlyWhatTheClientNamed(t *testing.T) {
 	} {
 		m := stored(rules(t, c.old), message(t, "scan@mfp3.local", scanHeader, named))
 		r := mail.Recipient{Address: address(c.failed)}
-		if m.Recipients = []mail.Address{r.Address}; c.original != "" {
+		m.Recipients = []mail.Address{r.Address}
+		if c.original != "" {
 			r.Original = address(c.original).Original()
 		}
 		fix, _ := rules(t, c.now).Again(m)

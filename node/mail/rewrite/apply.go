@@ -73,7 +73,8 @@ func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 				continue
 			}
 			verdict, _ := r.judge(rule)
-			if changesSender = changesSender || verdict != filter.No && rule.sender; verdict == filter.No || !rule.replaces(field) {
+			changesSender = changesSender || verdict != filter.No && rule.sender
+			if verdict == filter.No || !rule.replaces(field) {
 				continue
 			}
 			var next []mail.Address
@@ -89,7 +90,8 @@ func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 			}
 			possible = next
 		}
-		if m.Unknown = append(m.Unknown, filter.Node); changesSender {
+		m.Unknown = append(m.Unknown, filter.Node)
+		if changesSender {
 			m.Unknown = append(m.Unknown, filter.Sender)
 		}
 	}
@@ -152,7 +154,8 @@ func (w *work) address(field string, old mail.Address) mail.Address {
 	case field == Recipient && derived && !w.mayName(old, to):
 		step.Withheld = "the client may not relay to " + to.String()
 	}
-	if w.Steps = append(w.Steps, step); step.Withheld != "" {
+	w.Steps = append(w.Steps, step)
+	if step.Withheld != "" {
 		return old
 	}
 	return to

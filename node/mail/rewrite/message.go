@@ -118,7 +118,8 @@ func (r *record) JudgeHeader(c filter.Compare) filter.Verdict {
 // judge says whether a rule matches any recipient. If the rule tells recipients apart, each says
 // which ones it matches.
 func (r *record) judge(rule *Rule) (verdict filter.Verdict, each []bool) {
-	if r.recipient = nil; !rule.perRecipient || len(r.Recipients) == 0 {
+	r.recipient = nil
+	if !rule.perRecipient || len(r.Recipients) == 0 {
 		return rule.Match.Judge(r), nil
 	}
 	each = make([]bool, len(r.Recipients))

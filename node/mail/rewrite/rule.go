@@ -76,7 +76,8 @@ func Compile(name string, spec *directoryv1.MailRule, match *filter.Filter, unti
 	var bad faults
 	r.setStage(spec.GetStage(), &bad)
 	r.setFields(spec, &bad)
-	if r.table.separators, r.table.dropTags = spec.GetTagSeparators(), spec.GetDropTags(); strings.Trim(r.table.separators, "+-=_#") != "" {
+	r.table.separators, r.table.dropTags = spec.GetTagSeparators(), spec.GetDropTags()
+	if strings.Trim(r.table.separators, "+-=_#") != "" {
 		bad.add("tagSeparators", "is %q, must consist of the characters + - = _ and #", r.table.separators)
 	} else if r.table.dropTags && r.table.separators == "" {
 		bad.add("dropTags", `counts only with tagSeparators; write one, such as "+", or leave it out`)
@@ -113,7 +114,8 @@ func (r *Rule) setStage(stage directoryv1.RewriteStage, bad *faults) {
 		case filter.Recipient:
 			r.perRecipient = true
 		case filter.Connector:
-			if r.Stage = Departure; stage == directoryv1.RewriteStage_REWRITE_STAGE_ARRIVAL {
+			r.Stage = Departure
+			if stage == directoryv1.RewriteStage_REWRITE_STAGE_ARRIVAL {
 				bad.add("stage", "is arrival, but match names a connector, which is chosen later; write departure, or match by client, account or sender")
 			}
 		case filter.Queue, filter.Kind, filter.Destination, filter.NextHop, filter.State, filter.Error, filter.Age, filter.Attempts, filter.Hold,

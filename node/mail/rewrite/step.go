@@ -30,7 +30,8 @@ const (
 // String is the step as a sentence.
 func (s Step) String() string {
 	var text string
-	switch old := cmp.Or(s.Old.String(), "<>"); {
+	old := cmp.Or(s.Old.String(), "<>")
+	switch {
 	case s.Edit == keeps:
 		text = "keeps " + old + " in Reply-To"
 	case s.Edit != "" && s.Withheld != "":

@@ -59,7 +59,8 @@ func (t *table) add(spec *directoryv1.AddressRewrite, path string, bad *faults) 
 	if t.first == nil {
 		t.first = map[string]int{}
 	}
-	if _, taken := t.first[key]; e.pattern != nil {
+	_, taken := t.first[key]
+	if e.pattern != nil {
 		t.patterns = append(t.patterns, len(t.entries))
 	} else if !taken {
 		t.first[key] = len(t.entries)
@@ -165,7 +166,8 @@ func (t *table) find(a mail.Address) (_ *entry, tag string) {
 	}
 	try("")
 	if domain := mail.DomainKey(a.Domain); domain != "" {
-		if try(a.Key()); tag != "" {
+		try(a.Key())
+		if tag != "" {
 			try(bare.Key())
 		}
 		try("@" + domain)

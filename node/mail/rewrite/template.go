@@ -54,7 +54,8 @@ func parseTemplate(text string, pattern *regexp.Regexp) (template, error) {
 func (t template) expand(group func(n int) string) string {
 	var b strings.Builder
 	for i, p := range t {
-		if b.WriteString(p.text); i < len(t)-1 {
+		b.WriteString(p.text)
+		if i < len(t)-1 {
 			b.WriteString(group(p.group))
 		}
 	}

@@ -83,7 +83,8 @@ func FuzzStrangersStayText(f *testing.F) {
 			t.Errorf("Slack gets text that it parses, or too many blocks: %.300q", found)
 		}
 		for i, text := range found["plain_text"] {
-			if checkText(t, text, 3000); i%2 == 0 {
+			checkText(t, text, 3000)
+			if i%2 == 0 {
 				checkText(t, text, 150) // a header
 			}
 		}

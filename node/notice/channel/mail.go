@@ -117,7 +117,8 @@ func (s *Sender) deliver(ctx context.Context, w Way, c content) (results []error
 		return []error{failed(w.Targets[0].Address, err.Error())}
 	}
 	for i, o := range <-feed.done {
-		if results = append(results, nil); o.Result != mail.Delivered {
+		results = append(results, nil)
+		if o.Result != mail.Delivered {
 			results[i] = failed(w.Targets[i].Address, o.Explained())
 		}
 	}

@@ -193,7 +193,8 @@ func (l *Log) Told(channel string, items []Item, now time.Time) {
 			if t == nil {
 				continue
 			}
-			if touch(t, now); it.Ended {
+			touch(t, now)
+			if it.Ended {
 				delete(t.Told, channel)
 			} else {
 				t.Told[channel] = now.UnixMilli()
@@ -204,7 +205,8 @@ func (l *Log) Told(channel string, items []Item, now time.Time) {
 
 // touch prepares a trouble for a change that must win over the other copies, even if the clock is behind.
 func touch(t *noticev1.Trouble, now time.Time) {
-	if t.Version = max(t.Version+1, now.UnixNano()); t.Told == nil {
+	t.Version = max(t.Version+1, now.UnixNano())
+	if t.Told == nil {
 		t.Told = map[string]int64{}
 	}
 }

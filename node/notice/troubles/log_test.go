@@ -80,7 +80,8 @@ func TestEndedSilenceDoesNotReturnAndIsForgotten(t *testing.T) {
 	if len(a.Silences(epoch)) > 0 || !bytes.Equal(a.Digest(), b.Digest()) {
 		t.Errorf("a has %v, and b has %v", a.Snapshot(), b.Snapshot())
 	}
-	if a.Merge(nil, epoch.Add(91*day)); !bytes.Equal(a.Digest(), NewLog().Digest()) {
+	a.Merge(nil, epoch.Add(91*day))
+	if !bytes.Equal(a.Digest(), NewLog().Digest()) {
 		t.Errorf("after 91 days: %v", a.Snapshot())
 	}
 }
@@ -118,10 +119,12 @@ func TestLeaseThroughAThirdNode(t *testing.T) {
 			}
 		}
 	}
-	if run(c, a); a.Sending() || !c.Sending() || b.Asks(0, now) {
+	run(c, a)
+	if a.Sending() || !c.Sending() || b.Asks(0, now) {
 		t.Errorf("a sends: %v; c sends: %v", a.Sending(), c.Sending())
 	}
-	if run(a); !a.Sending() {
+	run(a)
+	if !a.Sending() {
 		t.Error("nobody follows c")
 	}
 }

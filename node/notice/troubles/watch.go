@@ -117,7 +117,8 @@ func (w *Watch) follow(cause *doctorv1.Finding, effects []*doctorv1.Finding, bef
 			if untold && f.GetResult() == cause.GetResult() && s.causeSince.Before(began) {
 				began = s.causeSince
 			}
-			if s.causeSince = (time.Time{}); len(known) > 0 {
+			s.causeSince = (time.Time{})
+			if len(known) > 0 {
 				s.formerCauses, s.explained = known, now
 			}
 		}

@@ -90,7 +90,8 @@ func TestOneNodeCannotFillTheLog(t *testing.T) {
 	observe(time.Minute)
 	found = []doctor.Finding{{Code: doctor.ConfigInvalid, Result: doctor.Fail, Nodes: []string{"a"}}}
 	observe(2 * time.Minute)
-	if observe(3 * time.Minute); w.log.Well("a", epoch.Add(3*time.Minute)) || len(w.log.troubles) > maxTroubles/4 {
+	observe(3 * time.Minute)
+	if w.log.Well("a", epoch.Add(3*time.Minute)) || len(w.log.troubles) > maxTroubles/4 {
 		t.Errorf("the log has %d troubles", len(w.log.troubles))
 	}
 }
@@ -101,7 +102,8 @@ func TestNodeThatReturnsLateRevivesNoFailure(t *testing.T) {
 		return []doctor.Finding{{Code: doctor.Milter, Result: doctor.Fail, Object: "mx"}}
 	})
 	w := NewWatch(NewLog(), 1)
-	if w.log.Merge(away.Snapshot(), epoch.Add(8*day)); len(w.log.Failures()) != 1 {
+	w.log.Merge(away.Snapshot(), epoch.Add(8*day))
+	if len(w.log.Failures()) != 1 {
 		t.Fatalf("the log is %v", w.log.Snapshot())
 	}
 	told, _ := watchFor(w, 8*day, 8*day+time.Hour, func(time.Duration) []doctor.Finding { return nil })

@@ -62,7 +62,8 @@ func (s *site) configure(networks string, objects ...string) {
 }
 
 func (s *site) must(err error) {
-	if s.Helper(); err != nil {
+	s.Helper()
+	if err != nil {
 		s.Fatal(err)
 	}
 }
@@ -137,11 +138,13 @@ func TestSilenceNeedsProof(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, office, scanner)
-			if s.pass(89); s.list().Devices[0].Activity != unknown {
+			s.pass(89)
+			if s.list().Devices[0].Activity != unknown {
 				t.Error("89 days of records have decided")
 			}
 			s.pass(2)
-			if c.then(s); s.list(c.away...).Devices[0].Activity != c.want {
+			c.then(s)
+			if s.list(c.away...).Devices[0].Activity != c.want {
 				t.Errorf("got %v, want %v", s.list(c.away...).Devices[0], c.want)
 			}
 		})
@@ -189,7 +192,8 @@ func TestRefusalsEnd(t *testing.T) {
 	if r := s.list().Refused; len(r) != 1 {
 		t.Errorf("one client is allowed and one has sent, but the refused are %v", r)
 	}
-	if s.pass(7); len(s.list().Refused) > 0 {
+	s.pass(7)
+	if len(s.list().Refused) > 0 {
 		t.Errorf("after a week: %v", s.list().Refused)
 	}
 	for i := range 2 * maxRefused {

@@ -153,7 +153,8 @@ func sum(a, b *trackingv1.Sent) *trackingv1.Sent {
 // addMail adds the mail of one address to an entry. The entry needs the allowances that any of its addresses needs.
 func addMail(to *trackingv1.Allowed, m *trackingv1.Sent) {
 	before := to.Sent
-	if to.Sent = sum(before, m); before != nil {
+	to.Sent = sum(before, m)
+	if before != nil {
 		to.Sent.Needs = slices.Compact(slices.Sorted(slices.Values(slices.Concat(before.GetNeeds(), m.GetNeeds()))))
 	}
 }
@@ -181,7 +182,8 @@ func (l *listing) addSenders() {
 			continue // the device would send without the networks
 		}
 		for _, n := range around {
-			if addMail(n, m); !named {
+			addMail(n, m)
+			if !named {
 				n.Senders++
 			}
 		}
@@ -197,7 +199,8 @@ func (l *listing) addRefused() {
 			if err != nil || l.now-c.GetLastUnix() > refusalLife || l.senders[ip].GetLastUnix() > c.GetLastUnix() {
 				continue
 			}
-			if counts[ip] += c.GetCount(); c.GetLastUnix() >= latest[ip].GetLastUnix() {
+			counts[ip] += c.GetCount()
+			if c.GetLastUnix() >= latest[ip].GetLastUnix() {
 				latest[ip] = c
 			}
 		}

@@ -93,7 +93,8 @@ func TestLevelsReturn(t *testing.T) {
 		time.Sleep(time.Second)
 		expect(zap.DebugLevel, "spool")
 		time.Sleep(time.Hour)
-		if expect(zap.DebugLevel); log.Core().Enabled(zap.DebugLevel) {
+		expect(zap.DebugLevel)
+		if log.Core().Enabled(zap.DebugLevel) {
 			t.Error("debug lines still cost time")
 		}
 		set("all", "error", MaxDuration)

@@ -91,7 +91,8 @@ func (p *period) read(file []byte) (sum totals) {
 		content := reader(rest[:size])
 		sum.add(&totals{content.counts(), content.number(), content.number()})
 		for i := range p.tables {
-			if table := content.part(); !p.skip[i] {
+			table := content.part()
+			if !p.skip[i] {
 				p.tables[i].read(table, p.room)
 			}
 		}

@@ -104,7 +104,8 @@ func FuzzRead(f *testing.F) {
 		sum.read(content)
 		sum.read(seal(append(make([]byte, frameHead), content...)))
 		again := period{room: 8}
-		if again.read(sum.frame()); again.totals != sum.totals || len(again.tables[senders].rows) != len(sum.tables[senders].rows) {
+		again.read(sum.frame())
+		if again.totals != sum.totals || len(again.tables[senders].rows) != len(sum.tables[senders].rows) {
 			t.Errorf("%+v comes back as %+v", sum, again)
 		}
 	})

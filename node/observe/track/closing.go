@@ -66,7 +66,8 @@ func (l *Log) resting() func() error {
 			case <-time.After(pause):
 			}
 			now := l.written.Load()
-			if woke = time.Now(); float64(now-before) <= burstRate*max(pause, FlushInterval).Seconds() || now-first > burstEvents {
+			woke = time.Now()
+			if float64(now-before) <= burstRate*max(pause, FlushInterval).Seconds() || now-first > burstEvents {
 				return nil
 			}
 		}

@@ -20,7 +20,8 @@ func TestFoundEventsAreBoundedBySize(t *testing.T) {
 	e.Recipients = slices.Repeat([]string{strings.Repeat("x", 100)}, 1000)
 	for i := range events {
 		e.At = noon.Add(time.Duration(i) * time.Second)
-		if s.keep(e, int64(i)); len(s.hits)*sizeOf(&e) > 2*MaxFound {
+		s.keep(e, int64(i))
+		if len(s.hits)*sizeOf(&e) > 2*MaxFound {
 			t.Fatalf("%d large events are in memory", len(s.hits))
 		}
 	}

@@ -170,7 +170,8 @@ func eachWord(e *mail.Event, give func(string)) {
 			give(text[from:i])
 		}
 		_, size := utf8.DecodeRuneInString(text[i:])
-		if from = i + size; alone {
+		from = i + size
+		if alone {
 			give(text[i:from])
 		}
 	}

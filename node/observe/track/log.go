@@ -210,7 +210,8 @@ func (l *Log) run() {
 		case <-l.stop:
 			_ = write()
 			for _, w := range []*writer{&l.accepted, &l.refused} {
-				if w.close(); w.files.doubting {
+				w.close()
+				if w.files.doubting {
 					_ = w.files.count(true, time.Since(l.began)) // the next process counts less
 				}
 			}

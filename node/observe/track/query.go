@@ -90,7 +90,8 @@ func newMatcher(q Query) (*matcher, error) {
 		}
 		m.value(hostClass, host, host, eachHost)
 	}
-	if code := strings.ToLower(strings.TrimSpace(q.Code)); q.Code != "" {
+	code := strings.ToLower(strings.TrimSpace(q.Code))
+	if q.Code != "" {
 		if !codeForm().MatchString(code) {
 			return nil, fmt.Errorf("code %q: must be a reply code (550, 5xx) or an enhanced status code (5.1.1, 5.x.x)", q.Code)
 		}
@@ -124,7 +125,8 @@ func newMatcher(q Query) (*matcher, error) {
 // require adds a condition, with the word and the keys that follow from it. Without keys, the index does not help.
 func (m *matcher) require(condition func(*mail.Event) bool, word string, keys ...key) {
 	slices.Sort(keys)
-	if m.conditions = append(m.conditions, condition); len(keys) > 0 {
+	m.conditions = append(m.conditions, condition)
+	if len(keys) > 0 {
 		m.terms = append(m.terms, slices.Compact(keys))
 	}
 	if word != "" && mail.IsASCII(word) {

@@ -65,7 +65,8 @@ func (m *matcher) anyOf(queries []Query) error {
 		if q.Account != "" { // otherwise each search for an address would read all events
 			one.terms = append(one.terms, []key{keyOf(accountClass, q.Account)})
 		}
-		if all = append(all, one); len(one.terms) > 0 {
+		all = append(all, one)
+		if len(one.terms) > 0 {
 			keys = append(keys, one.terms[0]...)
 		}
 	}

@@ -52,7 +52,8 @@ func TestFilesOfEarlierVersions(t *testing.T) {
 				t.Errorf("got\n%swant\n%s", got, lines)
 			}
 			n := len(foundIn(t, Query{Code: "550", Host: "127.66.0.9"}, zap.NewNop(), content).Events)
-			if bounces += n; n != bytes.Count(lines, []byte("550 5.1.1 no such person")) {
+			bounces += n
+			if n != bytes.Count(lines, []byte("550 5.1.1 no such person")) {
 				t.Errorf("%d replies 550 found in\n%s", n, lines)
 			}
 		}

@@ -171,11 +171,13 @@ func readValue(v string, to any) (err error) {
 			*to, err = mail.ParseID(v)
 		}
 	case *int64:
-		if *to = 0; v != "" {
+		*to = 0
+		if v != "" {
 			*to, err = strconv.ParseInt(v, 10, 64)
 		}
 	case *uint64:
-		if *to = 0; v != "" {
+		*to = 0
+		if v != "" {
 			*to, err = strconv.ParseUint(v, 10, 64)
 		}
 	}

@@ -94,7 +94,8 @@ func (b *backlog) next(now time.Time) (e entry, ok bool, wait time.Duration) {
 // close ends the attempt for an entry.
 func (b *backlog) close(e entry) {
 	i := slices.Index(b.open, e)
-	if b.open = slices.Delete(b.open, i, i+1); b.len() == 0 {
+	b.open = slices.Delete(b.open, i, i+1)
+	if b.len() == 0 {
 		b.waiting, b.failingSince, b.lastFailure, b.oldestEvent = nil, time.Time{}, nil, time.Time{}
 	}
 }
@@ -109,7 +110,8 @@ func (b *backlog) presence(why *post.Error, now time.Time) uint32 {
 	if !b.awayAt.IsZero() {
 		b.absence += now.Sub(b.awayAt)
 	}
-	if b.awayAt = (time.Time{}); away(why) {
+	b.awayAt = (time.Time{})
+	if away(why) {
 		b.awayAt = now
 	}
 	return uint32(now.Add(-b.absence).Unix())
@@ -125,7 +127,8 @@ func (b *backlog) failed(e entry, why *post.Error, now time.Time) (givenUp bool)
 		b.pausedUntil = now.Add(b.pauseAfter(why))
 	}
 	again := entry{e.key, now.Add(min(firstRetry<<min(e.tries, 20), lastRetry)).UnixMilli(), e.tries + 1, e.firstRefused}
-	if at := b.presence(why, now); !away(why) {
+	at := b.presence(why, now)
+	if !away(why) {
 		again.firstRefused = cmp.Or(e.firstRefused, at)
 		givenUp = time.Duration(int32(at-again.firstRefused))*time.Second > maxRefused
 	}

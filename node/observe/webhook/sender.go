@@ -67,7 +67,8 @@ func newSender(c *Config, w directory.Webhook) *sender {
 		}
 		return prefix == s.prefix
 	})
-	if s.savedDrops = s.dropped; s.unreadable != nil {
+	s.savedDrops = s.dropped
+	if s.unreadable != nil {
 		c.Logger.Error("webhook_backlog_failed", s.webhookField(), zap.Error(s.unreadable))
 	}
 	return s
@@ -147,7 +148,8 @@ func (s *sender) work(ctx context.Context, e entry) {
 	for ok := true; ok && ctx.Err() == nil; {
 		s.attempt(ctx, e)
 		s.mu.Lock()
-		if e, ok, _ = s.backlog.next(time.Now()); len(s.backlog.open) < parallel {
+		e, ok, _ = s.backlog.next(time.Now())
+		if len(s.backlog.open) < parallel {
 			pace.Wake(s.wake)
 		}
 		s.mu.Unlock()

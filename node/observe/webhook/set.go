@@ -219,7 +219,8 @@ func (s *Set) purge(ctx context.Context) (err error) {
 		var stale []spool.Note
 		err = s.c.Spool.ScanNotes(notePrefix, from, func(n spool.Note) bool {
 			if prefix, _, isEvent := parseKey(n.Key); s.senderOf(prefix) == nil {
-				if from, stale = n.Key, append(stale, spool.Note{Key: n.Key}); isEvent {
+				from, stale = n.Key, append(stale, spool.Note{Key: n.Key})
+				if isEvent {
 					events++
 				}
 			}

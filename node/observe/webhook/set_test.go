@@ -260,7 +260,8 @@ func TestAFullBacklogCountsItsDropsAndADeletedWebhookLeavesNothing(t *testing.T)
 		late = append(late, g.Notes(mail.DeliveryEvent{Type: mail.DeliveryHeld, Envelope: &mail.Envelope{}}, nil)...)
 		g.configure("")
 		g.after(time.Minute, 0, 0)
-		if g.must(g.Write(late)); len(late) != 1 { // a commit that was under way
+		g.must(g.Write(late))
+		if len(late) != 1 { // a commit that was under way
 			t.Fatalf("notes %v", late)
 		}
 		g.after(time.Minute, 0, 0)

@@ -32,7 +32,8 @@ func Since(ctx context.Context, folder string, after time.Time) (count int, newe
 			if !strings.HasSuffix(file.Name(), ".json") || !file.ModTime().After(after) {
 				continue
 			}
-			if count++; file.ModTime().After(latest) {
+			count++
+			if file.ModTime().After(latest) {
 				name, latest = file.Name(), file.ModTime()
 			}
 		}

@@ -66,7 +66,8 @@ func (a *Agent) Check(ctx context.Context, hop mail.Hop, t *mail.Transaction) Ch
 	} else {
 		p.quit(p.limits.Quit)
 	}
-	if c.Outcome.Remote = p.remote; c.Outcome.Result != mail.Delivered {
+	c.Outcome.Remote = p.remote
+	if c.Outcome.Result != mail.Delivered {
 		c.Failed = p.phase
 	}
 	return c

@@ -21,7 +21,8 @@ type ConnectError struct {
 
 // withCure adds what an administrator can do. It may be empty.
 func (e *ConnectError) withCure(cure string) *ConnectError {
-	if e.cure = cure; cure != "" {
+	e.cure = cure
+	if cure != "" {
 		e.Outcome.Text += "; " + cure
 	}
 	return e

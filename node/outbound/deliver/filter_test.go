@@ -29,7 +29,8 @@ func TestNodeBehindAConnectorMeetsNoFilter(t *testing.T) {
 		a := New(Options{Hostname: "me.example", Dialer: d, Members: organization{own: certificate(t, "paris-1"), nodes: []tls.Certificate{node}}})
 		hop := mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"192.0.2.2:25"}, Options: mail.HopOptions{Joins: true}}
 		err := a.Serve(t.Context(), hop, refusingFeed{newFeed(t, many(2)...)})
-		if d.wg.Wait(); err != nil || len(host.bodies) != want {
+		d.wg.Wait()
+		if err != nil || len(host.bodies) != want {
 			t.Errorf("%d messages, want %d; %v", len(host.bodies), want, err)
 		}
 	}
@@ -62,7 +63,8 @@ func TestHostLeavesWhileAFilterWorks(t *testing.T) {
 			}}
 			hop := mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"192.0.2.2:25"}}
 			err := New(Options{Hostname: "me.example", Dialer: d}).Serve(t.Context(), hop, scanningFeed{newFeed(t, many(2)...), map[*mail.Transaction]bool{}})
-			if d.wg.Wait(); err != nil || len(host.bodies) != 2 {
+			d.wg.Wait()
+			if err != nil || len(host.bodies) != 2 {
 				t.Errorf("after %q: %d messages; %v", farewell, len(host.bodies), err)
 			}
 		})

@@ -167,7 +167,8 @@ func TestLMTPOverUnixSocket(t *testing.T) {
 		if err := New(Options{Hostname: "me.example"}).Serve(t.Context(), mail.Hop{Kind: mail.HopLMTP, Hosts: []string{host}}, feed); err != nil {
 			t.Fatal(err)
 		}
-		if feed.check(); len(st.got) != 3 {
+		feed.check()
+		if len(st.got) != 3 {
 			t.Errorf("%s: %d mailboxes", host, len(st.got))
 		}
 	}

@@ -213,7 +213,8 @@ func TestNastyHosts(t *testing.T) {
 			good, connections := &fake{}, 0
 			d := &pipeDialer{tcp: true}
 			d.server = func(n int, conn net.Conn) {
-				if connections = n + 1; n > 0 {
+				connections = n + 1
+				if n > 0 {
 					good.serve(n, conn)
 					return
 				}

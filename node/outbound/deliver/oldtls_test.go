@@ -57,7 +57,8 @@ func TestWeakSuites(t *testing.T) {
 				t.Errorf("%s, %q: %s, encrypted: %v", tls.CipherSuiteName(suite), words, got, s.secure)
 			}
 			before := s.dialer.dialed
-			if s.send(t); s.dialer.dialed != before+1 || !s.secure {
+			s.send(t)
+			if s.dialer.dialed != before+1 || !s.secure {
 				t.Errorf("%s, %q: the next message took %d connections", tls.CipherSuiteName(suite), words, s.dialer.dialed-before)
 			}
 		}

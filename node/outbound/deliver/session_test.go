@@ -155,7 +155,8 @@ func TestLMTPAnswersForEachRecipient(t *testing.T) {
 			if err := serve(t, hop, feed, (&fake{ext: ext, lmtp: true}).serve); err != nil {
 				t.Fatal(err)
 			}
-			if feed.check(); !feed.got["one@x.example"].Relayed {
+			feed.check()
+			if !feed.got["one@x.example"].Relayed {
 				t.Error("a gateway counts as the mailbox")
 			}
 		})

@@ -58,7 +58,8 @@ func (p *simulatedPath) DialContext(ctx context.Context, network, address string
 				_, _ = host.Write(b)
 			}
 			c.mu.Lock()
-			if c.flow.repeating = lost; !lost {
+			c.flow.repeating = lost
+			if !lost {
 				c.flow.acked += uint64(len(b))
 			}
 			c.mu.Unlock()

@@ -80,7 +80,8 @@ func TestTokens(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a, hop, _ := toProvider(t, c.p)
 				service := c.p.Tokens
-				if hop.Options.Account, hop.Options.OAuth = mailbox, secretOf(t); c.refusal == standin.GoogleBadLogin {
+				hop.Options.Account, hop.Options.OAuth = mailbox, secretOf(t)
+				if c.refusal == standin.GoogleBadLogin {
 					hop.Options.OAuth = &mail.OAuth{ServiceAccountFile: service.ServiceAccountFile(t)}
 				}
 				expect := func(step string, requests int, texts ...string) {
@@ -151,7 +152,8 @@ func TestClientCertificate(t *testing.T) {
 			t.Helper()
 			hop.Options.Certificate = c
 			got := sendOne(t, a, hop)
-			if all := p.Accepted(); got == "" {
+			all := p.Accepted()
+			if got == "" {
 				got = "accepted from " + all[len(all)-1].Certificate
 			}
 			if !strings.Contains(got, want) {

@@ -61,7 +61,8 @@ func (r *Rules) Apply(hop *mail.Hop, e *mail.Envelope, out deliver.Outgoing) (de
 	}
 	m := r.departing(conf, r.Server, hop.ConnectorName, e, out.Targets, fields)
 	disowned := out.From != e.From && strings.HasSuffix(out.From.Domain, ".invalid") // see package vouch
-	if m.Forged = m.Forged || disowned; !srs.Is(out.From.Local) {
+	m.Forged = m.Forged || disowned
+	if !srs.Is(out.From.Local) {
 		m.Sender = out.From
 	}
 	res := set.Apply(rewrite.Departure, m)

@@ -107,7 +107,8 @@ func (j Journal) words(subject string) string {
 		fact("Recipient", to.Address.String())
 	}
 	for _, t := range j.Targets {
-		switch to := cmp.Or(t.Foreign, t.Address.String()); {
+		to := cmp.Or(t.Foreign, t.Address.String())
+		switch {
 		case t.Foreign == "" && written[t.Address.Key()]:
 		case t.Recipient < 0:
 			fact("Recipient", to)

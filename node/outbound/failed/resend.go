@@ -84,7 +84,8 @@ func readdress(e *mail.Envelope, m *Message, fix *rewrite.Correction) {
 		}
 		planned := old.Resolved || t.Destination != mail.Destination{} || !t.Mailbox.IsZero()
 		e.Resolved = e.Resolved && len(to) == 0 && planned && !t.Destination.Inside() && t.Foreign == ""
-		if t.Address.Local += t.Tag; stays {
+		t.Address.Local += t.Tag
+		if stays {
 			r := old.RecipientFor(t)
 			r.Original, r.Notify = t.Original, t.Notify
 			to = append(to, r)

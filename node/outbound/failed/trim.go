@@ -46,7 +46,8 @@ func (s *Store) trim(need int64) bool {
 		if !s.drop(e) {
 			continue
 		}
-		if bytes, count = bytes-e.charge, count-1; e.failed > expiry {
+		bytes, count = bytes-e.charge, count-1
+		if e.failed > expiry {
 			early++
 		}
 	}

@@ -106,7 +106,8 @@ func (s *session) run() {
 		line := string(mail.Visible(bytes.TrimRight(raw, "\r\n")))
 		verb, _, _ := strings.Cut(strings.ToUpper(line), " ")
 		path := pathArgument().FindStringSubmatch(line)
-		switch reply = "250 2.0.0 OK"; {
+		reply = "250 2.0.0 OK"
+		switch {
 		case verb == "LHLO":
 			reply = "250-localhost\r\n250-8BITMIME\r\n250-SMTPUTF8\r\n250-XORIGINALTO\r\n250 ENHANCEDSTATUSCODES"
 		case verb == "MAIL" && path != nil:

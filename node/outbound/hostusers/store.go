@@ -86,7 +86,8 @@ func appendToMbox(path, first string, message *bufio.Reader) error {
 		return fmt.Errorf("%s must be a plain file that belongs to its user and has no other name; move it away", path)
 	}
 	// A crash may have cut the last message short. A reader would take this one for the rest of it.
-	if end := make([]byte, 2); info.Size() > 0 {
+	end := make([]byte, 2)
+	if info.Size() > 0 {
 		if _, err := f.ReadAt(end, info.Size()-2); err != nil || string(end) != "\n\n" {
 			first = "\n\n" + first
 		}
@@ -109,7 +110,8 @@ func writeMbox(w *bufio.Writer, first string, message *bufio.Reader) error {
 			_ = w.WriteByte('>')
 		}
 		_, _ = w.Write(part)
-		if atStart = err == nil; err == io.EOF {
+		atStart = err == nil
+		if err == io.EOF {
 			_ = w.WriteByte('\n')
 			return w.Flush()
 		} else if err != nil && err != bufio.ErrBufferFull {

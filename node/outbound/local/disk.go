@@ -32,7 +32,8 @@ func (realDisk) SyncFolder(path string) error {
 		return err
 	}
 	err = d.Sync()
-	if cerr := d.Close(); err == nil {
+	cerr := d.Close()
+	if err == nil {
 		err = cerr
 	}
 	return err

@@ -127,7 +127,8 @@ func (s *Store) dropFile(path string, content io.Reader) error {
 	if _, err = io.Copy(f, content); err == nil {
 		err = s.disk.Sync(f)
 	}
-	if cerr := f.Close(); err == nil {
+	cerr := f.Close()
+	if err == nil {
 		err = cerr
 	}
 	if err == nil {

@@ -167,7 +167,8 @@ func (s *Store) writeSynced(path, header string, c mail.Content) (size int64, er
 		return 0, err
 	}
 	defer func() {
-		if cerr := f.Close(); err == nil {
+		cerr := f.Close()
+		if err == nil {
 			err = cerr
 		}
 	}()

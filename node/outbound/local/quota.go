@@ -272,7 +272,8 @@ func writeUsage(path string, q, use Quota) error {
 		return err
 	}
 	_, err = fmt.Fprintf(tmp, "%s\n%d %d\n", q, use.Size, use.Count)
-	if cerr := tmp.Close(); err == nil {
+	cerr := tmp.Close()
+	if err == nil {
 		err = cerr
 	}
 	if err == nil {
@@ -292,7 +293,8 @@ func used(folder string, size int64) {
 	if err == nil {
 		// One write of a short line: appends of several processes do not mix.
 		_, err = f.WriteString(strconv.FormatInt(size, 10) + " 1\n")
-		if cerr := f.Close(); err == nil {
+		cerr := f.Close()
+		if err == nil {
 			err = cerr
 		}
 	}

@@ -83,7 +83,8 @@ func TestResolversOfVirtualServers(t *testing.T) {
 	if at("slow") != before {
 		t.Error("a resolver lost its cache by the change of another")
 	}
-	if at("fast"); len(r.current) != 2 {
+	at("fast")
+	if len(r.current) != 2 {
 		t.Errorf("%d resolvers are kept, want 2", len(r.current))
 	}
 }

@@ -120,7 +120,8 @@ func TestOneTokenIsSharedAndRenewedEarly(t *testing.T) {
 		for i := range 50 {
 			all.Go(func() { _, _ = tokens.Token(t.Context(), o, strings.Repeat("a", i)+user) })
 		}
-		if all.Wait(); service.Requests() != 1 {
+		all.Wait()
+		if service.Requests() != 1 {
 			t.Errorf("%d requests for 50 connections", service.Requests())
 		}
 		for minute := range 120 {

@@ -156,7 +156,8 @@ func (t *Tokens) begin(key accountKey, a *account) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		close(a.request)
-		if a.request = nil; t.ctx.Err() == nil {
+		a.request = nil
+		if t.ctx.Err() == nil {
 			a.settle(token, problem, t.log, key.Files()[0])
 		}
 	})
@@ -165,7 +166,8 @@ func (t *Tokens) begin(key accountKey, a *account) {
 // settle takes the result of a request and plans the next one.
 func (a *account) settle(token Token, problem *Problem, log *zap.Logger, file string) {
 	before := a.problem
-	if a.problem = problem; problem == nil {
+	a.problem = problem
+	if problem == nil {
 		log.Debug("token_received", zap.String("file", file), zap.Duration("valid_for", token.life))
 		a.token, a.pauseUntil = token, time.Time{}
 		a.timer.Reset(max(token.life/2, failurePause))
@@ -174,7 +176,8 @@ func (a *account) settle(token Token, problem *Problem, log *zap.Logger, file st
 	if before == nil || before.Cure != problem.Cure {
 		log.Warn("token_failed", zap.String("file", file), zap.String("error", problem.Text), zap.String("cure", problem.Cure))
 	}
-	if a.pauseUntil = time.Now().Add(failurePause); problem.refused {
+	a.pauseUntil = time.Now().Add(failurePause)
+	if problem.refused {
 		a.pauseUntil = time.Now().Add(refusalPause)
 	}
 	if time.Now().Before(a.token.Until) {

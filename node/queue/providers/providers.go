@@ -44,7 +44,8 @@ func Accounts(conf *directory.Configuration, server string) (all []schedule.Acco
 			}
 		}
 		for _, peer := range a.Peers {
-			if terms.Peers = append(terms.Peers, peer.GUID); peer.Name < server {
+			terms.Peers = append(terms.Peers, peer.GUID)
+			if peer.Name < server {
 				terms.Senior++
 			}
 		}

@@ -90,7 +90,8 @@ func (a *account) countSharers(now int64) {
 		if now-heard >= a.Silence.Milliseconds() {
 			continue
 		}
-		if a.sharers++; i < a.Senior {
+		a.sharers++
+		if i < a.Senior {
 			a.rank++
 		}
 	}
@@ -255,7 +256,8 @@ func (s *Scheduler) Admit(id ConnID, recipients int, now int64) int {
 		return 0
 	}
 	a, n := c.account.account, 0
-	if a.next = recipients; a.hindrance(now) == unhindered {
+	a.next = recipients
+	if a.hindrance(now) == unhindered {
 		n, a.next = a.piece(recipients), 1
 		use := Use{Messages: 1, Recipients: n}
 		a.flying, c.flying = a.flying.plus(use), c.flying.plus(use)
@@ -332,7 +334,8 @@ func (p *policies) stepAccounts(by, now int64) {
 		a.began += by
 		a.minute.shift(by, now)
 		for _, peer := range a.others {
-			if peer.minute.shift(by, now); peer.heard != 0 {
+			peer.minute.shift(by, now)
+			if peer.heard != 0 {
 				peer.heard += by
 			}
 		}

@@ -168,7 +168,8 @@ func (s *Scheduler) sweepAlarms(now int64) {
 			maps.DeleteFunc(a.held, func(e heldEntry, _ struct{}) bool { q := s.queues[e.queue]; return q != nil && q.key.Hold != "" })
 		}
 		// After a crash, the saved alarm may name entries that had left already.
-		if maps.DeleteFunc(a.held, s.hasLeft); a.emptied() {
+		maps.DeleteFunc(a.held, s.hasLeft)
+		if a.emptied() {
 			return true
 		}
 		if a.lapses != 0 && (!a.resting || now < a.lapses) {
@@ -181,7 +182,8 @@ func (s *Scheduler) sweepAlarms(now int64) {
 	}
 	maps.DeleteFunc(s.streaks, func(_ string, k *Streak) bool { return now-k.Last > heldFor.Milliseconds() })
 	before := len(s.spareUntil)
-	if maps.DeleteFunc(s.spareUntil, func(_ string, until int64) bool { return until <= now }); len(s.spareUntil) < before {
+	maps.DeleteFunc(s.spareUntil, func(_ string, until int64) bool { return until <= now })
+	if len(s.spareUntil) < before {
 		for _, q := range s.queues.sorted() {
 			s.applyPolicy(q, s.sender(q.hop).Retry, now)
 		}

@@ -44,7 +44,8 @@ func TestDeliverByWithinTheGrace(t *testing.T) {
 		}
 		ref.By, ref.Notified = 0, true
 		s.Requeued(k.Name(), ref, "", now+1)
-		if s.Tick(now + startGrace - 1); len(due()) > 0 {
+		s.Tick(now + startGrace - 1)
+		if len(due()) > 0 {
 			t.Error("given up within the grace")
 		}
 		s.Tick(now + startGrace)
@@ -122,7 +123,8 @@ func TestUntil(t *testing.T) {
 		"start, return": {queue: outside, began: in(3 * day), ref: Ref{By: in(time.Hour), Return: true}, want: in(time.Hour)},
 	} {
 		c.ref.Created, s.began = created, c.began
-		if s.steps = nil; c.jump != 0 {
+		s.steps = nil
+		if c.jump != 0 {
 			s.steps = s.steps.with(c.jump.Milliseconds(), in(time.Minute+c.jump))
 		}
 		if got := s.end(&entry{Ref: c.ref, queue: c.queue}); got != c.want {

@@ -256,7 +256,8 @@ func (cs *connections) Doubt(gone func(mail.Hop) string, now int64) {
 // listen records that a connection took a message, and starts its silence timer if the peer is another node. Nodes reply at
 // once, so silence may mean that the SMTP port is cut off although link state still hears the node.
 func (cs *connections) listen(c *conn, now int64) {
-	if c.owed++; c.askedAt == 0 {
+	c.owed++
+	if c.askedAt == 0 {
 		c.askedAt = now
 	}
 	if c.timer.at == 0 && c.link.hop.Kind == mail.HopNode {

@@ -78,7 +78,8 @@ func TestACountOutlivesItsBridgehead(t *testing.T) {
 	if got := a.free(countsAt); got != countsAt+day+1 {
 		t.Errorf("the successor may send after %d ms", got-countsAt)
 	}
-	if successor.Watch(false, countsAt+day+1); len(successor.Memory(countsAt+day+1).Counts) > 0 {
+	successor.Watch(false, countsAt+day+1)
+	if len(successor.Memory(countsAt+day+1).Counts) > 0 {
 		t.Error("a count is kept beyond its day")
 	}
 }

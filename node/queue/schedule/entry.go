@@ -209,7 +209,8 @@ func (s *Scheduler) Abandon(name string, id mail.ID, now int64) {
 	e := q.refs[id]
 	switch {
 	case e.onDisk != nil:
-		if e.Ref, e.onDisk = *e.onDisk, nil; !s.startAction(e) {
+		e.Ref, e.onDisk = *e.onDisk, nil
+		if !s.startAction(e) {
 			s.place(e, s.ready(q, e.Ref, now), now)
 		}
 	case !q.more || !s.startAction(e): // if the entry may be on disk, a pending action must still run; see Act
@@ -325,13 +326,15 @@ func (m *entries) drop(e *entry) {
 }
 
 func (m *entries) enterWindow(e *entry) {
-	if e.queue.window.push(e); e.queue.lanes != nil {
+	e.queue.window.push(e)
+	if e.queue.lanes != nil {
 		m.enterLane(e)
 	}
 }
 
 func (m *entries) leaveWindow(e *entry) {
-	if e.queue.window.remove(e); e.queue.lanes != nil {
+	e.queue.window.remove(e)
+	if e.queue.lanes != nil {
 		m.leaveLane(e)
 	}
 }

@@ -31,7 +31,8 @@ func (p *policies) exitHeld(h mail.Hop) bool {
 // sweepHeardHolds restores the usual lifetime of mail when a hold is no longer announced.
 func (s *Scheduler) sweepHeardHolds(now int64) {
 	before := len(s.heardUntil)
-	if maps.DeleteFunc(s.heardUntil, func(_ string, until int64) bool { return until <= now }); len(s.heardUntil) < before {
+	maps.DeleteFunc(s.heardUntil, func(_ string, until int64) bool { return until <= now })
+	if len(s.heardUntil) < before {
 		for _, q := range s.queues.sorted() {
 			s.applyPolicy(q, s.sender(q.hop).Retry, now)
 		}

@@ -49,7 +49,8 @@ func (s *stretch) read(after, last Position) {
 	if s.raced && s.racedAt.Compare(last) <= 0 {
 		last = s.racedAt.previous()
 	}
-	if s.raced = false; s.covers(last) && s.after.Compare(after) >= 0 {
+	s.raced = false
+	if s.covers(last) && s.after.Compare(after) >= 0 {
 		s.after, s.open = last, last.Compare(s.last) < 0
 	}
 }
@@ -157,7 +158,8 @@ func (m *entries) enterLane(e *entry) {
 // leaveLane takes an entry out of its lane, and removes the lane if its client has no more mail in the queue.
 func (m *entries) leaveLane(e *entry) {
 	ln := e.queue.lanes.of[e.Client]
-	if ln.waiting.remove(e); ln.waiting.len() == 0 {
+	ln.waiting.remove(e)
+	if ln.waiting.len() == 0 {
 		ln.leavePlace()
 	} else {
 		ln.takePlace()
@@ -167,7 +169,8 @@ func (m *entries) leaveLane(e *entry) {
 
 // review removes a lane that has no mail, and lists one that needs a fill.
 func (m *entries) review(ln *lane) {
-	switch ls := ln.queue.lanes; {
+	ls := ln.queue.lanes
+	switch {
 	case ln.waiting.len() == 0 && !ln.onDisk.open:
 		delete(ls.of, ln.client)
 		m.laneCount--
@@ -285,7 +288,8 @@ func (s *Scheduler) fillLanes(q *queue, refs []Ref, end bool, changed map[mail.I
 	}
 	q.more = ls.unsorted.open
 	for _, ln := range ls.of {
-		if q.more = q.more || ln.onDisk.open; !ln.onDisk.open {
+		q.more = q.more || ln.onDisk.open
+		if !ln.onDisk.open {
 			s.review(ln)
 		}
 	}

@@ -221,7 +221,8 @@ func (s *Scheduler) serveWaitLists(in []*connLimit, now int64) {
 			break
 		}
 		// A link that another limit stops only moves to that limit's list. No client spends its turn, or a search, on it.
-		if fewest := next.open; s.fullLimit(next) == nil {
+		fewest := next.open
+		if s.fullLimit(next) == nil {
 			next = next.waitsAt.nextLink(next, func(l *link) bool { return l.open == fewest && s.fullLimit(l) == nil }, now)
 		}
 		s.leaveOneList(next)

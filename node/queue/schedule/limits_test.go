@@ -688,7 +688,8 @@ func TestFreezeLeavesTheRetryTime(t *testing.T) {
 	failed := s.nextID
 	s.Closed(failed, Ending{Err: "refused"}, epoch)
 	s.Freeze(keyFor(0), hop, Note{}, epoch)
-	if put(s, keyFor(1), hop, 2, epoch); s.nextID != failed {
+	put(s, keyFor(1), hop, 2, epoch)
+	if s.nextID != failed {
 		t.Error("mail of another queue has the host dialled before its time")
 	}
 }

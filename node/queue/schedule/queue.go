@@ -241,7 +241,8 @@ func (s *Scheduler) startFill(q *queue, now int64) {
 	q.filling = true
 	q.fillNo++
 	s.effect(Effect{Kind: EffectFill, Queue: q.name, After: after, Limit: limit, Fill: q.fillNo, Clients: q.lanes != nil})
-	if q.stride = 0; q.link.serving(now) {
+	q.stride = 0
+	if q.link.serving(now) {
 		q.stride = 2 * limit
 	}
 }

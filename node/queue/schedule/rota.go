@@ -133,7 +133,8 @@ func (ln *lane) takePlace() {
 
 func (ln *lane) leavePlace() {
 	if sh := ln.share; sh != nil {
-		if heap.Remove(sh, ln.index); len(sh.lanes) == 0 {
+		heap.Remove(sh, ln.index)
+		if len(sh.lanes) == 0 {
 			sh.rota.unlink(sh)
 			delete(sh.rota.of, sh.client)
 		}
@@ -222,7 +223,8 @@ func (b *connLimit) nextLink(plain *link, eligible func(*link) bool, now int64) 
 		return plain
 	}
 	owed := c.owed
-	if c.owed = nil; owed != nil && owed.waitsAt == b {
+	c.owed = nil
+	if owed != nil && owed.waitsAt == b {
 		return owed
 	}
 	if len(b.waitList) == 1 {

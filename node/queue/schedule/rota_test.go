@@ -146,7 +146,8 @@ func (c *limitedConnector) fill(e Effect) {
 	}
 	page := c.disk[e.Queue][from:]
 	page = slices.Clone(page[:min(e.Limit, len(page))])
-	if c.read += len(page); !c.s.Stale(e) {
+	c.read += len(page)
+	if !c.s.Stale(e) {
 		c.s.Filled(e.Queue, page, len(page) < e.Limit, c.now)
 	}
 }
@@ -224,7 +225,8 @@ func (c *limitedConnector) wait(client Client, domain int, meanwhile func()) (ms
 		}
 	}
 	meanwhile()
-	if c.run(30*day, func() bool { return left }); !left {
+	c.run(30*day, func() bool { return left })
+	if !left {
 		c.t.Fatalf("the message never left")
 	}
 	return ms, others
@@ -354,7 +356,8 @@ func TestMoreClientsThanLanes(t *testing.T) {
 		}
 		last[r.Client] = r.ID
 	}
-	if c.run(day, nil); len(c.s.queues) > 0 || c.mostHeld > held {
+	c.run(day, nil)
+	if len(c.s.queues) > 0 || c.mostHeld > held {
 		t.Errorf("%d queues are left, and %d entries were in memory", len(c.s.queues), c.mostHeld)
 	}
 }
@@ -414,7 +417,8 @@ func TestDelayNoticesBehindAShutLink(t *testing.T) {
 				onTime++
 			}
 		}
-		if c.run(day, nil); onTime != clients+batch {
+		c.run(day, nil)
+		if onTime != clients+batch {
 			t.Errorf("%+v: %d of %d delay notices are on time", row, onTime, clients+batch)
 		}
 	}
@@ -445,7 +449,8 @@ func TestRetryEmptiesALimitedQueue(t *testing.T) {
 			queue = c.add(2, 0).Queue
 		}
 		c.s.Retry([]string{queue}, false, c.now)
-		if c.run(day, nil); len(c.disk[queue]) > 0 {
+		c.run(day, nil)
+		if len(c.disk[queue]) > 0 {
 			t.Errorf("bandwidths %v: %d messages are left", bandwidths, len(c.disk[queue]))
 		}
 	}
@@ -465,7 +470,8 @@ func TestTurnsAfterAClockStep(t *testing.T) {
 		if _, others := c.wait(9, 0, func() {}); others > 3 {
 			t.Errorf("step of %d ms: the alarm waits behind %d messages", by, others)
 		}
-		if c.run(10*minute, nil); len(c.s.queues) > 0 {
+		c.run(10*minute, nil)
+		if len(c.s.queues) > 0 {
 			t.Errorf("step of %d ms: mail is left", by)
 		}
 	}

@@ -174,7 +174,8 @@ func (p *policies) pay(l *link, now int64) (paid bool) {
 			break
 		}
 		st.slowdown.count(now)
-		if st.messages.spend(st.interval(), now); st.messages.free() > now {
+		st.messages.spend(st.interval(), now)
+		if st.messages.free() > now {
 			p.pause(st, now)
 		}
 	}
@@ -330,7 +331,8 @@ func (p *policies) Sites() (all []SiteInfo) {
 // explain adds the site, and any slowdown, to the description of a queue.
 func (st *site) explain(i *Info) {
 	info := st.info()
-	if i.Site = &info; info.Slowed == 0 {
+	i.Site = &info
+	if info.Slowed == 0 {
 		return
 	}
 	if i.WaitingFor != "" {

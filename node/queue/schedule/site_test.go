@@ -78,7 +78,8 @@ func TestSiteLeavesConnectionsToOthers(t *testing.T) {
 func TestIdleConnectionsOfASite(t *testing.T) {
 	w := newInternet(t, withSites(SiteRule{MX: AnyMX, Connections: 1, PerHour: 3600}))
 	w.mail("1.a", 5)
-	if w.pass(6000); len(w.got) != 5 || w.dials != 1 {
+	w.pass(6000)
+	if len(w.got) != 5 || w.dials != 1 {
 		t.Errorf("short pauses: %d messages over %d connections", len(w.got), w.dials)
 	}
 	w.mail("2.a", 1)
@@ -113,7 +114,8 @@ func TestPauseSurvivesClockStepsAndChanges(t *testing.T) {
 		w.SetSenders(all, w.now)
 		w.pass(8 * minute)
 		early := len(w.got)
-		if w.pass(2 * minute); early != 1 || len(w.got) != 2 {
+		w.pass(2 * minute)
+		if early != 1 || len(w.got) != 2 {
 			t.Errorf("step %d: %d messages, then %d", by, early, len(w.got))
 		}
 		w.SetSenders(withSites(SiteRule{MX: AnyMX, PerHour: 3600}), w.now)
@@ -181,7 +183,8 @@ func TestSlowingDownAndSpeedingUp(t *testing.T) {
 		t.Errorf("%d messages; it waits for %s", len(w.got), i.WaitingFor)
 	}
 	w.reply = "250 ok"
-	if w.pass(4 * minute); w.Sites()[0].Slowed == 0 {
+	w.pass(4 * minute)
+	if w.Sites()[0].Slowed == 0 {
 		t.Error("at full speed too soon")
 	}
 	w.finish(5 * minute)
@@ -223,7 +226,8 @@ func TestBandwidthIsShared(t *testing.T) {
 		for c := range w.open {
 			write(c)
 		}
-		if w.pass(20_000); sent < 20*rate {
+		w.pass(20_000)
+		if sent < 20*rate {
 			t.Fatalf("only %d octets", sent)
 		}
 	})
@@ -241,11 +245,13 @@ func TestPacingIsNoSilence(t *testing.T) {
 			w.pass(at - w.now)
 		}
 	}
-	if write(90 * minute); len(w.others) > 0 {
+	write(90 * minute)
+	if len(w.others) > 0 {
 		t.Fatalf("effects: %+v", w.others)
 	}
 	w.Doubt(func(mail.Hop) string { return "down" }, w.now)
-	if write(silenceLimit + 1000); len(w.others) != 1 || w.others[0].Kind != EffectBreak {
+	write(silenceLimit + 1000)
+	if len(w.others) != 1 || w.others[0].Kind != EffectBreak {
 		t.Errorf("when the node is down: %+v", w.others)
 	}
 	w.Close()
@@ -276,7 +282,8 @@ func TestBusyConnectionPaysToo(t *testing.T) {
 		return 20
 	}
 	w.mail("1.a", 5)
-	if w.pass(20 * minute); len(w.got) != 2 {
+	w.pass(20 * minute)
+	if len(w.got) != 2 {
 		t.Errorf("messages at %v", w.times("mx.a"))
 	}
 }
@@ -292,7 +299,8 @@ func TestSmallMailPassesOnAThinLine(t *testing.T) {
 	w.mail("1.a", 1)
 	w.pass(1000)
 	w.mail("1.a", 2)
-	if w.pass(1000); len(w.got) != 3 || w.dials != 2 {
+	w.pass(1000)
+	if len(w.got) != 3 || w.dials != 2 {
 		t.Errorf("%d messages over %d connections", len(w.got), w.dials)
 	}
 }

@@ -164,12 +164,14 @@ func (s *Scheduler) Remember(m Memory, now int64) {
 		}
 		a := st.account
 		sum := Count{Account: a.Key, Server: u.Server, Group: a.Group, Day: u.Day} // Version is 0, so any other copy wins
-		if u.Minute.shift(0, now); u.Server.IsZero() {
+		u.Minute.shift(0, now)
+		if u.Server.IsZero() {
 			a.minute, sum.Server, sum.Version = u.Minute, a.Self, now
 		} else {
 			a.others[u.Server] = &peerUsage{minute: u.Minute}
 		}
-		if u.Day.shift(0, now); m.Counts == nil {
+		u.Day.shift(0, now)
+		if m.Counts == nil {
 			s.counts.merge(sum, now)
 		}
 	}

@@ -236,7 +236,8 @@ func (w *world) confirm() {
 func (w *world) read(e Effect) (refs []Ref, end bool) {
 	for _, r := range w.disk[e.Queue] {
 		if r.Position().Compare(e.After) > 0 {
-			if r.Client = 0; e.Clients {
+			r.Client = 0
+			if e.Clients {
 				r.Client = worldClient(r.ID)
 			}
 			refs = append(refs, r)
@@ -767,14 +768,16 @@ func (w *world) check() {
 	for name, q := range w.s.queues {
 		oldest := int64(0)
 		for _, e := range q.refs {
-			if held++; e.state != reserved && e.Created != 0 && (oldest == 0 || e.Created < oldest) {
+			held++
+			if e.state != reserved && e.Created != 0 && (oldest == 0 || e.Created < oldest) {
 				oldest = e.Created
 			}
 		}
 		if got := q.since(); got != oldest {
 			w.t.Fatalf("queue %s is said to be waiting since %d, not %d", name, got, oldest)
 		}
-		if w.checkLanes(q); !w.limited && q.window.len() > 2*w.s.limits.Window+len(w.flight)+8 {
+		w.checkLanes(q)
+		if !w.limited && q.window.len() > 2*w.s.limits.Window+len(w.flight)+8 {
 			w.t.Fatalf("window of %s has %d entries", name, q.window.len())
 		}
 		if !slices.IsSortedFunc(q.window.all(), compareEntries) {
@@ -788,7 +791,8 @@ func (w *world) check() {
 		n := 0
 		for _, ring := range l.rings {
 			for q := ring.first; q != nil; q = q.next {
-				if n += q.window.len(); q.next == ring.first {
+				n += q.window.len()
+				if q.next == ring.first {
 					break
 				}
 			}
@@ -825,7 +829,8 @@ func (w *world) checkLanes(q *queue) {
 			w.t.Fatalf("a lane of %s with %d entries has the share %v", q.name, ln.waiting.len(), ln.share)
 		}
 	}
-	if slices.SortFunc(all, compareEntries); !slices.Equal(all, q.window.all()) {
+	slices.SortFunc(all, compareEntries)
+	if !slices.Equal(all, q.window.all()) {
 		w.t.Fatalf("the lanes of %s have %d entries, and its window has %d", q.name, len(all), q.window.len())
 	}
 }

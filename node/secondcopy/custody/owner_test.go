@@ -111,7 +111,8 @@ func TestOfSlowKeepersTheLastIsPassedOver(t *testing.T) {
 	if o.Chosen() != second {
 		t.Error("the keeper that has just been slow is chosen")
 	}
-	if o.Tick(now.Add(2 * Penalty)); o.Chosen() != first {
+	o.Tick(now.Add(2 * Penalty))
+	if o.Chosen() != first {
 		t.Error("the preferred keeper is not forgiven")
 	}
 }

@@ -20,7 +20,8 @@ func TestReceipts(t *testing.T) {
 			t.Errorf("stream %d: what was never sent is taken for finished", stream)
 		}
 		r.Sent(9, nil)
-		if r.Answered(); len(r.unconfirmed) > 0 {
+		r.Answered()
+		if len(r.unconfirmed) > 0 {
 			t.Errorf("stream %d: %v is left", stream, r.unconfirmed)
 		}
 	}

@@ -97,7 +97,8 @@ func (p *process) checkNews(k *node) {
 		f := p.fate(id)
 		l, waits := p.disk.messages[id]
 		keeper, _ := p.core.KeeperOf(id)
-		switch why := &f.behind[k.index]; {
+		why := &f.behind[k.index]
+		switch {
 		case waits && l.settled == c.Digest && keeper == k.guid && p.sending[id] == 0, l.damaged:
 			*why = ""
 		case !p.inTouch(k, lately):

@@ -50,7 +50,8 @@ func (p *process) call(k *peer) (spent bool) {
 		p.core.Ask(k.guid, p.time())
 		k.doubted, k.failed = false, false
 	}
-	if p.sync(); !p.reaches(p.node, k.node) {
+	p.sync()
+	if !p.reaches(p.node, k.node) {
 		p.sleep(pick(p.world, 0, dialLimit))
 		return false
 	}
@@ -169,7 +170,8 @@ func (p *process) request(k *peer) (spent bool) {
 		for ; tick <= p.now; tick += tellEvery {
 			newsDue = newsDue || !k.idle
 		}
-		if k.idle = false; spent || state.Unanswered >= window {
+		k.idle = false
+		if spent || state.Unanswered >= window {
 			p.wait(&k.wake, never)
 			continue
 		}
@@ -195,7 +197,8 @@ func (p *process) request(k *peer) (spent bool) {
 			named := p.addNews(k, req)
 			things, newsDue = things+named+len(req.updates), named+len(req.Changed) >= p.page/2
 		}
-		if spent = state.Drained(); unmarked {
+		spent = state.Drained()
+		if unmarked {
 			p.sync()
 			p.setMark()
 			unmarked = false

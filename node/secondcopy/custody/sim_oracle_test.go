@@ -137,7 +137,8 @@ func (w *world) swapped(old, next *disk) {
 }
 
 func (w *world) damaged(id mail.ID, l letter) {
-	if w.fate(id).damaged = true; l.child && w.fate(id).copied == 0 {
+	w.fate(id).damaged = true
+	if l.child && w.fate(id).copied == 0 {
 		l.expose(childDamaged)
 	}
 	destroyed(l.owed)
@@ -206,7 +207,8 @@ func (p *process) delivered(id mail.ID, i int, r *recipient) {
 	f := p.fate(id)
 	f.sent, f.stepped = f.sent|1<<i, p.now
 	for _, t := range f.takers {
-		switch k, l := p.peers[t.index], (letter{to: []*recipient{r}}); {
+		k, l := p.peers[t.index], (letter{to: []*recipient{r}})
+		switch {
 		case k != nil && (k.failed || k.stream != nil && k.stream.broken):
 			l.mayDouble(couldNotAsk)
 		case t.of.keeperEra != t.era, t.of.ownerEra != p.era:

@@ -107,7 +107,8 @@ func (p *process) setMark() {
 // accept is the dialog with a client.
 func (p *process) accept() {
 	required := p.oneIn(2)
-	if p.sync(); required && !p.core.Available() {
+	p.sync()
+	if required && !p.core.Available() {
 		return
 	}
 	c, l := client{p.newID(), &bell{}}, letter{to: p.newRecipients(0)}

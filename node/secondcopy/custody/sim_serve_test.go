@@ -73,7 +73,8 @@ func (p *process) serve(s *stream, blank shelved) {
 			res.held = append(res.held, item{ids[0], letter{settled: c.Digest}, c.Mark})
 		}
 		listed = listed || len(ids) == 0 && len(res.taken) < p.page
-		if res.listed = listed; len(res.held) > 0 {
+		res.listed = listed
+		if len(res.held) > 0 {
 			p.breathe()
 		}
 		p.send(s, &s.responses, res)

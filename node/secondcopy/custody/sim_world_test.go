@@ -176,7 +176,8 @@ func (w *world) story() {
 			n.backups = append(n.backups, n.disk.clone())
 		}
 		pick(w, kinds...)(pick(w, w.victim, pick(w, w.nodes...)))
-		if w.changed = w.now; w.oneIn(4) {
+		w.changed = w.now
+		if w.oneIn(4) {
 			w.watch(w.aWhile())
 		}
 	}

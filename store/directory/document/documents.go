@@ -135,7 +135,8 @@ func (d *documents) next() ([]byte, error) {
 	}
 	d.doc.Reset()
 	d.doc.Write(d.rest)
-	if d.first = d.line; len(d.rest) > 0 {
+	d.first = d.line
+	if len(d.rest) > 0 {
 		d.first--
 	}
 	blank := isBlank(d.rest)

@@ -86,7 +86,8 @@ func Set(o *directoryv1.Object, path, text string) error {
 		}
 	}
 	var d decoder
-	switch m.Clear(fd); {
+	m.Clear(fd)
+	switch {
 	case text == "":
 	case fd.IsList():
 		var items []any

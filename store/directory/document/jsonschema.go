@@ -158,7 +158,8 @@ func wordSchema(f Explanation) jsonSchema {
 	var values []any
 	var words []string
 	for _, v := range f.Values {
-		if values, words = append(values, v.Name), append(words, v.Name); v.Name == "off" {
+		values, words = append(values, v.Name), append(words, v.Name)
+		if v.Name == "off" {
 			values = append(values, false) // as YAML 1.1 reads that word
 		}
 	}

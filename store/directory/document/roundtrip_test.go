@@ -53,7 +53,8 @@ func TestWrittenFormRoundTrip(t *testing.T) {
 			t.Fatalf("%d objects, want %d\n%s", len(got), len(want), text)
 		}
 		for i := range got {
-			if want[i].Metadata.Kind = directory.KindOf(want[i]); !proto.Equal(got[i], want[i]) {
+			want[i].Metadata.Kind = directory.KindOf(want[i])
+			if !proto.Equal(got[i], want[i]) {
 				t.Fatalf("got %v\nwant %v\n%s", got[i], want[i], text)
 			}
 		}

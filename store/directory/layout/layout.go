@@ -40,7 +40,8 @@ func (e *Edit) notef(format string, args ...any) {
 // change adds a copy of o to the edit, if alter changes that copy.
 func (e *Edit) change(o *directory.Object, alter func(*directory.Object)) {
 	next := proto.CloneOf(o)
-	if alter(next); !proto.Equal(o, next) {
+	alter(next)
+	if !proto.Equal(o, next) {
 		e.Put = append(e.Put, next)
 	}
 }

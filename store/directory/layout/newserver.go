@@ -138,7 +138,8 @@ func (l Layout) modelFor(n NewServer, group string) (*directory.Object, error) {
 	rank := func(o *directory.Object) (points int) {
 		s := o.GetServer()
 		for _, good := range []bool{l.inboundOf(o) != nil, s.GetRoutingGroup() == group, exposed(s) == n.Perimeter, s.GetRoutingGroup() == hub} {
-			if points *= 2; good {
+			points *= 2
+			if good {
 				points++
 			}
 		}

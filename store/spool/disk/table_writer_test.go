@@ -78,7 +78,8 @@ var errBroken = errors.New("broken")
 
 func (f *brokenFile) Write(b []byte) (int, error) {
 	n := min(len(b), f.room)
-	if f.room -= n; n < len(b) {
+	f.room -= n
+	if n < len(b) {
 		return n, errBroken
 	}
 	return n, nil

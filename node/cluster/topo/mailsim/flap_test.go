@@ -28,7 +28,8 @@ func flap(seed uint64, change func(*post)) error {
 	all := w.Directory().Servers
 	for range 1 + w.Pick(30) {
 		w.Flap()
-		if s := all[w.Pick(len(all))].Server; w.Pick(4) == 0 {
+		s := all[w.Pick(len(all))].Server
+		if w.Pick(4) == 0 {
 			p.stale[s] = p.routes(s)
 			w.After(w.UpTo(p.deaf), func() { delete(p.stale, s) })
 		}
