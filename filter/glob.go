@@ -78,7 +78,8 @@ func cutPart(text, part string) (rest string, ok bool) {
 			return "", false
 		}
 		_, size := utf8.DecodeRuneInString(text)
-		text, part = text[size:], more
+		text = text[size:]
+		part = more
 	}
 }
 

@@ -38,7 +38,8 @@ func TestHeaderValuesAgainstRegexp(t *testing.T) {
 		prepared := NewHeaderValues(values)
 		for range 2 * indexAfter {
 			c := Compare{Field: Header, Name: "Subject", Op: Like, Text: pattern.Draw(t, "pattern")}
-			like, equal := false, len(values) == 0 && c.Text == ""
+			like := false
+			equal := len(values) == 0 && c.Text == ""
 			for _, v := range values {
 				// Seven characters of padding are as many as any more to a pattern of six.
 				like = like || likeRegexp(c.Text, strings.Replace(v, strings.Repeat("x", indexFrom), "xxxxxxx", 1))

@@ -84,7 +84,8 @@ func (s *LineSearch) searchBlock() {
 			return s.found[o.key]
 		})
 	}
-	s.lines, s.size = s.lines[:0], 0
+	s.lines = s.lines[:0]
+	s.size = 0
 }
 
 // block is a few lines, prepared for many comparisons.

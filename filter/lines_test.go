@@ -69,7 +69,8 @@ func TestCluesChangeNoVerdict(t *testing.T) {
 		for _, op := range []Op{Like, Equal, NotEqual} {
 			list = append(list, Compare{Field: BodyLine, Op: op, Text: pattern.Draw(t, "text")})
 		}
-		s, header := searched(list, lines, NewLimit(func() bool { return false })), NewHeaderValues(lines)
+		s := searched(list, lines, NewLimit(func() bool { return false }))
+		header := NewHeaderValues(lines)
 		for _, c := range list {
 			want := plainly(c, lines)
 			if s.Judge(c) != verdict(true, want) || header.Satisfy(c) != want || c.Holds(lines) != want {
@@ -113,7 +114,8 @@ func ordinaryLines() []string {
 
 // The work is counted, not timed: a search asks its limit once in so many steps.
 func TestOrdinaryListsReadLinesOnce(t *testing.T) {
-	list, lines := ordinaryList(t), append(ordinaryLines(), "Dear  winner, you have 7 million")
+	list := ordinaryList(t)
+	lines := append(ordinaryLines(), "Dear  winner, you have 7 million")
 	questions := 0
 	s := searched(list, lines, NewLimit(func() bool { questions++; return false }))
 	found := slices.DeleteFunc(list, func(c Compare) bool { return s.Judge(c) == No })
@@ -126,7 +128,8 @@ func TestOrdinaryListsReadLinesOnce(t *testing.T) {
 }
 
 func BenchmarkOrdinaryList(b *testing.B) {
-	list, lines := ordinaryList(b), ordinaryLines()
+	list := ordinaryList(b)
+	lines := ordinaryLines()
 	for b.Loop() {
 		searched(list, lines, nil)
 	}

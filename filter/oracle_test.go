@@ -46,12 +46,15 @@ func (n *node) compare(t *rapid.T) {
 		n.op, n.text = rapid.SampledFrom([]string{"=", "!="}).Draw(t, "op"), rapid.SampledFrom([]string{"retry", "active"}).Draw(t, "state")
 	case n.field.Numeric():
 		n.op = rapid.SampledFrom([]string{"<", "<=", ">", ">="}).Draw(t, "op")
-		n.number, n.unitFactors = int64(rapid.IntRange(0, 3).Draw(t, "number")), 1
+		n.number = int64(rapid.IntRange(0, 3).Draw(t, "number"))
+		n.unitFactors = 1
 		switch n.field {
 		case Size:
-			n.unit, n.unitFactors = "K", 1024
+			n.unit = "K"
+			n.unitFactors = 1024
 		case Age:
-			n.unit, n.unitFactors = "m", 60_000
+			n.unit = "m"
+			n.unitFactors = 60_000
 		}
 	default:
 		n.op = rapid.SampledFrom([]string{"=", "!=", "~"}).Draw(t, "op")
@@ -83,7 +86,8 @@ func (n *node) eval(r *fake) bool {
 		return !n.a.eval(r)
 	}
 	if n.field.Numeric() {
-		have, want := r.numbers[n.field], n.number*n.unitFactors
+		have := r.numbers[n.field]
+		want := n.number * n.unitFactors
 		return map[string]bool{"<": have < want, "<=": have <= want, ">": have > want, ">=": have >= want}[n.op]
 	}
 	values := append([]string(nil), r.texts[n.field]...)

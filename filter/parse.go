@@ -177,7 +177,9 @@ func (p *parser) comparison() (Expr, error) {
 	f, known := named(name)
 	var variant string
 	if plain, ok := redactedField(name); ok {
-		f, known, variant = plain, true, redacted
+		f = plain
+		known = true
+		variant = redacted
 	}
 	op, found, err := p.operator(known && f.Numeric())
 	noOperand := !quoted && (name == "" || keyword(name))

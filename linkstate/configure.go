@@ -181,7 +181,8 @@ func (m *Machine) setLinks(connectors []ConnectorInfo, now time.Time) {
 	for _, l := range m.links {
 		switch {
 		case l.down && l.info.Detection.SuppressStateChanges:
-			l.fails, l.next = 0, time.Time{}
+			l.fails = 0
+			l.next = time.Time{}
 			l.rise(now)
 		case l.down && l.next.IsZero():
 			l.next = now // it was down before the restart, so probe it at once

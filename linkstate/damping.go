@@ -75,7 +75,8 @@ func (f *flaps) note(d Damping, now time.Time) {
 		f.penalty *= math.Exp2(-float64(now.Sub(f.at)) / float64(d.HalfLife))
 	}
 	ceiling := max(d.Suppress, d.Reuse*math.Exp2(float64(d.Maximum)/float64(d.HalfLife)))
-	f.penalty, f.at = min(f.penalty+d.Penalty, ceiling), now
+	f.penalty = min(f.penalty+d.Penalty, ceiling)
+	f.at = now
 	if f.penalty >= d.Suppress || f.suppressed(now) && f.penalty > d.Reuse {
 		wait := d.Maximum
 		// Compared as a float: the time to decay may be more than a Duration holds.

@@ -205,7 +205,8 @@ func TestHashIsThatOfOlderVersions(t *testing.T) {
 		}}}
 	}
 	const field, more = "\x28\xac\x02", "\xf8\x01\x01" // field 5 is 300; another of the future
-	older, newer := record(0, field+more), record(300, more)
+	older := record(0, field+more)
+	newer := record(300, more)
 	if older.Hash() != newer.Hash() {
 		t.Error("nodes of two versions would never agree on a record")
 	}

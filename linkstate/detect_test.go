@@ -58,7 +58,8 @@ func TestQuarrelDies(t *testing.T) {
 	b.do(b.m.PeerUp(mate, Protocol, b.now))
 	b.receive(mate, alive(mate, 1, 1))
 	b.do(b.m.PeerLost(mate, b.now))
-	accusations, incarnation := 0, uint64(1)
+	accusations := 0
+	incarnation := uint64(1)
 	for range 120 {
 		b.wait(time.Second, mate2)
 		if r := b.m.Table().Get(mate); r.Status == Suspect {

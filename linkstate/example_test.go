@@ -9,7 +9,10 @@ import (
 
 func Example() {
 	now := time.Unix(1_800_000_000, 0)
-	group, here, there, line := linkstate.GUID{1}, linkstate.GUID{2}, linkstate.GUID{3}, linkstate.GUID{4}
+	group := linkstate.GUID{1}
+	here := linkstate.GUID{2}
+	there := linkstate.GUID{3}
+	line := linkstate.GUID{4}
 	m := linkstate.New(linkstate.Config{Self: here, Incarnation: uint64(now.Unix()), Random: func(int) int { return 0 }})
 	m.Configure(linkstate.Members{
 		Self:    here,

@@ -131,7 +131,10 @@ func (m *Machine) SetMaxSize(connector GUID, size int64, now time.Time) []Effect
 }
 
 func (l *link) succeed(now time.Time) {
-	l.fails, l.next, l.broken, l.warned = 0, time.Time{}, false, false
+	l.fails = 0
+	l.next = time.Time{}
+	l.broken = false
+	l.warned = false
 	l.works, l.used = true, now
 	switch {
 	case l.down && l.flaps.suppressed(now):
@@ -142,7 +145,10 @@ func (l *link) succeed(now time.Time) {
 }
 
 func (l *link) rise(now time.Time) {
-	l.works, l.down, l.since, l.reason = true, false, now.UnixMilli(), ""
+	l.works = true
+	l.down = false
+	l.since = now.UnixMilli()
+	l.reason = ""
 	l.flaps.free()
 }
 
@@ -172,12 +178,15 @@ func (l *link) fail(reason string, began, now time.Time) {
 		l.next = later(now, began.Add(d.GlitchInterval))
 		return
 	}
-	l.fails, l.works = 0, false
+	l.fails = 0
+	l.works = false
 	l.pause = min(d.GlitchInterval, d.ProbeInterval)
 	l.next = now.Add(l.pause)
 	l.flaps.note(d.Damping, now)
 	if !l.down {
-		l.down, l.since, l.reason = true, now.UnixMilli(), Brief(reason)
+		l.down = true
+		l.since = now.UnixMilli()
+		l.reason = Brief(reason)
 		l.flaps.publish()
 	}
 }

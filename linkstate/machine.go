@@ -104,7 +104,10 @@ func (m *Machine) restoreOwn(r *Record, now time.Time) {
 	for _, c := range r.Connectors {
 		if c.Down {
 			l := newLink(ConnectorInfo{GUID: c.Connector}, now)
-			l.works, l.down, l.since, l.reason = false, true, c.Since, c.Reason
+			l.works = false
+			l.down = true
+			l.since = c.Since
+			l.reason = c.Reason
 			if c.SuppressedUntil != 0 {
 				// Adding to now keeps its monotonic reading, so a step of the wall clock does not move the
 				// end.
@@ -205,7 +208,8 @@ func (m *Machine) enter(r *Record, at time.Time) {
 	if m.unshared {
 		m.table.set(r, at)
 	} else {
-		m.table, m.unshared = m.table.with(r, at), true
+		m.table = m.table.with(r, at)
+		m.unshared = true
 	}
 	if at.After(m.moved) {
 		m.moved = at
@@ -244,6 +248,9 @@ func (m *Machine) flush() []Effect {
 		m.emit(Persist{})
 	}
 	out := m.out
-	m.out, m.changed, m.persist, m.unshared = nil, false, false, false
+	m.out = nil
+	m.changed = false
+	m.persist = false
+	m.unshared = false
 	return out
 }

@@ -24,7 +24,8 @@ func Compare(a, b *Record) int {
 	if c := compareRank(a.rank(), b.rank()); c != 0 || a == b {
 		return c
 	}
-	ha, hb := a.Hash(), b.Hash()
+	ha := a.Hash()
+	hb := b.Hash()
 	return bytes.Compare(ha[:], hb[:])
 }
 

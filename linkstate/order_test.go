@@ -32,7 +32,9 @@ func same(a, b *Record) bool { return a.Hash() == b.Hash() }
 
 func TestMergeLaws(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		a, b, c := anyRecord(t, "a"), anyRecord(t, "b"), anyRecord(t, "c")
+		a := anyRecord(t, "a")
+		b := anyRecord(t, "b")
+		c := anyRecord(t, "c")
 		if !same(Merge(a, a), a) {
 			t.Fatal("not idempotent")
 		}
@@ -50,7 +52,9 @@ func TestMergeLaws(t *testing.T) {
 
 func TestCompareIsTotal(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		a, b, c := anyRecord(t, "a"), anyRecord(t, "b"), anyRecord(t, "c")
+		a := anyRecord(t, "a")
+		b := anyRecord(t, "b")
+		c := anyRecord(t, "c")
 		if Compare(a, b) != -Compare(b, a) {
 			t.Fatalf("a to b %d, b to a %d", Compare(a, b), Compare(b, a))
 		}
@@ -119,7 +123,8 @@ func TestHashCoversEveryField(t *testing.T) {
 
 func TestTableAgainstMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		table, oracle := &Table{}, make(map[GUID]*Record)
+		table := &Table{}
+		oracle := make(map[GUID]*Record)
 		for range rapid.IntRange(0, 30).Draw(t, "steps") {
 			before, rows := table, table.All()
 			r := anyRecord(t, "r")

@@ -34,7 +34,8 @@ func Diff(base, record *Record) (*Patch, bool) {
 }
 
 func diff(from, to *row) (*Patch, bool) {
-	base, record := from.record, to.record
+	base := from.record
+	record := to.record
 	if !patchable(base, record) {
 		return nil, false
 	}
@@ -44,7 +45,8 @@ func diff(from, to *row) (*Patch, bool) {
 		Accuser: record.Accuser, Drain: record.Drain, Since: record.Since,
 	}
 	for i := range record.Connectors {
-		was, is := &base.Connectors[i], &record.Connectors[i]
+		was := &base.Connectors[i]
+		is := &record.Connectors[i]
 		if was.Connector != is.Connector {
 			return nil, false
 		}
@@ -79,8 +81,12 @@ func (p *Patch) Apply(base *Record) (*Record, bool) {
 // apply is Apply for a base that the caller has checked.
 func (p *Patch) apply(base *Record) (*Record, bool) {
 	r := *base
-	r.Incarnation, r.Sequence, r.Status = p.Incarnation, p.Sequence, p.Status
-	r.Accuser, r.Drain, r.Since = p.Accuser, p.Drain, p.Since
+	r.Incarnation = p.Incarnation
+	r.Sequence = p.Sequence
+	r.Status = p.Status
+	r.Accuser = p.Accuser
+	r.Drain = p.Drain
+	r.Since = p.Since
 	if len(p.Connectors) > 0 {
 		r.Connectors = slices.Clone(base.Connectors)
 	}

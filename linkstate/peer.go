@@ -70,12 +70,20 @@ func (m *Machine) PeerUp(server GUID, protocol uint32, now time.Time) []Effect {
 		m.emit(Disconnect{server})
 		return m.flush()
 	}
-	p.connected, p.heard, p.everHeard, p.sent = true, now, true, now
-	p.protocol, p.known, p.refuted, p.met = protocol, known{}, 0, false
+	p.connected = true
+	p.heard = now
+	p.everHeard = true
+	p.sent = now
+	p.protocol = protocol
+	p.known = known{}
+	p.refuted = 0
+	p.met = false
 	if w := m.watchedGroup(m.groups[server]); w != nil {
 		w.refuted = 0
 	}
-	p.theirs, p.ours, p.compared = Hash{}, Hash{}, [2]Hash{}
+	p.theirs = Hash{}
+	p.ours = Hash{}
+	p.compared = [2]Hash{}
 	if m.conf.Self.Compare(server) > 0 {
 		p.met = true
 		m.emit(Send{server, &Digest{Hash: m.table.Digest()}})
@@ -97,7 +105,9 @@ func (m *Machine) PeerLost(server GUID, now time.Time) []Effect {
 
 func (m *Machine) lose(p *peer, now time.Time) {
 	p.connected = false
-	p.pending, p.wants, p.known = p.pending[:0], p.wants[:0], known{}
+	p.pending = p.pending[:0]
+	p.wants = p.wants[:0]
+	p.known = known{}
 	m.agree(p)
 	for _, l := range m.links {
 		m.remoteLost(l, p.server, now)
@@ -141,7 +151,9 @@ func (m *Machine) judge(p *peer, silence time.Duration, now time.Time) {
 
 func (m *Machine) accuse(of *Record, s Status, now time.Time) {
 	r := *of
-	r.Status, r.Accuser, r.Since = s, m.conf.Self, now.UnixMilli()
+	r.Status = s
+	r.Accuser = m.conf.Self
+	r.Since = now.UnixMilli()
 	m.put(&r, now)
 	if p := m.peer(of.Server); p != nil {
 		p.suspectSince = now

@@ -218,7 +218,8 @@ func (m *Machine) hearKeepalive(k *Keepalive, p *peer, now time.Time) {
 	}
 	m.watchDifference(k.Hash, p, now)
 	rest := k.Hash == p.theirs && ours == p.ours
-	p.theirs, p.ours = k.Hash, ours
+	p.theirs = k.Hash
+	p.ours = ours
 	pair := [2]Hash{ours, k.Hash}
 	if !rest || k.Hash == ours || p.compared == pair || m.conf.Self.Compare(p.server) < 0 {
 		return

@@ -32,7 +32,8 @@ func (m *Machine) tickRefusal(now time.Time) {
 	case r.cause == r.published:
 		r.confirmed = now
 	case r.published == "" || now.Sub(r.confirmed) >= refusalHold:
-		r.published, r.confirmed = r.cause, now
+		r.published = r.cause
+		r.confirmed = now
 		m.publish(now)
 	}
 }

@@ -27,7 +27,8 @@ func TestStepsLeaveSnapshotsAlone(t *testing.T) {
 				}
 			}
 			b.receive(far, records...)
-			snapshots, digests = append(snapshots, b.m.Table()), append(digests, b.m.Table().Digest())
+			snapshots = append(snapshots, b.m.Table())
+			digests = append(digests, b.m.Table().Digest())
 		}
 		for i, s := range snapshots {
 			var sum Hash

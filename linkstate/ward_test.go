@@ -70,7 +70,8 @@ func TestQuarrelWithGroupDies(t *testing.T) {
 	b.up(mate, far)
 	b.receive(far, alive(far, 7, 1), alive(there2, 7, 1))
 	b.do(b.m.PeerLost(far, b.now))
-	accusations, incarnation := 0, uint64(7)
+	accusations := 0
+	incarnation := uint64(7)
 	for range 240 {
 		b.wait(time.Second, mate)
 		if b.m.Table().Get(there2).Status == Suspect {

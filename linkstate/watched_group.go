@@ -64,7 +64,8 @@ func (m *Machine) tickGroup(w *watchedGroup, now time.Time) {
 			continue
 		}
 		if p.everHeard && (p.heard.After(w.heard) || !w.everHeard) {
-			w.heard, w.everHeard = p.heard, true
+			w.heard = p.heard
+			w.everHeard = true
 		}
 	}
 	patience := m.timings.SuspectAfter << min(groupPatience+w.refuted, maxRefuted)

@@ -91,7 +91,8 @@ func (n *Node) openConsole(p *parts, v view) *webConsole {
 }
 
 func (w *webConsole) open(n *Node, p *parts, v view) error {
-	cfg, fqdn := n.cfg.Console, v.self.Spec.GetFqdn()
+	cfg := n.cfg.Console
+	fqdn := v.self.Spec.GetFqdn()
 	certificate, err := n.consoleCertificate()
 	if err != nil {
 		return err
@@ -124,8 +125,10 @@ func (w *webConsole) open(n *Node, p *parts, v view) error {
 	}
 	scheme := "http://"
 	if !w.loopback || cfg.Cert != "" {
-		scheme, w.listener = "https://", tls.NewListener(w.listener, n.consoleTLS(certificate))
-		w.certificate, w.showsOwn = certificate, cfg.Cert == ""
+		scheme = "https://"
+		w.listener = tls.NewListener(w.listener, n.consoleTLS(certificate))
+		w.certificate = certificate
+		w.showsOwn = cfg.Cert == ""
 	}
 	w.origin = scheme + net.JoinHostPort(host, fmt.Sprint(bound.Port))
 	return nil

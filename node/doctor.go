@@ -35,7 +35,8 @@ func (n *Node) startDoctor(p *parts, v view, sources admin.Sources, metrics prom
 	e.Host.Record = n.record
 	e.Started = time.Now()
 	if w := n.web.Load(); w != nil {
-		e.ConsolePort, e.CheckSignIn = w.unbound, w.sessions.CheckMember
+		e.ConsolePort = w.unbound
+		e.CheckSignIn = w.sessions.CheckMember
 	}
 	w := examine.NewWatcher(n.cfg.Name, e.Exams, metrics, n.log.Named("doctor"))
 	w.Found = func(found []*doctorv1.Finding) { n.herald.setFinding(doctor.FirstFailure(found)) }

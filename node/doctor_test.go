@@ -104,7 +104,8 @@ func TestDoctorOfALiveCluster(t *testing.T) {
 	c.apply(server)
 	c.awaitCauses("FAIL disk-full " + c.members["berlin-2"].cfg.Data)
 	server = c.object("Server", "berlin-2")
-	server.GetServer().BackPressure, server.GetServer().Drain = nil, directoryv1.DrainMode_DRAIN_MODE_HARD
+	server.GetServer().BackPressure = nil
+	server.GetServer().Drain = directoryv1.DrainMode_DRAIN_MODE_HARD
 	c.apply(server)
 	c.awaitCauses("WARN drained Server/berlin-2")
 	server = c.object("Server", "berlin-2")
@@ -148,7 +149,11 @@ func (c *cluster) doctorOfVirtualServer() {
 		{"", func(*directoryv1.VirtualServer) {}},
 	} {
 		c.edit("oslo-1-smtp", func(v *directoryv1.VirtualServer) {
-			v.Bindings, v.Tls, v.SmartHost, v.Outbound, v.State = []string{at}, nil, "", nil, 0
+			v.Bindings = []string{at}
+			v.Tls = nil
+			v.SmartHost = ""
+			v.Outbound = nil
+			v.State = 0
 			step.change(v)
 		})
 		c.awaitCauses(step.want)
@@ -157,7 +162,8 @@ func (c *cluster) doctorOfVirtualServer() {
 
 // doctorOfStoppedNode is `postroad doctor`.
 func (c *cluster) doctorOfStoppedNode(name string) {
-	t, m := c.t, c.members[name]
+	t := c.t
+	m := c.members[name]
 	path := filepath.Join(c.dir, "node.yaml")
 	expect := func(want string, change func(*Config)) {
 		t.Helper()

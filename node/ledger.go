@@ -91,7 +91,8 @@ func (a *accountant) Ledger() *nodev1.NodeLedger {
 		m.Lines = append(m.Lines, e)
 	}
 	if r := a.last.Load(); r != nil {
-		m.CheckedUnixMs, m.Held = r.At.UnixMilli(), ledgerLine("held", r.Held)
+		m.CheckedUnixMs = r.At.UnixMilli()
+		m.Held = ledgerLine("held", r.Held)
 	}
 	return m
 }
@@ -112,7 +113,8 @@ func (a *accountant) Collect(ch chan<- prometheus.Metric) {
 	}
 	messages, recipients := map[string]int64{}, map[string]int64{}
 	for _, line := range spool.Lines() {
-		messages[line.String()], recipients[line.String()] = l[line].Messages, l[line].Recipients
+		messages[line.String()] = l[line].Messages
+		recipients[line.String()] = l[line].Recipients
 	}
 	put("postroad_ledger_messages_total", "Messages counted by the ledger, by how they came in or ended. A restart does not reset the counts.",
 		"line", prometheus.CounterValue, messages)

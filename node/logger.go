@@ -78,7 +78,9 @@ func newLogger(c LogConfig, given *zap.Logger) (log *zap.Logger, live *livelog.L
 	format := zap.NewProductionEncoderConfig()
 	format.EncodeTime = func(t time.Time, enc zapcore.PrimitiveArrayEncoder) { zapcore.RFC3339NanoTimeEncoder(t.UTC(), enc) }
 	format.EncodeDuration = zapcore.StringDurationEncoder
-	format.TimeKey, format.MessageKey, format.NameKey = "ts", "event", "part"
+	format.TimeKey = "ts"
+	format.MessageKey = "event"
+	format.NameKey = "part"
 	json := terse{zapcore.NewJSONEncoder(format)}
 	if given != nil {
 		kept := live.Levels.Gate(live.Core(json, io.Discard))

@@ -130,7 +130,8 @@ func (p *parts) await(limit time.Duration, f func()) error {
 	}
 	stacks := make([]byte, 1<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
-	part, told := fmt.Sprint(p.ending.Load()), make(chan struct{})
+	part := fmt.Sprint(p.ending.Load())
+	told := make(chan struct{})
 	closed := make(chan struct{})
 	go func() {
 		defer close(closed)

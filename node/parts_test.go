@@ -66,7 +66,8 @@ func TestFirstFailureCounts(t *testing.T) {
 // does, is left behind.
 func TestNothingHoldsUpTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		hangs, freed := make(chan struct{}), errors.New("the disk is dead")
+		hangs := make(chan struct{})
+		freed := errors.New("the disk is dead")
 		waits := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 		p := newParts(zap.NewNop())
 		p.run("spool", func(context.Context) error { return freed })

@@ -45,7 +45,8 @@ func gatedDisk(wait func()) vfs.FS {
 
 // saysOfItself returns an error unless everything that tells a node's readiness gives this reason, or none.
 func (c *cluster) saysOfItself(name string, manager *statusLine, reason string) error {
-	ready, address := reason == "", c.members[name].cfg.Metrics
+	ready := reason == ""
+	address := c.members[name].cfg.Metrics
 	if code, body := fetch(c.t, address, "/readyz"); (code == http.StatusOK) != ready || !strings.HasPrefix(body, reason) {
 		return fmt.Errorf("/readyz: %d %q", code, body)
 	}
@@ -208,7 +209,8 @@ func TestReadinessIsWhatAClientMeets(t *testing.T) {
 func TestWithdrawnNodeEndsItsStart(t *testing.T) {
 	c := startCluster(t)
 	c.halt("oslo-1")
-	manager, config := new(statusLine), c.members["oslo-1"].cfg
+	manager := new(statusLine)
+	config := c.members["oslo-1"].cfg
 	n, err := New(config, Deps{Logger: c.logger("oslo-1"), Manager: manager, Restart: func(bool) error { return nil }})
 	if err != nil {
 		t.Fatal(err)

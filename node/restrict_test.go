@@ -26,7 +26,8 @@ func TestSenderListsAndDrain(t *testing.T) {
 			}},
 		}
 	}
-	onward, internet := c.object("RoutingGroupConnector", "berlin-oslo"), c.object("SMTPConnector", "internet")
+	onward := c.object("RoutingGroupConnector", "berlin-oslo")
+	internet := c.object("SMTPConnector", "internet")
 	reject := &directoryv1.Restrictions{RejectFrom: []string{"interns"}}
 	onward.GetRoutingGroupConnector().Restrictions, internet.GetSmtpConnector().Restrictions = reject, reject
 	c.apply(members("juniors", "antoine"), members("interns", "juniors"), onward, internet)
@@ -52,7 +53,8 @@ func TestSenderListsAndDrain(t *testing.T) {
 		t.Errorf("an intern's mail outside: %v", r)
 	}
 
-	intern, other := newLetter("antoine@example.test", "olav@example.test", "an-ol"), newLetter("alice@example.test", "olav@example.test", "al-ol")
+	intern := newLetter("antoine@example.test", "olav@example.test", "an-ol")
+	other := newLetter("alice@example.test", "olav@example.test", "al-ol")
 	c.mustSend("paris-2", intern)
 	c.mustSend("paris-2", other)
 	for l, berlin := range map[letter]bool{intern: false, other: true} {

@@ -168,15 +168,19 @@ func (c *cluster) issue(n trust.Name) trust.Files {
 // outgoing connection is ever made: after a restart its ports are still free.
 func (c *cluster) settle() {
 	c.t.Helper()
-	i, network := byte(0), claimNetwork(c.t)
+	i := byte(0)
+	network := claimNetwork(c.t)
 	for _, o := range c.objs {
 		s := o.GetServer()
 		if s == nil {
 			continue
 		}
 		i++
-		name, free := o.GetMetadata().GetName(), freeAddresses(c.t, net.IPv4(127, 77, network, i), 4)
-		s.SmtpAddress, s.GossipAddress, s.AdminAddress = free[0], free[1], free[2]
+		name := o.GetMetadata().GetName()
+		free := freeAddresses(c.t, net.IPv4(127, 77, network, i), 4)
+		s.SmtpAddress = free[0]
+		s.GossipAddress = free[1]
+		s.AdminAddress = free[2]
 		for _, v := range c.objs {
 			if vs := v.GetVirtualServer(); vs.GetServer() == name {
 				vs.Bindings = []string{free[0]}
@@ -239,7 +243,9 @@ func (c *cluster) launch(name string) {
 	n.diskTimeout = c.diskTimeout
 	n.etcdPatience = c.etcdPatience
 	ctx, cancel := context.WithCancel(context.Background())
-	m.node, m.cancel, m.done = n, cancel, make(chan error, 1)
+	m.node = n
+	m.cancel = cancel
+	m.done = make(chan error, 1)
 	go func() { m.done <- n.Run(ctx) }()
 }
 
@@ -302,7 +308,9 @@ func (c *cluster) logFile(name string) string { return filepath.Join(c.dir, name
 
 func (c *cluster) logger(name string) *zap.Logger {
 	z := zap.NewProductionConfig()
-	z.OutputPaths, z.Sampling, z.DisableCaller = []string{c.logFile(name)}, nil, true
+	z.OutputPaths = []string{c.logFile(name)}
+	z.Sampling = nil
+	z.DisableCaller = true
 	l, err := z.Build()
 	if err != nil {
 		c.t.Fatal(err)

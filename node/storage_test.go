@@ -60,7 +60,8 @@ func TestNodeEndsWhenItsDiskDies(t *testing.T) {
 		}
 		select {
 		case err := <-m.done:
-			m.done, ended = nil, true
+			m.done = nil
+			ended = true
 			if !errors.Is(err, spool.ErrFailed) || !errors.Is(err, syscall.EIO) {
 				t.Errorf("it ended with %v", err)
 			}
@@ -83,12 +84,13 @@ func TestNodeEndsWhenItsDiskDoesNotAnswer(t *testing.T) {
 	c := startCluster(t)
 	const name = "oslo-1"
 	c.halt(name)
-	c.disk, c.diskTimeout = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(errorfs.Op) error {
+	c.disk = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(errorfs.Op) error {
 		if hung.Load() {
 			select {}
 		}
 		return nil
-	})), 2*time.Second
+	}))
+	c.diskTimeout = 2 * time.Second
 	c.launch(name)
 	c.awaitReady(name)
 	hung.Store(true)

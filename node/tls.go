@@ -83,7 +83,8 @@ func endsSoon(until, reminded, now time.Time) bool {
 // followIdentity takes over renewed certificates until ctx ends. Connections
 // that are open keep what they began with.
 func (n *Node) followIdentity(ctx context.Context) error {
-	fault, reminded := "", time.Time{}
+	fault := ""
+	reminded := time.Time{}
 	for {
 		if until, now := n.identity.NotAfter(), time.Now(); n.identity.SignedBy() == nil && endsSoon(until, reminded, now) { // the others have renewal_failed
 			reminded = now

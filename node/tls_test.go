@@ -35,7 +35,8 @@ func TestEndsSoon(t *testing.T) {
 // A certificate that ends soon is named in the log, once at first.
 func TestIdentityExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir, paris := t.TempDir(), trust.Name{Organization: "example", Role: trust.RoleServer, Name: "paris-1"}
+		dir := t.TempDir()
+		paris := trust.Name{Organization: "example", Role: trust.RoleServer, Name: "paris-1"}
 		ca, err := trust.OpenAuthority(dir, "example", time.Now())
 		if err != nil {
 			t.Fatal(err)

@@ -171,7 +171,8 @@ func serialOf(t *testing.T, address string) string {
 
 // A virtual server with a certificate of its own is still one that nodes use.
 func (c *cluster) certificateOfItsOwn(kept *talk) {
-	t, at := c.t, c.members["paris-1"].smtp
+	t := c.t
+	at := c.members["paris-1"].smtp
 	own, err := trust.OpenAuthority(filepath.Join(c.dir, "other-ca"), "somebody", time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -214,7 +215,8 @@ func (c *cluster) certificateOfItsOwn(kept *talk) {
 }
 
 func (c *cluster) portTaken(kept *talk) {
-	t, at := c.t, c.members["paris-1"].smtp
+	t := c.t
+	at := c.members["paris-1"].smtp
 	host, _, _ := net.SplitHostPort(at)
 	taken, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
@@ -284,7 +286,8 @@ func (c *cluster) unresolvedHost() {
 
 // A node's renewed certificate is used without a restart.
 func (c *cluster) renewedIdentity() {
-	t, m := c.t, c.members["paris-2"]
+	t := c.t
+	m := c.members["paris-2"]
 	before := serialOf(t, m.smtp)
 	c.issue(trust.Name{Organization: "example", Role: trust.RoleServer, Name: "paris-2"})
 	eventually(t, patience, func() error {

@@ -72,10 +72,12 @@ func BenchmarkDecide(b *testing.B) {
 	})
 	for i := range top.Connectors {
 		if c := &top.Connectors[i]; i%3 == 0 && len(c.Targets) > 0 {
-			c.Reject, c.Spread = []SenderID{SenderID(i % 7)}, PerMessage
+			c.Reject = []SenderID{SenderID(i % 7)}
+			c.Spread = PerMessage
 		}
 	}
-	listed, sender := Build(top), NewSenderSet(2, 1000)
+	listed := Build(top)
+	sender := NewSenderSet(2, 1000)
 	b.Run("server/listed", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -146,7 +148,9 @@ func part(top Topology, groups int) Topology {
 		kept[g.GUID] = true
 	}
 	out := top
-	out.Groups, out.Servers, out.Connectors = top.Groups[:groups], nil, nil
+	out.Groups = top.Groups[:groups]
+	out.Servers = nil
+	out.Connectors = nil
 	for _, s := range top.Servers {
 		if kept[s.Group] {
 			out.Servers = append(out.Servers, s)

@@ -26,7 +26,8 @@ func newClasses(t *Table) classes {
 	var cl classes
 	for i := range t.graph.edges {
 		e := &t.graph.edges[i]
-		c, n := &t.top.Connectors[e.conn], &t.conns[e.conn]
+		c := &t.top.Connectors[e.conn]
+		n := &t.conns[e.conn]
 		if !n.bars {
 			continue
 		}

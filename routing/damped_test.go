@@ -6,7 +6,9 @@ import "testing"
 // another way is well, and used when nothing else is left.
 func TestDampedLinkIsTheLastResort(t *testing.T) {
 	type heads struct{ own, other Bridgehead }
-	up, down, damped := Bridgehead{Up: true}, Bridgehead{Reason: "refused"}, Bridgehead{Reason: "refused", Damped: true}
+	up := Bridgehead{Up: true}
+	down := Bridgehead{Reason: "refused"}
+	damped := Bridgehead{Reason: "refused", Damped: true}
 	for _, c := range []struct {
 		name  string
 		cheap heads

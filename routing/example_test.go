@@ -7,8 +7,10 @@ import (
 )
 
 func Example() {
-	paris, oslo := routing.GUID{1}, routing.GUID{2}
-	paris1, oslo1 := routing.GUID{3}, routing.GUID{4}
+	paris := routing.GUID{1}
+	oslo := routing.GUID{2}
+	paris1 := routing.GUID{3}
+	oslo1 := routing.GUID{4}
 	table := routing.Build(routing.Topology{
 		Self:   paris1,
 		Groups: []routing.Group{{GUID: paris, Name: "paris"}, {GUID: oslo, Name: "oslo"}},

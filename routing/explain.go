@@ -161,10 +161,12 @@ func (r *recorder) compare() {
 	w := r.seen[r.best]
 	name := r.t.top.Connectors[w.conn].Name
 	for i := range r.candidates {
-		c, s := &r.candidates[i], r.seen[i]
+		c := &r.candidates[i]
+		s := r.seen[i]
 		switch {
 		case i == r.best:
-			c.Chosen, c.Reason = true, cmp.Or(r.won, "lowest cost of the connectors that can be used")
+			c.Chosen = true
+			c.Reason = cmp.Or(r.won, "lowest cost of the connectors that can be used")
 			if r.t.conns[w.conn].state == stateHeld {
 				c.Reason += "; down, and it holds its mail"
 			}
@@ -224,7 +226,8 @@ func (r *recorder) names(path []int32) []GUID {
 // bridgeheads records who sends over a connector and, when this server crosses
 // it now, who receives.
 func (r *recorder) bridgeheads(conn int32, crossing bool) {
-	c, s := &r.t.top.Connectors[conn], r.t.sides[conn]
+	c := &r.t.top.Connectors[conn]
+	s := r.t.sides[conn]
 	locals := r.t.locals(c, nil)
 	r.t.live(c, locals, r.bucket) // ranks
 	chosen := r.t.top.Self

@@ -22,7 +22,8 @@ func newGraph(t *Table) graph {
 	}
 	list := make([]edge, 0, number)
 	for i := range t.top.Connectors {
-		c, n := &t.top.Connectors[i], &t.conns[i]
+		c := &t.top.Connectors[i]
+		n := &t.conns[i]
 		for _, e := range c.Targets {
 			to := t.groupIndex(e.Group)
 			if n.group < 0 || to < 0 || to == n.group {

@@ -35,7 +35,8 @@ func (x *index) slot(g *GUID) int {
 // put notes the place of a GUID; the last one counts.
 func (x *index) put(g *GUID, place int) {
 	s := x.slot(g)
-	x.keys[s], x.at[s] = *g, int32(place)+1
+	x.keys[s] = *g
+	x.at[s] = int32(place) + 1
 }
 
 func (x *index) get(g GUID) (place int32, ok bool) {

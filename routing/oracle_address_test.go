@@ -222,7 +222,9 @@ func (o *oracle) checkChoice(t *rapid.T, d Decision, best []match) {
 
 func (o *oracle) checkNothing(t *rapid.T, d Decision, typ string, all []match) {
 	t.Helper()
-	paused, barred, sender := false, false, true
+	paused := false
+	barred := false
+	sender := true
 	for _, x := range all {
 		if o.away(x.c) {
 			continue

@@ -113,7 +113,9 @@ func (q *question) towards(group int32) Decision {
 	t := q.t
 	tree := q.tree(group)
 	e := &t.graph.edges[tree.first[group]]
-	c, n, s := &t.top.Connectors[e.conn], &t.conns[e.conn], t.sides[e.conn]
+	c := &t.top.Connectors[e.conn]
+	n := &t.conns[e.conn]
+	s := t.sides[e.conn]
 	if q.rec != nil {
 		q.rec.path(tree, group)
 		q.rec.bridgeheads(e.conn, s.mine && c.Kind == RoutingGroupConnector)

@@ -31,7 +31,8 @@ func (q *question) stuck(l *level) Decision {
 		}
 		one := Decision{Kind: Unreachable}
 		if !q.t.conns[conn].state.usable() {
-			one.Reason, one.Waits = q.t.down(conn), q.t.top.Connectors[conn].GUID
+			one.Reason = q.t.down(conn)
+			one.Waits = q.t.top.Connectors[conn].GUID
 		} else {
 			one = q.unreachable(q.t.conns[conn].group)
 		}
@@ -41,13 +42,15 @@ func (q *question) stuck(l *level) Decision {
 		if d.Waits.IsZero() {
 			d.Waits = one.Waits
 		}
-		d.TooLarge, d.Forbidden = d.TooLarge && one.TooLarge, d.Forbidden && one.Forbidden
+		d.TooLarge = d.TooLarge && one.TooLarge
+		d.Forbidden = d.Forbidden && one.Forbidden
 		d.Unjoined = d.Unjoined && one.Unjoined
 		if len(why) < maxListed {
 			why = append(why, q.t.connName(conn)+": "+one.Reason)
 		}
 	}
-	d.TooLarge, d.Forbidden = d.TooLarge && d.Kind == NoRoute, d.Forbidden && d.Kind == NoRoute
+	d.TooLarge = d.TooLarge && d.Kind == NoRoute
+	d.Forbidden = d.Forbidden && d.Kind == NoRoute
 	d.Unjoined = d.Unjoined && d.Kind == Unreachable
 	d.Reason = strings.Join(why, "; ")
 	return d
@@ -102,7 +105,8 @@ func (q *question) barredFrom(group int32) Decision {
 		m := *q.m
 		m.SizeBound = 0
 		q.unlimited = t.search(&t.graph, t.group, filter{m: &m, all: true})
-		m.SizeBound, m.anyone = q.m.SizeBound, true
+		m.SizeBound = q.m.SizeBound
+		m.anyone = true
 		q.anyones = t.search(&t.graph, t.group, filter{m: &m, all: true})
 	}
 	switch {

@@ -69,7 +69,9 @@ func (c *cursor) next() *level {
 		c.last = best.reservation
 		return best
 	}
-	best, c.within, c.last = c.within, nil, nil
+	best = c.within
+	c.within = nil
+	c.last = nil
 	return best
 }
 
@@ -139,7 +141,8 @@ func (q *question) forOthers(cur cursor) (conns []int32) {
 		}
 		for _, s := range l.reserved {
 			if !skip[s.conn] {
-				conns, skip[s.conn] = append(conns, s.conn), true
+				conns = append(conns, s.conn)
+				skip[s.conn] = true
 			}
 		}
 	}

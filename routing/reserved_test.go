@@ -55,7 +55,8 @@ func TestManyReservedConnectors(t *testing.T) {
 
 func BenchmarkReserved(b *testing.B) {
 	for _, n := range []int{1, 500, 5000} {
-		table, m := Build(reservedMap(n)), &Message{Sender: NewSenderSet(1)}
+		table := Build(reservedMap(n))
+		m := &Message{Sender: NewSenderSet(1)}
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			for b.Loop() {
 				table.ToAddress("SMTP", "far.test", m)
@@ -65,7 +66,8 @@ func BenchmarkReserved(b *testing.B) {
 }
 
 func TestMailThatItsReservedConnectorBars(t *testing.T) {
-	large, small := Message{Sender: NewSenderSet(1), SizeBound: 200}, Message{Sender: NewSenderSet(1)}
+	large := Message{Sender: NewSenderSet(1), SizeBound: 200}
+	small := Message{Sender: NewSenderSet(1)}
 	for name, c := range map[string]struct {
 		change func(*Topology, *Connector)
 		m      Message
@@ -74,14 +76,17 @@ func TestMailThatItsReservedConnectorBars(t *testing.T) {
 		"too large": {func(*Topology, *Connector) {}, large, ""},
 		"priority":  {func(_ *Topology, c *Connector) { c.Priorities = AllowHigh }, small, ""},
 		"direct delivery": {func(top *Topology, c *Connector) {
-			top.Direct, top.Connectors, c.AddressSpaces[0].Pattern = true, top.Connectors[:1], "far.test"
+			top.Direct = true
+			top.Connectors = top.Connectors[:1]
+			c.AddressSpaces[0].Pattern = "far.test"
 		}, large, ""},
 		"fallback":         {func(_ *Topology, c *Connector) { c.Fallback = true }, large, "c1"},
 		"exempted sender":  {func(_ *Topology, c *Connector) { c.Reject = []SenderID{1} }, large, "c1"},
 		"second connector": {func(top *Topology, c *Connector) { top.Connectors[1].Senders = c.Senders }, large, "c1"},
 	} {
 		top := reservedMap(2)
-		top.Connectors[1].Senders, top.Connectors[1].MaxSize = nil, 0
+		top.Connectors[1].Senders = nil
+		top.Connectors[1].MaxSize = 0
 		c.change(&top, &top.Connectors[0])
 		d := Build(top).ToAddress("SMTP", "far.test", &c.m)
 		if c.want == "" && (d.Kind != NoRoute || d.TooLarge != (c.m.SizeBound > 0)) || c.want != "" && d.Connector != guid(c.want) {

@@ -115,7 +115,8 @@ func (q *question) pick(l *level) (best *space, price metric, open, fallback boo
 		case best == nil || p < price:
 			tied, spread = false, spreads
 		case p == price:
-			tied, spread = true, spread || spreads
+			tied = true
+			spread = spread || spreads
 		}
 		cheapest := best == nil || p < price
 		if cheapest || p == price && t.ahead(s.conn, best.conn, q.m.Bucket) {
@@ -206,7 +207,8 @@ func (q *question) travelled(x *spaceIndex, address string) (Decision, bool) {
 // that were not looked at.
 func (q *question) chosen(s *space, price metric, rest cursor) Decision {
 	t := q.t
-	c, n := &t.top.Connectors[s.conn], &t.conns[s.conn]
+	c := &t.top.Connectors[s.conn]
+	n := &t.conns[s.conn]
 	if q.rec != nil {
 		q.rec.winner(s, price)
 		if rest.last != nil {

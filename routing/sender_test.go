@@ -31,8 +31,10 @@ func TestReportsUseAListedConnectorAsLastResort(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := reportMap(t, c.lines...)
-			table, report := Build(s.top), &Message{System: true, Sender: NewSenderSet(NullSender)}
-			inside, beyond := table.ToServer(guid("b-1"), report), table.ToAddress("SMTP", "x.example", report)
+			table := Build(s.top)
+			report := &Message{System: true, Sender: NewSenderSet(NullSender)}
+			inside := table.ToServer(guid("b-1"), report)
+			beyond := table.ToAddress("SMTP", "x.example", report)
 			if s.names[inside.Via] != c.inside || s.names[beyond.Via] != c.beyond || inside.Kind == NoRoute || beyond.Kind == NoRoute {
 				t.Errorf("to b over %q (%s), outside over %q (%s)", s.names[inside.Via], inside.Kind, s.names[beyond.Via], beyond.Kind)
 			}

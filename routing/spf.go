@@ -46,7 +46,9 @@ func (t *Table) search(g *graph, source int32, f filter) *spf {
 	links := make([]int32, 2*n)
 	s := &spf{source: source, dist: make([]metric, n), first: links[:n], parent: links[n:]}
 	for i := range s.dist {
-		s.dist[i], s.first[i], s.parent[i] = noPath, -1, -1
+		s.dist[i] = noPath
+		s.first[i] = -1
+		s.parent[i] = -1
 	}
 	s.dist[source] = 0
 	if t.classes.spreads {
@@ -77,7 +79,9 @@ func (t *Table) search(g *graph, source int32, f filter) *spf {
 				s.tied[e.to] = s.tied[top.group] || d == s.dist[e.to] && (s.tied[e.to] || g.edges[first].conn != g.edges[s.first[e.to]].conn)
 			}
 			if d < s.dist[e.to] {
-				s.dist[e.to], s.first[e.to], s.parent[e.to] = d, first, i
+				s.dist[e.to] = d
+				s.first[e.to] = first
+				s.parent[e.to] = i
 				h.push(item{d, e.to})
 			} else if t.preferred(g, bucket, first, i, s.first[e.to], s.parent[e.to]) {
 				s.first[e.to], s.parent[e.to] = first, i

@@ -33,14 +33,17 @@ func fan(kind string, self int, weights []int, down []bool) Topology {
 			one.Weights[g] = w
 		case "remote":
 			if i == 0 {
-				one.Remote, one.Bridgeheads = nil, []Bridgehead{{Server: top.Self, Up: true}}
+				one.Remote = nil
+				one.Bridgeheads = []Bridgehead{{Server: top.Self, Up: true}}
 			}
 			g := add(name, "far", !down[i])
 			one.Remote = append(one.Remote, g)
 			one.Weights[g] = w
 		case "connector":
 			c := one
-			c.GUID, c.Name, c.Weight = guid(name), name, w
+			c.GUID = guid(name)
+			c.Name = name
+			c.Weight = w
 			c.Bridgeheads = []Bridgehead{{Server: top.Self, Up: !down[i]}}
 			top.Connectors = append(top.Connectors, c)
 		}
@@ -83,7 +86,8 @@ func TestWeightsAreRespected(t *testing.T) {
 		for i, w := range weights {
 			const n = servers * Buckets
 			p := float64(max(w, 1)) / sum
-			want, sd := n*p, math.Sqrt(n*p*(1-p))
+			want := n * p
+			sd := math.Sqrt(n * p * (1 - p))
 			if got := float64(total[i]); math.Abs(got-want) > 4*sd {
 				t.Errorf("%s %d of weight %d has %v of %d messages, want %v within %v", kind, i, w, got, n, want, 4*sd)
 			}
@@ -104,7 +108,8 @@ func TestLosingOneMovesItsShare(t *testing.T) {
 		after := Build(fan(kind, self, weights, down))
 		for b := range Buckets + 1 {
 			m := &Message{Bucket: uint8(b)}
-			x, y := taken(kind, before.ToServer(guid("home"), m)), taken(kind, after.ToServer(guid("home"), m))
+			x := taken(kind, before.ToServer(guid("home"), m))
+			y := taken(kind, after.ToServer(guid("home"), m))
 			if x != guid(fmt.Sprintf("%s-%d", kind, lost)) && x != y {
 				t.Fatalf("bucket %d went over %x and now goes over %x, though %x was lost", b, x, y, lost)
 			}

@@ -244,7 +244,8 @@ func (s *story) set(name string, o options) error {
 	s.top.Connectors = append([]Connector(nil), s.top.Connectors...)
 	for i := range s.top.Servers {
 		if v := &s.top.Servers[i]; v.Name == name {
-			v.Up, v.Refusal = !o.has("down"), o["refuses"]
+			v.Up = !o.has("down")
+			v.Refusal = o["refuses"]
 			v.SlowDisk = o.has("slow")
 			v.Drain = map[string]Drain{"soft": DrainSoft, "hard": DrainHard}[o["drain"]]
 			return nil
@@ -261,7 +262,9 @@ func (s *story) set(name string, o options) error {
 			b := &c.Bridgeheads[j]
 			for _, down := range o.list("down") {
 				if b.Server == guid(down) {
-					b.Up, b.Reason, b.SinceMS = false, "connection refused", 1000
+					b.Up = false
+					b.Reason = "connection refused"
+					b.SinceMS = 1000
 				}
 			}
 			if o.has("up") {

@@ -119,10 +119,13 @@ func (t *Table) groupIndex(g GUID) int32 {
 
 func (t *Table) judgeConnectors() {
 	for i := range t.top.Connectors {
-		c, n := &t.top.Connectors[i], &t.conns[i]
+		c := &t.top.Connectors[i]
+		n := &t.conns[i]
 		t.connAt.put(&c.GUID, i)
 		n.group = t.groupIndex(c.Group)
-		n.falls, n.scoped, n.spreads = c.Fallback, c.Scope == ScopeGroup, c.Spread == PerMessage
+		n.falls = c.Fallback
+		n.scoped = c.Scope == ScopeGroup
+		n.spreads = c.Spread == PerMessage
 		n.bars, n.off = c.restricts(), t.off(c)
 		n.state, n.drain = t.stateOf(c, n.off)
 		if n.group >= 0 && n.group == t.group {
@@ -177,14 +180,16 @@ func (t *Table) stateOf(c *Connector, off barrier) (connState, metric) {
 	for i := range c.Bridgeheads {
 		b := &c.Bridgeheads[i]
 		if ok, drained := t.fit(b.Server); ok && (b.Up || b.Damped) {
-			up, clear = true, clear || b.Up && !drained
+			up = true
+			clear = clear || b.Up && !drained
 		}
 	}
 	if c.Kind == RoutingGroupConnector {
 		var there, clearThere bool
 		for _, g := range c.Remote {
 			ok, drained := t.fit(g)
-			there, clearThere = there || ok, clearThere || ok && !drained
+			there = there || ok
+			clearThere = clearThere || ok && !drained
 		}
 		up, clear = up && there, clear && clearThere
 	}

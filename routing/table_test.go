@@ -21,12 +21,15 @@ func TestNothingAllocated(t *testing.T) {
 	other.Connectors = slices.Clone(top.Connectors)
 	for i := range other.Connectors {
 		c := &other.Connectors[i]
-		c.Spread, c.Weight = PerMessage, 1+i%5
+		c.Spread = PerMessage
+		c.Weight = 1 + i%5
 		if i%3 == 0 && len(c.Targets) > 0 {
-			c.Reject, c.Accept = []SenderID{SenderID(i % 7)}, []SenderID{90, 91}
+			c.Reject = []SenderID{SenderID(i % 7)}
+			c.Accept = []SenderID{90, 91}
 		}
 	}
-	listed, sender := Build(other), NewSenderSet(91, 1000)
+	listed := Build(other)
+	sender := NewSenderSet(91, 1000)
 	travelling := table.ToAddress("SMTP", "mail.d9500.example", nil).Connector
 	for _, c := range []struct {
 		name string

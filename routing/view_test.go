@@ -18,7 +18,8 @@ func TestSeenBy(t *testing.T) {
 		base := Build(nobody)
 		for _, s := range top.Servers {
 			top.Self = s.GUID
-			built, derived := Build(top), base.seenBy(s.GUID)
+			built := Build(top)
+			derived := base.seenBy(s.GUID)
 			for _, to := range top.Servers {
 				if a, b := built.ExplainServer(to.GUID, m), derived.ExplainServer(to.GUID, m); !reflect.DeepEqual(a, b) {
 					t.Fatalf("%s to %s: built for it %+v, derived %+v", s.Name, to.Name, a, b)

@@ -66,13 +66,16 @@ func WhatIfSenders(before, after Topology, m *Message, senders []SenderSet) Effe
 	reach := newReach(len(groups))
 	for i, from := range groups {
 		one, other := speakers(have[from], wouldHave[from])
-		a, b := was.seenBy(one), would.seenBy(other)
-		x, y := a.waysFrom(from, m), b.waysFrom(from, m)
+		a := was.seenBy(one)
+		b := would.seenBy(other)
+		x := a.waysFrom(from, m)
+		y := b.waysFrom(from, m)
 		for j, to := range groups {
 			if i == j {
 				continue
 			}
-			p, q := x.to(to), y.to(to)
+			p := x.to(to)
+			q := y.to(to)
 			reach.note(i, j, p.open(), q.open())
 			if !p.equal(q) {
 				e.Ways = append(e.Ways, Move{From: from, To: to, Before: p.way(), After: q.way()})
@@ -140,7 +143,8 @@ func speakers(x, y fits) (a, b GUID) {
 		}
 		winsTie := n+k == best && less(s, both)
 		if n+k > best || winsTie {
-			both, best = s, n+k
+			both = s
+			best = n + k
 		}
 	}
 	if best > 0 {
@@ -223,10 +227,13 @@ func (b branch) equal(c branch) bool {
 	if b.s.dist[b.to].cost() != c.s.dist[c.to].cost() || b.t.heldOn(b.s, b.to) != c.t.heldOn(c.s, c.to) {
 		return false
 	}
-	i, j := b.to, c.to
+	i := b.to
+	j := c.to
 	for i != b.s.source && j != c.s.source {
-		e, f := &b.t.graph.edges[b.s.parent[i]], &c.t.graph.edges[c.s.parent[j]]
-		i, j = e.from, f.from
+		e := &b.t.graph.edges[b.s.parent[i]]
+		f := &c.t.graph.edges[c.s.parent[j]]
+		i = e.from
+		j = f.from
 		if b.t.top.Groups[i].GUID != c.t.top.Groups[j].GUID || b.t.top.Connectors[e.conn].GUID != c.t.top.Connectors[f.conn].GUID {
 			return false
 		}

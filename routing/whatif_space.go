@@ -80,7 +80,8 @@ func spaceMoves(a, b *Table, from GUID, spaces []pattern, examples []string, m *
 	}
 	var moves []SpaceMove
 	for i, p := range spaces {
-		before, after := a.leave(p.typ, examples[i], m), b.leave(p.typ, examples[i], m)
+		before := a.leave(p.typ, examples[i], m)
+		after := b.leave(p.typ, examples[i], m)
 		if !before.equal(after) {
 			moves = append(moves, SpaceMove{From: from, Type: p.typ, Pattern: p.text, Before: before.exit(), After: after.exit()})
 		}
@@ -106,7 +107,8 @@ func (t *Table) leave(typ, address string, m *Message) departure {
 	if m.Sender.null() && t.selectConnector(typ, address, m, nil).Kind == NoRoute {
 		m = m.asLastResort()
 	}
-	d.way.s, d.way.to = t.pathsFor(m), t.conns[conn].group
+	d.way.s = t.pathsFor(m)
+	d.way.to = t.conns[conn].group
 	if d.held = t.heldOn(d.way.s, d.way.to); d.held.IsZero() && t.conns[conn].state == stateHeld {
 		d.held = d.Connector
 	}
@@ -124,7 +126,9 @@ func (d departure) exit() Exit {
 		e.Reason = d.Reason
 	}
 	if d.way.to >= 0 {
-		e.Connector, e.Cost, e.Held = d.Connector, d.Cost, d.held
+		e.Connector = d.Connector
+		e.Cost = d.Cost
+		e.Held = d.held
 		e.Path, e.Over = d.way.t.groupPath(d.way.s, d.way.to), d.way.t.connectorsTo(d.way.s, d.way.to)
 	}
 	return e

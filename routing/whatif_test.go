@@ -39,8 +39,13 @@ func TestWhatIf(t *testing.T) {
 		t.Fatalf("nothing changed, but %+v", e)
 	}
 	s.must(t, "bc", "disabled")
-	a, b, c, out := guid("a"), guid("b"), guid("c"), guid("out")
-	ab, bc, ac := guid("ab"), guid("bc"), guid("ac")
+	a := guid("a")
+	b := guid("b")
+	c := guid("c")
+	out := guid("out")
+	ab := guid("ab")
+	bc := guid("bc")
+	ac := guid("ac")
 	want := Effects{
 		Ways: []Move{
 			{From: a, To: c, Before: Way{Cost: 3, Path: []GUID{a, b, c}, Over: []GUID{ab, bc}}, After: Way{Cost: 9, Path: []GUID{a, c}, Over: []GUID{ac}}},
@@ -132,7 +137,8 @@ func TestWhatIfLaws(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		before := drawTopology(t)
 		m := drawMessage(t, &before)
-		m.Visited, m.Connector = nil, GUID{}
+		m.Visited = nil
+		m.Connector = GUID{}
 		after := before
 		after.Connectors = slices.Clone(before.Connectors)
 		if len(after.Connectors) > 0 {

@@ -115,14 +115,16 @@ func (k Key) Decode(paths []string, stdin io.Reader) ([]*directoryv1.Object, *di
 	if err != nil {
 		return nil, nil, err
 	}
-	name, in := "standard input", stdin
+	name := "standard input"
+	in := stdin
 	if paths[0] != document.Stdin {
 		f, err := os.Open(paths[0])
 		if err != nil {
 			return nil, nil, err
 		}
 		defer f.Close()
-		name, in = paths[0], f
+		name = paths[0]
+		in = f
 	}
 	if k.RecoveryKeyFile != "" {
 		return k.decodeAutomatic(in, name)

@@ -11,7 +11,8 @@ import (
 
 func TestUpdatesAtTheSameTimeLoseNothing(t *testing.T) {
 	folder := t.TempDir()
-	path, link := filepath.Join(folder, "contexts.yaml"), filepath.Join(folder, "link")
+	path := filepath.Join(folder, "contexts.yaml")
+	link := filepath.Join(folder, "link")
 	if err := os.WriteFile(path, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -63,11 +63,13 @@ To renew a certificate, run the command again with the same name. Both files are
 		Example: "  postroad ca issue --organization example --server paris-1 --host paris-1.example.com",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, organization := *dirFlag, *organizationFlag
+			dir := *dirFlag
+			organization := *organizationFlag
 			name := trust.Name{Organization: organization}
 			for role, holder := range holders {
 				if cmd.Flags().Changed(string(role)) {
-					name.Role, name.Name = role, *holder
+					name.Role = role
+					name.Name = *holder
 				}
 			}
 			existed := isFile(filepath.Join(dir, trust.AuthorityCert))

@@ -206,6 +206,8 @@ func serverNames(typed []string) (names []string) {
 func etcdLogger() *zap.Logger {
 	f := zap.NewProductionEncoderConfig()
 	f.EncodeTime = func(t time.Time, enc zapcore.PrimitiveArrayEncoder) { zapcore.RFC3339NanoTimeEncoder(t.UTC(), enc) }
-	f.TimeKey, f.MessageKey, f.NameKey = "ts", "event", "part"
+	f.TimeKey = "ts"
+	f.MessageKey = "event"
+	f.NameKey = "part"
 	return zap.New(zapcore.NewCore(journald.ForStderr(zapcore.NewJSONEncoder(f)), zapcore.Lock(os.Stderr), zapcore.InfoLevel))
 }

@@ -31,7 +31,8 @@ func openMember(c *member.Config, f trust.Files) (*trust.Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Identity, c.Perimeter.Organization = id, id.Name.Organization
+	c.Identity = id
+	c.Perimeter.Organization = id.Name.Organization
 	c.Changes, c.Grants = changeService, grantService
 	c.Jobs = append(c.Jobs, undoUnconfirmed)
 	return id, nil

@@ -69,7 +69,8 @@ func runNode(ctx context.Context, c node.Config, path string, manager *systemd.M
 	}
 	if manager != nil {
 		ports := manager.Ports(os.Getenv, os.Getpid())
-		deps.ListenSMTP, deps.Manager = ports.Listen, releasing{manager, ports}
+		deps.ListenSMTP = ports.Listen
+		deps.Manager = releasing{manager, ports}
 		deps.ReleasePorts = ports.Release
 		defer func() {
 			if err != nil {

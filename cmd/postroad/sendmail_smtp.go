@@ -75,7 +75,8 @@ func (s *stdioSession) Logout() error { return nil }
 
 func (s *stdioSession) Mail(from string, opts *smtp.MailOptions) (err error) {
 	if opts != nil {
-		s.e.Return, s.e.EnvelopeID = string(opts.Return), opts.EnvelopeID
+		s.e.Return = string(opts.Return)
+		s.e.EnvelopeID = opts.EnvelopeID
 	}
 	if from != "" {
 		s.e.From, err = mail.ParseAddress(from)

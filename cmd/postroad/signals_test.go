@@ -21,7 +21,9 @@ func TestHangup(t *testing.T) {
 		"the terminal was closed": {true, false, 0, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			hangups, terminal, looks := make(chan os.Signal, 1), c.before, 0
+			hangups := make(chan os.Signal, 1)
+			terminal := c.before
+			looks := 0
 			ctx := followHangups(t.Context(), hangups, func() bool { return terminal }, func() { looks++ })
 			terminal = c.after
 			for range 2 {

@@ -86,7 +86,9 @@ func TestSpoolCheckFindsImbalance(t *testing.T) {
 // A spool's waiting mail goes out as files and into another node's pickup folder,
 // without what was settled already.
 func TestSpoolExportAndImport(t *testing.T) {
-	data, files, other := t.TempDir(), filepath.Join(t.TempDir(), "files"), t.TempDir()
+	data := t.TempDir()
+	files := filepath.Join(t.TempDir(), "files")
+	other := t.TempDir()
 	s, err := spool.Open(filepath.Join(data, "spool"), spool.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -267,7 +267,8 @@ func (c *cli) act(req *queuev1.ActRequest, f actFlags) error {
 			return err
 		}
 		// Nodes that are missing from the counts are named before the question: the action reaches them too.
-		silent, cut := c.missing(m.GetMissing()), verify.Unfinished(m)
+		silent := c.missing(m.GetMissing())
+		cut := verify.Unfinished(m)
 		notFound := withCode(verify.NotFound(m, req), exitNotFound)
 		// A standing freeze has an effect even if no mail waits now.
 		if verify.Touched(m) == 0 && (req.GetLike() == nil || notFound != nil) {

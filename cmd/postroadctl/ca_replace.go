@@ -160,7 +160,12 @@ func (a *access) moveContext(root *trust.Authority, folder string) error {
 			return err
 		}
 	}
-	return a.changeContext(func(k *contexts.Context) { k.CA, k.Cert, k.Key, k.CADir = moved.CA, moved.Cert, moved.Key, folder })
+	return a.changeContext(func(k *contexts.Context) {
+		k.CA = moved.CA
+		k.Cert = moved.Cert
+		k.Key = moved.Key
+		k.CADir = folder
+	})
 }
 
 func (c *cli) printReplacement(ctx context.Context, root *trust.Authority, folder string) error {

@@ -67,7 +67,9 @@ func checkFiles(paths []string, in io.Reader) checked {
 	}
 	problems, warnings := directory.CheckOffline(objs)
 	texts := document.Locate(slices.Concat(problems, warnings), paths, stdin.Bytes())
-	r.Objects, r.Errors, r.Warnings = len(objs), append(r.Errors, texts[:len(problems)]...), texts[len(problems):]
+	r.Objects = len(objs)
+	r.Errors = append(r.Errors, texts[:len(problems)]...)
+	r.Warnings = texts[len(problems):]
 	return r
 }
 

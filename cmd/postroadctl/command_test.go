@@ -219,7 +219,8 @@ func TestEndpointOrder(t *testing.T) {
 		}
 		return dir
 	}
-	flagged, fromEnv := (&fakeNode{name: "flag"}).serve(t), (&fakeNode{name: "env"}).serve(t)
+	flagged := (&fakeNode{name: "flag"}).serve(t)
+	fromEnv := (&fakeNode{name: "env"}).serve(t)
 	t.Setenv("POSTROAD_ENDPOINT", "unix:"+fromEnv)
 	t.Setenv("POSTROAD_DATA", data("data-env"))
 	flagData := data("data-flag", "second")

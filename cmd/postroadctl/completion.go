@@ -111,7 +111,8 @@ func askQuietly(c *cli, cmd *cobra.Command, ask func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), completeWithin)
 	defer cancel()
 	cmd.SetContext(ctx)
-	c.cmd, c.stderr = cmd, io.Discard
+	c.cmd = cmd
+	c.stderr = io.Discard
 	_ = c.connected([]string{c.format}, true, func(ctx context.Context, _ []string) error { return ask(ctx) })(cmd, nil)
 }
 

@@ -82,13 +82,19 @@ func contextList(c *cli) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, t := []listedContext{}, view.NewTable("NAME", "CURRENT", "ORGANIZATION", "USER", "ROLE", "EXPIRES", "ENDPOINTS").Wide("CA-DIR")
+			list := []listedContext{}
+			t := view.NewTable("NAME", "CURRENT", "ORGANIZATION", "USER", "ROLE", "EXPIRES", "ENDPOINTS").Wide("CA-DIR")
 			for _, k := range f.Contexts {
-				row, expires, current := listedContext{Name: k.Name, Current: k.Name == f.Current, Endpoints: k.Endpoints, CADir: k.CADir}, "-", "-"
+				row := listedContext{Name: k.Name, Current: k.Name == f.Current, Endpoints: k.Endpoints, CADir: k.CADir}
+				expires := "-"
+				current := "-"
 				if holder, cert, err := k.Holder(); err != nil {
 					c.warn([]string{err.Error()})
 				} else {
-					row.Organization, row.User, row.Role, row.ExpiresUnixMs = holder.Organization, holder.Name, string(holder.Role), cert.NotAfter.UnixMilli()
+					row.Organization = holder.Organization
+					row.User = holder.Name
+					row.Role = string(holder.Role)
+					row.ExpiresUnixMs = cert.NotAfter.UnixMilli()
 					expires = cert.NotAfter.Local().Format(time.DateOnly)
 				}
 				if row.Current {
@@ -292,7 +298,8 @@ func (p *printer) storeContexts(found []contexts.Context, replace bool) error {
 					return &failure{fmt.Errorf("%s already has a context %s, and the new one is no renewal of it; "+
 						"choose another name with --name, or give --replace to discard the old key", path, k.Name), exitConflict}
 				}
-				done, k.CADir = "replaced in", cmp.Or(k.CADir, old.CADir)
+				done = "replaced in"
+				k.CADir = cmp.Or(k.CADir, old.CADir)
 			}
 			f.Put(k)
 			use := fmt.Sprintf("'postroadctl context use %s' makes it the current context", k.Name)

@@ -58,7 +58,9 @@ func (p *printer) export(k contexts.Context, folder string) error {
 	} else if err != nil {
 		return err
 	}
-	ca, cert, key := filepath.Join(folder, "ca.crt"), filepath.Join(folder, "user.crt"), filepath.Join(folder, "user.key")
+	ca := filepath.Join(folder, "ca.crt")
+	cert := filepath.Join(folder, "user.crt")
+	key := filepath.Join(folder, "user.key")
 	for path, text := range map[string]string{ca: k.CA, cert: k.Cert, key: k.Key} {
 		if err := safefile.Write(path, []byte(text), 0o600); err != nil {
 			return err

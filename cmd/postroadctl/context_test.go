@@ -58,7 +58,9 @@ func (w workstation) expect(stdin, line string, code int, pattern string) {
 func TestWhatIsNamedWinsOverTheCurrentContext(t *testing.T) {
 	w := newWorkstation(t)
 	socket := func(name string) string { return (&fakeNode{name: name}).serve(t) }
-	paris, rome, demo := socket("paris-1"), socket("rome-1"), t.TempDir()
+	paris := socket("paris-1")
+	rome := socket("rome-1")
+	demo := t.TempDir()
 	if err := (&endpoints.File{Nodes: []endpoints.Node{{Name: "demo-1", AdminSocket: socket("demo-1")}}}).Write(demo); err != nil {
 		t.Fatal(err)
 	}

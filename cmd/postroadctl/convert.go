@@ -140,7 +140,8 @@ func writePasswords(folder string, passwords []convert.Password) error {
 		}
 	}
 	for _, p := range passwords {
-		path, text := filepath.Join(folder, filepath.Base(p.Path)), []byte(p.Text+"\n")
+		path := filepath.Join(folder, filepath.Base(p.Path))
+		text := []byte(p.Text + "\n")
 		old, err := os.ReadFile(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):

@@ -41,7 +41,8 @@ func TestCollectReplacesOnlyFiles(t *testing.T) {
 }
 
 func TestConvertKeepsPasswordsApart(t *testing.T) {
-	source, folder := t.TempDir(), filepath.Join(t.TempDir(), "passwords")
+	source := t.TempDir()
+	folder := filepath.Join(t.TempDir(), "passwords")
 	convert := func(networks, password string) (int, string, string) {
 		for name, text := range map[string]string{
 			"main.cf": "myhostname = old.example.test\nmydestination =\nalias_maps =\nmynetworks = " + networks +

@@ -60,7 +60,9 @@ change has cut off your own access.`,
 			if err != nil {
 				return withRefusals(c, err, label)
 			}
-			req.DryRun, req.Overwrite, req.Reason = dryRun, overwrite, reason
+			req.DryRun = dryRun
+			req.Overwrite = overwrite
+			req.Reason = reason
 			if err := c.askToOverwrite(c.cmd.Context(), req, label); err != nil {
 				return err
 			}

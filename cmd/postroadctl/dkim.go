@@ -59,7 +59,8 @@ publish'.`,
 
 // selectorOf reads the names that OpenDKIM and rspamd give to key files; "" for others.
 func selectorOf(file, domain string) string {
-	name, domain := filepath.Base(file), directory.DomainKey(domain)
+	name := filepath.Base(file)
+	domain = directory.DomainKey(domain)
 	if selector, ok := strings.CutSuffix(name, ".private"); ok && selector != domain {
 		return selector
 	}

@@ -114,7 +114,8 @@ func operator() string {
 
 // drain makes the change, prints which mail it reroutes, and with wait follows the queues.
 func (c *cli) drain(req *topologyv1.DrainRequest, name string, wait bool) error {
-	req.Name, req.By = name, operator()
+	req.Name = name
+	req.By = operator()
 	ctx, cancel := context.WithTimeout(c.cmd.Context(), c.question(wait))
 	m, err := topologyv1.NewTopologyServiceClient(c.conn).Drain(ctx, req)
 	cancel()

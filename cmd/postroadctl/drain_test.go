@@ -79,9 +79,13 @@ func TestFollowDrain(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				c.cmd, c.out, c.stderr, c.conn = cmd, &out, &errs, &film{pictures: k.pictures}
+				c.cmd = cmd
+				c.out = &out
+				c.stderr = &errs
+				c.conn = &film{pictures: k.pictures}
 				p := progress{cli: c, drain: k.drain, waits: true}
-				err, code := p.follow(), exitOK
+				err := p.follow()
+				code := exitOK
 				if f, ok := err.(*failure); ok {
 					code = f.code
 				}

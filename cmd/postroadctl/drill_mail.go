@@ -82,7 +82,8 @@ func (m *drillMail) client(ctx context.Context, domain string, left *atomic.Int6
 	c.CommandTimeout, c.SubmissionTimeout = drillStepWithin, drillStepWithin
 	// A message that is begun is finished, so that none is accepted after the tidying.
 	for ctx.Err() == nil && left.Add(-1) >= 0 {
-		from, to := "drill@"+m.flowing, fmt.Sprintf("%d@%s", m.serial.Add(1), domain)
+		from := "drill@" + m.flowing
+		to := fmt.Sprintf("%d@%s", m.serial.Add(1), domain)
 		text := fmt.Sprintf("From: <%s>\r\nTo: <%s>\r\nMessage-ID: <%[2]s>\r\nSubject: Drill\r\nDate: %s\r\n\r\n%s",
 			from, to, time.Now().Format(time.RFC1123Z), drillBody(to))
 		if err := c.SendMail(from, []string{to}, strings.NewReader(text)); err != nil {

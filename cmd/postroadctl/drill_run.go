@@ -104,7 +104,8 @@ func (d *drill) run(ctx context.Context) (result *drillResult, err error) {
 		return nil, err
 	}
 	result = d.mail.count()
-	result.Node, result.Mode = d.node.Name, d.mode
+	result.Node = d.node.Name
+	result.Mode = d.mode
 	return result, nil
 }
 
@@ -126,10 +127,12 @@ func (d *drill) configure(ctx context.Context) (revision int64, err error) {
 			if len(d.wish.GetKeptIn()) > 0 {
 				group.KeptIn = d.wish.GetKeptIn()
 			}
-			g.SecondCopy, req.Objects = group, append(req.Objects, o)
+			g.SecondCopy = group
+			req.Objects = append(req.Objects, o)
 		case v.GetServer() == d.node.Name && slices.Contains(v.GetBindings(), d.node.SMTP) && v.GetSecondCopy().GetMode() != 0:
 			taker = v.GetSecondCopy()
-			taker.Mode, req.Objects = cmp.Or(d.wish.GetMode(), taker.GetMode()), append(req.Objects, o)
+			taker.Mode = cmp.Or(d.wish.GetMode(), taker.GetMode())
+			req.Objects = append(req.Objects, o)
 		}
 	}
 	mode := cmp.Or(taker.GetMode(), group.GetMode(), organization.GetMode(), directoryv1.SecondCopyMode_SECOND_COPY_MODE_OFF)
@@ -297,7 +300,8 @@ func (d *drill) until(ctx context.Context, check func(context.Context) error) er
 		err := check(one)
 		cancel()
 		if n := d.mail.count().Arrived; n > arrived {
-			moved, arrived = time.Now(), n
+			moved = time.Now()
+			arrived = n
 		}
 		if err == nil || time.Since(moved) > drillStepWithin {
 			return failed(err)

@@ -179,7 +179,8 @@ func (e *objectEdit) untilValid(ctx context.Context) (applied bool, err error) {
 			if unknown != nil {
 				return false, err
 			}
-			last, notes = err, again+theirs
+			last = err
+			notes = again + theirs
 		default:
 			return err == nil && !e.dryRun, err
 		}

@@ -68,7 +68,8 @@ func (d *draft) edit(cmd *cobra.Command, notes string) (changed bool, err error)
 	if len(bytes.TrimSpace(saved)) == 0 {
 		return false, errors.Join(failed, d.write("")) // an earlier round may have held work
 	}
-	changed, d.body = !bytes.Equal(saved, d.body), saved
+	changed = !bytes.Equal(saved, d.body)
+	d.body = saved
 	return changed, failed
 }
 
@@ -86,7 +87,9 @@ func runEditor(cmd *cobra.Command, path string) error {
 	if v, ok := screen.(visible); ok {
 		screen = v.Writer
 	}
-	editor.Stdin, editor.Stdout, editor.Stderr = cmd.InOrStdin(), screen, screen
+	editor.Stdin = cmd.InOrStdin()
+	editor.Stdout = screen
+	editor.Stderr = screen
 	if err := editor.Run(); err != nil {
 		return fmt.Errorf("nothing was applied, because the editor %q failed: %w; $VISUAL or $EDITOR names another", name, err)
 	}

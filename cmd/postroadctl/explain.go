@@ -39,13 +39,15 @@ func completeField(_ *cobra.Command, args []string, begun string) ([]string, cob
 	if len(args) > 0 {
 		return nil, more
 	}
-	names, parent := slices.Clone(directory.Kinds()), ""
+	names := slices.Clone(directory.Kinds())
+	parent := ""
 	if dot := strings.LastIndexByte(begun, '.'); dot >= 0 {
 		e, err := document.Explain(begun[:dot])
 		if err != nil {
 			return nil, more
 		}
-		names, parent = nil, begun[:dot+1]
+		names = nil
+		parent = begun[:dot+1]
 		for _, f := range e.Fields {
 			names = append(names, parent+f.Name)
 		}

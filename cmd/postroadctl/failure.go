@@ -51,7 +51,8 @@ func failed(err error) error {
 	if !ok {
 		return &failure{err, exitFailed}
 	}
-	code, text := exitFailed, plain(s.Message())
+	code := exitFailed
+	text := plain(s.Message())
 	switch s.Code() {
 	case codes.InvalidArgument:
 		code = exitUsage
@@ -65,7 +66,8 @@ func failed(err error) error {
 				"ask with fewer objects at a time (`postroadctl apply` has no such limit)"
 		}
 	case codes.DeadlineExceeded:
-		code, text = exitUnavailable, "no answer in time; --timeout gives the node longer"
+		code = exitUnavailable
+		text = "no answer in time; --timeout gives the node longer"
 	case codes.Unavailable, codes.Canceled:
 		code = exitUnavailable
 	}

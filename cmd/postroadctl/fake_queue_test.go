@@ -34,7 +34,8 @@ func (f fakeQueue) List(_ context.Context, r *queuev1.ListRequest) (*queuev1.Lis
 		resp.Queues = resp.Queues[from:]
 	}
 	if n := int(r.GetPageSize()); n > 0 && n < len(resp.Queues) {
-		resp.Queues, resp.NextPageToken = resp.Queues[:n], strconv.Itoa(n)
+		resp.Queues = resp.Queues[:n]
+		resp.NextPageToken = strconv.Itoa(n)
 	}
 	if f.name == "paris-1" && len(f.missing) == 0 && r.GetFilter() == "" && r.GetPageToken() == "" && r.GetPageSize() > 100 {
 		resp.Freezes = []*queuev1.StandingFreeze{{Node: "berlin-1", Like: &queuev1.Likeness{Kind: "outbound"}, By: "ada", Reason: "billing", Messages: 1, Queues: 1}, {Node: "oslo-1", Like: &queuev1.Likeness{NextHop: "mx.example", Connector: "internet"}, By: "ada", Reason: "ill", Messages: 4, Queues: 1}}
@@ -86,7 +87,8 @@ func (f fakeQueue) Quarantine(ctx context.Context, r *queuev1.QuarantineRequest)
 	} else if len(r.GetMessages()) == 0 {
 		return nil, status.Error(codes.InvalidArgument, "name the messages, or say all of them")
 	} else if r.GetMessages()[0] == "09H0" {
-		m.Messages, m.Failed = nil, map[string]string{"09H0": "it is not set aside on this node"}
+		m.Messages = nil
+		m.Failed = map[string]string{"09H0": "it is not set aside on this node"}
 	}
 	return m, nil
 }
@@ -99,7 +101,8 @@ func (f fakeQueue) Retry(ctx context.Context, r *queuev1.RetryRequest) (*queuev1
 	case r.GetAllNodes() && r.GetQueue() == "elsewhere":
 		m = &queuev1.RetryResponse{Missing: f.missing}
 	case r.GetNode() != "":
-		m.Links, m.LinksOf = 0, map[string]int32{r.GetNode(): 0}
+		m.Links = 0
+		m.LinksOf = map[string]int32{r.GetNode(): 0}
 	}
 	return m, mood(ctx, r.GetQueue())
 }
@@ -111,7 +114,9 @@ func (f fakeQueue) force(ctx context.Context, r *queuev1.ActRequest) (*queuev1.A
 	case r.GetAllNodes() && q == "":
 		m.Results = append(m.Results, &queuev1.ActResult{Node: "oslo-1"})
 	case q == "poison":
-		res.Links, res.Queues, res.Messages = 0, 1, 2
+		res.Links = 0
+		res.Queues = 1
+		res.Messages = 2
 	case q == "elsewhere":
 		m.Results[0] = &queuev1.ActResult{Node: f.name, Unknown: r.GetQueues()}
 	case q == "frozen":
@@ -136,13 +141,19 @@ func (f fakeQueue) Show(ctx context.Context, r *queuev1.ShowRequest) (*queuev1.S
 		o.Blocks = []*queuev1.Block{{Kind: "link", Text: "retry 1 of the next hop: connection refused", UntilUnixMs: now + 60_000}}
 		o.Attempts = []*queuev1.LastAttempt{{Recipient: "olav@example.net", Attempts: 2, AtUnixMs: now - 60_000, Status: "4.2.1", Text: "450 4.2.1 later", Remote: "mx.example.net"}}
 	case "ready":
-		o.LeavesUnixMs, o.DelayNotified, o.DelayNoticeUnixMs, o.Connections = now-1000, false, now+3_600_000, 2
+		o.LeavesUnixMs = now - 1000
+		o.DelayNotified = false
+		o.DelayNoticeUnixMs = now + 3_600_000
+		o.Connections = 2
 		o.Clients = 3
 	case "frozen":
-		o.Message.Hold, o.Message.State, o.AheadOpen = "hand", "frozen", true
+		o.Message.Hold = "hand"
+		o.Message.State = "frozen"
+		o.AheadOpen = true
 		o.Blocks = []*queuev1.Block{{Kind: "frozen message", Text: "frozen by ada: look at it; `message thaw` lets it go"}}
 	case "flying":
-		o.InFlight, o.DeliverByUnixMs = true, now+600_000
+		o.InFlight = true
+		o.DeliverByUnixMs = now + 600_000
 	case "twice":
 		return &queuev1.ShowResponse{Outlooks: []*queuev1.Outlook{o, o, {Message: &queuev1.Message{Node: "oslo-1", QueueId: "again"}}}}, nil
 	case "orphan":
@@ -158,13 +169,16 @@ func (f fakeQueue) Dequeue(ctx context.Context, r *queuev1.DequeueRequest) (*que
 	m := &queuev1.DequeueResponse{Connector: r.GetConnector(), Node: "oslo-1", Method: "ATRN", Remote: "mx.example.net [192.0.2.1]:366"}
 	switch r.GetConnector() {
 	case "full":
-		m.Messages, m.Answers = 3, []*queuev1.DequeueAnswer{{What: "a.example,b.example", Code: 250, Text: "OK now reversing the connection"}}
+		m.Messages = 3
+		m.Answers = []*queuev1.DequeueAnswer{{What: "a.example,b.example", Code: 250, Text: "OK now reversing the connection"}}
 	case "empty":
 		m.Answers = []*queuev1.DequeueAnswer{{Code: 453, Text: "You have no mail"}}
 	case "etrn":
-		m.Method, m.Answers = "ETRN", []*queuev1.DequeueAnswer{{What: "a.example", Code: 253, Text: "OK, 7 pending messages"}, {What: "#q", Code: 459, Text: "not allowed"}}
+		m.Method = "ETRN"
+		m.Answers = []*queuev1.DequeueAnswer{{What: "a.example", Code: 253, Text: "OK, 7 pending messages"}, {What: "#q", Code: 459, Text: "not allowed"}}
 	case "silent":
-		m.Remote, m.Error = "", "mx.example.net [192.0.2.1]:366: the host is not responding: connection refused"
+		m.Remote = ""
+		m.Error = "mx.example.net [192.0.2.1]:366: the host is not responding: connection refused"
 	}
 	return m, mood(ctx, r.GetConnector())
 }
@@ -188,14 +202,19 @@ func (f fakeQueue) Act(ctx context.Context, r *queuev1.ActRequest) (*queuev1.Act
 		case "flying":
 			res.Later++
 		case "untold":
-			res.Messages, res.Recipients, res.Untold = 3, 3, 2
+			res.Messages = 3
+			res.Recipients = 3
+			res.Untold = 2
 		case "local":
 			res.Refused = map[string]int64{"mail to servers takes the way of the map": 2}
 		default:
 			if err := mood(ctx, id); err != nil {
 				return nil, err
 			}
-			res.Queues, res.Messages, res.Recipients, res.Bytes = res.Queues+1, res.Messages+2, res.Recipients+3, res.Bytes+4000
+			res.Queues = res.Queues + 1
+			res.Messages = res.Messages + 2
+			res.Recipients = res.Recipients + 3
+			res.Bytes = res.Bytes + 4000
 		}
 	}
 	switch r.GetLike().GetNextHop() {
@@ -206,14 +225,18 @@ func (f fakeQueue) Act(ctx context.Context, r *queuev1.ActRequest) (*queuev1.Act
 		res.Queues, res.Messages = 1, 4
 	}
 	if slices.Contains(named, "q8") && r.GetAction() == queuev1.Action_ACTION_THAW {
-		res.Queues, res.Messages, res.Stays = 0, 0, map[string]string{"q8": "`queue thaw --next-hop mx.example`: frozen by ada"}
+		res.Queues = 0
+		res.Messages = 0
+		res.Stays = map[string]string{"q8": "`queue thaw --next-hop mx.example`: frozen by ada"}
 	}
 	resp := &queuev1.ActResponse{Results: []*queuev1.ActResult{res}, Missing: f.missing}
 	if r.GetAllNodes() {
 		other := &queuev1.ActResult{Node: "oslo-1"}
 		for _, id := range named {
 			if id == "there" {
-				other.Messages, other.Recipients, other.Bytes = 1, 1, 10
+				other.Messages = 1
+				other.Recipients = 1
+				other.Bytes = 10
 			} else {
 				other.Unknown = append(other.Unknown, id)
 			}

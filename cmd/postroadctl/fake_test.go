@@ -129,9 +129,11 @@ func (f fakeDirectory) Apply(ctx context.Context, r *directoryv1.ApplyRequest) (
 		k := &directoryv1.Change{Action: directoryv1.Action_ACTION_CREATED, After: o}
 		switch name {
 		case "same":
-			k.Action, k.Before = directoryv1.Action_ACTION_UNCHANGED, o
+			k.Action = directoryv1.Action_ACTION_UNCHANGED
+			k.Before = o
 		case "paris-1":
-			k.Action, k.Before = directoryv1.Action_ACTION_CHANGED, server("paris-1")
+			k.Action = directoryv1.Action_ACTION_CHANGED
+			k.Before = server("paris-1")
 			resp.Warnings = append(resp.Warnings, "Server/paris-1: fqdn: is not set")
 		}
 		resp.Changes = append(resp.Changes, k)
@@ -232,7 +234,8 @@ func (f fakeTopology) Resolve(ctx context.Context, r *topologyv1.ResolveRequest)
 		m.Error, m.Status = "gone.example: the domain does not exist", "5.1.2"
 		m.Questions = []*topologyv1.DNSQuestion{{Name: "gone.example", Type: "MX", Server: "192.0.2.53:53", LeftMs: 60_000}}
 	case "sick.example":
-		m.Error, m.Status = "sick.example: DNS server 192.0.2.53:53 answers SERVFAIL", "4.4.3"
+		m.Error = "sick.example: DNS server 192.0.2.53:53 answers SERVFAIL"
+		m.Status = "4.4.3"
 		m.Questions = []*topologyv1.DNSQuestion{{Name: "sick.example", Type: "MX", Error: "DNS server 192.0.2.53:53 answers SERVFAIL"}}
 	}
 	return m, mood(ctx, r.GetFrom())
@@ -243,14 +246,16 @@ func (f fakeTopology) Explain(ctx context.Context, r *topologyv1.ExplainRequest)
 		return nil, err
 	}
 	if r.GetAddress() == "ruled@example.test" {
-		held, redirected := &topologyv1.Route{Result: "held", Percent: 25}, &topologyv1.Route{Result: "smart host", NextHop: "redirected to 10.0.0.9:25", Percent: 75}
+		held := &topologyv1.Route{Result: "held", Percent: 25}
+		redirected := &topologyv1.Route{Result: "smart host", NextHop: "redirected to 10.0.0.9:25", Percent: 75}
 		return &topologyv1.ExplainResponse{Node: f.name, Address: r.GetAddress(), Routes: []*topologyv1.Route{{
 			Recipient: r.GetAddress(), Result: "held", Reasons: []string{"rule audit holds it"}, Spread: []*topologyv1.Route{held, redirected},
 		}}}, nil
 	}
 	var from, until int64
 	if r.GetAt() != nil {
-		from, until = 1_800_000_000_000, int64(r.GetAtVersion())*1_800_000_007_000/7
+		from = 1_800_000_000_000
+		until = int64(r.GetAtVersion()) * 1_800_000_007_000 / 7
 	}
 	return &topologyv1.ExplainResponse{
 		Node: f.name, Address: r.GetAddress(), TableVersion: 3, CatalogAgeMs: 900, FromUnixMs: from, UntilUnixMs: until, Category: []string{"olav@example.test is mailbox olav on server oslo-1"},
@@ -422,7 +427,8 @@ func (f fakeTopology) Drain(ctx context.Context, r *topologyv1.DrainRequest) (*t
 	m := &topologyv1.DrainResponse{Kind: "Server", Name: r.GetName(), Before: "none", After: r.GetMode(), Revision: 8, Nodes: []string{r.GetName()}, By: "olav",
 		Effects: &topologyv1.WhatIfResponse{Missing: f.missing}}
 	if r.GetKind() == "Connector" {
-		m.Kind, m.Nodes = "SMTPConnector", []string{"paris-1"}
+		m.Kind = "SMTPConnector"
+		m.Nodes = []string{"paris-1"}
 	}
 	if r.GetMode() == "none" {
 		m.Before = "hard"

@@ -66,7 +66,8 @@ func fitTable(rows [][]string, room int) (text string, shortened bool) {
 				}
 				line += word + " "
 			}
-			line, first = line+" ", false
+			line = line + " "
+			first = false
 		}
 		out.WriteString(strings.TrimRight(line, " ") + "\n")
 	}
@@ -113,12 +114,15 @@ func shorten(s string, room int) string {
 		return s
 	}
 	runes := []rune(s)
-	front, back := 0, len(runes)
+	front := 0
+	back := len(runes)
 	for room--; room >= runeWidth(runes[back-1]); {
 		if front < len(runes)-back && room >= runeWidth(runes[front]) {
-			room, front = room-runeWidth(runes[front]), front+1
+			room = room - runeWidth(runes[front])
+			front = front + 1
 		} else {
-			room, back = room-runeWidth(runes[back-1]), back-1
+			room = room - runeWidth(runes[back-1])
+			back = back - 1
 		}
 	}
 	return string(runes[:front]) + "…" + string(runes[back:])

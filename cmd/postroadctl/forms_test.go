@@ -83,7 +83,8 @@ func TestPrintedParsesBack(t *testing.T) {
 
 // drawAmount writes a number with one of the units.
 func drawAmount[N ~int64](t *rapid.T, units map[string]N) (string, N) {
-	n, unit := rapid.IntRange(0, 9999).Draw(t, "number"), rapid.SampledFrom(sortedKeys(units)).Draw(t, "unit")
+	n := rapid.IntRange(0, 9999).Draw(t, "number")
+	unit := rapid.SampledFrom(sortedKeys(units)).Draw(t, "unit")
 	written := rapid.SampledFrom([]string{unit, " " + unit, strings.ToUpper(unit), strings.ToLower(unit)}).Draw(t, "written")
 	return fmt.Sprint(n) + written, N(n) * units[unit]
 }

@@ -202,7 +202,8 @@ connector, such as the one to the Internet.`,
 			return nil
 		},
 	}, true, func(l layout.Layout, args []string) (layout.Edit, error) {
-		choice.Group, choice.Servers = args[0], nil
+		choice.Group = args[0]
+		choice.Servers = nil
 		for _, arg := range args[1:] {
 			choice.Servers = append(choice.Servers, strings.FieldsFunc(arg, func(r rune) bool { return r == ',' })...)
 		}

@@ -32,7 +32,8 @@ func main() {
 
 // execute runs one command line and returns the exit code.
 func execute(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	stdout, stderr = visible{stdout}, visible{stderr}
+	stdout = visible{stdout}
+	stderr = visible{stderr}
 	root := newRoot()
 	root.SetArgs(args)
 	root.SetIn(stdin)
@@ -88,7 +89,8 @@ layout of tables may change between versions. Use -o json or -o yaml in scripts.
 			c.out = cmd.OutOrStdout()
 			c.stderr = cmd.ErrOrStderr()
 			c.columns = terminalColumns(c.out)
-			c.node, c.format = directory.TrimKind(directory.KindServer, c.node), strings.ToLower(c.format)
+			c.node = directory.TrimKind(directory.KindServer, c.node)
+			c.format = strings.ToLower(c.format)
 			return strays(cmd, args)
 		},
 	}

@@ -37,7 +37,8 @@ func (c *cli) awaitCluster(look func(context.Context) error) error {
 		code := status.Code(err)
 		return errors.As(err, new(notYet)) || code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled
 	}
-	told, quietUntil := "", time.Now().Add(5*time.Second)
+	told := ""
+	quietUntil := time.Now().Add(5 * time.Second)
 	return pace.Retry(ctx, sampled/2, passes, func(ctx context.Context) error {
 		if conn, ok := c.conn.(*grpc.ClientConn); ok {
 			conn.ResetConnectBackoff()

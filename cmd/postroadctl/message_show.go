@@ -72,10 +72,12 @@ func (p *printer) printShown(w io.Writer, m *queuev1.ShowResponse) error {
 	var ids []string
 	var tables []view.Table
 	for _, o := range m.GetOutlooks() {
-		ids, tables = append(ids, o.GetMessage().GetQueueId()), append(tables, view.Outlook(o, time.Now()))
+		ids = append(ids, o.GetMessage().GetQueueId())
+		tables = append(tables, view.Outlook(o, time.Now()))
 	}
 	for _, kept := range m.GetCopies() {
-		ids, tables = append(ids, kept.GetQueueId()), append(tables, view.KeptCopy(kept))
+		ids = append(ids, kept.GetQueueId())
+		tables = append(tables, view.KeptCopy(kept))
 	}
 	switch {
 	case len(tables) == 0:

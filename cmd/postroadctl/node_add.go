@@ -96,7 +96,8 @@ func (a *addition) add(ctx context.Context) error {
 	if err := a.mayJoin(ctx, server); err != nil {
 		return err
 	}
-	done, name := edited{}, server.GetMetadata().GetName()
+	done := edited{}
+	name := server.GetMetadata().GetName()
 	if len(e.Put) == 0 {
 		fmt.Fprintf(a.stderr, "%s exists already, and stays as it is.\n", directory.KeyOf(server))
 	} else if done, err = a.editLayout(ctx, a.prose(a.stderr), l, e, a.editing); err != nil {

@@ -42,7 +42,8 @@ func (r *removal) empty(ctx context.Context, server *directory.Object) error {
 		return err
 	}
 	quiet := *r.cli // the progress must not spoil a document
-	quiet.out, quiet.format = r.w, "table"
+	quiet.out = r.w
+	quiet.format = "table"
 	queues := &progress{cli: &quiet, drain: m, waits: true}
 	if err := queues.follow(); err != nil {
 		return err

@@ -63,7 +63,8 @@ func (keepingFailedMail) Invoke(_ context.Context, _ string, _, reply any, _ ...
 func TestRemovalAsksAboutFailedMail(t *testing.T) {
 	var asked strings.Builder
 	c := &cli{cmd: &cobra.Command{}}
-	c.conn, c.stderr = keepingFailedMail{}, &asked
+	c.conn = keepingFailedMail{}
+	c.stderr = &asked
 	r := &removal{cli: c, name: "paris-1", answers: true, w: io.Discard}
 	r.cmd.SetIn(strings.NewReader("n\n"))
 	if err := r.empty(t.Context(), nil); err == nil || !strings.Contains(asked.String(), "paris-1 keeps failed mail") {

@@ -24,7 +24,8 @@ const (
 )
 
 func probeCommand(c *cli) *cobra.Command {
-	req, wait := &probev1.MatrixRequest{}, 20*time.Second
+	req := &probev1.MatrixRequest{}
+	wait := 20 * time.Second
 	cmd := &cobra.Command{
 		Use:   "probe",
 		Short: "Send test messages between all routing groups, and show their times and paths",

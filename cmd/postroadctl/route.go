@@ -46,7 +46,8 @@ MiB. If you ask for an older table, the error names the oldest one available.`,
 			"  postroadctl route explain someone@example.net --sender scan@mfp3.local --client 10.20.4.11",
 		Args: needs("ADDRESS"),
 		RunE: c.run(func(ctx context.Context, args []string) error {
-			req.Address, req.Sender = syntax.BareAddress(args[0]), syntax.BareAddress(req.Sender)
+			req.Address = syntax.BareAddress(args[0])
+			req.Sender = syntax.BareAddress(req.Sender)
 			if err := setAt(req, at, time.Now()); err != nil {
 				return &failure{err, exitUsage}
 			}

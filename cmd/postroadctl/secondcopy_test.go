@@ -19,7 +19,8 @@ type afterFire struct {
 }
 
 func (*afterFire) Nodes(context.Context, *nodev1.NodesRequest) (*nodev1.NodesResponse, error) {
-	spool, started := make([]byte, 16), time.Now().Add(-2*time.Hour).UnixMilli()
+	spool := make([]byte, 16)
+	started := time.Now().Add(-2 * time.Hour).UnixMilli()
 	m := &nodev1.NodesResponse{Missing: map[string]string{"paris-3": "connection refused"}, Nodes: []*nodev1.StatusResponse{
 		{Name: "paris-1", StartedUnixMs: started, LostSpools: []*nodev1.LostSpool{{Spool: spool, Messages: 12}},
 			SecondCopy: &nodev1.SecondCopyStatus{Mode: "require", Keepers: []*nodev1.Keeper{{Node: "paris-2", Connected: true, Copies: 1}}}},

@@ -85,7 +85,8 @@ because it would remove too many recipients or addresses (see 'source confirm').
 }
 
 func sourceConfirm(c *cli) *cobra.Command {
-	req, yes := &directoryv1.SyncSourceRequest{}, false
+	req := &directoryv1.SyncSourceRequest{}
+	yes := false
 	cmd := &cobra.Command{
 		Use:   "confirm SOURCE",
 		Short: "Allow the removals for which an LDAP source is held",

@@ -63,8 +63,12 @@ func (c *cli) showStatus(ctx context.Context, _ []string) error {
 	if err := cmp.Or(linksErr, err); err != nil {
 		return err
 	}
-	o.Links, o.Waiting, o.QueuesFailed, o.Complete = view.LinkHealthOf(links), view.WaitingOf(queues), uncounted != nil, uncounted == nil
-	o.Failures, o.Warnings = int64(doctor.Count(findings, doctor.Fail)), int64(doctor.Count(findings, doctor.Warn))
+	o.Links = view.LinkHealthOf(links)
+	o.Waiting = view.WaitingOf(queues)
+	o.QueuesFailed = uncounted != nil
+	o.Complete = uncounted == nil
+	o.Failures = int64(doctor.Count(findings, doctor.Fail))
+	o.Warnings = int64(doctor.Count(findings, doctor.Warn))
 	o.Findings = findings
 	o.Unknown = int64(doctor.CountUnknown(findings))
 	if err := c.printStatus(o, findings); err != nil {
@@ -97,7 +101,8 @@ func (c *cli) printStatus(o view.Overview, findings []*doctorv1.Finding) error {
 	if !c.structured() {
 		return printText(c.out, view.Status(o, findings))
 	}
-	v, faults := o.Verdict(), []member{}
+	v := o.Verdict()
+	faults := []member{}
 	for _, f := range findings {
 		if f.GetResult() >= doctor.Warn {
 			faults = append(faults, member{f})

@@ -56,7 +56,8 @@ func addSynonyms(root *cobra.Command, c *cli) {
 	}
 	listMessages := func(name string) *cobra.Command {
 		cmd := queueMessages(c)
-		cmd.Use, cmd.Hidden = name+" [QUEUE]", true
+		cmd.Use = name + " [QUEUE]"
+		cmd.Hidden = true
 		return cmd
 	}
 	root.AddCommand(listMessages("mailq"))

@@ -149,7 +149,8 @@ func (p *printer) missingBelow(m map[string]string, live bool) error {
 func fitTop(m *trackingv1.TopResponse, lines int) {
 	const summaryAndCursor, blankAndHeading = 4, 2
 	for {
-		need, longest := summaryAndCursor+len(m.GetMissing()), &trackingv1.TopTable{}
+		need := summaryAndCursor + len(m.GetMissing())
+		longest := &trackingv1.TopTable{}
 		for _, t := range m.GetTables() {
 			if len(t.GetRows()) > 0 {
 				need += blankAndHeading + len(t.GetRows()) + len(view.TopTable(t, 0).Notes)

@@ -88,9 +88,13 @@ func (p *printer) printEventPages(answer proto.Message, pages iter.Seq2[*trackin
 	}
 	head, tail, _ := bytes.Cut(frame.Bytes(), []byte("[]"))
 	asYAML := !bytes.HasPrefix(head, []byte("{")) // see document for YAML that stays JSON
-	begin, separator, end := string(head)+"[", "\n    ", "\n  ]"
+	begin := string(head) + "["
+	separator := "\n    "
+	end := "\n  ]"
 	if asYAML {
-		begin, separator, end = strings.TrimSpace(string(head)), "\n", ""
+		begin = strings.TrimSpace(string(head))
+		separator = "\n"
+		end = ""
 	}
 	text.WriteString(begin)
 	for page, err := range pages {
@@ -159,7 +163,8 @@ func (s *pageStack) push(page *trackingv1.SearchResponse) (err error) {
 	if err == nil {
 		_, err = s.file.Write(b)
 	}
-	s.sizes, s.end = append(s.sizes, len(b)), s.end+int64(len(b))
+	s.sizes = append(s.sizes, len(b))
+	s.end = s.end + int64(len(b))
 	return err
 }
 
@@ -172,7 +177,8 @@ func (s *pageStack) pages() iter.Seq2[*trackingv1.SearchResponse, error] {
 		at := s.end
 		for _, size := range slices.Backward(s.sizes) {
 			at -= int64(size)
-			b, page := make([]byte, size), &trackingv1.SearchResponse{}
+			b := make([]byte, size)
+			page := &trackingv1.SearchResponse{}
 			_, err := s.file.ReadAt(b, at)
 			if !yield(page, cmp.Or(err, proto.Unmarshal(b, page))) {
 				return

@@ -26,7 +26,8 @@ func busyEvents(r *trackingv1.SearchRequest) *trackingv1.SearchResponse {
 		}
 	}
 	if n := len(resp.Events) - 100; n > 0 {
-		resp.Events, resp.Limited = resp.Events[n:], true
+		resp.Events = resp.Events[n:]
+		resp.Limited = true
 	}
 	return resp
 }

@@ -22,7 +22,8 @@ const maxWaitQuestions = 100
 // explainWaiting replaces the detail of each queued message in a summary. The detail of its last
 // event says why a route was chosen, and only the queue knows why the message is still there.
 func (c *connection) explainWaiting(ctx context.Context, m *trackingv1.SearchResponse) {
-	asked, failed := 0, map[string]bool{}
+	asked := 0
+	failed := map[string]bool{}
 	for _, summary := range slices.Backward(m.GetMessages()) {
 		outcomes := summary.GetOutcomes()
 		if len(outcomes) == 0 || outcomes[0].GetState() != trackingv1.State_STATE_QUEUED {

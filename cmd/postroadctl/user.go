@@ -80,7 +80,8 @@ them are withdrawn.`,
 			if err != nil {
 				return err
 			}
-			users, now := usersOf(listed, ""), time.Now()
+			users := usersOf(listed, "")
+			now := time.Now()
 			if !all {
 				users = slices.DeleteFunc(users, func(k *trustv1.Certificate) bool { return k.GetWithdrawal() != nil })
 			}
@@ -95,13 +96,15 @@ them are withdrawn.`,
 // answerUsers prints the fields of a [trustv1.ListResponse], and console_users beside them.
 func (c *cli) answerUsers(certificates []*trustv1.Certificate, passwords layout.Layout, now time.Time) error {
 	text, err := forPrograms().Marshal(&trustv1.ListResponse{Certificates: certificates})
-	answer, people := map[string]any{}, []map[string]string{}
+	answer := map[string]any{}
+	people := []map[string]string{}
 	if err = cmp.Or(err, json.Unmarshal(text, &answer)); err != nil {
 		return err
 	}
 	t := view.Users(certificates, now)
 	for _, o := range passwords {
-		name, role := o.GetMetadata().GetName(), consoleRole(o)
+		name := o.GetMetadata().GetName()
+		role := consoleRole(o)
 		people = append(people, map[string]string{"name": name, "role": role})
 		t.Add(name, role, "-", "-", "console password", "-")
 	}
@@ -210,7 +213,8 @@ a certificate, at a node's socket, the role is "local".`,
 			if err != nil {
 				return err
 			}
-			me, expires := caller{User: fmt.Sprintf("uid %d", os.Getuid()), Role: "local", Node: node.GetName()}, ""
+			me := caller{User: fmt.Sprintf("uid %d", os.Getuid()), Role: "local", Node: node.GetName()}
+			expires := ""
 			if c.me != nil {
 				me.User = c.me.Name.Name
 				me.Role = string(c.me.Name.Role)

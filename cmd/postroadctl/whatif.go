@@ -51,7 +51,10 @@ Use --size, --priority, --system and --sender to ask about other mail. The amoun
 			if err != nil {
 				return &failure{err, exitUsage}
 			}
-			req.Sender, req.Priority, req.System, req.Limit = syntax.BareAddress(meant.Sender), meant.Priority, meant.System, meant.Limit
+			req.Sender = syntax.BareAddress(meant.Sender)
+			req.Priority = meant.Priority
+			req.System = meant.System
+			req.Limit = meant.Limit
 			if req.Size, err = octets(size); err != nil {
 				return &failure{err, exitUsage}
 			}

@@ -29,7 +29,8 @@ func acceptRates(b *testing.B, relays []relay) map[string][]float64 {
 		for range rounds {
 			for _, r := range relays {
 				ready := r.profile(b)
-				cpu, start := cpuSeconds(r.pids()), time.Now()
+				cpu := cpuSeconds(r.pids())
+				start := time.Now()
 				took, err := Load{Target: r.address, Messages: messages, Size: 10 << 10, Sessions: 32, PerConn: 50, To: "someone@sink.test"}.Send()
 				if err != nil {
 					b.Fatalf("%s: %v", r.name, err)

@@ -42,9 +42,13 @@ func applyMailboxes(b *testing.B, n int) (cpu float64) {
 	c := harness.Up(b, withMailboxes, upFlags()...)
 	defer c.Stop()
 	ctl := exec.Command(harness.Binary(b, "postroadctl"), "--data", c.Data, "apply", "-f", mailboxFile(b, n))
-	ctl.Env, ctl.Stderr = append(os.Environ(), "POSTROAD_CONFIG="+os.DevNull, "POSTROAD_CONTEXT="), os.Stderr
-	node, etcd := []int{c.Node("mail").PID}, []int{c.Endpoints().Etcd.PID}
-	nodeBefore, etcdBefore, start := cpuSeconds(node), cpuSeconds(etcd), time.Now()
+	ctl.Env = append(os.Environ(), "POSTROAD_CONFIG="+os.DevNull, "POSTROAD_CONTEXT=")
+	ctl.Stderr = os.Stderr
+	node := []int{c.Node("mail").PID}
+	etcd := []int{c.Endpoints().Etcd.PID}
+	nodeBefore := cpuSeconds(node)
+	etcdBefore := cpuSeconds(etcd)
+	start := time.Now()
 	harness.Must(b, ctl.Run()) // harness.Ctl would not wait long enough
 	awaitLastChange(b, c)
 	fmt.Printf("%d mailboxes in %.1f s\n", n, time.Since(start).Seconds())

@@ -107,7 +107,8 @@ func (c *company) agree() {
 func (c *company) idle() {
 	const period = 30 * time.Second
 	nodes := c.pids[1:]
-	before, etcd := cpuSeconds(nodes), cpuSeconds(c.pids[:1])
+	before := cpuSeconds(nodes)
+	etcd := cpuSeconds(c.pids[:1])
 	time.Sleep(period)
 	percent := 100 / period.Seconds()
 	fmt.Printf("%-40s %.2f %% of a core and %d MiB; the largest had %d MiB; etcd %.1f %% and %d MiB\n", "an idle node",
@@ -116,7 +117,8 @@ func (c *company) idle() {
 }
 
 func (c *company) doctor(what string) {
-	began, before := time.Now(), cpuSeconds(c.pids)
+	began := time.Now()
+	before := cpuSeconds(c.pids)
 	r := c.Ctl("doctor")
 	c.row(what, began, before)
 	if r.Code != 0 {
@@ -137,7 +139,8 @@ func (c *company) silentHub() {
 	through("before-the-silence", "hub0")
 	signal(syscall.SIGSTOP)
 	defer signal(syscall.SIGCONT)
-	began, before := time.Now(), cpuSeconds(c.pids)
+	began := time.Now()
+	before := cpuSeconds(c.pids)
 	through("during-the-silence", "hub1")
 	c.row("mail goes round a silent hub", began, before)
 }

@@ -24,7 +24,8 @@ func BenchmarkDevices(b *testing.B) {
 					load.PerConn = 1
 					for _, r := range relays {
 						f := r.round(b, sink, load)
-						rate[r.name], cost[r.name] = append(rate[r.name], f.relayed), append(cost[r.name], f.cpu)
+						rate[r.name] = append(rate[r.name], f.relayed)
+						cost[r.name] = append(cost[r.name], f.cpu)
 						load.Messages /= 4 // for Postfix
 					}
 				}

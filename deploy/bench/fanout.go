@@ -25,7 +25,8 @@ func SendOne(target string, size int, to []string) error {
 		return err
 	}
 	defer conn.Close()
-	r, w := bufio.NewReader(conn), bufio.NewWriterSize(conn, 64<<10)
+	r := bufio.NewReader(conn)
+	w := bufio.NewWriterSize(conn, 64<<10)
 	step := func(code string, replies int) error {
 		w.Flush()
 		return expectAll(r, code, replies)

@@ -33,7 +33,9 @@ func BenchmarkFeatures(b *testing.B) {
 				for range 2*rounds + 1 {
 					cpu := together(b, nodes, Load{Messages: messages, Size: 10 << 10, Sessions: 32, PerConn: 50, To: "someone@sink.test"})
 					fmt.Printf("CPU %4.0f µs/msg without the features, %4.0f µs/msg with them\n", cpu[0], cpu[1])
-					plain, with, ratio = append(plain, cpu[0]), append(with, cpu[1]), append(ratio, cpu[1]/cpu[0])
+					plain = append(plain, cpu[0])
+					with = append(with, cpu[1])
+					ratio = append(ratio, cpu[1]/cpu[0])
 				}
 			}
 			more := 100 * (median(ratio) - 1)

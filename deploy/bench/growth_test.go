@@ -62,7 +62,8 @@ func use(b *testing.B, c *harness.Cluster, what string, n int, f func()) {
 		}
 		return all
 	}
-	cpu, start := cpuSeconds(pids()), time.Now()
+	cpu := cpuSeconds(pids())
+	start := time.Now()
 	f()
 	took := time.Since(start)
 	if cpu = cpuSeconds(pids()) - cpu; cpu < 0 {

@@ -73,7 +73,8 @@ func (l Load) session(body string, began time.Time, next *atomic.Int64) ([]time.
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Minute)) // a relay that hangs fails its row, and not the whole run
-	r, w := bufio.NewReader(conn), bufio.NewWriterSize(conn, 64<<10)
+	r := bufio.NewReader(conn)
+	w := bufio.NewWriterSize(conn, 64<<10)
 	if err := expect(r, "220"); err != nil {
 		return nil, err
 	}

@@ -69,7 +69,8 @@ func (n *Null) Close() { n.l.Close() }
 
 func (n *Null) session(c net.Conn) {
 	defer c.Close()
-	r, w := bufio.NewReaderSize(c, 32<<10), bufio.NewWriter(c)
+	r := bufio.NewReaderSize(c, 32<<10)
+	w := bufio.NewWriter(c)
 	fmt.Fprint(w, "220 null.test ESMTP\r\n")
 	w.Flush()
 	var m letter
@@ -139,7 +140,8 @@ func (n *Null) deliver(next string) {
 			if err != nil {
 				panic(err) // there is nowhere to keep mail: the measurement is over
 			}
-			w, out = bufio.NewWriterSize(c, 64<<10), make(chan letter, nullWindow)
+			w = bufio.NewWriterSize(c, 64<<10)
+			out = make(chan letter, nullWindow)
 			fmt.Fprint(w, "EHLO null.test\r\n")
 			go n.replies(bufio.NewReader(c), out)
 		}

@@ -63,7 +63,8 @@ func (j *journal) run() {
 	for range j.wake {
 		j.mu.Lock()
 		text, g := j.pending, j.group
-		j.pending, j.group = spare[:0], &group{done: make(chan struct{})}
+		j.pending = spare[:0]
+		j.group = &group{done: make(chan struct{})}
 		j.mu.Unlock()
 		_, err := j.f.Write(text)
 		g.err = errors.Join(err, syscall.Fdatasync(int(j.f.Fd())))

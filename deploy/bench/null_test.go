@@ -20,12 +20,15 @@ func BenchmarkBound(b *testing.B) {
 	load := Load{Messages: messages, Size: 10 << 10, Sessions: 32, PerConn: 50, To: "someone@sink.test"}
 	devices := load
 	devices.PerConn = 1
-	rate, kept, own := make(map[string][]float64), make(map[string][]float64), make(map[string][]float64)
+	rate := make(map[string][]float64)
+	kept := make(map[string][]float64)
+	own := make(map[string][]float64)
 	for b.Loop() {
 		for range rounds {
 			for _, r := range relays {
 				f := r.round(b, sink, load)
-				rate[r.name], kept[r.name] = append(rate[r.name], f.relayed), append(kept[r.name], f.cpu)
+				rate[r.name] = append(rate[r.name], f.relayed)
+				kept[r.name] = append(kept[r.name], f.cpu)
 			}
 		}
 		for range rounds {

@@ -23,7 +23,8 @@ func BenchmarkRelay(b *testing.B) {
 		{"1MiB/32", Load{Messages: 300, Size: 1 << 20, Sessions: 32}},
 	} {
 		b.Run(row.name, func(b *testing.B) {
-			row.load.PerConn, row.load.To = 50, "someone@sink.test"
+			row.load.PerConn = 50
+			row.load.To = "someone@sink.test"
 			sink := newSink(b)
 			relays := relaying(b, sink.Address(), manyClients...)
 			rate, cost := make(map[string][]float64), make(map[string][]float64)
@@ -31,7 +32,8 @@ func BenchmarkRelay(b *testing.B) {
 				for range rounds {
 					for _, r := range relays {
 						f := r.round(b, sink, row.load)
-						rate[r.name], cost[r.name] = append(rate[r.name], f.relayed), append(cost[r.name], f.cpu)
+						rate[r.name] = append(rate[r.name], f.relayed)
+						cost[r.name] = append(cost[r.name], f.cpu)
 					}
 				}
 			}
@@ -66,7 +68,9 @@ func BenchmarkHalfLoad(b *testing.B) {
 			p99(relays[0], "postroad at Postfix's")
 		}
 	}
-	ours, same, theirs := median(late["postroad"]), median(late["postroad at Postfix's"]), median(late["postfix"])
+	ours := median(late["postroad"])
+	same := median(late["postroad at Postfix's"])
+	theirs := median(late["postfix"])
 	fmt.Printf("at half load 99 of 100 clients wait at most %.1f ms for Postroad's 250, %.1f ms for Postfix's; at Postfix's half load %.1f ms for Postroad's\n",
 		ours, theirs, same)
 	b.ReportMetric(ours, "postroad-p99-ms")
@@ -120,7 +124,8 @@ func BenchmarkFanOut(b *testing.B) {
 		for range rounds {
 			for _, r := range relays {
 				sink.Reset(1)
-				cpu, start := cpuSeconds(r.pids()), time.Now()
+				cpu := cpuSeconds(r.pids())
+				start := time.Now()
 				if err := SendOne(r.address, 10<<10, to); err != nil {
 					b.Fatalf("%s: %v", r.name, err)
 				}
@@ -170,10 +175,12 @@ type figures struct {
 
 // round sends a load through the relay and waits until all of it has arrived.
 func (r relay) round(b testing.TB, sink *Sink, l Load) figures {
-	l.Target, l.Accepted = r.address, make([]time.Time, l.Messages)
+	l.Target = r.address
+	l.Accepted = make([]time.Time, l.Messages)
 	sink.Reset(l.Messages)
 	defer r.profile(b)()
-	cpu, start := cpuSeconds(r.pids()), time.Now()
+	cpu := cpuSeconds(r.pids())
+	start := time.Now()
 	took, err := l.Send()
 	if err != nil {
 		b.Fatalf("%s: %v", r.name, err)

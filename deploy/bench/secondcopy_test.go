@@ -50,7 +50,9 @@ func BenchmarkSecondCopy(b *testing.B) {
 }
 
 func compareCopies(b *testing.B, rate map[string][]float64) {
-	with, without, postfix := median(rate["copies"]), median(rate["postroad"]), median(rate["postfix"])
+	with := median(rate["copies"])
+	without := median(rate["postroad"])
+	postfix := median(rate["postfix"])
 	fmt.Printf("ratio: %.0f a second with copies are %.0f %% of the %.0f without, and %.1f times Postfix's %.0f\n", with, 100*with/without, without, with/postfix, postfix)
 	b.ReportMetric(with/without, "of-rate-without")
 	b.ReportMetric(with/postfix, "ratio")

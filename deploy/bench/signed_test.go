@@ -52,7 +52,8 @@ func BenchmarkSigned(b *testing.B) {
 					n /= 2 // which take half a minute
 				}
 				f := s.round(b, r, n)
-				rate[r.name], cost[r.name] = append(rate[r.name], f.relayed), append(cost[r.name], f.cpu)
+				rate[r.name] = append(rate[r.name], f.relayed)
+				cost[r.name] = append(cost[r.name], f.cpu)
 			}
 		}
 	}

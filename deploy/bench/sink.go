@@ -59,8 +59,12 @@ func (s *Sink) Address() string { return s.l.Addr().String() }
 func (s *Sink) Reset(want int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.want, s.seen, s.dups, s.done = want, make(map[int]time.Time, want), 0, make(chan struct{})
-	s.tally, s.kept = Tally{}, nil
+	s.want = want
+	s.seen = make(map[int]time.Time, want)
+	s.dups = 0
+	s.done = make(chan struct{})
+	s.tally = Tally{}
+	s.kept = nil
 }
 
 // Wait returns the time of the last arrival, and how many messages came twice
@@ -125,7 +129,8 @@ func (s *Sink) note(n, recipients int, content *bytes.Buffer) {
 	if s.tally.Transactions++; s.tally.Transactions == 1 {
 		s.tally.First = now
 	}
-	s.tally.Recipients, s.tally.Last = s.tally.Recipients+recipients, now
+	s.tally.Recipients = s.tally.Recipients + recipients
+	s.tally.Last = now
 	if n < 0 {
 		return // a report, or mail of somebody else
 	}
@@ -144,10 +149,12 @@ func (s *Sink) note(n, recipients int, content *bytes.Buffer) {
 
 func (s *Sink) serve(c net.Conn) {
 	defer c.Close()
-	r, w := bufio.NewReaderSize(c, 64<<10), bufio.NewWriter(c)
+	r := bufio.NewReaderSize(c, 64<<10)
+	w := bufio.NewWriter(c)
 	fmt.Fprint(w, "220 sink.test ESMTP\r\n")
 	w.Flush()
-	number, recipients := -1, 0
+	number := -1
+	recipients := 0
 	var content *bytes.Buffer // with TLS
 	for {
 		line, err := r.ReadString('\n')
@@ -173,7 +180,8 @@ func (s *Sink) serve(c net.Conn) {
 			if content != nil {
 				content.Reset()
 			}
-			number, recipients = -1, 0
+			number = -1
+			recipients = 0
 			fmt.Fprint(w, "250 2.1.0 ok\r\n")
 		case "RCPT":
 			recipients++

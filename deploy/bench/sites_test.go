@@ -49,7 +49,8 @@ func postfixRow(b *testing.B, next string) relay {
 	var hosts []*harness.Postfix
 	for i := range 3 {
 		p := harness.StartPostfix(b, fmt.Sprintf("hop%d.test", i), map[string]string{"sink.test": next})
-		hosts, next = append(hosts, p), p.Address()
+		hosts = append(hosts, p)
+		next = p.Address()
 	}
 	return relay{name: "postfix", address: next, rest: func() {}, pids: func() []int {
 		return slices.Concat(hosts[0].Processes(), hosts[1].Processes(), hosts[2].Processes())
@@ -63,7 +64,9 @@ func BenchmarkSites(b *testing.B) {
 	alone := relaying(b, sink.Address())[0]
 	alone.name = "one node"
 	relays := []relay{throughSites(b, harness.UpNotStrict(b, oneClient, row(3, sink.Address()), upFlags()...), sink), alone, postfixRow(b, sink.Address())}
-	rate, cost, transit := make(map[string][]float64), make(map[string][]float64), make(map[string][]float64)
+	rate := make(map[string][]float64)
+	cost := make(map[string][]float64)
+	transit := make(map[string][]float64)
 	for b.Loop() {
 		for range rounds {
 			for _, r := range relays {
@@ -72,7 +75,8 @@ func BenchmarkSites(b *testing.B) {
 					load.Messages /= 10
 				}
 				f := r.round(b, sink, load)
-				rate[r.name], cost[r.name] = append(rate[r.name], f.relayed), append(cost[r.name], f.cpu)
+				rate[r.name] = append(rate[r.name], f.relayed)
+				cost[r.name] = append(cost[r.name], f.cpu)
 				load.Messages, load.Rate = 100, 50
 				transit[r.name] = append(transit[r.name], ms(r.round(b, sink, load).transit))
 			}

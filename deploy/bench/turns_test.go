@@ -23,7 +23,10 @@ func BenchmarkAlarm(b *testing.B) {
 			limited := strings.Replace(row(r.sites, sink.Address()), "addressSpaces:", "limits: {maxMessagesPerMinute: 30}, addressSpaces:", 1)
 			c := harness.UpNotStrict(b, oneClient, limited, upFlags()...)
 			send := func(l Load, host byte) {
-				l.Target, l.Client, l.Size, l.To = c.Node("s0").SMTP, &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}, 1<<10, "someone@sink.test"
+				l.Target = c.Node("s0").SMTP
+				l.Client = &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}
+				l.Size = 1 << 10
+				l.To = "someone@sink.test"
 				if _, err := l.Send(); err != nil {
 					b.Fatal(err)
 				}

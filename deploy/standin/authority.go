@@ -55,7 +55,8 @@ func (a *Authority) Sign(template *x509.Certificate, key crypto.Signer) tls.Cert
 		must(a.t, err)
 	}
 	if template.NotAfter.IsZero() {
-		template.NotBefore, template.NotAfter = time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)
+		template.NotBefore = time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
+		template.NotAfter = time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
 	parent, signer := a.root.Leaf, a.root.PrivateKey
 	if parent == nil {
@@ -71,7 +72,8 @@ func (a *Authority) Sign(template *x509.Certificate, key crypto.Signer) tls.Cert
 // Files writes a certificate and its key as PEM files into a temporary folder.
 func Files(t testing.TB, c tls.Certificate) (certificateFile, keyFile string) {
 	dir := t.TempDir()
-	certificateFile, keyFile = filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key")
+	certificateFile = filepath.Join(dir, "tls.crt")
+	keyFile = filepath.Join(dir, "tls.key")
 	must(t, os.WriteFile(certificateFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Certificate[0]}), 0o644))
 	must(t, os.WriteFile(keyFile, keyPEM(t, c.PrivateKey), 0o600))
 	return certificateFile, keyFile

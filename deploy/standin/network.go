@@ -56,7 +56,8 @@ func (n *Network) carry(from, to net.Conn) {
 		data []byte
 		due  time.Time
 	}
-	line, ended := make(chan packet, 256), make(chan struct{})
+	line := make(chan packet, 256)
+	ended := make(chan struct{})
 	go func() {
 		defer close(line)
 		defer close(ended)

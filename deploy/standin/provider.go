@@ -91,19 +91,27 @@ type account struct {
 
 // Serve answers on a listener until the test ends. It offers STARTTLS with a certificate for Host.
 func (p *Provider) Serve(t testing.TB, l net.Listener, a *Authority) {
-	p.authority, p.refusals, p.orders, p.accounts = a, map[string]int{}, map[Stage]string{}, map[string]*account{}
+	p.authority = a
+	p.refusals = map[string]int{}
+	p.orders = map[Stage]string{}
+	p.accounts = map[string]*account{}
 	s := smtp.NewServer(smtp.BackendFunc(p.greet))
-	s.Domain, s.MaxRecipients, s.MaxLineLength, s.ErrorLog = p.Host, p.PerMessage, 16<<10, log.New(io.Discard, "", 0)
+	s.Domain = p.Host
+	s.MaxRecipients = p.PerMessage
+	s.MaxLineLength = 16 << 10
+	s.ErrorLog = log.New(io.Discard, "", 0)
 	s.MaxMessageBytes = p.Size
 	s.TLSConfig = &tls.Config{Certificates: []tls.Certificate{a.Issue(p.Host)}}
 	if p.asksCertificate {
 		// The list of authorities does not have the client's, so that a client has to insist.
-		s.TLSConfig.ClientAuth, s.TLSConfig.ClientCAs = tls.RequestClientCert, otherAuthorities()
+		s.TLSConfig.ClientAuth = tls.RequestClientCert
+		s.TLSConfig.ClientCAs = otherAuthorities()
 	}
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = s.Serve(l) })
 	t.Cleanup(func() {
-		_, _ = s.Close(), l.Close()
+		_ = s.Close()
+		_ = l.Close()
 		serving.Wait()
 	})
 }
@@ -217,7 +225,8 @@ func (p *Provider) accept(m Message) error {
 		return p.refusal(p.Recipients.Reply)
 	}
 	m.At = time.Now()
-	a.messages, a.recipients = append(a.messages, m.At), append(a.recipients, slices.Repeat([]time.Time{m.At}, len(m.To))...)
+	a.messages = append(a.messages, m.At)
+	a.recipients = append(a.recipients, slices.Repeat([]time.Time{m.At}, len(m.To))...)
 	p.accepted = append(p.accepted, m)
 	return nil
 }

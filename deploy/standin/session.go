@@ -193,7 +193,10 @@ func headerOf(content string) mail.Header {
 	return nil
 }
 
-func (s *session) Reset() { s.from, s.to = "", nil }
+func (s *session) Reset() {
+	s.from = ""
+	s.to = nil
+}
 
 func (s *session) Logout() error {
 	s.p.mu.Lock()

@@ -31,7 +31,8 @@ func TestLimitsBite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				network, authority := &Network{Delay: time.Millisecond}, NewAuthority(t)
+				network := &Network{Delay: time.Millisecond}
+				authority := NewAuthority(t)
 				c.p.Passwords = map[string]string{user: "secret"}
 				c.p.Serve(t, network.Listen(":587"), authority)
 				for range c.connections {

@@ -139,7 +139,8 @@ func (s *Tokens) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.requests++
-	refusal, g := s.order, grant{ends: time.Now().Add(time.Hour)}
+	refusal := s.order
+	g := grant{ends: time.Now().Add(time.Hour)}
 	if s.Life > 0 {
 		g.ends = time.Now().Add(s.Life)
 	}

@@ -44,7 +44,8 @@ func TestReferenceLogEvents(t *testing.T) {
 			if !ok {
 				return true
 			}
-			name, wrapper := called(call), wrappers[called(call)]
+			name := called(call)
+			wrapper := wrappers[called(call)]
 			if _, logs := loggers[name]; !logs && wrapper.keys == nil {
 				return true
 			}

@@ -82,7 +82,8 @@ func metricOf(args []ast.Expr) (name string, m metric) {
 		}
 		args = args[1:]
 	} else if len(args) > 1 {
-		name, m.help = text(args[0]), text(args[1])
+		name = text(args[0])
+		m.help = text(args[1])
 		args = args[2:]
 	}
 	for _, a := range args {

@@ -43,7 +43,9 @@ func TestReferenceNodeYAML(t *testing.T) {
 				t.Errorf("node.Config: %s%s: say what it is for, its default and an example", prefix, name)
 			}
 			table += Row(Code(prefix+name), preset(e), meaning(e))
-			e.Path, e.Name, e.Type = prefix+name, name, "group"
+			e.Path = prefix + name
+			e.Name = name
+			e.Type = "group"
 			if inner != nil {
 				e.Fields = walk(inner, prefix+name+".")
 			} else {

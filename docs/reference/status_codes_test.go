@@ -56,14 +56,17 @@ func TestReferenceReplies(t *testing.T) {
 			switch n := n.(type) {
 			case *ast.BasicLit: // a whole line
 				if m := replyLine.FindStringSubmatch(words(n)); m != nil {
-					code, status, text = m[1], m[2], m[3]
+					code = m[1]
+					status = m[2]
+					text = m[3]
 				}
 			case *ast.CompositeLit:
 				code, status, text = replyOf(n.Elts, named)
 			case *ast.CallExpr:
 				code, status, text = replyOf(n.Args, named)
 				if head := makers[called(n)]; head != "" && len(n.Args) == 1 {
-					code, text = head, words(n.Args[0])
+					code = head
+					text = words(n.Args[0])
 				}
 			}
 			if code != "" && strings.Trim(text, "… ") != "" {
@@ -117,7 +120,8 @@ func statusOf(e ast.Expr, named map[string]string) string {
 		n := [3]string{"0", "0", "0"}
 		for i, x := range e.Elts {
 			if kv, ok := x.(*ast.KeyValueExpr); ok {
-				i, x = slices.Index([]string{"Class", "Subject", "Detail"}, kv.Key.(*ast.Ident).Name), kv.Value
+				i = slices.Index([]string{"Class", "Subject", "Detail"}, kv.Key.(*ast.Ident).Name)
+				x = kv.Value
 			}
 			if lit, ok := x.(*ast.BasicLit); ok && i >= 0 && i < 3 {
 				n[i] = lit.Value

@@ -144,7 +144,8 @@ var needed = map[string]string{
 
 func TestExamplesOfFilters(t *testing.T) {
 	for _, e := range Examples(t, "filter ") {
-		subject, text := filter.Messages, e.Text
+		subject := filter.Messages
+		text := e.Text
 		switch e.With {
 		case "filter size":
 			text = "size > " + text

@@ -35,7 +35,8 @@ var proven = map[string]int{
 
 // Every row names at least one test, and code where there is a column for it, unless its State is "no".
 func TestTablesNameWhatExists(t *testing.T) {
-	tests, code := testSources(t), goFiles(t)
+	tests := testSources(t)
+	code := goFiles(t)
 	for page, least := range proven {
 		page = "docs/contributing/" + page
 		rows := provenRows(t, page)
@@ -121,7 +122,8 @@ func hasPath(m protoreflect.MessageDescriptor, path []string) bool {
 
 // Each kind of mistake is found; otherwise the test above proves nothing.
 func TestWrongNamesAreFound(t *testing.T) {
-	tests, code := testSources(t), goFiles(t)
+	tests := testSources(t)
+	code := goFiles(t)
 	for _, c := range []struct {
 		find         func(string) error
 		right, wrong []string

@@ -192,7 +192,8 @@ func wrong(flags map[string][]string, program, rest string) string {
 	words := word.FindAllString(rest, -1)
 	name := program
 	for len(words) > 0 && begins(flags, name+" "+words[0]) {
-		name, words = name+" "+words[0], words[1:]
+		name = name + " " + words[0]
+		words = words[1:]
 	}
 	own, is := flags[name]
 	if !is || name == program {

@@ -131,7 +131,8 @@ func (r *rig) want(what string, err error, code codes.Code) {
 
 func TestRequestsAreBoundedByWhatTheyBecome(t *testing.T) {
 	withRig(t, true, func(t *testing.T, r *rig) {
-		conn, compressed := r.dial(), grpc.UseCompressor("gzip")
+		conn := r.dial()
+		compressed := grpc.UseCompressor("gzip")
 		r.want("the largest request", r.apply(conn, 8*mib-8), codes.OK)
 		r.want("the same, compressed", r.apply(conn, 8*mib-8, compressed), codes.OK)
 		r.want("a larger one, compressed", r.apply(conn, 8*mib, compressed), codes.ResourceExhausted)

@@ -23,7 +23,9 @@ func heapInUse() int64 {
 
 func TestWeightIsNearWhatDecodingKeeps(t *testing.T) {
 	const n = 50_000
-	people, servers, headers := &directoryv1.ApplyRequest{}, &directoryv1.ApplyRequest{}, map[string]string{}
+	people := &directoryv1.ApplyRequest{}
+	servers := &directoryv1.ApplyRequest{}
+	headers := map[string]string{}
 	for i := range n {
 		name := fmt.Sprint("person", i)
 		people.Objects = append(people.Objects, &directoryv1.Object{Metadata: &directoryv1.Metadata{Name: name},

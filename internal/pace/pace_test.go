@@ -13,7 +13,8 @@ func TestWaitsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 		defer cancel()
-		start, wake := time.Now(), make(chan struct{}, 1)
+		start := time.Now()
+		wake := make(chan struct{}, 1)
 		check := func(what string, got, want bool, at time.Duration) {
 			if got != want || time.Since(start) != at {
 				t.Errorf("%s: %v after %v, want %v after %v", what, got, time.Since(start), want, at)
@@ -55,7 +56,8 @@ func TestRetry(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			start, tries := time.Now(), 0
+			start := time.Now()
+			tries := 0
 			err := Retry(ctx, time.Second, func(err error) bool { return err == busy }, func(ctx context.Context) error {
 				if tries++; tries <= len(c.results) {
 					return c.results[tries-1]

@@ -71,7 +71,8 @@ func escaped(s string) []string {
 func inBase64(s string) (forms []string) {
 	for before := range 3 {
 		whole := append(make([]byte, before), s...)
-		first, end := (before*8+5)/6, len(whole)*8/6
+		first := (before*8 + 5) / 6
+		end := len(whole) * 8 / 6
 		if end-first >= leastEncoded {
 			forms = append(forms, base64.StdEncoding.EncodeToString(whole)[first:end], base64.URLEncoding.EncodeToString(whole)[first:end])
 		}

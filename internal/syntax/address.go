@@ -6,7 +6,8 @@ import "strings"
 // the type "SMTP:". The null sender "<>" stays.
 func BareAddress(s string) string {
 	for before := ""; s != before && (strings.Contains(s, "@") || strings.Contains(s, "*.")); {
-		before, s = s, strings.TrimSpace(s)
+		before = s
+		s = strings.TrimSpace(s)
 		if s[0] == '<' && s[len(s)-1] == '>' {
 			s = s[1 : len(s)-1]
 		}

@@ -10,7 +10,8 @@ import (
 
 // The patterns take what the parsers take, so an editor marks no valid value.
 func TestPatternsAgreeWithParsers(t *testing.T) {
-	size, duration := regexp.MustCompile(SizePattern()), regexp.MustCompile(TimePattern())
+	size := regexp.MustCompile(SizePattern())
+	duration := regexp.MustCompile(TimePattern())
 	number := rapid.SampledFrom([]string{"", "0", "15", "1.5", "1.500", ".5", "2.", " 3", "4 "})
 	unit := rapid.SampledFrom([]string{"", "B", "k", "KiB", "mb", "M", "Gi", "TB", "x", "ms", "µs", "s", "Sec", "min ", "hours", "d", "W", "months"})
 	rapid.Check(t, func(t *rapid.T) {

@@ -12,7 +12,8 @@ func RoundSize(octets int64) string {
 	if octets < 1024 {
 		return fmt.Sprintf("%d B", octets)
 	}
-	f, i := float64(octets)/1024, 0
+	f := float64(octets) / 1024
+	i := 0
 	for ; f >= 1024 && i < len(units)-1; i++ {
 		f /= 1024
 	}

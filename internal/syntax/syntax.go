@@ -118,7 +118,8 @@ func ParseTime(s string) (time.Duration, error) {
 		if err != nil || d > (math.MaxInt64-sum)/times {
 			return time.Duration(maxWeeks) * 7 * 24 * time.Hour, ErrLong
 		}
-		sum, rest = sum+d*times, rest[len(m[0]):]
+		sum = sum + d*times
+		rest = rest[len(m[0]):]
 	}
 	if negative {
 		sum = -sum

@@ -65,7 +65,8 @@ func New(t testing.TB) Parts {
 // Of is [New] for paris-1 of another organisation, whose objects have their GUIDs.
 func Of(t testing.TB, objs []*directoryv1.Object) Parts {
 	t.Helper()
-	dir, log := t.TempDir(), zap.NewNop()
+	dir := t.TempDir()
+	log := zap.NewNop()
 	c := Catalog(t, filepath.Join(dir, "catalog"), objs)
 	s, err := spool.Open(filepath.Join(dir, "spool"), spool.Options{Logger: log, MinFree: 1 << 20, Recipients: queue.Recipients})
 	must(t, err)

@@ -45,7 +45,8 @@ func (w *World) Settle(quiet time.Duration) error {
 }
 
 func (w *World) agree(part []*node, n *node) error {
-	ours, theirs := n.machine.Table(), part[0].machine.Table()
+	ours := n.machine.Table()
+	theirs := part[0].machine.Table()
 	if ours.Digest() != theirs.Digest() {
 		return fmt.Errorf("%s and %s do not agree: %s against %s", label(n.server), label(part[0].server), ours.Digest(), theirs.Digest())
 	}
@@ -77,7 +78,8 @@ func (w *World) agree(part []*node, n *node) error {
 
 // linksTrue: a bridgehead says of its connectors what is so.
 func (w *World) linksTrue(r *linkstate.Record) error {
-	n, says := w.node(r.Server), 0
+	n := w.node(r.Server)
+	says := 0
 	for _, c := range w.directory.Connectors {
 		if !slices.Contains(c.Local, r.Server) {
 			continue
@@ -106,7 +108,8 @@ func (w *World) joined(n *node) map[linkstate.GUID]bool {
 		take := func(servers ...linkstate.GUID) {
 			for _, s := range servers {
 				if !w.group(s).IsZero() && !heard[s] {
-					heard[s], grown = true, true
+					heard[s] = true
+					grown = true
 				}
 			}
 		}

@@ -57,7 +57,9 @@ func (w *World) start(n *node) {
 	}
 	w.note("%s starts with %d records on disk", label(n.server), len(n.disk))
 	n.run++
-	n.wants, n.stream, n.mails = make(map[linkstate.GUID]bool), make(map[linkstate.GUID]int), make(map[linkstate.GUID]bool)
+	n.wants = make(map[linkstate.GUID]bool)
+	n.stream = make(map[linkstate.GUID]int)
+	n.mails = make(map[linkstate.GUID]bool)
 	n.last = &linkstate.Table{}
 	n.machine = linkstate.New(linkstate.Config{
 		Self:        n.server,
@@ -82,7 +84,9 @@ func (n *node) soon(do func()) {
 
 func (n *node) thaw() {
 	held := n.held
-	n.frozen, n.held, n.thawed = false, nil, n.w.now
+	n.frozen = false
+	n.held = nil
+	n.thawed = n.w.now
 	for _, do := range held {
 		do()
 	}
@@ -181,7 +185,8 @@ func (n *node) perform(effects []linkstate.Effect) {
 		case linkstate.Woke:
 			n.w.detail("%s has stood still for %v", label(n.server), e.After.Round(time.Millisecond))
 		case linkstate.Persist:
-			n.disk, n.savedAt = n.machine.Table().All(), n.w.now
+			n.disk = n.machine.Table().All()
+			n.savedAt = n.w.now
 		}
 	}
 	n.check()

@@ -25,7 +25,8 @@ func Settled(c Config) *World {
 		n.highest = alone.Incarnation()
 	}
 	for i, n := range w.nodes {
-		n.disk, n.savedAt = slices.Concat(records[:i], records[i+1:]), w.now
+		n.disk = slices.Concat(records[:i], records[i+1:])
+		n.savedAt = w.now
 		w.start(n)
 		w.trace = nil
 	}

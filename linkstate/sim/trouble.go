@@ -174,7 +174,8 @@ func (w *World) Unlink(connector linkstate.GUID) {
 	}
 	w.note("the directory loses %s", label(connector))
 	w.unlinked = append(w.unlinked, d.Connectors[i])
-	d.Servers, d.Connectors = slices.Clone(d.Servers), slices.Delete(slices.Clone(d.Connectors), i, i+1)
+	d.Servers = slices.Clone(d.Servers)
+	d.Connectors = slices.Delete(slices.Clone(d.Connectors), i, i+1)
 	w.publish(d)
 }
 
@@ -185,7 +186,8 @@ func (w *World) Relink() {
 	}
 	w.note("the directory has all connectors again")
 	d := w.directory
-	d.Servers, d.Connectors = slices.Clone(d.Servers), slices.Concat(d.Connectors, w.unlinked)
+	d.Servers = slices.Clone(d.Servers)
+	d.Connectors = slices.Concat(d.Connectors, w.unlinked)
 	w.unlinked = nil
 	w.publish(d)
 }
@@ -232,7 +234,8 @@ func (w *World) Trouble() {
 	case 10:
 		w.CrashGroup(w.group(pick()))
 	case 11:
-		server, empty := pick(), w.random.IntN(2) == 0
+		server := pick()
+		empty := w.random.IntN(2) == 0
 		w.Crash(server, false)
 		w.SetClock(server, w.upTo(4*time.Hour)-2*time.Hour)
 		w.after(w.upTo(5*time.Second), func() { w.Return(server, empty) })

@@ -128,7 +128,8 @@ func (w *World) organization() linkstate.Members {
 		connect((i+1)%len(groups), i)
 	}
 	for range w.conf.Extra {
-		a, b := w.random.IntN(len(groups)), w.random.IntN(len(groups)+1)-1
+		a := w.random.IntN(len(groups))
+		b := w.random.IntN(len(groups)+1) - 1
 		if a != b {
 			connect(a, b) // b of -1 leads outside
 		}

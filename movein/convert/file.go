@@ -50,10 +50,13 @@ func foldMatch(object, match string) string {
 	if len(match) <= lineWidth || strings.Map(printable, match) != match {
 		return object
 	}
-	text, start, last := "  match: >-\n", 0, 0
+	text := "  match: >-\n"
+	start := 0
+	last := 0
 	breakAt := func(blank int) {
 		if blank > start {
-			text, start = text+indent+match[start:blank]+"\n", blank+1
+			text = text + indent + match[start:blank] + "\n"
+			start = blank + 1
 		}
 	}
 	for _, at := range joiners().FindAllStringSubmatchIndex(match, -1) {

@@ -109,7 +109,8 @@ const lineWidth = 110
 // wrap breaks text into lines. Every kind of line end counts as a space, so that text from the
 // source cannot leave a comment.
 func wrap(text, first, rest string) string {
-	lines, empty := []string{first}, true
+	lines := []string{first}
+	empty := true
 	for _, word := range strings.Fields(strings.ToValidUTF8(strings.Map(printable, text), "?")) {
 		last := &lines[len(lines)-1]
 		switch {

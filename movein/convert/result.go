@@ -140,7 +140,8 @@ func keyOf(kind, name string) directory.Key {
 
 // objectOf wraps spec without copying it. The message of a spec is named like its kind.
 func objectOf(spec proto.Message) *directory.Object {
-	o, m := new(directory.Object), spec.ProtoReflect()
+	o := new(directory.Object)
+	m := spec.ProtoReflect()
 	o.ProtoReflect().Set(directory.SpecField(string(m.Descriptor().Name())), protoreflect.ValueOfMessage(m))
 	return o
 }
@@ -167,7 +168,8 @@ func (r *Result) Password(name, password string) string {
 	for n := 2; ; n++ {
 		text, exists := r.written[file]
 		if !exists {
-			r.written[file], r.Passwords = password, append(r.Passwords, Password{file, password})
+			r.written[file] = password
+			r.Passwords = append(r.Passwords, Password{file, password})
 		}
 		if !exists || text == password {
 			return file

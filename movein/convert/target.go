@@ -54,7 +54,8 @@ func newPlace(t Target, host, label string) (*place, error) {
 		if o.GetServer() != nil {
 			servers = append(servers, name)
 			if t.Server == "" || strings.EqualFold(t.Server, name) {
-				p.server, p.group = name, o.GetServer().GetRoutingGroup()
+				p.server = name
+				p.group = o.GetServer().GetRoutingGroup()
 			}
 		}
 	}
@@ -109,7 +110,8 @@ func (p *place) settle(spec proto.Message) {
 			s.LocalBridgeheads = []string{p.server}
 		}
 	case *directoryv1.ForeignConnector:
-		s.RoutingGroup, s.LocalBridgeheads = p.group, []string{p.server}
+		s.RoutingGroup = p.group
+		s.LocalBridgeheads = []string{p.server}
 	case *directoryv1.MailRule:
 		s.Servers = []string{p.server}
 	}
@@ -196,7 +198,8 @@ func (r *Result) noteRivals() {
 // policies and formats have no server, so they may come from the conversion of another one.
 func (r *Result) noteLeftovers() {
 	for _, old := range r.place.earlier {
-		kind, name := directory.KindOf(old), old.GetMetadata().GetName()
+		kind := directory.KindOf(old)
+		name := old.GetMetadata().GetName()
 		hasServer := old.GetVirtualServer() != nil || old.GetSmtpConnector() != nil || old.GetMailRule() != nil
 		if hasServer && !r.taken(kind, name) {
 			r.NotPossible("The removal of "+kind+"/"+name,

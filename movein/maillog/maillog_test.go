@@ -278,7 +278,8 @@ func TestTablesAreBounded(t *testing.T) {
 func TestTrackingIsReadWhole(t *testing.T) {
 	var events []*trackingv1.Event
 	for i := range int64(searchLimit) {
-		id, to := fmt.Sprint(i), []string{"a@example.com"}
+		id := fmt.Sprint(i)
+		to := []string{"a@example.com"}
 		events = append(events,
 			&trackingv1.Event{TimeUnixUs: 5000 + i, OriginId: id, Kind: trackingv1.EventKind_EVENT_KIND_RECEIVE, Source: "SMTP", Peer: "pc [10.0.0.1]", Recipients: to},
 			&trackingv1.Event{TimeUnixUs: 5007 + i, OriginId: id, Kind: trackingv1.EventKind_EVENT_KIND_SEND, Source: "QUEUE", Peer: "mx.example.com [192.0.2.1]:25", Recipients: to})
@@ -291,7 +292,8 @@ func TestTrackingIsReadWhole(t *testing.T) {
 			}
 		}
 		if n := len(m.Events) - int(req.GetLimit()); n >= 0 {
-			m.Events, m.Limited = m.Events[n:], true
+			m.Events = m.Events[n:]
+			m.Limited = true
 		}
 		return m, nil
 	}

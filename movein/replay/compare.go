@@ -45,7 +45,8 @@ func (c *comparison) recipient(old, now []outcome, whole bool) (v verdict) {
 		}
 	}
 	for i := range old {
-		o, n := &old[i], &now[0]
+		o := &old[i]
+		n := &now[0]
 		if byFinal != nil {
 			if n = byFinal[strings.ToLower(o.Final)]; n == nil {
 				n = &now[max(0, slices.IndexFunc(now, func(n outcome) bool { return n.Fate == o.Fate }))]
@@ -121,7 +122,9 @@ func (c *comparison) letThrough(o *outcome) (Kind, string) {
 	if o.simulated {
 		return LetThrough, o.reason
 	}
-	e, code, says := c.trial.entrance, groundOf(&o.Result), wordingOf(&o.Result)
+	e := c.trial.entrance
+	code := groundOf(&o.Result)
+	says := wordingOf(&o.Result)
 	hasLists := e != nil && len(e.Spec.GetBlockLists().GetLists()) > 0 || e.hasCheck(asksBlockList)
 	switch {
 	case says("rejected: unverified address", "rejected: undeliverable address") && e.hasCheck(callsOut):
@@ -154,7 +157,8 @@ func wordingOf(r *maillog.Result) func(words ...string) bool {
 
 // groundOf sorts the reasons of Postfix, Exchange and Postroad by their wording.
 func groundOf(r *maillog.Result) string {
-	text, has := strings.ToLower(r.Text), wordingOf(r)
+	text := strings.ToLower(r.Text)
+	has := wordingOf(r)
 	switch {
 	case has("not owned by", "not logged in", "to send as"):
 		return "send_as"

@@ -9,7 +9,8 @@ import (
 
 func TestNoCureOpensARelay(t *testing.T) {
 	const stranger, router, from, to = "203.0.113.9", "172.17.0.1", "deals@example.org", "kim@shop.test"
-	mailbox, inside := maillog.Result{Fate: maillog.Delivered}, sent("inside.example.test", 25)
+	mailbox := maillog.Result{Fate: maillog.Delivered}
+	inside := sent("inside.example.test", 25)
 	smtp := func(spec string) string {
 		return "{kind: VirtualServer, name: smtp, spec: {server: relay, " + spec + "}}"
 	}

@@ -50,7 +50,8 @@ func TestDamagedLogs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, log := start(t, org, Options{}), damaged(rand.New(rand.NewPCG(uint64(seed), 1)), string(sample), lines)
+		r := start(t, org, Options{})
+		log := damaged(rand.New(rand.NewPCG(uint64(seed), 1)), string(sample), lines)
 		summary, err := maillog.Read(t.Context(), maillog.Input{Paths: []string{"-"}, Stdin: strings.NewReader(log)}, func(m *maillog.Message) { r.Add(t.Context(), m) })
 		report := r.Report(summary)
 		_, unprintable := json.Marshal(report)

@@ -80,7 +80,9 @@ func (y *tally) device(m *maillog.Message, t *trial, recipients int, different, 
 		y.devices[key] = d
 	}
 	d.Name = cmp.Or(d.Name, c.Name, c.Hello)
-	d.Messages, d.Recipients, d.Different = d.Messages+1, d.Recipients+int64(recipients), d.Different+different
+	d.Messages = d.Messages + 1
+	d.Recipients = d.Recipients + int64(recipients)
+	d.Different = d.Different + different
 	d.needMX += needMX
 	d.First, d.Last = widen(d.First, d.Last, m.Time)
 	if c.TLS == maillog.No {

@@ -204,7 +204,8 @@ func (s *server) fareLocal(t *trial, m *maillog.Message, to []string) {
 			t.outcomes[i] = []outcome{stopped(maillog.Refused, reasonSyntax, err.Error())}
 			continue
 		}
-		accepted, env.Recipients = append(accepted, i), append(env.Recipients, mail.Recipient{Address: categorize.HostRecipient(org, s.Name, a)})
+		accepted = append(accepted, i)
+		env.Recipients = append(env.Recipients, mail.Recipient{Address: categorize.HostRecipient(org, s.Name, a)})
 	}
 	s.accept(t, env, accepted)
 }
@@ -281,8 +282,11 @@ func (s *server) route(list []outcome, j journey, t mail.Target) []outcome {
 	switch {
 	case rule != nil && rule.Effect == mailrule.Redirect:
 		env := *j.env
-		env.Recipients, env.Redirected, env.Resolved = []mail.Recipient{{Address: rule.Address}}, true, false
-		env.Connector, env.Visited = mail.GUID{}, []mail.GUID{s.group}
+		env.Recipients = []mail.Recipient{{Address: rule.Address}}
+		env.Redirected = true
+		env.Resolved = false
+		env.Connector = mail.GUID{}
+		env.Visited = []mail.GUID{s.group}
 		first := len(list)
 		list = s.resolve(list, journey{env: &env})
 		for i := range list[first:] {
@@ -342,11 +346,16 @@ func outcomeOf(hop *mail.Hop) outcome {
 	o.Port = cmp.Or(hop.Options.Port, directory.PortSMTP)
 	switch hop.Kind {
 	case mail.HopSmartHost:
-		o.Fate, o.hosts = maillog.Sent, hop.Hosts
+		o.Fate = maillog.Sent
+		o.hosts = hop.Hosts
 	case mail.HopMX:
-		o.Fate, o.ByMX, o.domain, o.hosts = maillog.Sent, true, hop.Domain, hop.Options.Smart
+		o.Fate = maillog.Sent
+		o.ByMX = true
+		o.domain = hop.Domain
+		o.hosts = hop.Options.Smart
 	case mail.HopLocal, mail.HopLMTP, mail.HopDrop:
-		o.Fate, o.Text = maillog.Delivered, hop.Name
+		o.Fate = maillog.Delivered
+		o.Text = hop.Name
 	case mail.HopFail:
 		o = failure(maillog.Bounced, hop.Status, hop.Status.String()+" "+hop.Reason)
 	default:

@@ -74,7 +74,9 @@ func (f *finding) lack() lack {
 	if f.kind != Stopped || !asksForTrust(f.code) {
 		return lacksOther
 	}
-	client, conf, domain := &f.message.Client, f.trial.server.cluster.conf, domainOf(f.to)
+	client := &f.message.Client
+	conf := f.trial.server.cluster.conf
+	domain := domainOf(f.to)
 	ours, _ := conf.Domain(domain)
 	foreign := f.code == "relay" && !ours && !vserver.RelaysForAnybody(conf, domain)
 	switch {
@@ -99,7 +101,8 @@ func (f *finding) key() causeKey {
 	case f.kind == Elsewhere && f.code != codeHost:
 		k.first = f.now.rule
 	case f.kind == Elsewhere:
-		k.first, k.second = f.oldWay(), way(f.now)
+		k.first = f.oldWay()
+		k.second = way(f.now)
 	case f.kind == LetThrough:
 		k.fate = f.old.Fate
 		k.first = f.virtualServer()

@@ -43,7 +43,8 @@ func Complete(files ...[]*directory.Object) ([]*directory.Object, error) {
 			continue
 		}
 		if a := o.GetAccount(); a != nil {
-			a.Password, a.Keys = "", anyKeys
+			a.Password = ""
+			a.Keys = anyKeys
 		}
 		change, err := directory.Replace(o, nil)
 		if err != nil {
@@ -87,7 +88,8 @@ func NewOrganization(objects []*directory.Object) (*Organization, error) {
 	org := &Organization{conf, map[string]*directory.Object{}, map[string]*directory.Object{}, map[string][]string{}, map[string][]string{}}
 	var people []*directory.Object
 	for _, o := range objects {
-		r, name := o.GetRecipient(), o.GetMetadata().GetName()
+		r := o.GetRecipient()
+		name := o.GetMetadata().GetName()
 		if r == nil {
 			continue
 		}
@@ -120,7 +122,8 @@ func (o *Organization) fill(group, filter string, people []*directory.Object) er
 	for _, p := range people {
 		name := p.GetMetadata().GetName()
 		if q.Fits(p) {
-			o.fitting[group], o.groupsOf[name] = append(o.fitting[group], name), append(o.groupsOf[name], group)
+			o.fitting[group] = append(o.fitting[group], name)
+			o.groupsOf[name] = append(o.groupsOf[name], group)
 		}
 	}
 	return nil

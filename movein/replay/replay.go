@@ -190,8 +190,10 @@ func byRecipient(results []maillog.Result) (to []string, old [][]outcome) {
 	for _, r := range results {
 		i, ok := place[r.Recipient]
 		if !ok {
-			i, place[r.Recipient] = len(to), len(to)
-			to, old = append(to, r.Recipient), append(old, nil)
+			i = len(to)
+			place[r.Recipient] = len(to)
+			to = append(to, r.Recipient)
+			old = append(old, nil)
 		}
 		old[i] = append(old[i], outcome{Result: r})
 	}

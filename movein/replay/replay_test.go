@@ -86,10 +86,14 @@ func verdictOf(r *Report) (string, *Cause) {
 
 func TestVerdicts(t *testing.T) {
 	const lan, stranger, from, to = "10.1.0.1", "203.0.113.9", "a@example.test", "x@example.com"
-	provider, mailbox := sent("SMTP.provider.example", 587), maillog.Result{Fate: maillog.Delivered}
+	provider := sent("SMTP.provider.example", 587)
+	mailbox := maillog.Result{Fate: maillog.Delivered}
 	account := func(name string, tls maillog.Answer) func(*maillog.Message) {
 		return func(m *maillog.Message) {
-			m.Client.Account, m.Client.SignedIn, m.Client.Port, m.Client.TLS = name, true, 587, tls
+			m.Client.Account = name
+			m.Client.SignedIn = true
+			m.Client.Port = 587
+			m.Client.TLS = tls
 		}
 	}
 	port := func(n int) func(*maillog.Message) { return func(m *maillog.Message) { m.Client.Port = n } }

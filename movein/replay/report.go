@@ -222,13 +222,17 @@ func (c *Cause) sorted() []Count {
 func (r *Replay) Report(log maillog.Summary) *Report {
 	y := &r.tally
 	out := y.Report
-	out.Log, out.Differences, out.Open = log, []*Cause{}, []*Cause{}
+	out.Log = log
+	out.Differences = []*Cause{}
+	out.Open = []*Cause{}
 	causes := maps.Clone(y.causes)
 	smartHost := !r.options.DNS && y.sole.isSmartHost()
 	key := (causeKey{kind: NotJudged, code: codeDNS, needsMX: true})
 	if smartHost {
 		c := y.sole.difference(*causes[key])
-		causes[key], out.Different, out.NotJudged = c, out.Different+c.Recipients, out.NotJudged-c.Recipients
+		causes[key] = c
+		out.Different = out.Different + c.Recipients
+		out.NotJudged = out.NotJudged - c.Recipients
 	}
 	all := slices.SortedFunc(maps.Values(causes), func(a, b *Cause) int {
 		return cmp.Or(cmp.Compare(b.Recipients, a.Recipients), cmp.Compare(a.Text, b.Text))
@@ -236,7 +240,8 @@ func (r *Replay) Report(log maillog.Summary) *Report {
 	for _, counted := range all {
 		c := new(*counted)
 		if c.Most = c.sorted(); len(c.Most) > maxMost {
-			c.Most, c.More = c.Most[:maxMost], true
+			c.Most = c.Most[:maxMost]
+			c.More = true
 		}
 		c.warnOfDenied(y.denied)
 		if c.Kind == NotJudged {

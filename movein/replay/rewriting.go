@@ -13,7 +13,8 @@ import (
 func (s *server) rewritten(stage rewrite.Stage, env *mail.Envelope, to []mail.Address, connector string) rewrite.Result {
 	conf := s.cluster.conf
 	m := vserver.Rewritable(conf, s.Name, env, to, nil)
-	m.Connector, m.Unknown = connector, []filter.Field{filter.MessageID, filter.Priority, filter.Authentication}
+	m.Connector = connector
+	m.Unknown = []filter.Field{filter.MessageID, filter.Priority, filter.Authentication}
 	if env.Size == 0 {
 		m.Unknown = append(m.Unknown, filter.Size)
 	}
@@ -34,7 +35,8 @@ func (s *server) rewriteAtArrival(env *mail.Envelope) {
 		to[i] = r.Address
 	}
 	res := s.rewritten(rewrite.Arrival, env, to, "")
-	env.From, env.Recipients = res.Sender, slices.Clone(env.Recipients)
+	env.From = res.Sender
+	env.Recipients = slices.Clone(env.Recipients)
 	for i, a := range res.Recipients {
 		env.Recipients[i].Address = a
 	}

@@ -107,8 +107,10 @@ func (s *server) firstRule(j *journey, t *mail.Target, class mail.Class, hop *ma
 	if j.written != nil {
 		written = s.logged(j.written, j.written.Recipients[0].Address)
 	}
-	queued, over := s.logged(j.env, t.Address), *hop
-	queued.hop, queued.dest = hop, t.Destination
+	queued := s.logged(j.env, t.Address)
+	over := *hop
+	queued.hop = hop
+	queued.dest = t.Destination
 	rule := s.choose(j.env, t.Address, written, queued, func(r *mailrule.Rule) (err error) {
 		if r.Effect == mailrule.Reroute {
 			over, err = s.rerouted(r.Route, t.Destination, class, j.env.Visited)

@@ -75,7 +75,9 @@ func (t *trial) wayBack(n *outcome) (door netip.AddrPort, scanner netip.Addr, ok
 			r, err := directory.ParseClientRange(network)
 			a := cmp.Or(host, r.First)
 			if err == nil && r.First.Compare(a) <= 0 && a.Compare(r.Last) <= 0 {
-				door, scanner, ok = directory.ParseBinding(directory.Bindings(e.Spec)[0]), a, true
+				door = directory.ParseBinding(directory.Bindings(e.Spec)[0])
+				scanner = a
+				ok = true
 			}
 		}
 	}
@@ -88,7 +90,8 @@ func (y *tally) noteFilter(t *trial, old [][]outcome) {
 		wasFiltered := len(old[i]) > 0 && old[i][0].Filter != ""
 		goesOnUnfiltered := len(now) > 0 && now[0].Filter == "" && goesOn(now[0].Fate)
 		if wasFiltered && goesOnUnfiltered && !now[0].isRedirectToHost() {
-			y.unfiltered, y.filter = y.unfiltered+1, old[i][0].Filter
+			y.unfiltered = y.unfiltered + 1
+			y.filter = old[i][0].Filter
 		}
 	}
 }

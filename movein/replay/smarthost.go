@@ -27,7 +27,8 @@ func (s *soleHost) see(v verdict) {
 		return
 	}
 	host := way(v.old)
-	s.several, s.name = s.name != "" && s.name != host, host
+	s.several = s.name != "" && s.name != host
+	s.name = host
 	if len(s.domains) < smartHostDomains {
 		if domain, err := publicsuffix.EffectiveTLDPlusOne(v.now.domain); err == nil && !slices.Contains(s.domains, domain) {
 			s.domains = append(s.domains, domain)

@@ -23,7 +23,9 @@ func (q *queueService) Act(ctx context.Context, req *queuev1.ActRequest) (*queue
 	}
 	who := q.s.who(ctx, req.GetBy())
 	onward := proto.CloneOf(req)
-	onward.By, onward.Node, onward.AllNodes = who, "", false
+	onward.By = who
+	onward.Node = ""
+	onward.AllNodes = false
 	resp, missing, err := spread(ctx, q.s, req.GetNode(), req.GetAllNodes(), func() (*queuev1.ActResponse, error) {
 		res, err := q.node.Act(ctx, req, who)
 		return &queuev1.ActResponse{Results: []*queuev1.ActResult{res}}, err
@@ -42,7 +44,9 @@ func (q *queueService) Outbound(ctx context.Context, req *queuev1.OutboundReques
 	}
 	who := q.s.who(ctx, req.GetBy())
 	onward := proto.CloneOf(req)
-	onward.By, onward.Node, onward.AllNodes = who, "", false
+	onward.By = who
+	onward.Node = ""
+	onward.AllNodes = false
 	resp, missing, err := spread(ctx, q.s, req.GetNode(), req.GetAllNodes(), func() (*queuev1.OutboundResponse, error) {
 		res, err := q.node.Outbound(req, who)
 		return &queuev1.OutboundResponse{Results: []*queuev1.OutboundResult{res}}, err

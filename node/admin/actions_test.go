@@ -153,7 +153,10 @@ func TestNodeAsksForSomebody(t *testing.T) {
 	oslo.catalog.objs = []*directoryv1.Object{{Metadata: &directoryv1.Metadata{Kind: "Organization", Name: "example"},
 		Spec: &directoryv1.Object_Organization{Organization: &directoryv1.Organization{SignedOrders: true}}}}
 	conn := w.remote(oslo, trust.RoleServer, "paris")
-	alice, bob, rome, other := w.identity(trust.RoleAdmin, "alice"), w.identity(trust.RoleAdmin, "bob"), w.identity(trust.RoleServer, "rome"), newWorld(t)
+	alice := w.identity(trust.RoleAdmin, "alice")
+	bob := w.identity(trust.RoleAdmin, "bob")
+	rome := w.identity(trust.RoleServer, "rome")
+	other := newWorld(t)
 	chain := func(id *trust.Identity) []string { return []string{callerChain, string(leaf(t, id).Raw)} }
 	signed := func(by *trust.Identity, node, method string, more ...string) []string {
 		order, err := by.Delegate(trust.Name{Organization: "example", Role: trust.RoleServer, Name: node}, method, time.Now())

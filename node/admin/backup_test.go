@@ -117,7 +117,8 @@ func TestRestoreInParts(t *testing.T) {
 			if err != nil {
 				return 0, 0, err
 			}
-			changes, revision = changes+len(m.GetPart().GetChanges()), m.GetPart().GetRevision()
+			changes = changes + len(m.GetPart().GetChanges())
+			revision = m.GetPart().GetRevision()
 		}
 	}
 	n, revision, err := restore(&directoryv1.RestoreRequest{DryRun: true})

@@ -34,7 +34,8 @@ func (c *channelService) ListChannels(ctx context.Context, req *channelv1.ListCh
 	if req.GetAllNodes() && c.exists("") {
 		answers, missing := all(ctx, c.s.peers,
 			asking(channelv1.NewChannelServiceClient, channelv1.ChannelServiceClient.ListChannels, &channelv1.ListChannelsRequest{}))
-		resp.Results, resp.Missing = joinResults(resp.Results, answers), missing
+		resp.Results = joinResults(resp.Results, answers)
+		resp.Missing = missing
 	}
 	return resp, nil
 }

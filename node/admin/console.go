@@ -69,7 +69,8 @@ func (c *consoleService) CreateLink(ctx context.Context, req *consolev1.CreateLi
 // person returns who asks for a link: the holder of the TLS certificate, or over the socket the
 // signer of the request.
 func (c *consoleService) person(ctx context.Context, req *consolev1.CreateLinkRequest) (Person, error) {
-	p, size := Person{Delegations: req.GetDelegations()}, 0
+	p := Person{Delegations: req.GetDelegations()}
+	size := 0
 	for method, signed := range p.Delegations {
 		size += len(method) + len(signed)
 	}

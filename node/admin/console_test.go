@@ -27,8 +27,13 @@ func (c fakeConsole) Link(p Person) (*consolev1.CreateLinkResponse, error) {
 }
 
 func startWithConsole(w *world, log *zap.Logger) (*running, *trust.Identity, fakeConsole) {
-	people, self := make(fakeConsole, 1), w.identity(trust.RoleServer, "paris")
-	return w.start(&fakeNode{name: "paris"}, func(c *Config) { c.Console, c.Certificate, c.Logger = people, self.Certificate, log }), self, people
+	people := make(fakeConsole, 1)
+	self := w.identity(trust.RoleServer, "paris")
+	return w.start(&fakeNode{name: "paris"}, func(c *Config) {
+		c.Console = people
+		c.Certificate = self.Certificate
+		c.Logger = log
+	}), self, people
 }
 
 func TestConsoleCallsAsThePerson(t *testing.T) {
@@ -77,7 +82,8 @@ func TestConsoleCallsAsThePerson(t *testing.T) {
 func TestWhoGetsNoConsoleLink(t *testing.T) {
 	w := newWorld(t)
 	r, self, _ := startWithConsole(w, zap.NewNop())
-	ada, stranger := w.identity(trust.RoleAdmin, "ada"), newWorld(t).identity(trust.RoleAdmin, "ada")
+	ada := w.identity(trust.RoleAdmin, "ada")
+	stranger := newWorld(t).identity(trust.RoleAdmin, "ada")
 	const create = consolev1.ConsoleService_CreateLink_FullMethodName
 	ask := func(conn grpc.ClientConnInterface, by *trust.Identity, node trust.Name, method string, more map[string][]byte) error {
 		proof, err := by.Delegate(node, method, time.Now())

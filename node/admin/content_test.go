@@ -34,7 +34,8 @@ func holding(t *testing.T, content func() io.Reader) (w *world, paris, oslo *run
 	w = newWorld(t)
 	core, logs := observer.New(zap.InfoLevel)
 	nodes := trustsNodes
-	old, l := grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS()))), listen(t)
+	old := grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
+	l := listen(t)
 	go func() { _ = old.Serve(l) }()
 	t.Cleanup(old.Stop)
 	oslo = w.start(&fakeNode{name: "oslo", content: content}, nodes, func(c *Config) { c.Logger = zap.New(core) })
@@ -163,7 +164,8 @@ func TestContentThatCannotBeGiven(t *testing.T) {
 }
 
 func TestShowNamesTheKeeperOfASilentNode(t *testing.T) {
-	w, gone := newWorld(t), listen(t)
+	w := newWorld(t)
+	gone := listen(t)
 	gone.Close()
 	oslo := w.start(&fakeNode{name: "oslo", copies: []*queuev1.KeptCopy{{Owner: "gone", Keeper: "oslo"}, {Owner: "paris", Keeper: "oslo"}}})
 	paris := w.start(&fakeNode{name: "paris", copies: []*queuev1.KeptCopy{{Owner: "oslo", Keeper: "paris"}}, peers: []Peer{{"oslo", oslo.address}, {"gone", gone.Addr().String()}}})

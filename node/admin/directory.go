@@ -90,7 +90,8 @@ func (d *directoryService) ApplyLabelled(s grpc.BidiStreamingServer[directoryv1.
 
 // Get is List for clients of earlier versions, in one message.
 func (d *directoryService) Get(ctx context.Context, req *directoryv1.GetRequest) (*directoryv1.GetResponse, error) {
-	resp, size := &directoryv1.GetResponse{}, 0
+	resp := &directoryv1.GetResponse{}
+	size := 0
 	err := d.list(ctx, req, func(part *directoryv1.GetResponse) error {
 		if size += proto.Size(part); size > maxMessage {
 			return errTooMany
@@ -196,7 +197,8 @@ func (d *directoryService) fromCatalog(kind string, fn func([]*directoryv1.Objec
 	var page []*directoryv1.Object
 	err := d.s.cfg.Catalog.Each(kind, func(o *directoryv1.Object) (err error) {
 		if len(page) == maxObjectPage {
-			err, page = fn(page), nil
+			err = fn(page)
+			page = nil
 		}
 		page = append(page, o)
 		return err

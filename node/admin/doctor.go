@@ -63,7 +63,8 @@ func (d *doctorService) unfolded(ctx context.Context, req *doctorv1.ExamineReque
 	resp.Examined = []string{resp.GetNode()}
 	if req.GetAllNodes() {
 		facts, answers := d.gather(ctx, resp.GetNode(), req.GetChecks())
-		mine, judged := <-own, facts.Judge(time.Now())
+		mine := <-own
+		judged := facts.Judge(time.Now())
 		resp.Findings = slices.Clone(mine)
 		for name, a := range answers {
 			resp.Findings = append(resp.Findings, doctor.NotRun(name, mine, a.GetFindings())...)
@@ -149,7 +150,8 @@ func (d *doctorService) MayStop(ctx context.Context, req *doctorv1.MayStopReques
 		return nil, err
 	}
 	members := d.s.members(ctx)
-	facts, resp := doctor.StopFacts{Node: name, Map: d.s.cfg.Node.Topology()}, &doctorv1.MayStopResponse{Node: name}
+	facts := doctor.StopFacts{Node: name, Map: d.s.cfg.Node.Topology()}
+	resp := &doctorv1.MayStopResponse{Node: name}
 	var err error
 	if facts.Without, err = d.s.cfg.Node.WhatIf(&topologyv1.WhatIfRequest{Drains: []*topologyv1.NewDrain{{Name: name}}}, nil); err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
@@ -160,7 +162,8 @@ func (d *doctorService) MayStop(ctx context.Context, req *doctorv1.MayStopReques
 	facts.Nodes, resp.Missing = d.s.statuses(ctx)
 	facts.Members = members()
 	facts.Beside = membersBeside(ctx, name, facts.Map, facts.Members)
-	resp.Findings, resp.Members = facts.Judge(), facts.Beside
+	resp.Findings = facts.Judge()
+	resp.Members = facts.Beside
 	resp.MayStop = doctor.Failed(resp.GetFindings()) == nil
 	return resp, nil
 }

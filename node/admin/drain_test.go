@@ -30,7 +30,8 @@ func TestDrain(t *testing.T) {
 	r := w.start(&fakeNode{name: "paris"}, func(c *Config) { c.Logger = zap.New(core) })
 	r.directory.objs = []*directoryv1.Object{server("oslo-1"), smtpConnector("k"), server("twin"), smtpConnector("twin")}
 	r.directory.conflicts = drainTries - 1 // somebody else changes it meanwhile
-	local, remote := topologyv1.NewTopologyServiceClient(w.local(r)), topologyv1.NewTopologyServiceClient(w.remote(r, trust.RoleAdmin, "alice"))
+	local := topologyv1.NewTopologyServiceClient(w.local(r))
+	remote := topologyv1.NewTopologyServiceClient(w.remote(r, trust.RoleAdmin, "alice"))
 
 	m, err := local.Drain(t.Context(), &topologyv1.DrainRequest{Name: "oslo-1", Mode: "hard", Reason: "new disks", By: "olav@desk"})
 	if err != nil {
@@ -100,11 +101,13 @@ func TestDrainRefusals(t *testing.T) {
 	r.directory.conflicts = 100
 	_, err := c.Drain(t.Context(), &topologyv1.DrainRequest{Name: "oslo-1", Mode: "hard"})
 	requireCode(t, err, codes.Aborted)
-	r.directory.conflicts, r.directory.err = 0, directory.ErrUnavailable
+	r.directory.conflicts = 0
+	r.directory.err = directory.ErrUnavailable
 	_, err = c.Drain(t.Context(), &topologyv1.DrainRequest{Name: "oslo-1", Mode: "hard"})
 	requireCode(t, err, codes.Unavailable)
 	// Without a forecast the drain is done all the same.
-	r.directory.err, r.node.failure = nil, errors.New("no map yet")
+	r.directory.err = nil
+	r.node.failure = errors.New("no map yet")
 	m, err := c.Drain(t.Context(), &topologyv1.DrainRequest{Name: "oslo-1", Mode: "hard"})
 	if err != nil || len(m.GetWarnings()) != 1 || !strings.Contains(m.GetWarnings()[0], "no map yet") {
 		t.Errorf("%v, %v", m, err)

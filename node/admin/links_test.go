@@ -14,7 +14,8 @@ func TestBridgeheadsAreAskedForThePresentReason(t *testing.T) {
 	entry := func(server string, present *string) *linkstatev1.TableEntry {
 		return &linkstatev1.TableEntry{Server: server, Connectors: []*linkstatev1.ConnectorEntry{{Connector: "north", Reason: "refused", WholeReason: present}}}
 	}
-	w, gone := newWorld(t), listen(t)
+	w := newWorld(t)
+	gone := listen(t)
 	gone.Close()
 	flapping := entry("oslo", nil)
 	flapping.Connectors[0].SuppressedUntilUnixMs = 60_000

@@ -167,7 +167,9 @@ func emitter[L any](ctx context.Context, first, rest chan<- batch[L]) func(batch
 // relay passes on the stream of another node. It reports when that node falls silent, and asks
 // it again until it answers.
 func (l *live[L]) relay(ctx context.Context, end context.CancelCauseFunc, node string, emit func(batch[L]) bool) {
-	position, silent, wasAway := l.after[node], false, false
+	position := l.after[node]
+	silent := false
+	wasAway := false
 	for {
 		err := l.listen(ctx, node, position, func(b batch[L]) bool {
 			if b.progress == nil {

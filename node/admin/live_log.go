@@ -51,7 +51,9 @@ func (l *logService) FollowLog(req *logv1.FollowLogRequest, out grpc.ServerStrea
 	}
 	stream.ask = func(ctx context.Context, conn grpc.ClientConnInterface, node string, after uint64) (func() (batch[*logv1.LogLine], error), error) {
 		one := proto.CloneOf(req)
-		one.Node, one.AllNodes, one.After = "", false, nil
+		one.Node = ""
+		one.AllNodes = false
+		one.After = nil
 		if after != 0 {
 			one.After = map[string]uint64{node: after}
 		}
@@ -123,7 +125,8 @@ func (l *logService) SetLevel(ctx context.Context, req *logv1.SetLevelRequest) (
 
 // levels returns the levels of this node's parts.
 func (l *logService) levels() (list []*logv1.PartLevel) {
-	self, levels := l.s.cfg.Node.Status().GetName(), l.s.cfg.Log.Levels
+	self := l.s.cfg.Node.Status().GetName()
+	levels := l.s.cfg.Log.Levels
 	for _, part := range livelog.Parts() {
 		level, until := levels.Of(part.Name)
 		p := &logv1.PartLevel{Node: self, Part: part.Name, About: part.About, Level: level.String(), Configured: levels.Configured().String()}

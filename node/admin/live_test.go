@@ -59,11 +59,15 @@ func (l *line) cut(cut bool) {
 
 // livePair starts two nodes with real logs and taps. paris asks oslo over the line.
 func livePair(t *testing.T, more ...func(*Config)) (w *world, paris, oslo *running, between *line) {
-	w, between = newWorld(t), &line{}
+	w = newWorld(t)
+	between = &line{}
 	adjust := func(c *Config) {
 		format := zap.NewProductionEncoderConfig()
 		format.MessageKey = "event"
-		c.Log, c.Taps, c.Dial, c.PeerTimeout = livelog.New(zap.InfoLevel), []*dialog.Tap{{}}, between.dial, time.Minute
+		c.Log = livelog.New(zap.InfoLevel)
+		c.Taps = []*dialog.Tap{{}}
+		c.Dial = between.dial
+		c.PeerTimeout = time.Minute
 		c.Logger = zap.New(c.Log.Levels.Gate(c.Log.Core(zapcore.NewJSONEncoder(format), io.Discard))).Named("admin")
 		c.FromNode = func(s tls.ConnectionState) bool { return s.PeerCertificates[0].Subject.CommonName == "paris" }
 		c.Lookup = func(context.Context, string, string) ([]netip.Addr, error) {
@@ -213,12 +217,14 @@ func TestLevelsOfAllNodes(t *testing.T) {
 }
 
 func TestNodeOfAnOlderVersion(t *testing.T) {
-	w, l := newWorld(t), listen(t)
+	w := newWorld(t)
+	l := listen(t)
 	old := grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
 	go old.Serve(l)
 	t.Cleanup(old.Stop)
 	paris := w.start(&fakeNode{name: "paris", peers: []Peer{{"old", l.Addr().String()}}}, func(c *Config) {
-		c.Log, c.PeerTimeout = livelog.New(zap.InfoLevel), time.Minute
+		c.Log = livelog.New(zap.InfoLevel)
+		c.PeerTimeout = time.Minute
 	})
 	stream, err := logv1.NewLogServiceClient(w.local(paris)).FollowLog(t.Context(), &logv1.FollowLogRequest{AllNodes: true, Once: true})
 	if err != nil {

@@ -31,7 +31,8 @@ const (
 // TraceSMTP sends the dialogues with a peer from now on.
 func (l *logService) TraceSMTP(req *logv1.TraceSMTPRequest, out grpc.ServerStreamingServer[logv1.TraceSMTPResponse]) (err error) {
 	l.s.spellRequest(req)
-	ctx, self := out.Context(), l.s.cfg.Node.Status().GetName()
+	ctx := out.Context()
+	self := l.s.cfg.Node.Status().GetName()
 	one := &logv1.TraceSMTPRequest{Peer: req.GetPeer(), Match: req.GetMatch(), By: l.s.who(ctx, req.GetBy())}
 	if one.GetMatch() == nil {
 		if one.Match, err = l.match(ctx, req.GetPeer()); err != nil {

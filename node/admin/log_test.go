@@ -18,7 +18,8 @@ func TestAuthors(t *testing.T) {
 	w := newWorld(t)
 	r := w.start(&fakeNode{name: "paris"})
 	r.directory.objs = append(r.directory.objs, server("oslo-1"))
-	local, remote := w.local(r), w.remote(r, trust.RoleAdmin, "alice")
+	local := w.local(r)
+	remote := w.remote(r, trust.RoleAdmin, "alice")
 	if _, err := directoryv1.NewDirectoryServiceClient(remote).Apply(t.Context(), &directoryv1.ApplyRequest{Reason: "new office"}); err != nil {
 		t.Fatal(err)
 	}

@@ -100,7 +100,8 @@ func (s *Server) Survey(ctx context.Context, checks []string) ([]*doctorv1.Findi
 // Waiting reads the queues of the nodes that answer, and returns what counts their messages for a finding.
 func (s *Server) Waiting(ctx context.Context) func(cause *doctorv1.Finding, affects []string) int64 {
 	list, _ := (&queueService{s: s, node: s.cfg.Node}).page(ctx, &queuev1.ListRequest{AllNodes: true, PageSize: maxQueuePage}) // only a filter can fail
-	m, all := s.cfg.Node.Topology(), verify.CountMessages(list, list.GetQueues())
+	m := s.cfg.Node.Topology()
+	all := verify.CountMessages(list, list.GetQueues())
 	return func(cause *doctorv1.Finding, affects []string) int64 {
 		return min(doctor.Waiting(cause, affects, list.GetQueues(), m), all.Messages+all.Files)
 	}

@@ -19,7 +19,8 @@ func (q *queueService) Preview(ctx context.Context, req *queuev1.PreviewRequest)
 	if err := words("", req.GetBy()); err != nil {
 		return nil, err
 	}
-	id, who := req.GetQueueId(), q.s.who(ctx, req.GetBy())
+	id := req.GetQueueId()
+	who := q.s.who(ctx, req.GetBy())
 	ask := asking(queuev1.NewQueueServiceClient, queuev1.QueueServiceClient.Preview, &queuev1.PreviewRequest{QueueId: id, By: who})
 	if resp, done, err := forward(ctx, q.s, "node", req.GetNode(), headerWithin, ask); done {
 		return resp, showsNoContent(req.GetNode(), err)

@@ -103,7 +103,8 @@ func (p *probeService) Dialogue(ctx context.Context, req *probev1.DialogueReques
 	if req.GetHandover() != nil {
 		return p.dialogueOn(ctx, "", req)
 	}
-	node, next := req.GetNode(), &probev1.DialogueRequest{Address: req.GetAddress(), Sender: req.GetSender(), Handover: &probev1.Handover{}}
+	node := req.GetNode()
+	next := &probev1.DialogueRequest{Address: req.GetAddress(), Sender: req.GetSender(), Handover: &probev1.Handover{}}
 	for name := range p.s.cfg.Probes.RoutingGroups() {
 		if strings.EqualFold(name, node) {
 			node = name
@@ -121,12 +122,16 @@ func (p *probeService) Dialogue(ctx context.Context, req *probev1.DialogueReques
 		for i, o := range resp.Obstacles {
 			resp.Obstacles[i] = "on " + cmp.Or(resp.GetPath()...) + " for " + o
 		}
-		resp.Path, resp.Obstacles = append(before.GetPath(), resp.Path...), append(before.GetObstacles(), resp.Obstacles...)
+		resp.Path = append(before.GetPath(), resp.Path...)
+		resp.Obstacles = append(before.GetObstacles(), resp.Obstacles...)
 		resp.OtherRecipients += before.GetOtherRecipients()
 		if resp.GetNextNode() == "" {
 			return resp, nil
 		}
-		before, node, next.Address, next.Handover = resp, resp.GetNextNode(), resp.GetRecipient(), resp.GetHandover()
+		before = resp
+		node = resp.GetNextNode()
+		next.Address = resp.GetRecipient()
+		next.Handover = resp.GetHandover()
 	}
 	return nil, status.Errorf(codes.FailedPrecondition, "the route does not end: %s; `postroadctl linkstate validate` shows whether the nodes agree",
 		strings.Join(before.GetPath(), ", "))

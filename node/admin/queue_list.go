@@ -57,7 +57,8 @@ func (q *queueService) page(ctx context.Context, req *queuev1.ListRequest) (*que
 		resp.Freezes = q.node.Freezes()
 		self := q.s.cfg.Node.Status()
 		resp.Accounts = q.node.ProviderAccounts()
-		resp.Stored, resp.Entries = map[string]int64{self.GetName(): self.GetQueued()}, map[string]int64{self.GetName(): verify.Entries(resp.Queues)}
+		resp.Stored = map[string]int64{self.GetName(): self.GetQueued()}
+		resp.Entries = map[string]int64{self.GetName(): verify.Entries(resp.Queues)}
 		if s := q.s.cfg.Node.SecondCopy(); verify.UsesCopies(s) {
 			resp.SecondCopies[self.GetName()] = s
 		}

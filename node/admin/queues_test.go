@@ -26,7 +26,8 @@ func TestMessagesOfAllNodes(t *testing.T) {
 	nodes := []*fakeNode{{name: "oslo", pace: 3}, {name: "rome"}, {name: "paris", pace: 5}}
 	var want, meant []string
 	for i := range 40 {
-		n, queue := nodes[i*i%3], []string{"meant", "other"}[i%2]
+		n := nodes[i*i%3]
+		queue := []string{"meant", "other"}[i%2]
 		if i > 30 {
 			n = nodes[1] // rome has the youngest alone
 		}

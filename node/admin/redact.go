@@ -134,7 +134,8 @@ func ofConfiguration(kind, source string) bool {
 // redactEvents lets the events of one message share their addresses, because a rewrite rule names
 // the envelope before and after.
 func redactEvents(events []*trackingv1.Event) {
-	byOrigin, envelopes := map[string]envelope{}, make([]envelope, len(events))
+	byOrigin := map[string]envelope{}
+	envelopes := make([]envelope, len(events))
 	for i, e := range events {
 		if id := e.GetOriginId(); id == "" || byOrigin[id] == nil { // each refusal stands alone
 			byOrigin[id] = envelope{}
@@ -162,7 +163,8 @@ var shownKeys = []string{"sender", "sent_as", "recipient", "recipients", "messag
 
 // redactLine treats every key as text that may quote a header, unless it is known not to.
 func redactLine(l *logv1.LogLine) {
-	fields, shown := l.GetFields(), envelope{}
+	fields := l.GetFields()
+	shown := envelope{}
 	for key, value := range fields {
 		switch {
 		case key == "subject", key == "filter" && strings.Contains(strings.ToLower(value), filter.Header.String()), // what administrators have searched for

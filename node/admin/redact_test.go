@@ -81,10 +81,12 @@ func (n refusedQueue) Queues() []*queuev1.Queue {
 }
 
 func TestViewersCannotSearchForQuotedHeaders(t *testing.T) {
-	w, n := newWorld(t), &fakeNode{name: "oslo"}
+	w := newWorld(t)
+	n := &fakeNode{name: "oslo"}
 	oslo := w.start(n, func(c *Config) { c.Node = refusedQueue{n} })
 	paris := w.start(&fakeNode{name: "paris", peers: []Peer{{"oslo", oslo.address}}})
-	viewer, admin := w.remote(paris, trust.RoleViewer, "vera"), w.remote(paris, trust.RoleAdmin, "ada")
+	viewer := w.remote(paris, trust.RoleViewer, "vera")
+	admin := w.remote(paris, trust.RoleAdmin, "ada")
 	for text, want := range map[string][2]int{
 		"error ~ *SendAsDenied*": {1, 1}, "error ~ *secr*": {0, 1}, `not reason =~ "secr"`: {1, 0}, `error = "` + quoting + `"`: {0, 1},
 	} {

@@ -66,7 +66,8 @@ func (c *commented) load(plain protoreflect.FileDescriptor) (protoreflect.FileDe
 			return nil, err
 		}
 	}
-	p, comments := protodesc.ToFileDescriptorProto(plain), schema.Comments(plain)
+	p := protodesc.ToFileDescriptorProto(plain)
+	comments := schema.Comments(plain)
 	p.SourceCodeInfo = &descriptorpb.SourceCodeInfo{}
 	declarations(plain, nil, func(d protoreflect.Descriptor, path []int32) {
 		// Clients print declarations in the order of their spans, so each gets the next line.

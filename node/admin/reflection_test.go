@@ -13,7 +13,8 @@ import (
 // Users read the comments with `grpcurl describe`, so each call, and all that it takes or returns,
 // needs a sentence.
 func TestReflectionExplainsEverything(t *testing.T) {
-	g, resolver := intake.NewServer(intake.Config{MaxMessage: maxRequest, Window: requestWindow, MaxCalls: maxCalls}), &commented{}
+	g := intake.NewServer(intake.Config{MaxMessage: maxRequest, Window: requestWindow, MaxCalls: maxCalls})
+	resolver := &commented{}
 	(&Server{health: health.NewServer()}).add(nil, g)
 	seen := map[protoreflect.FullName]bool{}
 	var check func(d protoreflect.Descriptor, _ []int32)

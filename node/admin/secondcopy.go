@@ -36,7 +36,8 @@ func (n *nodeService) TakeOver(ctx context.Context, req *nodev1.TakeOverRequest)
 	if err := words("", req.GetBy()); err != nil {
 		return nil, err
 	}
-	owner, own := req.GetNode(), n.s.cfg.Node.Status()
+	owner := req.GetNode()
+	own := n.s.cfg.Node.Status()
 	if _, err := n.s.peers.find(owner, unknownNode+", and the mail of a deleted Server is taken over without an order"); err != nil && owner != own.GetName() {
 		return nil, err
 	}
@@ -67,7 +68,8 @@ func (n *nodeService) TakeOver(ctx context.Context, req *nodev1.TakeOverRequest)
 	if req.GetDryRun() {
 		return resp, nil
 	}
-	who, self := n.s.who(ctx, req.GetBy()), own.GetName()
+	who := n.s.who(ctx, req.GetBy())
+	self := own.GetName()
 	if resp.TakenOver[self] > 0 {
 		var err error
 		if resp.TakenOver[self], err = n.s.cfg.Node.TakeOver(ctx, owner, who); err != nil {

@@ -32,7 +32,9 @@ func (f *fakeNode) SecondCopyMode(string) string { return "off" }
 func (f *fakeNode) TakeOver(_ context.Context, _, who string) (n int64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	n, f.owner, f.takenBy = f.owner.GetCopies(), nil, who
+	n = f.owner.GetCopies()
+	f.owner = nil
+	f.takenBy = who
 	return n, nil
 }
 

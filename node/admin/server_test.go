@@ -99,14 +99,21 @@ func TestEveryMethodIsClassified(t *testing.T) {
 	forwardable := []string{"Act", "Outbound", "AcceptLoss", "Retry", "SyncSource", "TakeOver", "Header", "Export", "Preview", "SetLevel", "TraceSMTP", "Dialogue", "Send"}
 	impersonal := []string{"NodeService/Status", "NodeService/Nodes", "TopologyService/Show", "TopologyService/Traffic", "QueueService/Dequeue", "LinkStateService/", "Health/"}
 	impersonal = append(impersonal, "ProbeService/Send", "ProbeService/Sightings")
-	reads, impersonal = append(reads, "Fetch", "Present"), append(impersonal, "ACMEService/")
-	reads, forwardable = append(reads, "Holdings"), append(forwardable, "CreateToken", "PrepareKey")
+	reads = append(reads, "Fetch", "Present")
+	impersonal = append(impersonal, "ACMEService/")
+	reads = append(reads, "Holdings")
+	forwardable = append(forwardable, "CreateToken", "PrepareKey")
 	impersonal = append(impersonal, "IssuerService/", "TrustService/Holdings")
-	reads, forwardable = append(reads, "GetEscrow", "NewestBackup"), append(forwardable, "Restart")
+	reads = append(reads, "GetEscrow", "NewestBackup")
+	forwardable = append(forwardable, "Restart")
 	operates := []string{"Act", "Outbound", "Retry", "Quarantine", "Dequeue", "Matrix", "Dialogue", "Send"}
-	reads, forwardable, operates = append(reads, "ListChannels"), append(forwardable, "TestChannels"), append(operates, "TestChannels")
-	reads, operates = append(reads, "ListSilences", "Share", "Relay"), append(operates, "Silence")
-	ada, paris := w.identity(trust.RoleAdmin, "ada"), w.identity(trust.RoleServer, "paris")
+	reads = append(reads, "ListChannels")
+	forwardable = append(forwardable, "TestChannels")
+	operates = append(operates, "TestChannels")
+	reads = append(reads, "ListSilences", "Share", "Relay")
+	operates = append(operates, "Silence")
+	ada := w.identity(trust.RoleAdmin, "ada")
+	paris := w.identity(trust.RoleServer, "paris")
 	for service, info := range r.servers[0].GetServiceInfo() {
 		for _, m := range info.Methods {
 			full := "/" + service + "/" + m.Name
@@ -117,7 +124,8 @@ func TestEveryMethodIsClassified(t *testing.T) {
 			}
 			want.WritesDirectory = want.NeedsAdmin && m.Name != "Backup" && (strings.HasPrefix(service, "postroad.directory.") || m.Name == "Drain" || m.Name == "Add")
 			if slices.Contains(operates, m.Name) {
-				want.NeedsAdmin, want.Role = false, trust.RoleOperator
+				want.NeedsAdmin = false
+				want.Role = trust.RoleOperator
 			}
 			want.Harmless = want.Harmless || m.Name == "TestChannels"
 			// UseMembers changes only where the asked node looks for etcd. An escrow has the root's own signature.

@@ -18,7 +18,8 @@ func TestManyNodesAreAskedInTurns(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var mu sync.Mutex
-			began, asked := time.Now(), map[time.Duration]int{}
+			began := time.Now()
+			asked := map[time.Duration]int{}
 			staggered(make([]Peer, 70), func(Peer) {
 				mu.Lock()
 				asked[time.Since(began)]++

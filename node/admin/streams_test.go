@@ -44,8 +44,10 @@ func TestStreamsEndWithTheCertificate(t *testing.T) {
 				}
 				return c
 			}
-			ctx, user := t.Context(), issue(trust.RoleViewer, 10*time.Second)
-			caller, lapses := user, user.NotAfter
+			ctx := t.Context()
+			user := issue(trust.RoleViewer, 10*time.Second)
+			caller := user
+			lapses := user.NotAfter
 			var withdrawn atomic.Bool
 			switch way {
 			case "withdrawn":

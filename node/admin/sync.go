@@ -60,9 +60,11 @@ func (d *sourceService) statusAt(ctx context.Context, reader Peer, req *director
 			return st
 		}
 	}
-	here.State, here.Error = directoryv1.SourceState_SOURCE_STATE_UNKNOWN, reader.Name+" does not know of it yet; see that it reaches etcd"
+	here.State = directoryv1.SourceState_SOURCE_STATE_UNKNOWN
+	here.Error = reader.Name + " does not know of it yet; see that it reaches etcd"
 	if status.Code(err) == codes.Unimplemented {
-		here.State, here.Error = directoryv1.SourceState_SOURCE_STATE_FAILED, tooOld(reader)
+		here.State = directoryv1.SourceState_SOURCE_STATE_FAILED
+		here.Error = tooOld(reader)
 	} else if err != nil {
 		here.Error = status.Convert(err).Message()
 	}

@@ -34,7 +34,8 @@ func TestSourcesThroughAnyNode(t *testing.T) {
 			trustsNodes(c)
 		})
 	}
-	old, l := grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS()))), listen(t)
+	old := grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
+	l := listen(t)
 	go func() { _ = old.Serve(l) }()
 	defer old.Stop()
 	berlin := start("berlin")

@@ -30,7 +30,8 @@ func (t *topService) Top(ctx context.Context, req *trackingv1.TopRequest) (*trac
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	one := proto.CloneOf(req)
-	one.Node, one.AllNodes = "", false
+	one.Node = ""
+	one.AllNodes = false
 	ask := asking(trackingv1.NewTopServiceClient, trackingv1.TopServiceClient.Top, one)
 	if resp, done, err := forward(ctx, t.s, "node", req.GetNode(), searchWithin, ask); done {
 		return resp, err

@@ -58,7 +58,9 @@ func (t *trackingService) Follow(ctx context.Context, req *trackingv1.FollowRequ
 	var events []*trackingv1.Event
 	q := t.inquiry(ctx, req.GetNode() == "", finding)
 	ids := []string{req.GetMessage()}
-	known, size, cut := map[string]bool{"": true, ids[0]: true}, 0, false
+	known := map[string]bool{"": true, ids[0]: true}
+	size := 0
+	cut := false
 	for i := 0; i < len(ids); i++ {
 		if i == maxFollowed || len(events) > maxSummaryEvents || size > maxSummarySize {
 			cut = true
@@ -68,10 +70,13 @@ func (t *trackingService) Follow(ctx context.Context, req *trackingv1.FollowRequ
 		if err != nil {
 			return nil, err
 		}
-		events, size, cut = append(events, page.GetEvents()...), size+proto.Size(page), cut || page.GetLimited()
+		events = append(events, page.GetEvents()...)
+		size = size + proto.Size(page)
+		cut = cut || page.GetLimited()
 		for _, id := range related(page.GetEvents()) {
 			if !known[id] {
-				known[id], ids = true, append(ids, id)
+				known[id] = true
+				ids = append(ids, id)
 			}
 		}
 	}

@@ -48,7 +48,8 @@ func ahead(events []*trackingv1.Event) map[string]int64 {
 					continue
 				}
 				if by, ok := aheadAt(e, sent, events, all); ok {
-					all[e.GetNode()], learned = by, true
+					all[e.GetNode()] = by
+					learned = true
 				}
 			}
 		}
@@ -74,7 +75,8 @@ func aheadAt(came *trackingv1.Event, sent, events []*trackingv1.Event, known map
 				first = max(first, e.GetTimeUnixUs())
 			}
 		}
-		at, off := came.GetTimeUnixUs(), int64(0)
+		at := came.GetTimeUnixUs()
+		off := int64(0)
 		// If it cannot be, it was just before the note: that is written when the answer is there.
 		if lo, hi := first-by, s.GetTimeUnixUs()-by; at > hi+apart || at < lo-apart {
 			off = at - hi + 1

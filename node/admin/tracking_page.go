@@ -31,7 +31,8 @@ func eventLimit(req *trackingv1.SearchRequest) int {
 
 // page returns the latest events in order of time. No event that is later than the first is missing.
 func (q *inquiry) page(req *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) {
-	limit, each := min(eventLimit(req), maxEvents), proto.CloneOf(req)
+	limit := min(eventLimit(req), maxEvents)
+	each := proto.CloneOf(req)
 	each.Limit = int32(limit)
 	var answers map[string]*trackingv1.SearchResponse
 	var silent map[string]string
@@ -47,13 +48,15 @@ func (q *inquiry) page(req *trackingv1.SearchRequest) (*trackingv1.SearchRespons
 	}
 	maps.Copy(q.missing, silent)
 	var events []*trackingv1.Event
-	limited, wholeFrom := false, int64(math.MinInt64)
+	limited := false
+	wholeFrom := int64(math.MinInt64)
 	for _, a := range append(sortedByName(answers), own) {
 		_, full := a.GetIncomplete()[client.NoRoom]
 		found := a.GetEvents()
 		cutShort := full || a.GetLimited() || len(found) >= int(each.GetLimit())
 		if len(found) > 0 && cutShort {
-			limited, wholeFrom = true, max(wholeFrom, found[0].GetTimeUnixUs())
+			limited = true
+			wholeFrom = max(wholeFrom, found[0].GetTimeUnixUs())
 		}
 		delete(a.GetIncomplete(), client.NoRoom)
 		maps.Copy(q.incomplete, a.GetIncomplete())

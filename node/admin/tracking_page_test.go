@@ -56,7 +56,8 @@ func (o released) Search(_ context.Context, r *trackingv1.SearchRequest) (*track
 
 func TestEveryEventComesOnceInPages(t *testing.T) {
 	w := newWorld(t)
-	l, old := listen(t), grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
+	l := listen(t)
+	old := grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
 	trackingv1.RegisterTrackingServiceServer(old, released{h: newHistory(t, "old", maxEvents+5, 1<<30, func(i int) int64 { return int64(1 + i/7) })})
 	go old.Serve(l)
 	defer old.Stop()
@@ -66,7 +67,9 @@ func TestEveryEventComesOnceInPages(t *testing.T) {
 	c := trackingv1.NewTrackingServiceClient(w.local(w.start(here.fakeNode, here.serves)))
 	search := func(r *trackingv1.SearchRequest) (*trackingv1.SearchResponse, error) { return c.Search(t.Context(), r) }
 
-	seen, n, limited := map[string]bool{}, 0, true
+	seen := map[string]bool{}
+	n := 0
+	limited := true
 	for page, err := range client.EventPages(&trackingv1.SearchRequest{AllNodes: true, Limit: 9_999_999}, search) {
 		if err != nil || len(page.GetIncomplete())+len(page.GetMissing()) > 0 {
 			t.Fatal(page.GetIncomplete(), page.GetMissing(), err)
@@ -74,7 +77,8 @@ func TestEveryEventComesOnceInPages(t *testing.T) {
 		for _, e := range page.GetEvents() {
 			seen[e.GetNode()+e.GetQueueId()] = true
 		}
-		n, limited = n+len(page.GetEvents()), page.GetLimited()
+		n = n + len(page.GetEvents())
+		limited = page.GetLimited()
 	}
 	if want := maxEvents + 5 + 100 + 500; n != want || len(seen) != want || limited {
 		t.Errorf("%d events, %d different ones, limited: %v; want %d", n, len(seen), limited, want)
@@ -117,7 +121,8 @@ func TestCutAnswersSaySo(t *testing.T) {
 }
 
 func TestQueuesComeInBoundedPages(t *testing.T) {
-	w, n := newWorld(t), &fakeNode{name: "paris"}
+	w := newWorld(t)
+	n := &fakeNode{name: "paris"}
 	for i := range maxQueuePage + 1 {
 		n.queues = append(n.queues, fmt.Sprint(i))
 	}

@@ -26,7 +26,8 @@ func (t *trackingService) Search(ctx context.Context, req *trackingv1.SearchRequ
 	}
 	t.logSearch(ctx, req)
 	one := proto.CloneOf(req)
-	one.Node, one.AllNodes = "", false
+	one.Node = ""
+	one.AllNodes = false
 	resp, done, err := forward(ctx, t.s, "node", req.GetNode(), searchWithin, withinPage(searching)(one))
 	if status.Code(err) == codes.Unimplemented {
 		return nil, status.Errorf(codes.FailedPrecondition, "%s: %s", req.GetNode(), plain(err, 0))

@@ -63,7 +63,8 @@ func (oldTracking) Find(context.Context, *trackingv1.FindRequest) (*trackingv1.F
 
 func TestOldNodeMatchesNothingNew(t *testing.T) {
 	w := newWorld(t)
-	l, old := listen(t), grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
+	l := listen(t)
+	old := grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
 	trackingv1.RegisterTrackingServiceServer(old, oldTracking{})
 	go old.Serve(l)
 	defer old.Stop()

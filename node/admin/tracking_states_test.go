@@ -29,10 +29,14 @@ func TestTheQueuesConfirmThatAMessageWaits(t *testing.T) {
 	accepted := func(node string, id mail.ID) []*trackingv1.Event {
 		return []*trackingv1.Event{event(int64(id[0]), node, trackingv1.EventKind_EVENT_KIND_RECEIVE, id.String(), id.String(), "", "olav")}
 	}
-	waits, lost, moves, onOld := mail.ID{1}, mail.ID{2}, mail.ID{3}, mail.ID{4}
+	waits := mail.ID{1}
+	lost := mail.ID{2}
+	moves := mail.ID{3}
+	onOld := mail.ID{4}
 	oslo := archive{&fakeNode{name: "oslo", events: slices.Concat(accepted("oslo", waits), accepted("oslo", lost)),
 		waiting: map[mail.ID]*trackingv1.WaitingMessage{waits: {Recipients: []string{"olav"}}}}}
-	l, old := listen(t), grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
+	l := listen(t)
+	old := grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
 	history := newHistory(t, "old", 0, 10, nil)
 	history.events = accepted("old", onOld)
 	trackingv1.RegisterTrackingServiceServer(old, released{h: history})

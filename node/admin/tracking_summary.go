@@ -34,8 +34,10 @@ func (q *inquiry) summary(req *trackingv1.SearchRequest) (*trackingv1.SearchResp
 		return nil, status.Errorf(codes.InvalidArgument, "limit: is %d, must be %d or less for a summary; search a shorter time", limit, maxMessages)
 	}
 	resp := &trackingv1.SearchResponse{Missing: q.missing, Incomplete: q.incomplete, Filtered: client.NeedsConfirmation(req)}
-	searches, began := eventSearches(req), time.Now()
-	size, until := min(max(limit*eventsPerMessage, defaultEvents), maxEvents), req.GetUntilUnixUs()
+	searches := eventSearches(req)
+	began := time.Now()
+	size := min(max(limit*eventsPerMessage, defaultEvents), maxEvents)
+	until := req.GetUntilUnixUs()
 	unconfirmed := map[string]string{}
 	for looked := 0; ; size = min(2*size, maxEvents) {
 		firsts, from, err := q.window(searches, size, until)
@@ -65,7 +67,8 @@ func (q *inquiry) summary(req *trackingv1.SearchRequest) (*trackingv1.SearchResp
 		}
 	}
 	slices.SortStableFunc(resp.Messages, func(a, b *trackingv1.MessageSummary) int { return cmp.Compare(a.GetTimeUnixUs(), b.GetTimeUnixUs()) })
-	resp.Limited, resp.NextUntilUnixUs = until != 0, until
+	resp.Limited = until != 0
+	resp.NextUntilUnixUs = until
 	maps.Copy(resp.Incomplete, unconfirmed) // Any earlier, the inquiry would take these nodes' events for incomplete.
 	return resp, nil
 }
@@ -96,7 +99,8 @@ func eventSearches(req *trackingv1.SearchRequest) (searches []*trackingv1.Search
 	refused := proto.CloneOf(accepted)
 	refused.Refused = true
 	states := slices.DeleteFunc(slices.Clone(req.GetStates()), func(s trackingv1.State) bool { return s == trackingv1.State_STATE_REFUSED })
-	anyState, ofOneStep := len(req.GetStates()) == 0, req.GetRecipient()+req.GetHost()+req.GetCode()+req.GetText()+req.GetClient()+req.GetAccount()
+	anyState := len(req.GetStates()) == 0
+	ofOneStep := req.GetRecipient() + req.GetHost() + req.GetCode() + req.GetText() + req.GetClient() + req.GetAccount()
 	if ofOneStep+req.GetSubject() == "" && len(req.GetKinds()) == 0 {
 		accepted.Kinds = kindsLeadingTo(states) // a few failures among a million messages could not be reached otherwise
 	}
@@ -137,7 +141,8 @@ func inStates(m *trackingv1.MessageSummary, states []trackingv1.State) bool {
 // and until. from is 0 if there is no earlier event. Each refusal counts as a message.
 func (q *inquiry) window(searches []*trackingv1.SearchRequest, size int, until int64) (firsts []*trackingv1.Event, from int64, err error) {
 	for _, req := range searches {
-		req.Limit, req.UntilUnixUs = int32(size), until
+		req.Limit = int32(size)
+		req.UntilUnixUs = until
 		page, err := q.page(req)
 		if err != nil {
 			return nil, 0, err
@@ -165,7 +170,9 @@ func (q *inquiry) window(searches []*trackingv1.SearchRequest, size int, until i
 	}
 	// A message that also matches before the window belongs to a later page.
 	earlier := proto.CloneOf(searches[0])
-	earlier.OriginIds, earlier.UntilUnixUs, earlier.Limit = slices.Collect(maps.Keys(seen)), from, maxSummaryEvents
+	earlier.OriginIds = slices.Collect(maps.Keys(seen))
+	earlier.UntilUnixUs = from
+	earlier.Limit = maxSummaryEvents
 	events, _, err := q.gather(earlier)
 	for _, e := range events {
 		delete(seen, e.GetOriginId())
@@ -189,7 +196,8 @@ func latestEvents(events []*trackingv1.Event, n int, from int64) ([]*trackingv1.
 // summaries fetches all events of the messages to which some events belong, because the last state
 // of a message need not match, nor lie in the range of time.
 func (q *inquiry) summaries(firsts []*trackingv1.Event) (map[*trackingv1.Event]*trackingv1.MessageSummary, error) {
-	messages, byOrigin := map[*trackingv1.Event]*trackingv1.MessageSummary{}, map[string]*trackingv1.Event{}
+	messages := map[*trackingv1.Event]*trackingv1.MessageSummary{}
+	byOrigin := map[string]*trackingv1.Event{}
 	for _, e := range firsts {
 		if e.GetOriginId() == "" {
 			messages[e] = journey.Summaries([]*trackingv1.Event{e}, journey.Sources{})[0]
@@ -222,7 +230,8 @@ func (q *inquiry) gather(req *trackingv1.SearchRequest) (events []*trackingv1.Ev
 		}
 		maps.Copy(q.incomplete, page.GetIncomplete())
 		for _, e := range slices.Backward(page.GetEvents()) {
-			events, size = append(events, e), size+proto.Size(e)
+			events = append(events, e)
+			size = size + proto.Size(e)
 			if size > maxSummarySize {
 				return events, true, nil
 			}

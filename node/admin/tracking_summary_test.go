@@ -35,13 +35,16 @@ func (a archive) Search(r *trackingv1.SearchRequest) (*trackingv1.SearchResponse
 // busyDay has 1,500 messages and 500 refusals on two nodes. Every hundredth message has failed, and
 // every third is still tried again after all the others have come. Pairs of messages share a microsecond.
 func busyDay(t *testing.T) trackingv1.TrackingServiceClient {
-	w, nodes := newWorld(t), []archive{{&fakeNode{name: "paris"}}, {&fakeNode{name: "oslo"}}}
+	w := newWorld(t)
+	nodes := []archive{{&fakeNode{name: "paris"}}, {&fakeNode{name: "oslo"}}}
 	for _, n := range nodes {
 		n.waiting = map[mail.ID]*trackingv1.WaitingMessage{}
 	}
 	for i := range int64(1500) {
 		queueID := mail.ID{byte(i >> 8), byte(i), 1}
-		n, id, at := nodes[i%2], queueID.String(), 10+i/2*10
+		n := nodes[i%2]
+		id := queueID.String()
+		at := 10 + i/2*10
 		add := func(at int64, kind trackingv1.EventKind, id string) {
 			n.events = append(n.events, event(at, n.name, kind, id, id, "", "olav"))
 		}
@@ -86,7 +89,8 @@ func TestEveryMessageIsOnOnePage(t *testing.T) {
 			if err != nil || len(page.GetMissing())+len(page.GetIncomplete()) > 0 {
 				t.Fatalf("%s: %v, %v, %v", name, err, page.GetMissing(), page.GetIncomplete())
 			}
-			size, limit := len(page.GetMessages()), int(max(x.req.GetLimit(), 0))
+			size := len(page.GetMessages())
+			limit := int(max(x.req.GetLimit(), 0))
 			if limit == 0 {
 				limit = defaultMessages
 			}
@@ -110,7 +114,8 @@ func TestEveryMessageIsOnOnePage(t *testing.T) {
 
 func TestAnAnswerThatIgnoresConditionsIsNotUsed(t *testing.T) {
 	w := newWorld(t)
-	l, old := listen(t), grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
+	l := listen(t)
+	old := grpc.NewServer(grpc.Creds(credentials.NewTLS(w.identity(trust.RoleServer, "old").ServerTLS())))
 	trackingv1.RegisterTrackingServiceServer(old, released{h: newHistory(t, "old", 3, 10, func(i int) int64 { return int64(i + 1) })})
 	go old.Serve(l)
 	defer old.Stop()
@@ -122,7 +127,8 @@ func TestAnAnswerThatIgnoresConditionsIsNotUsed(t *testing.T) {
 		if err != nil || len(resp.GetEvents())+len(resp.GetMessages()) > 0 || !resp.GetFiltered() || !strings.Contains(resp.GetMissing()["old"], "too old") {
 			t.Errorf("%v: %v, %v", req, resp, err)
 		}
-		req.AllNodes, req.Node = false, "old"
+		req.AllNodes = false
+		req.Node = "old"
 		_, err = c.Search(t.Context(), req)
 		requireCode(t, err, codes.FailedPrecondition)
 	}

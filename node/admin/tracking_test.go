@@ -103,7 +103,9 @@ func TestFind(t *testing.T) {
 
 // The order of what the nodes say does not matter, nor how often they say it.
 func TestOrderedIgnoresOrderAndRepetition(t *testing.T) {
-	a, b, c := event(1, "n", receive, "q", "o", "", "x"), event(1, "n", receive, "q", "o", "", "y"), event(2, "m", send, "q", "o", "")
+	a := event(1, "n", receive, "q", "o", "", "x")
+	b := event(1, "n", receive, "q", "o", "", "y")
+	c := event(2, "m", send, "q", "o", "")
 	want := ordered([]*trackingv1.Event{a, b, c})
 	if len(want) != 3 {
 		t.Fatalf("%d events, want 3", len(want))

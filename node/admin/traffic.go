@@ -47,6 +47,8 @@ func addUp(m *topologyv1.ShowResponse, of []*topologyv1.TrafficResponse) {
 	}
 	for _, k := range m.GetConnectors() {
 		s := by[k.GetName()]
-		k.Queued, k.Messages, k.Bytes = s.queued, s.messages, s.bytes
+		k.Queued = s.queued
+		k.Messages = s.messages
+		k.Bytes = s.bytes
 	}
 }

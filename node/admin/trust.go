@@ -115,7 +115,8 @@ func (t *trustService) requested(ctx context.Context, req *trustv1.AddRequest) (
 		return r, status.Error(codes.InvalidArgument, "authorities: each must be a host authority or a successor that a trusted root has signed; "+
 			"use the folder of the organisation's present CA")
 	}
-	now, by := time.Now().UTC(), cmp.Or(t.s.who(ctx, ""), "unix socket")
+	now := time.Now().UTC()
+	by := cmp.Or(t.s.who(ctx, ""), "unix socket")
 	for _, w := range req.GetWithdrawals() {
 		role := trust.Role(w.GetRole())
 		key, err := hex.DecodeString(w.GetKey())

@@ -43,7 +43,8 @@ func (s *Server) takeInventory(ctx context.Context, known [][]byte) *inventory {
 	asked.Go(func() { v.members, v.silentMembers = t.Members(ctx) })
 	answers, silent := all(ctx, s.peers, asking(trustv1.NewTrustServiceClient, trustv1.TrustServiceClient.Holdings, &trustv1.HoldingsRequest{}))
 	asked.Wait()
-	answers[v.self], v.silentNodes = t.holdings(), silent
+	answers[v.self] = t.holdings()
+	v.silentNodes = silent
 	others := parseCertificates(known)
 	for name, h := range answers {
 		// The node that is about to be withdrawn may lie, so it speaks only for its own name.
@@ -110,7 +111,8 @@ func (v *inventory) entryOf(c *x509.Certificate) (e entry, ok bool) {
 	if i >= 0 {
 		e.signer = trust.KeyOf(v.authorities[i])
 	}
-	e.role, e.name = string(name.Role), name.Name
+	e.role = string(name.Role)
+	e.name = name.Name
 	return e, err == nil && i >= 0
 }
 
@@ -163,7 +165,8 @@ func (v *inventory) widen(asked []trust.Withdrawal) []trust.Withdrawal {
 		}
 		for _, e := range v.entries {
 			if e.name == w.Name && slices.Contains(roles, trust.Role(e.role)) && !v.shared(e) {
-				w.Key, w.Role = e.key, trust.Role(e.role)
+				w.Key = e.key
+				w.Role = trust.Role(e.role)
 				all = append(all, w)
 			}
 		}
@@ -184,7 +187,8 @@ func (v *inventory) effect(before, after *trust.Identity, own []*x509.Certificat
 		return before.Withdrawn(chain) == nil && after.Withdrawn(chain) != nil
 	}
 	w := verify.Withdrawal{Members: len(v.members) + len(v.silentMembers), Silent: map[string]string{}}
-	was, now := v.describe(before), time.Now()
+	was := v.describe(before)
+	now := time.Now()
 	for i, c := range v.describe(after) {
 		c.InUse = was[i].GetInUse()
 		switch {

@@ -27,7 +27,8 @@ type author struct {
 
 // author finds out who sent a message. An error is temporary.
 func (c *Categorizer) author(env *mail.Envelope) (*author, error) {
-	s, who := c.senders(), claim{env.SentBy(), env.Account, env.Local}
+	s := c.senders()
+	who := claim{env.SentBy(), env.Account, env.Local}
 	if a, ok := s.authors.get(who); ok {
 		return a, nil
 	}
@@ -59,10 +60,12 @@ func (c *Categorizer) identify(who claim) (_ *author, err error) {
 		}
 		a.proven = sendsAs(account.Spec, a.key, o)
 		if own != nil && !a.proven && own.GetMetadata().GetName() != o.GetMetadata().GetName() {
-			a.key, a.untagged = primary(own).Key(), ""
+			a.key = primary(own).Key()
+			a.untagged = ""
 		}
 		if own != nil && (!a.proven || o == nil) {
-			o, a.proven = own, true
+			o = own
+			a.proven = true
 		}
 	}
 	// In a list the name of a group means its members, not whoever writes under its address.

@@ -15,7 +15,8 @@ func TestExpanded(t *testing.T) {
 	const more = "---\nkind: Recipient\nname: duo\nspec: {addresses: [duo@example.test], group: {members: [team, partner]}}\n" +
 		"---\nkind: Recipient\nname: solo\nspec: {addresses: [solo@example.test], group: {members: [alice]}}\n" +
 		"---\nkind: Recipient\nname: way\nspec: {addresses: [way@example.test], contact: {targetAddress: team@example.test}}\n"
-	success, all := mail.NotifySuccess, mail.NotifySuccess|mail.NotifyFailure|mail.NotifyDelay
+	success := mail.NotifySuccess
+	all := mail.NotifySuccess | mail.NotifyFailure | mail.NotifyDelay
 	for _, c := range []struct {
 		name   string
 		to     []string

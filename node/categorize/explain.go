@@ -60,7 +60,8 @@ func (c *Categorizer) Explain(address string, q Question) (x Explanation, err er
 		return x, err
 	}
 	r.Shared = r.shared()
-	x.Restricted, x.Messages = r.restricted || r.author.limits != nil, []Message{{env, r.Result}}
+	x.Restricted = r.restricted || r.author.limits != nil
+	x.Messages = []Message{{env, r.Result}}
 	for _, list := range r.Copies {
 		if q.Anybody {
 			list.Author = mail.Address{Local: "anybody", Domain: "invalid"} // a copy is known by having an author
@@ -81,7 +82,8 @@ func (r *run) explained(address string) error {
 	}
 	a, err := mail.ParseAddress(trimType(address))
 	if strings.EqualFold(address, "postmaster") { // as RCPT takes it
-		a, err = mail.Address{Local: address}, nil
+		a = mail.Address{Local: address}
+		err = nil
 	}
 	if err != nil {
 		return err

@@ -97,12 +97,15 @@ func TestHashedSenderPassesTheChosenConnectorAlone(t *testing.T) {
 	edge, _ := hashedBook(b)
 	for _, c := range b.conf.SMTPConnectors() {
 		env := envelope(t, "x@outside.test")
-		env.From, env.Resolved, env.Connector = mail.Address{Local: "bob", Domain: "example.test"}, true, c.GUID
+		env.From = mail.Address{Local: "bob", Domain: "example.test"}
+		env.Resolved = true
+		env.Connector = c.GUID
 		r, err := edge.Resolve(env)
 		if member := slices.Equal(r.Sender.IDs(), directory.SenderIDs([]string{"mixed"})); err != nil || member != (c.Name != "against") {
 			t.Errorf("over %s: taken for a member: %v, %v", c.Name, member, err)
 		}
-		env.Resolved, env.Connector = false, mail.GUID{}
+		env.Resolved = false
+		env.Connector = mail.GUID{}
 		if r, err = edge.Resolve(env); err != nil || !r.Targets[0].Destination.Inside() {
 			t.Errorf("nobody has chosen: %v, %v", r.Targets, err)
 		}

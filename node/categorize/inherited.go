@@ -9,7 +9,8 @@ import (
 // inherited is the result for a message that was taken over with its plan. Nothing is judged,
 // expanded or forwarded again; but mailboxes may have moved, above all from a server that is lost.
 func (c *Categorizer) inherited(p *mail.Progress) (Result, error) {
-	res, conf := Result{Sender: p.Sender}, c.dir.Config()
+	res := Result{Sender: p.Sender}
+	conf := c.dir.Config()
 	for _, part := range p.Parts {
 		for _, t := range part.Targets {
 			if d := &t.Destination; d.Place == mail.PlaceServer && !d.Inside() {

@@ -8,7 +8,8 @@ import (
 )
 
 func TestInheritedTargetsFindTheirMailboxes(t *testing.T) {
-	c, lost := categorize.New(newBook(t), paris1), mail.Destination{Place: mail.PlaceServer, Server: guid(99)}
+	c := categorize.New(newBook(t), paris1)
+	lost := mail.Destination{Place: mail.PlaceServer, Server: guid(99)}
 	for address, want := range map[string]mail.Destination{
 		"alice@example.test":  {Place: mail.PlaceLocal},
 		"dave@example.test":   {Place: mail.PlaceLocal}, // not forwarded again

@@ -77,7 +77,8 @@ func (r *run) expandLists() error {
 		l := r.lists[i]
 		l.targets, l.failed = len(r.Targets), len(r.Failed)
 		if !l.again {
-			r.index, r.path = l.as.Recipient, r.path[:0]
+			r.index = l.as.Recipient
+			r.path = r.path[:0]
 			r.tell("%s is a list: its members get the message from its owner %s, who gets the reports", l.name, l.owner)
 			if err := r.members(l.name, l.group, l.as.Address); err != nil {
 				return err
@@ -127,8 +128,13 @@ func copyOf(env *mail.Envelope, owner mail.Address, to []mail.Recipient) *mail.E
 	e.Author = env.From
 	e.Recipients = to
 	e.Resolved = true
-	e.Return, e.EnvelopeID, e.DeliverBy, e.Notified = "", "", mail.DeliverBy{}, false
+	e.Return = ""
+	e.EnvelopeID = ""
+	e.DeliverBy = mail.DeliverBy{}
+	e.Notified = false
 	e.Entry = env.Source()
-	e.FromNode, e.ClientHost, e.ClientName = mail.GUID{}, "", ""
+	e.FromNode = mail.GUID{}
+	e.ClientHost = ""
+	e.ClientName = ""
 	return &e
 }

@@ -34,8 +34,11 @@ func TestListIsFinalDelivery(t *testing.T) {
 	c := categorize.New(guardedBook(t), paris1)
 	for to, want := range map[string][2]int{"news": {1, 0}, "digest": {1, 0}, "both": {0, 1}} {
 		e := message(t, "c0 "+to)
-		e.Return, e.EnvelopeID, e.RequireTLS = "FULL", "id", true
-		e.Recipients[0].Notify, e.Recipients[0].Original = mail.NotifySuccess, "rfc822;old@example.test"
+		e.Return = "FULL"
+		e.EnvelopeID = "id"
+		e.RequireTLS = true
+		e.Recipients[0].Notify = mail.NotifySuccess
+		e.Recipients[0].Original = "rfc822;old@example.test"
 		r, err := c.Resolve(e)
 		if err != nil || [2]int{len(r.Listed), len(r.Expanded)} != want {
 			t.Fatalf("%s: %v, delivered %v, expanded %v", to, err, r.Listed, r.Expanded)
@@ -52,14 +55,21 @@ func TestListsAgainstOracle(t *testing.T) {
 	names := []string{"n0", "n1", "n2", "n3", "n4", "n5"}
 	some := rapid.SliceOfNDistinct(rapid.SampledFrom(names), 1, 3, rapid.ID)
 	rapid.Check(t, func(rt *rapid.T) {
-		next, keeps, closed, text := map[string][]string{}, map[string]bool{}, map[string]bool{}, ""
+		next := map[string][]string{}
+		keeps := map[string]bool{}
+		closed := map[string]bool{}
+		text := ""
 		for _, n := range names {
-			to, flag, spec := some.Draw(rt, "to"), rapid.Bool().Draw(rt, "flag"), "BOX"
+			to := some.Draw(rt, "to")
+			flag := rapid.Bool().Draw(rt, "flag")
+			spec := "BOX"
 			switch rapid.IntRange(0, 2).Draw(rt, "kind") {
 			case 0:
-				next[n], spec = to, fmt.Sprintf("group: {members: [%s], owner: chief, reportToOwner: %v}", strings.Join(to, ","), flag)
+				next[n] = to
+				spec = fmt.Sprintf("group: {members: [%s], owner: chief, reportToOwner: %v}", strings.Join(to, ","), flag)
 			case 1:
-				next[n], keeps[n] = to[:1], flag
+				next[n] = to[:1]
+				keeps[n] = flag
 				spec = fmt.Sprintf("mailbox: {homeServer: paris-1, forwardTo: %s@example.test, deliverAndForward: %v}", to[0], flag)
 			default:
 				keeps[n] = true
@@ -72,7 +82,8 @@ func TestListsAgainstOracle(t *testing.T) {
 		reached := map[string]bool{}
 		for ; len(to) > 0; to = to[1:] {
 			if n := to[0]; !reached[n] && !closed[n] {
-				reached[n], to = true, append(to, next[n]...)
+				reached[n] = true
+				to = append(to, next[n]...)
 			}
 		}
 		want := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !reached[n] || !keeps[n] })

@@ -143,7 +143,11 @@ func (r *run) limit() {
 }
 
 func (r *run) failAll(s mail.Status, why string) {
-	r.Targets, r.Failed, r.Expanded, r.Listed, r.lists = nil, nil, nil, nil, nil
+	r.Targets = nil
+	r.Failed = nil
+	r.Expanded = nil
+	r.Listed = nil
+	r.lists = nil
 	for i := range r.env.Recipients {
 		r.fail(i, r.env.Recipients[i].Address, mail.Fail(s, why))
 	}

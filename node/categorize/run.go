@@ -63,7 +63,10 @@ func (r *run) begin() (err error) {
 }
 
 func (r *run) recipient(i int) error {
-	r.index, r.results, r.looped, r.path = i, 0, false, r.path[:0]
+	r.index = i
+	r.results = 0
+	r.looped = false
+	r.path = r.path[:0]
 	a := r.env.Recipients[i].Address
 	is, err := r.rewritten(a)
 	if !is {
@@ -208,7 +211,8 @@ func (r *run) object(o *directoryv1.Object, a mail.Address) (reached bool, err e
 }
 
 func (r *run) mailbox(o *directoryv1.Object, box *directoryv1.Mailbox, written mail.Address) (reached bool, err error) {
-	name, forward := o.GetMetadata().GetName(), box.GetForwardTo()
+	name := o.GetMetadata().GetName()
+	forward := box.GetForwardTo()
 	if r.env.Resolved && len(r.path) == 1 && box.GetDeliverAndForward() {
 		// The forwarded copy is on its way. One of another type travels under this address.
 		if typ, _ := mail.AddressType(forward); typ == directory.TypeSMTP {
@@ -290,7 +294,10 @@ func (r *run) group(name string, g *directoryv1.DistributionGroup, a mail.Addres
 	if later, err := r.postpone(name, g, a); later || err != nil {
 		return later, err
 	}
-	before, targets, failed, lists := r.results, len(r.Targets), len(r.Failed), len(r.lists)
+	before := r.results
+	targets := len(r.Targets)
+	failed := len(r.Failed)
+	lists := len(r.lists)
 	outermost := !r.inGroup()
 	r.groups[name] = expansion{index: r.index}
 	if err := r.members(name, g, a); err != nil {

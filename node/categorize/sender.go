@@ -61,7 +61,8 @@ func (m *memo[K, V]) put(key K, v V) {
 func (c *Categorizer) senders() *senders {
 	// The revision is read first: what is found out afterwards is at least as new.
 	revision, conf := c.dir.Revision(), c.dir.Config()
-	s, lists := c.known.Load(), conf.SenderLists()
+	s := c.known.Load()
+	lists := conf.SenderLists()
 	if s == nil || s.lists != lists || s.revision != revision {
 		s = &senders{lists: lists, revision: revision}
 		s.reserved = slices.ContainsFunc(conf.SMTPConnectors(), func(k directory.SMTPConnector) bool { return len(k.Spec.GetSenders()) > 0 })
@@ -109,7 +110,8 @@ func (r *run) sender() (mail.Sender, error) {
 
 // named collects all entries that name the address.
 func (c *Categorizer) named(lists *directory.SenderLists, from mail.Address) ([]uint64, error) {
-	conf, ids := c.dir.Config(), lists.Address(from.Key())
+	conf := c.dir.Config()
+	ids := lists.Address(from.Key())
 	if ours, _ := conf.Domain(from.Domain); !ours && !lists.Recipients() {
 		return ids, nil
 	}

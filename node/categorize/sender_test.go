@@ -106,7 +106,8 @@ func (b *book) names(list []string, from mail.Address) bool {
 func TestSenderAgainstOracle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var objs []*directoryv1.Object
-		people, groups := []string{"ann", "ben", "cid"}, []string{"g0", "g1", "g2", "g3"}
+		people := []string{"ann", "ben", "cid"}
+		groups := []string{"g0", "g1", "g2", "g3"}
 		for _, p := range people {
 			objs = append(objs, recipient(p, false, []string{p + "@a.test", p + "@x.b.test"}, nil))
 		}
@@ -149,7 +150,8 @@ func TestSenderAgainstOracle(t *testing.T) {
 
 func TestSenderFollowsTheDirectory(t *testing.T) {
 	ann := mail.Address{Local: "ann", Domain: "a.test"}
-	person, group := recipient("ann", false, []string{"ann@a.test"}, nil), recipient("trainees", true, []string{"t@a.test"}, nil)
+	person := recipient("ann", false, []string{"ann@a.test"}, nil)
+	group := recipient("trainees", true, []string{"t@a.test"}, nil)
 	b := listBook(t, person, group, restricted("c", nil, []string{"trainees"}))
 	c := categorize.New(b, mail.GUID{})
 	if s, err := c.Sender(ann); s != "" || err != nil {

@@ -89,7 +89,8 @@ func (r *run) toForeign(key string, t mail.Target, d mail.Destination) {
 
 func (r *run) add(t mail.Target, d mail.Destination) {
 	t.Destination = d
-	t.Recipient, t.Notify = r.index, r.env.Recipients[r.index].Notify
+	t.Recipient = r.index
+	t.Notify = r.env.Recipients[r.index].Notify
 	t.Original = r.original(t.Address)
 	r.results++
 	r.Targets = append(r.Targets, t)

@@ -116,7 +116,8 @@ func ParseReply(s string) (r Reply, ok bool) {
 	r.Code = n
 	if word, after, _ := strings.Cut(rest, " "); word != "" {
 		if status, ok := ParseStatus(word); ok && int(status.Class) == n/100 {
-			r.Status, rest = status, after
+			r.Status = status
+			rest = after
 		}
 	}
 	if rest != "" {

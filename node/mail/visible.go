@@ -30,7 +30,8 @@ func Visible(text []byte) []byte {
 		default:
 			dst = fmt.Appendf(dst, `\u%04x`, r)
 		}
-		last, text = r, text[size:]
+		last = r
+		text = text[size:]
 	}
 	return dst
 }

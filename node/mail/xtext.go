@@ -27,7 +27,8 @@ func DecodeXtext(s string) (string, error) {
 		if i+2 >= len(s) {
 			return "", errXtext
 		}
-		hi, lo := strings.IndexByte(hexDigits, s[i+1]), strings.IndexByte(hexDigits, s[i+2])
+		hi := strings.IndexByte(hexDigits, s[i+1])
+		lo := strings.IndexByte(hexDigits, s[i+2])
 		if hi < 0 || lo < 0 {
 			return "", errXtext
 		}

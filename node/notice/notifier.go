@@ -143,7 +143,8 @@ func (n *Notifier) survey(ctx context.Context, now time.Time) {
 
 // beat calls this node's heartbeat URLs, unless the node has a failure or nobody watches the cluster.
 func (n *Notifier) beat(ctx context.Context) {
-	conf, now := n.cfg.Directory(), time.Now()
+	conf := n.cfg.Directory()
+	now := time.Now()
 	n.mu.Lock()
 	well := !takesPart(conf, n.cfg.Server) || n.lease.Sender(now) != "" && n.log.Well(n.cfg.Server, now)
 	n.mu.Unlock()

@@ -41,7 +41,8 @@ type outlet struct {
 
 // tell starts a message to each channel that is owed one. A channel that hangs delays neither the others nor the checks.
 func (n *Notifier) tell(ctx context.Context, running *sync.WaitGroup) {
-	conf, now := n.cfg.Directory(), time.Now()
+	conf := n.cfg.Directory()
+	now := time.Now()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.watch == nil || ctx.Err() != nil {
@@ -107,7 +108,9 @@ func noticesOf(items []troubles.Item, waiting func(*doctorv1.Finding, []string) 
 		n.Title = g.Title()
 		n.Text = strings.TrimSpace(n.Text + " " + g.Consequences())
 		if !it.Ended {
-			n.Affected, n.Cure, n.Paste = waiting(f, it.Affects), f.GetCure(), f.GetPaste()
+			n.Affected = waiting(f, it.Affects)
+			n.Cure = f.GetCure()
+			n.Paste = f.GetPaste()
 		}
 		all = append(all, n)
 	}
@@ -160,7 +163,8 @@ func (n *Notifier) finish(ch directory.Channel, o *outlet, items []troubles.Item
 		n.cfg.Logger.Warn("notice_failed", zap.String("channel", ch.Name), zap.String("error", outcome.GetError()))
 		return false
 	}
-	o.failures, o.sent = 0, append(o.sent[max(len(o.sent)-keptSends, 0):], now)
+	o.failures = 0
+	o.sent = append(o.sent[max(len(o.sent)-keptSends, 0):], now)
 	n.log.Told(ch.Name, items, now)
 	pace.Wake(n.changed)
 	n.cfg.Logger.Info("notice_sent", zap.String("channel", ch.Name), zap.String("via", via), zap.Int("findings", len(items)))

@@ -22,7 +22,8 @@ import (
 
 // claim takes or keeps the role of the sender, if no other node has it.
 func (n *Notifier) claim(ctx context.Context) {
-	conf, now := n.cfg.Directory(), time.Now()
+	conf := n.cfg.Directory()
+	now := time.Now()
 	n.mu.Lock()
 	hangs := !n.surveying.IsZero() && now.Sub(n.surveying) > hangsAfter
 	asks := len(conf.Channels()) > 0 && takesPart(conf, n.cfg.Server) && !hangs && n.lease.Asks(ahead(conf, n.cfg.Server), now)
@@ -76,7 +77,9 @@ func (n *Notifier) followLease() {
 // spread merges the log with those of all other nodes, and returns the senders that they know of. A log
 // travels only if the digests differ.
 func (n *Notifier) spread(ctx context.Context, claim bool) (senders []string, missing map[string]string) {
-	conf, digest, missing := n.cfg.Directory(), n.digest(), map[string]string{}
+	conf := n.cfg.Directory()
+	digest := n.digest()
+	missing = map[string]string{}
 	n.mu.Lock()
 	cluster := n.cluster
 	n.mu.Unlock()

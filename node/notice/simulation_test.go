@@ -140,7 +140,10 @@ func fault(result doctor.Result, code, object string, nodes ...string) doctor.Fi
 // during returns the messages that arrive within a time, or have arrived since the last call.
 func (w *world) during(d time.Duration) (got []string) {
 	time.Sleep(d)
-	w.set(func() { got, w.messages = w.messages, nil })
+	w.set(func() {
+		got = w.messages
+		w.messages = nil
+	})
 	return got
 }
 
@@ -166,14 +169,16 @@ func (h *host) Survey(ctx context.Context, checks []string) ([]*doctorv1.Finding
 	h.mu.Lock()
 	var found []doctor.Finding
 	var far []string
-	missing, slow := map[string]string{}, h.slow
+	missing := map[string]string{}
+	slow := h.slow
 	for _, name := range h.names {
 		if h.side[name] != h.side[h.name] || h.walled == h.name && name != h.name {
 			far = append(far, name)
 		} else if h.running[name] != nil {
 			continue
 		}
-		missing[name], found = "no answer", append(found, fault(doctor.Fail, doctor.NodeSilent, "Server/"+name, name))
+		missing[name] = "no answer"
+		found = append(found, fault(doctor.Fail, doctor.NodeSilent, "Server/"+name, name))
 	}
 	if len(far) > 0 {
 		found = append(found, fault(doctor.Fail, doctor.NetworkPartition, "", far...))
@@ -295,7 +300,8 @@ func TestRandomWorlds(t *testing.T) {
 						w.expect(3*time.Minute, "over etcd-down")
 					},
 					func() {
-						near, far := []string{node(0), node(1), node(2)}, []string{node(3), node(4)}
+						near := []string{node(0), node(1), node(2)}
+						far := []string{node(3), node(4)}
 						slices.Sort(near)
 						slices.Sort(far)
 						w.set(func() { w.side[far[0]], w.side[far[1]] = 1, 1 })

@@ -66,7 +66,8 @@ func TestCategorizerKeepsFailures(t *testing.T) {
 }
 
 func TestWhatIsAskedFor(t *testing.T) {
-	mine, other := mail.GUID{1}, mail.GUID{2}
+	mine := mail.GUID{1}
+	other := mail.GUID{2}
 	all := func(string) bool { return true }
 	named := func(d string) bool { return d == "x.test" }
 	remote := mail.HopOptions{Remote: true}

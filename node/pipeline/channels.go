@@ -43,7 +43,8 @@ func (m noticeMailer) Ways(e *mail.Envelope) (ways []channel.Way, err error) {
 			hop := m.hop(t.Destination, mail.Class{Sender: r.Sender}, e.Visited)
 			i := slices.IndexFunc(ways, func(w channel.Way) bool { return w.Envelope == e && w.Hop.Key() == hop.Key() })
 			if i < 0 {
-				i, ways = len(ways), append(ways, channel.Way{Hop: hop, Envelope: e})
+				i = len(ways)
+				ways = append(ways, channel.Way{Hop: hop, Envelope: e})
 			}
 			ways[i].Targets = append(ways[i].Targets, t)
 		}

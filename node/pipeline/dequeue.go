@@ -96,7 +96,8 @@ func (f *Dequeuer) ask(ctx context.Context, t dequeue.Task) (r dequeue.Report) {
 	remote, answers, err := f.p.Agent.Request(ctx, t.Hop, deliver.Request{Verb: t.Verb, What: t.What, Take: func(ctx context.Context, conn net.Conn) {
 		r.Messages, served = f.p.Servers.ServeTurned(ctx, t.VirtualServer, conn)
 	}})
-	r.Remote, r.Err = remote, errors.Join(err, served)
+	r.Remote = remote
+	r.Err = errors.Join(err, served)
 	for _, a := range answers {
 		r.Answers = append(r.Answers, dequeue.Answer{What: a.What, Reply: a.Reply})
 	}

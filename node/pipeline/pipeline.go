@@ -379,7 +379,9 @@ func (p *Pipeline) wireQueues() {
 	p.providers.Open(p.Queues, filepath.Join(c.Data, "providers"), p.member.inGroup, c.Logger.Named("queue"))
 	p.register(siteMetrics{p.Queues}, &p.providers)
 	m := p.mailPorts
-	m.Hop, m.Probe, m.Answers = p.mailPortOf, p.Agent.Probe, p.Queues.Answers
+	m.Hop = p.mailPortOf
+	m.Probe = p.Agent.Probe
+	m.Answers = p.Queues.Answers
 	m.Changed = p.Table.Outdated
 }
 
@@ -402,7 +404,8 @@ func (p *Pipeline) settings(h mail.Hop) deliver.Settings {
 	s := settingsOf(by)
 	self, _ := conf.Server(p.Self.Name)
 	hello := cmp.Or(s.Hostname, self.Spec.GetFqdn(), p.Self.Spec.GetFqdn())
-	s.Hostname, s.VirtualServer = hello, by.Name
+	s.Hostname = hello
+	s.VirtualServer = by.Name
 	s.Masquerade.Ours = func(domain string) bool {
 		ours, _ := p.Catalog.Config().Domain(domain)
 		return ours

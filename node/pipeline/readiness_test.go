@@ -77,8 +77,10 @@ func wantRefusal(t *testing.T, p *Pipeline, want string) {
 func TestRefusalUnderPressure(t *testing.T) {
 	p := paris1(t, testnode.New(t))
 	press := func(r pressure.Resource, at pressure.Threshold) {
-		sample, limits := pressure.Sample{pressure.Unknown, pressure.Unknown, pressure.Unknown, pressure.Unknown}, pressure.Limits{}
-		sample[r], limits[r] = 50, at
+		sample := pressure.Sample{pressure.Unknown, pressure.Unknown, pressure.Unknown, pressure.Unknown}
+		limits := pressure.Limits{}
+		sample[r] = 50
+		limits[r] = at
 		p.Pressure = pressure.New(pressure.Config{Measure: func() pressure.Sample { return sample }, Limits: func() pressure.Limits { return limits }})
 	}
 	press(pressure.Disk, pressure.Threshold{Medium: 60, High: 40})

@@ -60,7 +60,8 @@ func remapConfiguration(b *testing.B) *directory.Configuration {
 // for each queue, and the move. Wanted: 50 ms.
 func BenchmarkRemap(b *testing.B) {
 	const destinations, each = 1000, 100
-	routes, conf := route.New(), remapConfiguration(b)
+	routes := route.New()
+	conf := remapConfiguration(b)
 	routes.Update(remapMap(0, true), conf)
 	s := schedule.NewScheduler(schedule.Senders{})
 	hop := func(k schedule.Key) mail.Hop { return routes.Hop(k.Destination, k.Class, k.Visited) }

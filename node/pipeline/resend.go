@@ -42,7 +42,9 @@ func (p *Pipeline) Resend(m *failed.Message, why string) error {
 	event.ID = e.ID
 	event.Linked = old.ID
 	event.Detail = "failed message " + old.ID.String() + " sent again " + why + remark
-	event.Sender, event.Recipients, event.Size = e.From.String(), addresses(e.Recipients), e.Size
+	event.Sender = e.From.String()
+	event.Recipients = addresses(e.Recipients)
+	event.Size = e.Size
 	p.events.record(event)
 	p.Queues.Enqueue(e.ID, e)
 	return nil

@@ -14,9 +14,12 @@ import (
 )
 
 func TestWhichFailedMailIsKept(t *testing.T) {
-	keeping, older := newPipeline(t), pipelineOf(t, rewritingOrganization)
-	from, to := mail.Address{Local: "scan", Domain: "mfp3.local"}, mail.Address{Local: "pat", Domain: "far.test"}
-	refused, n := mail.Fail(mail.StatusNoPermission, "no"), byte(0)
+	keeping := newPipeline(t)
+	older := pipelineOf(t, rewritingOrganization)
+	from := mail.Address{Local: "scan", Domain: "mfp3.local"}
+	to := mail.Address{Local: "pat", Domain: "far.test"}
+	refused := mail.Fail(mail.StatusNoPermission, "no")
+	n := byte(0)
 	for name, c := range map[string]struct {
 		p       *Pipeline
 		kind    queue.ReportKind
@@ -32,7 +35,8 @@ func TestWhichFailedMailIsKept(t *testing.T) {
 		"without the setting": {older, queue.ReportFailure, mail.Envelope{From: from}, refused, false},
 	} {
 		n++
-		c.env.ID, c.env.Recipients = mail.ID{n}, []mail.Recipient{{Address: to}}
+		c.env.ID = mail.ID{n}
+		c.env.Recipients = []mail.Recipient{{Address: to}}
 		reports, err := reporter{c.p.Reports}.Report(c.kind, &c.env, []mail.Target{{Address: to}}, []mail.Outcome{c.outcome}, testnode.Content("Subject: a\r\n\r\n"))
 		for _, r := range reports {
 			r.Body.Discard()

@@ -119,7 +119,8 @@ func TestMatcher(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		match, got := p.Rules.Match(f), ""
+		match := p.Rules.Match(f)
+		got := ""
 		for _, local := range []string{"x", "y"} {
 			it := queue.Item{Envelope: env, Target: to(local), Recipients: []string{"x@b", "y@b"}, Attempts: 2, LastErr: map[string]string{"x": "disk full", "y": "busy"}[local], Errors: []string{"disk full", "busy"},
 				Created: time.Now().Add(-2 * time.Hour).UnixMilli(), Due: time.Now().Add(time.Hour).UnixMilli(),

@@ -27,7 +27,8 @@ func TestATRNWaitsForKeepers(t *testing.T) {
 			if org := o.GetOrganization(); org != nil {
 				org.SecondCopy = &directoryv1.SecondCopy{Mode: directoryv1.SecondCopyMode_SECOND_COPY_MODE_PREFER}
 			} else if c := o.GetSmtpConnector(); c != nil {
-				c.RemoteTriggered, c.TriggerAccounts = true, []string{"alice"}
+				c.RemoteTriggered = true
+				c.TriggerAccounts = []string{"alice"}
 			}
 		}
 		parts.Catalog = testnode.Catalog(t, t.TempDir(), objs)

@@ -25,7 +25,8 @@ func sendersOf(conf *directory.Configuration, server string) schedule.Senders {
 	}
 	s, _ := conf.Server(server)
 	all.Connections = cmp.Or(int(s.Spec.GetOutbound().GetMaxConnections()), outboundShare())
-	all.Bandwidths, all.Accounts = bandwidthsOf(conf), providers.Accounts(conf, server)
+	all.Bandwidths = bandwidthsOf(conf)
+	all.Accounts = providers.Accounts(conf, server)
 	return all
 }
 
@@ -67,7 +68,10 @@ func limitsOf(v directory.VirtualServer) schedule.Limits {
 func retryPolicyOf(v directory.VirtualServer) schedule.RetryPolicy {
 	t := directory.Retry(v.Spec.GetRetry())
 	c := schedule.DefaultRetryPolicy()
-	c.First, c.Second, c.Third, c.Subsequent = t.First, t.Second, t.Third, t.Subsequent
+	c.First = t.First
+	c.Second = t.Second
+	c.Third = t.Third
+	c.Subsequent = t.Subsequent
 	c.DelayNotice, c.Expiration = t.DelayNotice, t.Expiration
 	c.Stalled = t.StalledAfter
 	c.Stuck = max(c.Stuck, longestSilence(settingsOf(v).Timeouts))
@@ -141,7 +145,8 @@ func (m siteMetrics) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeB
 
 func (m siteMetrics) Collect(ch chan<- prometheus.Metric) {
 	t := m.queues.Throttling()
-	slowed, waiting := map[string]int{schedule.AnyMX: 0}, map[string]int{}
+	slowed := map[string]int{schedule.AnyMX: 0}
+	waiting := map[string]int{}
 	for _, s := range t.Sites {
 		slowed[s.Rule] += min(s.Slowed, 1)
 		waiting[s.Rule] += s.Waiting

@@ -307,7 +307,8 @@ func TestClockOf(t *testing.T) {
 			LowPriority:  &directoryv1.PriorityTimes{Expiration: durationpb.New(96 * time.Hour)},
 		}, func() schedule.RetryPolicy {
 			c := original
-			c.High.DelayNotice, c.Low.Expiration = time.Hour, 96*time.Hour
+			c.High.DelayNotice = time.Hour
+			c.Low.Expiration = 96 * time.Hour
 			return c
 		}()},
 		"glitches no longer than the first retry": {"oslo-1", &directoryv1.RetryClock{First: durationpb.New(time.Second)},
@@ -358,7 +359,8 @@ func TestOutboundSettings(t *testing.T) {
 }
 
 func TestDescriptorShares(t *testing.T) {
-	in, out := inboundShare(), outboundShare()
+	in := inboundShare()
+	out := outboundShare()
 	if in < 100 || in%3 != 0 || out < 16 || in+out >= descriptors() {
 		t.Errorf("of %d descriptors %d are for clients and %d for other hosts", descriptors(), in, out)
 	}

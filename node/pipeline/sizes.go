@@ -84,7 +84,8 @@ func (p *Pipeline) askSize(ctx context.Context, h mail.Hop) {
 // AnnouncedSize returns the size limit of the smart hosts at which mail over a hop leaves the
 // organisation, here or on another node. It is 0 if no limit is known.
 func (p *Pipeline) AnnouncedSize(h mail.Hop) (limit int64) {
-	conf, connector := p.Catalog.Config(), h.Travel
+	conf := p.Catalog.Config()
+	connector := h.Travel
 	switch h.Kind {
 	case mail.HopSmartHost:
 		return p.Sizes.Of(h)

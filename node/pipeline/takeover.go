@@ -27,7 +27,8 @@ func (p *Pipeline) adopt(owner mail.GUID, why string, envelope, progress, orders
 	if err != nil {
 		return in, nil, fmt.Errorf("second copy for %s: %w", name, err)
 	}
-	from, was := p.ownerOf(owner), e.ID
+	from := p.ownerOf(owner)
+	was := e.ID
 	from.Orders = orders
 	var read bytes.Buffer
 	p.Queues.Inherit(e, io.TeeReader(content, &read), progress, from)
@@ -64,7 +65,8 @@ func (p *Pipeline) ownerOf(server mail.GUID) queue.Owner {
 func viewOf(conf *directory.Configuration, owner, self mail.GUID, own *Rules) queue.Owner {
 	// With all links up: in this node's table the owner is down, and its connectors with it.
 	routes := sync.OnceValue(func() *route.Route {
-		r, from := route.New(), owner
+		r := route.New()
+		from := owner
 		if _, ok := conf.ServerByGUID(owner); !ok {
 			from = self
 		}

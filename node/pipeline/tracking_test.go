@@ -40,7 +40,8 @@ func TestReceivedEvent(t *testing.T) {
 	oslo, _ := p.Catalog.Config().Server("oslo-1")
 	env := &mail.Envelope{ID: mail.ID{1}, Origin: mail.ID{1}, MessageID: "in@x", ClientName: "client.example", ClientHost: "192.0.2.1", Received: time.Now()}
 	p.events.received(env)
-	env.MessageID, env.FromNode = "node@x", oslo.GUID
+	env.MessageID = "node@x"
+	env.FromNode = oslo.GUID
 	p.events.received(env)
 	p.events.received(&mail.Envelope{ID: mail.ID{2}, Origin: mail.ID{2}, MessageID: "local@x", UserID: "33", Received: time.Now()})
 	var peers []string
@@ -60,7 +61,8 @@ func TestReceivedEvent(t *testing.T) {
 
 // Counts that a full disk did not take are written when it has room, though nothing was counted since.
 func TestTrafficIsSavedAfterAFullDisk(t *testing.T) {
-	path, now := filepath.Join(t.TempDir(), "away", "counts"), time.Now()
+	path := filepath.Join(t.TempDir(), "away", "counts")
+	now := time.Now()
 	traffic := newTraffic(path, zap.NewNop(), now)
 	traffic.Sent(load.Purpose{Connector: "internet"}, 9, true, now)
 	traffic.save(now)

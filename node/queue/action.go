@@ -66,7 +66,9 @@ func (t *Tally) refuse(err error) {
 }
 
 func (t *Tally) count(id mail.ID, recipients int, octets int64) {
-	t.Messages, t.Recipients, t.Octets = t.Messages+1, t.Recipients+recipients, t.Octets+octets
+	t.Messages = t.Messages + 1
+	t.Recipients = t.Recipients + recipients
+	t.Octets = t.Octets + octets
 	if len(t.Sample) < sampleOf {
 		t.Sample = append(t.Sample, id)
 	}
@@ -148,7 +150,9 @@ func (r *Runner) actionRun(ctx context.Context, sel Selection, o Action, dry boo
 
 // prepare removes finished actions from the control record, and notes the quarantined messages and the state of the stages.
 func (a *actionRun) prepare() error {
-	a.pending, a.quarantined, a.counted = map[*inFlight]struct{}{}, map[mail.ID]bool{}, map[mail.ID]bool{}
+	a.pending = map[*inFlight]struct{}{}
+	a.quarantined = map[mail.ID]bool{}
+	a.counted = map[mail.ID]bool{}
 	if a.dry {
 		// A dry run must not write.
 	} else if err := a.controlRecord.forget(); err != nil {
@@ -172,7 +176,8 @@ func (a *actionRun) wantsUnrouted() bool {
 
 func (a *actionRun) info() {
 	list := a.dispatcher.queues()
-	a.infos, a.each = map[string]schedule.Info{}, map[string]*Action{}
+	a.infos = map[string]schedule.Info{}
+	a.each = map[string]*Action{}
 	var chosen, all int64
 	for _, q := range list {
 		all += q.Messages
@@ -242,7 +247,8 @@ func (a *actionRun) walk() error {
 					return false, err
 				}
 				if len(c.targets) > 0 {
-					chosen, targets = append(chosen, c), targets+len(c.targets)
+					chosen = append(chosen, c)
+					targets = targets + len(c.targets)
 				}
 			}
 			a.walked = id
@@ -339,7 +345,8 @@ func (a *actionRun) actionFor(name string) *Action {
 		return o
 	}
 	o := a.action
-	info, match := a.infos[name], a.sel.Match
+	info := a.infos[name]
+	match := a.sel.Match
 	if match != nil {
 		o.Match = func(it Item) bool {
 			it.Queue = info
@@ -452,13 +459,15 @@ func (a *actionRun) look(key schedule.Key, info schedule.Info, o *Action, ref sc
 		return nil, 0, err
 	}
 	it := itemOf(key, mail.Hop{Name: info.NextHop, ConnectorName: info.Connector}, m, ref, note)
-	it.Recipients, it.Errors = shown(m, targets), lastErrors(st.Outcomes, targets)
+	it.Recipients = shown(m, targets)
+	it.Errors = lastErrors(st.Outcomes, targets)
 	if a.details == nil || a.details.id != ref.ID {
 		a.details = &details{c: a.c, id: ref.ID}
 	}
 	it.details = a.details
 	for n, i := range targets {
-		it.Target, it.LastErr = m.targets[i], it.Errors[n]
+		it.Target = m.targets[i]
+		it.LastErr = it.Errors[n]
 		if o.Match == nil || o.Match(it) {
 			mine = append(mine, i)
 		}

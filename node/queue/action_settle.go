@@ -105,7 +105,8 @@ func (o *Action) to(k schedule.Key) schedule.Key {
 	case VerbThaw:
 		k.Hold = ""
 	case VerbRedirect:
-		k.Via, k.Destination.Connector = o.To.Host, o.To.Connector
+		k.Via = o.To.Host
+		k.Destination.Connector = o.To.Connector
 		k.Part = 0
 	}
 	return k
@@ -244,10 +245,12 @@ func (se *settler) open(e schedule.Effect, o *Action) (*opened, error) {
 		return nil, err
 	}
 	it := itemOf(w.key, e.Hop, w.msg, w.ref, w.tag.Note)
-	it.Recipients, it.Errors = shown(w.msg, all), lastErrors(w.stored.Outcomes, all)
+	it.Recipients = shown(w.msg, all)
+	it.Errors = lastErrors(w.stored.Outcomes, all)
 	it.details = &details{c: se.c, id: e.Ref.ID}
 	for n, i := range all {
-		it.Target, it.LastErr = w.msg.targets[i], it.Errors[n]
+		it.Target = w.msg.targets[i]
+		it.LastErr = it.Errors[n]
 		selected := o.only == nil || o.only(i)
 		if selected && (o.Match == nil || o.Match(it)) {
 			w.mine = append(w.mine, i)
@@ -279,16 +282,20 @@ func (w *opened) parted(t schedule.Tag, targets []int) schedule.Tag {
 // redirected prepares the result of an action that moves recipients to another queue. It returns nil if the entry had to be quarantined.
 func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 	t := w.parted(w.tag, w.mine)
-	kind, detail := mail.EventRedirect, "to "+o.To.Name
+	kind := mail.EventRedirect
+	detail := "to " + o.To.Name
 	switch o.Verb {
 	case VerbFreeze:
 		note := o.Note
-		t.Note, kind, detail = &note, mail.EventFreeze, ""
+		t.Note = &note
+		kind = mail.EventFreeze
+		detail = ""
 	case VerbThaw:
 		t.Released, t.Excused = waived(t)
 		t = withoutHold(t, o.Note.At)
 		t.Exempt = true
-		kind, detail = mail.EventThaw, ""
+		kind = mail.EventThaw
+		detail = ""
 	}
 	due := w.ref.Due
 	if o.Verb == VerbRedirect && t.Failed != 0 {
@@ -296,7 +303,8 @@ func (se *settler) redirected(queue string, w *opened, o *Action) *settled {
 	}
 	to := o.to(w.key)
 	if o.class != nil {
-		to.Class.Size, to.Part = o.class(w.msg.env.Size), 0
+		to.Class.Size = o.class(w.msg.env.Size)
+		to.Part = 0
 	}
 	s := se.move(queue, w.ref, to, t, due)
 	if s == nil {

@@ -242,7 +242,8 @@ func (a *actionRun) deleteUnrouted(m unroutedMessage) error {
 func (a *actionRun) endUnrouted(m unroutedMessage, o *Action) (gone, silent bool, err error) {
 	line := spool.Deleted
 	e := eventOf(m.env, mail.EventFail, "ADMIN", a.c.Now())
-	e.Status, e.Detail = o.Status.String(), "deleted before it was routed"
+	e.Status = o.Status.String()
+	e.Detail = "deleted before it was routed"
 	targets := unresolved(m.env.Recipients)
 	outcomes := make([]mail.Outcome, len(targets))
 	for i, rcpt := range m.env.Recipients {
@@ -285,12 +286,14 @@ func (a *actionRun) markUnrouted(list []unroutedMessage) error {
 		ids[i] = m.id
 	}
 	err := a.controlRecord.storeUnrouted(ids, o)
-	kind, detail := mail.EventFreeze, "before it was routed"
+	kind := mail.EventFreeze
+	detail := "before it was routed"
 	switch o.Verb {
 	case VerbThaw:
 		kind = mail.EventThaw
 	case VerbRedirect:
-		kind, detail = mail.EventRedirect, "to "+o.To.Name+", when it is routed"
+		kind = mail.EventRedirect
+		detail = "to " + o.To.Name + ", when it is routed"
 	}
 	for _, m := range list {
 		a.intake.unclaim(m.id, m.at, false)

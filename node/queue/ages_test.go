@@ -18,7 +18,10 @@ func TestOldestBeyondTheWindow(t *testing.T) {
 		g.agent.answer = busy
 		clock := testPolicy
 		clock.First = 10 * time.Hour
-		g.start(noNotice, func(c *Config) { c.Limits, c.Retry = schedule.Limits{Window: 40}, clock })
+		g.start(noNotice, func(c *Config) {
+			c.Limits = schedule.Limits{Window: 40}
+			c.Retry = clock
+		})
 		old := g.send(1, "old@x")
 		synctest.Wait()
 		pass(time.Hour)

@@ -88,7 +88,9 @@ func benchEnqueue(b *testing.B, store Store, sp *spool.Spool, domains int) {
 	c := Config{Store: store, Router: g.router, Agent: noopAgent(&count, int64(b.N), delivered), Categorizer: g.dir, Reporter: g.reporter}
 	if sp == nil {
 		// It keeps nothing that could be read again.
-		c.Limits.Window, c.Limits.Cached, c.Limits.Held = b.N+1, b.N+1, 16*b.N+16
+		c.Limits.Window = b.N + 1
+		c.Limits.Cached = b.N + 1
+		c.Limits.Held = 16*b.N + 16
 	}
 	r := New(c)
 	r.intake.limit = 1 << 30 // everything comes in at once here

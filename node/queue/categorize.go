@@ -61,7 +61,9 @@ func (pl *planner) worker(ctx context.Context) {
 
 // process takes one message from the intake to its queues.
 func (pl *planner) process(it item) {
-	it.poison, it.crashed, it.unread = false, false, 0
+	it.poison = false
+	it.crashed = false
+	it.unread = 0
 	if it.env == nil {
 		st, err := pl.c.Store.Load(spool.ID(it.id))
 		if errors.Is(err, spool.ErrNotFound) || err == nil && st.Plan != nil {

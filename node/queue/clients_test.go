@@ -23,7 +23,8 @@ func TestClientsTakeTurnsAfterARestart(t *testing.T) {
 			o.sent++
 			env := envelope(o.sent, to)
 			env.From = mail.Address{Local: "scan", Domain: "example.com"}
-			env.FromNode, env.Entry.Client = mail.GUID{9}, client
+			env.FromNode = mail.GUID{9}
+			env.Entry.Client = client
 			g.store.accept(env)
 			g.Enqueue(env.ID, env)
 			time.Sleep(time.Millisecond)

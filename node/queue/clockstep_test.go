@@ -53,7 +53,8 @@ func TestClockJumpsWhileMailWaits(t *testing.T) {
 	for name, by := range jumpsOf {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, w := newRig(), &wall{}
+				g := newRig()
+				w := &wall{}
 				var back atomic.Bool
 				g.agent.dial = func(h mail.Hop) error {
 					if h.Name == "x" && !back.Load() {
@@ -75,7 +76,8 @@ func TestClockJumpsWhileMailWaits(t *testing.T) {
 				pass(20 * time.Minute)
 				for _, d := range by {
 					w.jump(d)
-					before, dials := tried.Load(), g.dialled("x")
+					before := tried.Load()
+					dials := g.dialled("x")
 					pass(11 * time.Minute) // twice the longest interval, and until it is noticed
 					tries := tried.Load() - before
 					if tries == 0 || g.dialled("x") == dials {
@@ -117,7 +119,8 @@ func TestClockJumpsBetweenStarts(t *testing.T) {
 		for _, down := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, the host is away: %v", name, down), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					g, w := newRig(), &wall{}
+					g := newRig()
+					w := &wall{}
 					away := func(h mail.Hop) error {
 						if h.Name == "x" {
 							return errAway
@@ -166,7 +169,8 @@ func TestClockJumpsWhileTheDirectoryIsAway(t *testing.T) {
 	for name, by := range jumpsOf {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, w := newRig(), &wall{}
+				g := newRig()
+				w := &wall{}
 				g.dir.set(errAway)
 				g.start(w.config, noNotice)
 				w.send(g, 1, "b@x")
@@ -188,7 +192,8 @@ func TestClockJumpsWhileTheDirectoryIsAway(t *testing.T) {
 // What was asked to be tried at once is, and no more than that, when the clock goes back.
 func TestClockGoesBackAfterForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, w := newRig(), &wall{}
+		g := newRig()
+		w := &wall{}
 		var tried atomic.Int64
 		g.agent.answer = func(mail.Hop, *mail.Transaction, mail.Target) mail.Outcome {
 			tried.Add(1)
@@ -215,7 +220,8 @@ func TestIntervalsChangeAfterTheClockWentBack(t *testing.T) {
 		for _, by := range []time.Duration{-time.Hour, -24 * time.Hour} {
 			t.Run(fmt.Sprintf("%v, read after that: %v", by, late), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					g, w := newRig(), &wall{}
+					g := newRig()
+					w := &wall{}
 					var tried atomic.Int64
 					busy := func(mail.Hop, *mail.Transaction, mail.Target) mail.Outcome {
 						tried.Add(1)
@@ -224,7 +230,10 @@ func TestIntervalsChangeAfterTheClockWentBack(t *testing.T) {
 					g.agent.answer = busy
 					clock := testPolicy
 					clock.First, clock.Second = 10*time.Minute, 10*time.Minute
-					change := func(c *Config) { c.Now, c.Retry = w.now, clock }
+					change := func(c *Config) {
+						c.Now = w.now
+						c.Retry = clock
+					}
 					g.start(noNotice, change)
 					w.send(g, 1, "b@x")
 					if late {
@@ -254,7 +263,8 @@ func TestIntervalsChangeAfterTheClockWentBack(t *testing.T) {
 // What is meant for a time of day follows the clock.
 func TestTimesOfDayFollowTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, w := newRig(), &wall{}
+		g := newRig()
+		w := &wall{}
 		office := &mail.Timetable{Name: "office"}
 		for q := range office.Open {
 			office.Open[q] = q%96 >= 48 && q%96 < 64 // 12:00 to 16:00; the test begins at midnight
@@ -284,7 +294,8 @@ func TestClockJumpBreaksNoConnection(t *testing.T) {
 	for name, by := range jumpsOf {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, w := newRig(), &wall{}
+				g := newRig()
+				w := &wall{}
 				var broke atomic.Bool
 				g.agent.answer = func(mail.Hop, *mail.Transaction, mail.Target) mail.Outcome {
 					<-time.After(10 * time.Minute)
@@ -316,7 +327,8 @@ func TestNearerAlarmsRingAfterAJump(t *testing.T) {
 	for name, by := range jumpsOf {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, w := newRig(), &wall{}
+				g := newRig()
+				w := &wall{}
 				g.router.set("SMTP:far", mail.Hop{Kind: mail.HopUnreachable, Reason: "no way"})
 				g.start(w.config, func(c *Config) { c.Retry.DelayNotice, c.Retry.Expiration = 12*time.Hour, 48*time.Hour })
 				w.send(g, 1, "b@far") // its alarm is the notice, in twelve hours
@@ -342,7 +354,8 @@ func TestClockJumpBreaksNoTransfer(t *testing.T) {
 	for name, by := range jumpsOf {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, w := newRig(), &wall{}
+				g := newRig()
+				w := &wall{}
 				g.agent.answer = func(_ mail.Hop, tr *mail.Transaction, _ mail.Target) mail.Outcome {
 					for range 3 * 360 { // some of it is read each ten seconds, for three hours
 						select {
@@ -378,7 +391,8 @@ func TestClockJumpBreaksNoTransfer(t *testing.T) {
 // made and deferred; it is tried by its interval, and given up when the grace is over.
 func TestDeferredAfterTheStartIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, w := newRig(), &wall{}
+		g := newRig()
+		w := &wall{}
 		g.agent.dial = func(mail.Hop) error { return errAway }
 		g.start(w.config, noNotice)
 		w.send(g, 1, "b@grey")
@@ -414,7 +428,8 @@ func TestDirectoryIsAwayAtTheStart(t *testing.T) {
 	for _, back := range []bool{true, false} {
 		t.Run(fmt.Sprint("it comes back: ", back), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, w := newRig(), &wall{}
+				g := newRig()
+				w := &wall{}
 				g.dir.set(errAway)
 				g.start(w.config, noNotice)
 				w.send(g, 1, "b@x")

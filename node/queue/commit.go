@@ -253,12 +253,18 @@ func (cm *committer) admit(in spool.Incoming, about mail.ID, journal *Rule) {
 	}
 	e := eventOf(env, mail.EventDSN, "DSN", env.Received)
 	if journal != nil {
-		e.Kind, e.Source, e.Detail = mail.EventReceive, "JOURNAL", "journal report by rule "+journal.Name
+		e.Kind = mail.EventReceive
+		e.Source = "JOURNAL"
+		e.Detail = "journal report by rule " + journal.Name
 	} else if env.Redirected && !env.Resolved {
-		e.Kind, e.Source, e.Detail = mail.EventReceive, mail.SourceRule, "redirected by a rule"
+		e.Kind = mail.EventReceive
+		e.Source = mail.SourceRule
+		e.Detail = "redirected by a rule"
 		e.At = cm.c.Now() // so that it follows the event that ends the old recipients
 	} else if !env.Author.IsZero() {
-		e.Kind, e.Source, e.Detail = mail.EventReceive, "CATEGORIZER", "copy for the members of a list, written by "+env.Author.String()
+		e.Kind = mail.EventReceive
+		e.Source = "CATEGORIZER"
+		e.Detail = "copy for the members of a list, written by " + env.Author.String()
 	} else {
 		e.Tally = mail.Tally{Counts: mail.CountsMessage | mail.CountsRecipients}
 	}

@@ -198,7 +198,10 @@ func (f *connection) Next() *mail.Transaction {
 		var serial uint64
 		f.dispatcher.do(func(now int64) {
 			s := f.dispatcher.sched
-			taken, paced, limited, serial = s.Take(f.id, now), s.Paced(f.id), s.Limited(f.id), s.Serial()
+			taken = s.Take(f.id, now)
+			paced = s.Paced(f.id)
+			limited = s.Limited(f.id)
+			serial = s.Serial()
 		})
 		if taken == nil {
 			return nil

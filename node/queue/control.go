@@ -41,8 +41,12 @@ type controlData struct {
 // clone returns a copy that may be changed. None of its maps is nil.
 func (d controlData) clone() controlData {
 	d.Frozen, d.Stages = cloned(d.Frozen), cloned(d.Stages)
-	d.Unrouted, d.Crashed, d.Noticed = cloned(d.Unrouted), cloned(d.Crashed), cloned(d.Noticed)
-	d.Patterns, d.Pending, d.Sizes = slices.Clone(d.Patterns), slices.Clone(d.Pending), slices.Clone(d.Sizes)
+	d.Unrouted = cloned(d.Unrouted)
+	d.Crashed = cloned(d.Crashed)
+	d.Noticed = cloned(d.Noticed)
+	d.Patterns = slices.Clone(d.Patterns)
+	d.Pending = slices.Clone(d.Pending)
+	d.Sizes = slices.Clone(d.Sizes)
 	return d
 }
 
@@ -130,7 +134,8 @@ func (cr *controlRecord) stopAll(cause error) error {
 		for _, h := range heads {
 			d.Frozen[h.Queue] = note
 		}
-		d.Outbound, d.Stages[schedule.IDPreSubmission] = &note, note
+		d.Outbound = &note
+		d.Stages[schedule.IDPreSubmission] = note
 	})
 	if err != nil {
 		return err

@@ -67,7 +67,8 @@ func TestCrash(t *testing.T) {
 						return delivered
 					}
 					return g.start(func(c *Config) {
-						c.Categorizer, c.Reporter = bombCategorizer{g.dir, b}, bombReporter{g.reporter, b}
+						c.Categorizer = bombCategorizer{g.dir, b}
+						c.Reporter = bombReporter{g.reporter, b}
 						c.DirectoryRetry = time.Minute
 					})
 				}

@@ -34,7 +34,8 @@ func (b *bodies) OpenBody(id spool.ID) (*spool.BodyReader, error) {
 func TestFiltersSeeTheHeader(t *testing.T) {
 	sp := openSpool(t, t.TempDir())
 	defer sp.Close()
-	env, body := envelope(1, "b@x"), sp.NewBody()
+	env := envelope(1, "b@x")
+	body := sp.NewBody()
 	io.WriteString(body, "Subject: =?iso-8859-1?q?Gr=FC=DFe?=\r\n aus Wien\r\nX-Tag: a\r\nx-tag : b\r\nX-Empty:\r\n\r\nX-Body: 1\r\n")
 	if err := sp.Accept(spool.Incoming{ID: spool.ID(env.ID), Body: body, Envelope: codec.EncodeEnvelope(env), Recipients: 1}); err != nil {
 		t.Fatal(err)
@@ -68,7 +69,10 @@ func TestUnreadableHeaderIsNotAbsent(t *testing.T) {
 		f := messageFilter(t, "header != X-Scanned")
 		back := ruleOf("back", withReport)
 		back.Action.Match = Matcher(f, "", nil)
-		defer g.start(func(c *Config) { c.Store, c.Rules = &bodies{Store: g.store, err: io.ErrUnexpectedEOF}, []Rule{back} }).stop()
+		defer g.start(func(c *Config) {
+			c.Store = &bodies{Store: g.store, err: io.ErrUnexpectedEOF}
+			c.Rules = []Rule{back}
+		}).stop()
 		g.send(1, "b@x")
 		pass(time.Minute)
 		equal(t, "delivered, returned or found", slices.Concat(g.agent.got(), g.reporter.got(), found(t, g.Runner, Search{Limit: 9, Filter: f})), nil)
@@ -82,7 +86,8 @@ func TestUnreadableHeaderIsNotAbsent(t *testing.T) {
 }
 
 func TestFiltersSeeTheSource(t *testing.T) {
-	mx, node := mail.GUID{1}, mail.GUID{2}
+	mx := mail.GUID{1}
+	node := mail.GUID{2}
 	d := &details{c: &Config{VirtualServer: func(g mail.GUID) string { return map[mail.GUID]string{mx: "mx"}[g] }}}
 	handed := mail.Envelope{FromNode: node, ClientHost: "10.0.0.1", Entry: mail.Source{VirtualServer: mx, Client: "2001:db8::1"}, Authentication: "spf=pass dmarc=fail"}
 	for _, c := range []struct {
@@ -107,7 +112,8 @@ func TestFiltersSeeTheSource(t *testing.T) {
 func paddedHeader(t testing.TB, padding string) (Store, *mail.Envelope) {
 	sp := openSpool(t, t.TempDir())
 	t.Cleanup(func() { _ = sp.Close() })
-	env, body := envelope(1, "b@x"), sp.NewBody()
+	env := envelope(1, "b@x")
+	body := sp.NewBody()
 	line := " " + strings.Repeat(padding, 900/len(padding)) + "\r\n"
 	io.WriteString(body, "Subject: Urgent\r\n"+strings.Repeat(line, 1100)+" INVOICE 999 due\r\n\r\ntext\r\n")
 	if err := sp.Accept(spool.Incoming{ID: spool.ID(env.ID), Body: body, Envelope: codec.EncodeEnvelope(env), Recipients: 1}); err != nil {

@@ -340,7 +340,8 @@ func (d *dispatcher) wakeDrain() {
 func (d *dispatcher) Trigger(match func(schedule.Key, mail.Hop) bool) (queues int, messages int64) {
 	d.do(func(now int64) {
 		names := d.sched.Trigger(match, now)
-		queues, messages = len(names), d.weigh(names)
+		queues = len(names)
+		messages = d.weigh(names)
 	})
 	return queues, messages
 }
@@ -381,7 +382,10 @@ func (d *dispatcher) checkClock() (now, by int64) {
 
 // ends returns when a message that began to age at begins expires, and the current time (Unix ms).
 func (d *dispatcher) ends(begins int64, c schedule.RetryPolicy) (end, now int64) {
-	d.do(func(at int64) { end, now = d.sched.Ends(begins, c), at })
+	d.do(func(at int64) {
+		end = d.sched.Ends(begins, c)
+		now = at
+	})
 	return end, now
 }
 

@@ -24,7 +24,8 @@ type diversion struct {
 func (p *Plan) divert(o *Action, t mail.Target) {
 	i := slices.IndexFunc(p.diverted, func(d diversion) bool { return d.action == o })
 	if i < 0 {
-		i, p.diverted = len(p.diverted), append(p.diverted, diversion{action: o})
+		i = len(p.diverted)
+		p.diverted = append(p.diverted, diversion{action: o})
 	}
 	p.diverted[i].targets = append(p.diverted[i].targets, t)
 }
@@ -66,7 +67,8 @@ func (c *Config) redirections(env *mail.Envelope, list []diversion, stay []mail.
 			discard(copies)
 			return nil, err
 		}
-		d.copy, copies = mail.ID(in.ID), append(copies, in)
+		d.copy = mail.ID(in.ID)
+		copies = append(copies, in)
 	}
 	return copies, nil
 }
@@ -78,9 +80,20 @@ func Redirection(env *mail.Envelope, t mail.Target, to mail.Address) *mail.Envel
 	// A report of success would tell the sender where the mail has gone.
 	e.Recipients = []mail.Recipient{{Address: to, Original: cmp.Or(t.Original, mail.OriginalRecipient("rfc822", t.Address.String())),
 		Notify: t.Notify.WithoutSuccess()}}
-	e.Redirected, e.Resolved, e.Split, e.Notified, e.TakenOver = true, false, false, false, false
-	e.Entry, e.FromNode, e.ClientHost, e.ClientName = env.Source(), mail.GUID{}, "", ""
-	e.Created, e.Visited, e.Connector, e.Inherited, e.Quarantine = time.Time{}, nil, mail.GUID{}, nil, ""
+	e.Redirected = true
+	e.Resolved = false
+	e.Split = false
+	e.Notified = false
+	e.TakenOver = false
+	e.Entry = env.Source()
+	e.FromNode = mail.GUID{}
+	e.ClientHost = ""
+	e.ClientName = ""
+	e.Created = time.Time{}
+	e.Visited = nil
+	e.Connector = mail.GUID{}
+	e.Inherited = nil
+	e.Quarantine = ""
 	return &e
 }
 
@@ -102,7 +115,8 @@ func (d *diversion) event(env *mail.Envelope, now time.Time) mail.Event {
 
 // diverted completes s for queued recipients that a rule discards or redirects.
 func (se *settler) diverted(s *settled, w *opened, o *Action) (_ *settled, err error) {
-	list, env := []diversion{{action: o, targets: w.targets}}, w.msg.env
+	list := []diversion{{action: o, targets: w.targets}}
+	env := w.msg.env
 	if w.tag.Exempt {
 		env = se.c.thawed(env)
 	}

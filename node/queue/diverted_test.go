@@ -9,7 +9,8 @@ import (
 )
 
 func TestRefuseRuleJudgesOnce(t *testing.T) {
-	alias, mailbox := mail.Address{Local: "alias", Domain: "here"}, mail.Address{Local: "box", Domain: "here"}
+	alias := mail.Address{Local: "alias", Domain: "here"}
+	mailbox := mail.Address{Local: "box", Domain: "here"}
 	r := Rule{Rule: mailrule.Rule{Refuses: true, Revision: 7}, Action: Action{Match: func(it Item) bool { return it.Recipient() == alias.String() }}}
 	for name, c := range map[string]struct {
 		env  mail.Envelope

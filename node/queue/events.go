@@ -43,7 +43,11 @@ func events(d *delivery, p part, outcomes []mail.Outcome, hop mail.Hop) []mail.E
 		}
 		e := eventOf(d.Envelope, kind, "QUEUE", o.At)
 		e.Recipients = []string{addressOf(d.Targets[i])}
-		e.Peer, e.Connector, e.Status, e.Detail, e.Table = peer, hop.ConnectorName, status, o.Text, hop.TableVersion
+		e.Peer = peer
+		e.Connector = hop.ConnectorName
+		e.Status = status
+		e.Detail = o.Text
+		e.Table = hop.TableVersion
 		if step == journey.HandedOver {
 			e.NextNode = journey.NextNode(o, hop)
 		}

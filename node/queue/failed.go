@@ -15,7 +15,8 @@ import (
 // spool. outcomes[i] belongs to targets[i].
 func (r *Runner) FailedMatcher(f *filter.Filter, node string, destination func(schedule.Info) string,
 	env *mail.Envelope, targets []mail.Target, outcomes []mail.Outcome, content mail.Content) func(i int) bool {
-	d, now := &details{c: r.c, id: env.ID}, time.Now()
+	d := &details{c: r.c, id: env.ID}
+	now := time.Now()
 	if slices.ContainsFunc(f.Comparisons(), func(c filter.Compare) bool { return c.Field == filter.Header }) {
 		if fields, err := header.Of(content); err == nil { // after an error, details tries the spool and the verdict is unknown
 			d.content = bytes.NewReader(fields.Bytes())

@@ -97,7 +97,8 @@ func (s *fakeStore) Plan(id spool.ID, plan []byte, entries []spool.Entry, posts 
 		return spool.ErrInvalid
 	}
 	before := m.recipients()
-	m.plan, m.entries = plan, map[string]spool.Entry{}
+	m.plan = plan
+	m.entries = map[string]spool.Entry{}
 	for _, e := range entries {
 		m.entries[e.Queue] = e
 	}

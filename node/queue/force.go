@@ -40,7 +40,8 @@ func (r *Runner) Retry(ids []string, dry bool) (f Forced) {
 
 func (f *Forced) add(messages int) {
 	if messages > 0 {
-		f.Queues, f.Messages = f.Queues+1, f.Messages+int64(messages)
+		f.Queues = f.Queues + 1
+		f.Messages = f.Messages + int64(messages)
 	}
 }
 

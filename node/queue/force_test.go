@@ -86,7 +86,10 @@ func TestIntervalsChangeForMessages(t *testing.T) {
 					g.agent.answer = busy
 					clock := testPolicy
 					clock.First = 10 * time.Minute
-					change := func(cf *Config) { cf.Retry, cf.Limits = clock, schedule.Limits{Window: 40} }
+					change := func(cf *Config) {
+						cf.Retry = clock
+						cf.Limits = schedule.Limits{Window: 40}
+					}
 					g.start(noNotice, change)
 					for i := range n {
 						g.send(i+1, fmt.Sprintf("b%d@x", i))

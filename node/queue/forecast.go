@@ -72,7 +72,10 @@ func (rd *reader) Forecast(id mail.ID, node string, destination func(schedule.In
 	rec.decode()
 	var out []Forecast
 	for _, e := range f.entries(rec) {
-		rec.at, rec.entry, rec.tag, rec.to = e.at, &e.Entry, schedule.Tag{}, nil
+		rec.at = e.at
+		rec.entry = &e.Entry
+		rec.tag = schedule.Tag{}
+		rec.to = nil
 		if st.Plan == nil {
 			rec.action = rd.controlRecord.unroutedAction(id)
 			out = append(out, rd.forecastUnrouted(rec))
@@ -103,15 +106,22 @@ func (rd *reader) forecastEntry(rec *record, queue string, o *Forecast) error {
 	if !known {
 		return nil // the queue was emptied meanwhile
 	}
-	o.Leaves, o.InFlight, o.Blocks, o.Beside, o.Connections = mail.TimeOf(p.Leaves), p.InFlight, p.Blocks, p.Beside, p.Connections
-	o.NextAttempt, o.Clients = o.Leaves, p.Clients
+	o.Leaves = mail.TimeOf(p.Leaves)
+	o.InFlight = p.InFlight
+	o.Blocks = p.Blocks
+	o.Beside = p.Beside
+	o.Connections = p.Connections
+	o.NextAttempt = o.Leaves
+	o.Clients = p.Clients
 	o.Ahead = p.Ahead
 	if !p.InMemory {
 		if err := rd.countAhead(queue, ref, o); err != nil {
 			return err
 		}
 	}
-	o.Expires, o.Notice, o.Notified = mail.TimeOf(p.End), mail.TimeOf(p.Notice), ref.Notified
+	o.Expires = mail.TimeOf(p.End)
+	o.Notice = mail.TimeOf(p.Notice)
+	o.Notified = ref.Notified
 	o.DeliverBy, o.RetryAfter = mail.TimeOf(ref.By), p.Retry.Interval(ref.Attempts+1)
 	if !rec.wantsDelay() {
 		o.Notice, o.Notified = time.Time{}, false // Notified is set even when NOTIFY suppresses the notice
@@ -195,7 +205,8 @@ func (rd *reader) forecastUnrouted(rec *record) Forecast {
 		if poison {
 			b.Text = "it cannot be read, or crashed what processes it, and is tried again"
 		}
-		o.Leaves, o.Blocks = mail.TimeOf(max(until, rec.now.UnixMilli())), append(o.Blocks, b)
+		o.Leaves = mail.TimeOf(max(until, rec.now.UnixMilli()))
+		o.Blocks = append(o.Blocks, b)
 	}
 	o.NextAttempt = o.Leaves
 	return o

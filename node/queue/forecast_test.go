@@ -124,7 +124,8 @@ func TestOutlookNamesAll(t *testing.T) {
 		g := newRig()
 		g.agent.answer = func(h mail.Hop, _ *mail.Transaction, to mail.Target) mail.Outcome {
 			o := mail.Defer(mail.StatusSystemFull, "not now")
-			o.Reply, o.Remote = &mail.Reply{Code: 452}, "mx.x"
+			o.Reply = &mail.Reply{Code: 452}
+			o.Remote = "mx.x"
 			return o
 		}
 		g.start()
@@ -294,7 +295,8 @@ func TestForetoldEndsFollowTheClock(t *testing.T) {
 	for name, by := range jumpsOf {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, w := newRig(), &wall{}
+				g := newRig()
+				w := &wall{}
 				g.agent.dial = func(h mail.Hop) error {
 					if h.Name == "x" {
 						return errAway
@@ -347,7 +349,8 @@ func TestForetoldEndsFollowTheClock(t *testing.T) {
 // So it is after a start, when nothing is given up for its age yet.
 func TestForetoldEndsAfterTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, w := newRig(), &wall{}
+		g := newRig()
+		w := &wall{}
 		g.agent.dial = func(mail.Hop) error { return errAway }
 		g.start(w.config, noNotice)
 		env := w.send(g, 1, "b@x")
@@ -357,7 +360,8 @@ func TestForetoldEndsAfterTheStart(t *testing.T) {
 		g.stop()
 		w.jump(72 * time.Hour)
 		next := newRig()
-		next.store, next.agent.dial = g.store, g.agent.dial
+		next.store = g.store
+		next.agent.dial = g.agent.dial
 		next.dir.set(errAway)
 		next.start(w.config)
 		begin := w.now()
@@ -375,7 +379,8 @@ func TestForetoldEndsAfterTheStart(t *testing.T) {
 // one leaves.
 func TestOutlookOfTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, free := newRig(), make(chan struct{})
+		g := newRig()
+		free := make(chan struct{})
 		g.agent.answer = func(h mail.Hop, _ *mail.Transaction, _ mail.Target) mail.Outcome {
 			if h.Domain == "busy" {
 				<-free

@@ -70,7 +70,9 @@ func fill(b *testing.B, dir string) {
 		for n := i; n < min(i+batch, *fullMessages); n++ {
 			env := envelope(n, fmt.Sprintf("recipient%d@d%d.example", n, n%*fullQueues))
 			env.From = mail.Address{Local: fmt.Sprintf("sender%d", n), Domain: fmt.Sprintf("s%d.example", n%97)}
-			env.MessageID, env.ClientHost, env.ClientName = fmt.Sprintf("%d@s%d.example", n, n%97), "192.0.2.1", "client.example"
+			env.MessageID = fmt.Sprintf("%d@s%d.example", n, n%97)
+			env.ClientHost = "192.0.2.1"
+			env.ClientName = "client.example"
 			body := sp.NewBody()
 			body.Write(make([]byte, 1000))
 			list = append(list, spool.Incoming{ID: spool.ID(env.ID), Body: body, Envelope: codec.EncodeEnvelope(env), Recipients: 1})

@@ -39,7 +39,8 @@ func TestOldMailIsTriedWhenItResumes(t *testing.T) {
 		for host, away := range map[string]bool{"there": false, "away": true} {
 			t.Run(name+", the host is "+host, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					g, start := newRig(), time.Now()
+					g := newRig()
+					start := time.Now()
 					s := &brittle{fakeStore: g.store, bad: map[spool.ID]string{}}
 					g.agent.answer = openingFirst
 					g.agent.dial = func(hop mail.Hop) error {

@@ -36,7 +36,8 @@ func (se *settler) handOver(s *settled, d *delivery, p part, hop mail.Hop, now t
 	}
 	due := s.next.Due
 	if !se.c.hop(key).RefusedFrom.IsZero() { // the wait was meant for the smart host
-		t.Failed, due = 0, now.UnixMilli()
+		t.Failed = 0
+		due = now.UnixMilli()
 	}
 	if key.Name() == p.queue {
 		s.requeue(t, due)
@@ -46,6 +47,8 @@ func (se *settler) handOver(s *settled, d *delivery, p part, hop mail.Hop, now t
 	if moved == nil {
 		return nil
 	}
-	s.to, s.next, s.commit.Requeue = moved.to, moved.next, moved.commit.Requeue
+	s.to = moved.to
+	s.next = moved.next
+	s.commit.Requeue = moved.commit.Requeue
 	return s
 }

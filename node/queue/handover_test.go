@@ -35,7 +35,8 @@ func refusedHere(cause string) (*rig, *twoBridgeheads) {
 		return mail.FromReply(mail.Reply{Code: 550}, h.Name)
 	}
 	g.start(noNotice, func(c *Config) {
-		c.Router, c.Retry.Subsequent = r, time.Hour
+		c.Router = r
+		c.Retry.Subsequent = time.Hour
 		c.Refusal = func(mail.Reply) (schedule.Refusal, bool) { return schedule.Refusal{Cause: cause, Text: cause}, true }
 		c.Refused = func(_ mail.GUID, visited []mail.GUID, anew bool) ([]mail.GUID, bool) {
 			if anew {
@@ -88,7 +89,8 @@ func TestMailThatIsRefusedEverywhereMovesOnceADay(t *testing.T) {
 				g, _ := refusedHere(c.cause)
 				defer g.stop()
 				env := envelope(1, "b@x")
-				env.Visited, env.Hops = []mail.GUID{bridgehead(1)}, c.hops
+				env.Visited = []mail.GUID{bridgehead(1)}
+				env.Hops = c.hops
 				g.store.accept(env)
 				g.Enqueue(env.ID, env)
 				pass(23 * time.Hour)

@@ -49,7 +49,8 @@ func (r *Runner) Inherit(env *mail.Envelope, content io.Reader, progress []byte,
 			all = &schedule.Note{Reason: "it is not known whether it stood still before the takeover: " + err.Error()}
 		}
 	}
-	now, d := r.c.now(), &details{c: r.c, content: content}
+	now := r.c.now()
+	d := &details{c: r.c, content: content}
 	p.Parts = regroup(p.Parts, func(s mail.Standing, t *mail.Target, index int) mail.Standing {
 		if len(progress) == 0 {
 			s = orders.unrouted(s, env.ID)
@@ -74,7 +75,8 @@ func (r *Runner) Inherit(env *mail.Envelope, content io.Reader, progress []byte,
 func progressOf(env *mail.Envelope, b []byte) (*mail.Progress, error) {
 	late := !env.DeliverBy.IsZero() && !env.DeliverBy.Deadline.After(env.Received) // see enqueue
 	none := &mail.Progress{Parts: []mail.Part{{Standing: mail.Standing{NotifiedLate: late}}}}
-	p, err := env.Inherited, error(nil)
+	p := env.Inherited
+	err := error(nil)
 	if len(b) > 0 {
 		if p, err = codec.DecodeProgress(b); err == nil && !p.Planned {
 			err = fmt.Errorf("progress: %w: it has no plan", codec.ErrCorrupt)
@@ -131,7 +133,8 @@ func regroup(list []mail.Part, f func(s mail.Standing, t *mail.Target, index int
 			}
 			s := f(part.Standing, &t, index)
 			if _, ok := at[s]; !ok {
-				at[s], out = len(out), append(out, mail.Part{Standing: s})
+				at[s] = len(out)
+				out = append(out, mail.Part{Standing: s})
 			}
 			out[at[s]].Targets = append(out[at[s]].Targets, t)
 		}
@@ -145,20 +148,24 @@ func (o Owner) keyOf(c *Config, env *mail.Envelope, sender mail.Sender, t mail.T
 		t.Destination = mail.Destination{Place: mail.PlaceLocal}
 	}
 	k := schedule.KeyOf(t.Destination, c.classOf(env, sender), env.Visited)
-	k.Held, k.Via = env.HoldUntil.After(c.Now()), s.Via
+	k.Held = env.HoldUntil.After(c.Now())
+	k.Via = s.Via
 	return k
 }
 
 // narrow makes the inherited targets the recipients of an envelope, as [Waiting] does.
 func narrow(env *mail.Envelope) {
 	var to []mail.Recipient
-	env.Resolved, env.Quarantine, env.Connector = true, "", mail.GUID{}
+	env.Resolved = true
+	env.Quarantine = ""
+	env.Connector = mail.GUID{}
 	for _, part := range env.Inherited.Parts {
 		if part.Note.By == byQuarantine {
 			env.Quarantine = part.Note.Reason
 		}
 		for i, t := range part.Targets {
-			part.Targets[i].Recipient, to = len(to), append(to, recipientOf(env, t))
+			part.Targets[i].Recipient = len(to)
+			to = append(to, recipientOf(env, t))
 			env.Resolved = env.Resolved && !t.Destination.Inside() && t.Foreign == ""
 		}
 	}

@@ -71,7 +71,8 @@ func frozen(s mail.Standing, n *schedule.Note, since int64) mail.Standing {
 	if s.Hold != "" {
 		since = s.Note.At
 	}
-	s.Hold, s.Note = schedule.HoldByHand, mail.Note{By: n.By, Reason: n.Reason, At: since}
+	s.Hold = schedule.HoldByHand
+	s.Note = mail.Note{By: n.By, Reason: n.Reason, At: since}
 	return s
 }
 
@@ -134,7 +135,8 @@ func (o *ownerOrders) queue(c *Config, from Owner, k schedule.Key) *schedule.Not
 		if len(o.Patterns) == 0 {
 			continue
 		}
-		hop, name := from.hop(c, k), c.Describe(k.Destination)
+		hop := from.hop(c, k)
+		name := c.Describe(k.Destination)
 		for _, p := range o.Patterns {
 			if p.Pattern.Match(k.Destination, name, hop) {
 				return &p.Note
@@ -154,7 +156,8 @@ func (o Owner) ruled(d *details, env *mail.Envelope, sender mail.Sender, t mail.
 	if len(o.Rules) == 0 {
 		return s
 	}
-	now, key := d.c.now(), o.keyOf(d.c, env, sender, t, s)
+	now := d.c.now()
+	key := o.keyOf(d.c, env, sender, t, s)
 	rule, _ := mailrule.Choose(o.Rules, mailrule.Question{Envelope: env, Recipient: t.Address, Now: time.UnixMilli(now)}, func(r *Rule) filter.Verdict {
 		switch {
 		case r.Refuses && r.Action.Verb == VerbDelete:
@@ -173,7 +176,8 @@ func (o Owner) ruled(d *details, env *mail.Envelope, sender mail.Sender, t mail.
 	case d.err != nil:
 		s = frozen(s, &schedule.Note{Reason: "it is not known whether rule " + rule.Name + " matches it: " + d.err.Error()}, now)
 	case a.Verb == VerbFreeze:
-		s.Hold, s.Note = schedule.InheritedHold(rule.Name), mail.Note{By: a.Note.By, Reason: a.Note.Reason, At: now}
+		s.Hold = schedule.InheritedHold(rule.Name)
+		s.Note = mail.Note{By: a.Note.By, Reason: a.Note.Reason, At: now}
 	case a.Verb == VerbRedirect:
 		s.Via, s.Connector = a.To.Host, a.To.Connector
 	default:

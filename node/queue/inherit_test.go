@@ -123,9 +123,11 @@ func TestWhatStoodStillArrivesFrozen(t *testing.T) {
 		defer owner.stop()
 		env := owner.send(1, "a@x", "b@y")
 		pass(time.Second)
-		id, note := env.ID.String(), NoteOf("ada", "why", time.Now())
+		id := env.ID.String()
+		note := NoteOf("ada", "why", time.Now())
 		told := owner.progress(env.ID)
-		both, y := []string{"x a@x", "y b@y"}, []string{"y b@y"}
+		both := []string{"x a@x", "y b@y"}
+		y := []string{"y b@y"}
 		for name, c := range map[string]struct {
 			orders        any
 			rules         []Rule
@@ -143,7 +145,8 @@ func TestWhatStoodStillArrivesFrozen(t *testing.T) {
 		} {
 			for i, progress := range [][]byte{nil, told} {
 				g := newRig().start()
-				taken, want := g.adopt(env, progress, must(json.Marshal(c.orders)), c.rules...), [][]string{c.without, c.with}[i]
+				taken := g.adopt(env, progress, must(json.Marshal(c.orders)), c.rules...)
+				want := [][]string{c.without, c.with}[i]
 				pass(time.Minute)
 				equal(t, name, g.agent.got(), want)
 				if len(want) < 2 && name != "unreadable" && !bytes.Contains(g.progress(taken.ID), []byte("ada")) {
@@ -182,7 +185,8 @@ func TestRestoreOrders(t *testing.T) {
 		g.send(1, "a@x", "b@y", "c@z")
 		pass(time.Second)
 		g.stop()
-		note, pattern := NoteOf("ada", "", time.Now()), schedule.QueuePattern{NextHop: "y"}
+		note := NoteOf("ada", "", time.Now())
+		pattern := schedule.QueuePattern{NextHop: "y"}
 		record := must(json.Marshal(controlData{
 			Frozen: map[string]schedule.Note{queueTo("x"): note}, Stages: map[string]schedule.Note{schedule.IDRouting: note},
 			Patterns: []schedule.FreezePattern{{Pattern: pattern, Note: note}}, Outbound: &note,

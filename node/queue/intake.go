@@ -161,9 +161,11 @@ func (in *intake) take(now int64) (it item, ok bool, wait int64) {
 		return it, true, 0
 	}
 	for in.head < len(in.ready) {
-		it, in.ready[in.head] = in.ready[in.head], item{}
+		it = in.ready[in.head]
+		in.ready[in.head] = item{}
 		if in.head++; in.head == len(in.ready) {
-			in.ready, in.head = in.ready[:0], 0
+			in.ready = in.ready[:0]
+			in.head = 0
 		}
 		if in.current(it) {
 			in.working[it.id] = struct{}{}
@@ -218,7 +220,8 @@ func (in *intake) resolved(now int64) {
 	if in.failing == 0 {
 		return
 	}
-	in.failing, in.reason = 0, ""
+	in.failing = 0
+	in.reason = ""
 	for i := range in.later {
 		if !in.later[i].poison {
 			in.later[i].at = now

@@ -21,7 +21,8 @@ func TestIntake(t *testing.T) {
 		in := newIntake(5)
 		spool := map[mail.ID]bool{} // submitted, by the truth
 		working := map[mail.ID]item{}
-		now, n := int64(1), byte(0)
+		now := int64(1)
+		n := byte(0)
 		reread := func() {
 			in.spilled = false
 			for id := range spool {
@@ -160,7 +161,8 @@ func TestAnnouncedTwice(t *testing.T) {
 // so still.
 func TestIntakeWaitsNoLongerForAJump(t *testing.T) {
 	const day = int64(24 * time.Hour / time.Millisecond)
-	in, now := newIntake(10), int64(1_000_000)
+	in := newIntake(10)
+	now := int64(1_000_000)
 	var work []item
 	for n := range byte(4) {
 		in.add(mail.ID{n + 1}, nil)

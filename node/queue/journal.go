@@ -60,7 +60,8 @@ func (pl *planner) journal(r *Rule, env *mail.Envelope, p *Plan) (_ spool.Incomi
 // journaled passes a journal report to the intake. The report has an ID of its own, which is recorded in the original message's tracking.
 func (pl *planner) journaled(r *Rule, env *mail.Envelope, report spool.Incoming) {
 	e := eventOf(env, mail.EventRedirect, "JOURNAL", pl.c.Now())
-	e.Recipients, e.Detail = []string{r.Address.String()}, "journal report by rule "+r.Name+": "+mail.ID(report.ID).String()
+	e.Recipients = []string{r.Address.String()}
+	e.Detail = "journal report by rule " + r.Name + ": " + mail.ID(report.ID).String()
 	pl.c.Events(e)
 	pl.committer.admit(report, env.ID, r)
 }

@@ -25,7 +25,9 @@ func slowToOpen(g *rig) *rig {
 // arriveLate queues a message that another node has kept for longer than its lifetime here.
 func (g *rig) arriveLate(n int, rcpts ...string) {
 	env := envelope(n, rcpts...)
-	env.Created, env.FromNode, env.Notified = env.Created.Add(-72*time.Hour), mail.GUID{9}, true
+	env.Created = env.Created.Add(-72 * time.Hour)
+	env.FromNode = mail.GUID{9}
+	env.Notified = true
 	g.store.accept(env)
 	g.Enqueue(env.ID, env)
 }
@@ -67,7 +69,8 @@ func TestHeldMailIsTriedOnItsNewRoute(t *testing.T) {
 }
 
 func TestMailThatArrivesLateIsTried(t *testing.T) {
-	sent, returned := []string{"out b@x"}, []string{"failure to a@here: b@x 4.4.7"}
+	sent := []string{"out b@x"}
+	returned := []string{"failure to a@here: b@x 4.4.7"}
 	for name, c := range map[string]struct {
 		prepare            func(*rig)
 		delivered, reports []string
@@ -120,10 +123,15 @@ func TestMailDoesNotExpireWhileItWaitsItsTurn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, hop := slowToOpen(newRig()), smartHost("out", 1)
+				g := slowToOpen(newRig())
+				hop := smartHost("out", 1)
 				g.router.set("SMTP:x", hop)
-				c.limits.Key, c.limits.Connectors = "out", []mail.GUID{hop.Connector}
-				defer g.start(func(cf *Config) { cf.Accounts, cf.Limits.Window = []schedule.Account{c.limits}, 40 }).stop()
+				c.limits.Key = "out"
+				c.limits.Connectors = []mail.GUID{hop.Connector}
+				defer g.start(func(cf *Config) {
+					cf.Accounts = []schedule.Account{c.limits}
+					cf.Limits.Window = 40
+				}).stop()
 				pass(time.Hour)
 				for n := range 100 {
 					g.arriveLate(n+1, "b@x")
@@ -140,14 +148,18 @@ func TestMailDoesNotExpireWhileItWaitsItsTurn(t *testing.T) {
 // On a slow link, deferred mail is due again long before its next turn. That must not keep it for ever.
 func TestABacklogOfDeferredMailExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, hop := slowToOpen(newRig()), smartHost("out", 1)
+		g := slowToOpen(newRig())
+		hop := smartHost("out", 1)
 		g.router.set("SMTP:x", hop)
 		g.agent.answer = func(mail.Hop, *mail.Transaction, mail.Target) mail.Outcome {
 			return mail.FromReply(mail.Reply{Code: 452, Status: mail.Status{Class: 4, Subject: 2, Detail: 2}}, "out")
 		}
 		defer g.start(noNotice, func(c *Config) {
 			c.Accounts = []schedule.Account{{Key: "out", Connectors: []mail.GUID{hop.Connector}, MessagesPerMinute: 1}}
-			c.Retry.First, c.Retry.Second, c.Retry.Third, c.Retry.Subsequent = time.Minute, time.Minute, time.Minute, time.Minute
+			c.Retry.First = time.Minute
+			c.Retry.Second = time.Minute
+			c.Retry.Third = time.Minute
+			c.Retry.Subsequent = time.Minute
 		}).stop()
 		const backlog = 30
 		for n := range backlog {
@@ -226,7 +238,10 @@ func TestReportsKnowTheExit(t *testing.T) {
 			g.reporter.full = true
 			g.router.set("SMTP:x", c.hop)
 			r := exitReporter{g.reporter, make(chan string, 10)}
-			defer g.start(func(cf *Config) { cf.Reporter, cf.Rules = r, c.rules }).stop()
+			defer g.start(func(cf *Config) {
+				cf.Reporter = r
+				cf.Rules = c.rules
+			}).stop()
 			g.send(1, "b@x")
 			pass(time.Second)
 			if c.order != nil {

@@ -58,7 +58,10 @@ func TestWhenItLeaves(t *testing.T) {
 				hop := scheduled(open)
 				hop.Options.Glitch = -1
 				g.router.set("SMTP:x", hop)
-				g.start(noNotice, func(cf *Config) { cf.Retry.First, cf.Retry.Expiration = c.clock, 48*time.Hour })
+				g.start(noNotice, func(cf *Config) {
+					cf.Retry.First = c.clock
+					cf.Retry.Expiration = 48 * time.Hour
+				})
 				<-time.After(c.wait)
 				g.send(1, "b@x")
 				pass(time.Millisecond)
@@ -169,7 +172,8 @@ func TestTimesOfPriorities(t *testing.T) {
 				g.start(func(cf *Config) { cf.Retry = c })
 				synctest.Wait()
 				env := envelope(1, p.to)
-				env.From.Domain, env.Priority = "y", p.priority
+				env.From.Domain = "y"
+				env.Priority = p.priority
 				g.store.accept(env)
 				g.Enqueue(env.ID, env)
 				for _, step := range []struct {
@@ -201,7 +205,9 @@ func TestOneDelayNotice(t *testing.T) {
 		for range 3 {
 			first.stop()
 			again := newRig()
-			again.store, again.reporter, again.agent.dial = first.store, first.reporter, first.agent.dial
+			again.store = first.store
+			again.reporter = first.reporter
+			again.agent.dial = first.agent.dial
 			first = again
 			first.start()
 			pass(10 * time.Minute)

@@ -17,7 +17,8 @@ import (
 )
 
 func TestEndOf(t *testing.T) {
-	local, node := mail.Hop{Kind: mail.HopLocal}, mail.Hop{Kind: mail.HopNode}
+	local := mail.Hop{Kind: mail.HopLocal}
+	node := mail.Hop{Kind: mail.HopNode}
 	for _, c := range []struct {
 		name string
 		o    mail.Outcome

@@ -39,7 +39,8 @@ func (rd *reader) List() []schedule.Info {
 		q := &queues[i]
 		// The spool also counts the entries that are not in memory.
 		w := rd.c.Store.Weigh(q.Name)
-		q.Messages, q.Bytes = max(q.Messages, w.Entries), w.Bytes
+		q.Messages = max(q.Messages, w.Entries)
+		q.Bytes = w.Bytes
 		rd.ages.age(q, now)
 		seen[q.Kind] = true
 	}
@@ -78,7 +79,8 @@ func (rd *reader) intakeInfo(now time.Time) []schedule.Info {
 		dir.State = schedule.Active
 	}
 	if n.directory > 0 {
-		dir.State, dir.LastError = schedule.Retry, n.reason
+		dir.State = schedule.Retry
+		dir.LastError = n.reason
 		dir.NextAttempt = mail.TimeOf(n.lookup)
 		dir.WaitingFor = fmt.Sprintf("the directory, next lookup at %s: %s", schedule.TimeText(n.lookup), n.reason)
 	}
@@ -115,7 +117,9 @@ func (rd *reader) intakeInfo(now time.Time) []schedule.Info {
 			q.WaitingFor = cmp.Or(q.WaitingFor, "`message thaw`: all or some were frozen one by one")
 		}
 		if note, ok := frozen[s.id()]; ok {
-			q.State, q.Whole, q.Frozen = schedule.Frozen, true, note
+			q.State = schedule.Frozen
+			q.Whole = true
+			q.Frozen = note
 			q.WaitingFor = "`queue thaw " + s.id() + "`: " + note.Text() + "; messages do not expire meanwhile"
 		}
 	}
@@ -126,7 +130,9 @@ func (rd *reader) intakeInfo(now time.Time) []schedule.Info {
 func (rd *reader) explainKind(q *schedule.Info) {
 	for _, st := range rd.controlRecord.current().Patterns {
 		if (st.Pattern == schedule.QueuePattern{Kind: q.ID}) {
-			q.State, q.Frozen, q.Pattern = schedule.Frozen, st.Note, st.Pattern.String()
+			q.State = schedule.Frozen
+			q.Frozen = st.Note
+			q.Pattern = st.Pattern.String()
 			q.WaitingFor = "`queue thaw " + q.ID + "`: " + st.Note.Text()
 		}
 	}
@@ -366,9 +372,11 @@ func (rd *reader) ShapeOfSenders(ctx context.Context) (map[string]*Ages, error) 
 	now := rd.c.Now()
 	out := map[string]*Ages{}
 	err := rd.c.Store.Walk(spool.ID{}, func(id spool.ID, st *spool.Stored) (bool, error) {
-		domain, created := "", mail.ID(id).Time()
+		domain := ""
+		created := mail.ID(id).Time()
 		if env, err := codec.DecodeEnvelope(st.Envelope); err == nil {
-			domain, created = strings.ToLower(env.From.Domain), env.Created
+			domain = strings.ToLower(env.From.Domain)
+			created = env.Created
 		}
 		agesOfSender(out, domain).add(now.Sub(created))
 		return true, ctx.Err()

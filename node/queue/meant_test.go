@@ -71,7 +71,8 @@ func TestMeantByTheNewIntervals(t *testing.T) {
 		g.act(t, sel, byHand)
 		before := due
 		c := testPolicy
-		c.DelayNotice, c.First = 0, time.Hour
+		c.DelayNotice = 0
+		c.First = time.Hour
 		g.SetSenders(alone(schedule.Limits{}, c))
 		synctest.Wait()
 		g.act(t, sel, byHand)

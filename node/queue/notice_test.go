@@ -29,7 +29,10 @@ func TestPostmasterHearsOfTheQuarantineOnce(t *testing.T) {
 		return env.ID
 	}
 	content, nothing := hurt(1, "body", nil), hurt(2, "records", nil)
-	report := hurt(3, "body", func(e *mail.Envelope) { e.From, e.System = mail.Address{}, true })
+	report := hurt(3, "body", func(e *mail.Envelope) {
+		e.From = mail.Address{}
+		e.System = true
+	})
 	two := hurt(4, "body", func(e *mail.Envelope) { e.Recipients = append(e.Recipients, envelope(4, "c@y").Recipients...) }) // in two queues
 	want := []mail.ID{content, nothing, report, two}
 	slices.SortFunc(want, mail.ID.Compare)

@@ -24,7 +24,8 @@ func Waiting(st spool.Stored) (*mail.Envelope, []mail.Recipient, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	m.env.Resolved, m.env.Quarantine = true, ""
+	m.env.Resolved = true
+	m.env.Quarantine = ""
 	open := make([]bool, len(m.targets))
 	for _, e := range st.Entries {
 		t, err := schedule.DecodeTag(e.Tag, true)

@@ -97,7 +97,8 @@ func TestDeliverBy(t *testing.T) {
 				g.stop()
 				// The rest after a restart: what was told is not told again.
 				again := newRig()
-				again.store, again.agent.dial = g.store, g.agent.dial
+				again.store = g.store
+				again.agent.dial = g.agent.dial
 				again.start()
 				pass(5 * time.Hour)
 				equal(t, "at last", again.reporter.got(), c.want[1:])

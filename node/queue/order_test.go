@@ -418,7 +418,8 @@ func rule(name string, o Action, local string) Rule {
 	o.Match = func(it Item) bool { return it.Target.Address.Local == local }
 	r := ruleOf(name, o)
 	if !o.Address.IsZero() {
-		r.Effect, r.Address = mailrule.Redirect, o.Address
+		r.Effect = mailrule.Redirect
+		r.Address = o.Address
 	}
 	return r
 }

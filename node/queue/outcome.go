@@ -137,7 +137,8 @@ func (se *settler) giveBack(d *delivery, outcomes []mail.Outcome) bool {
 		for _, p := range d.parts {
 			// If the host never answered, the message is not to blame.
 			if !se.dispatcher.sched.Return(p.queue, p.ref.ID, outcomes[p.from].Status != mail.StatusNoAnswer, now) {
-				kept, all = append(kept, p), false
+				kept = append(kept, p)
+				all = false
 			}
 		}
 		d.parts = kept
@@ -147,7 +148,8 @@ func (se *settler) giveBack(d *delivery, outcomes []mail.Outcome) bool {
 
 // giveUp fails the deferred recipients of an expired message. Recipients that follow at once have not had their last attempt yet.
 func (se *settler) giveUp(d *delivery, outcomes []mail.Outcome, c schedule.RetryPolicy) {
-	begins, by := d.Envelope.Begins().UnixMilli(), d.Envelope.DeliverBy
+	begins := d.Envelope.Begins().UnixMilli()
+	by := d.Envelope.DeliverBy
 	end, now := se.dispatcher.ends(begins, c)
 	se.dispatcher.do(func(int64) {
 		for _, p := range d.parts {
@@ -170,7 +172,11 @@ func (se *settler) giveUp(d *delivery, outcomes []mail.Outcome, c schedule.Retry
 // all (RFC 2852 section 4.1.4).
 func missed(last mail.Outcome) mail.Outcome {
 	o := mail.Fail(mail.StatusDeliverBy, late(last.Text))
-	o.Reply, o.Remote, o.Connector, o.Exit, o.At = last.Reply, last.Remote, last.Connector, last.Exit, last.At
+	o.Reply = last.Reply
+	o.Remote = last.Remote
+	o.Connector = last.Connector
+	o.Exit = last.Exit
+	o.At = last.At
 	return o
 }
 
@@ -192,7 +198,11 @@ func expired(c schedule.RetryPolicy, last mail.Outcome) mail.Outcome {
 	if last.Text != "" {
 		o.Text += "; last: " + last.Text
 	}
-	o.Reply, o.Remote, o.Connector, o.Exit, o.At = last.Reply, last.Remote, last.Connector, last.Exit, last.At
+	o.Reply = last.Reply
+	o.Remote = last.Remote
+	o.Connector = last.Connector
+	o.Exit = last.Exit
+	o.At = last.At
 	o.Command = last.Command
 	return o
 }
@@ -312,7 +322,8 @@ func (se *settler) settlement(d *delivery, p part, outcomes []mail.Outcome, hop 
 		})
 	}
 	if from, goesOn := p.goesOnAt(outcomes); goesOn { // the entry keeps its place
-		left.Attempts, left.Targets = p.ref.Attempts, append(left.Targets, p.later...)
+		left.Attempts = p.ref.Attempts
+		left.Targets = append(left.Targets, p.later...)
 		s.requeue(left, p.ref.Due)
 		s.next.From = int32(from)
 	} else if len(left.Targets) > 0 {
@@ -347,7 +358,8 @@ func (se *settler) overdue(e schedule.Effect) {
 	}
 	now := se.c.Now()
 	d := &delivery{parts: []part{{queue: e.Queue, ref: e.Ref, to: len(plan), plan: plan}}}
-	d.Envelope, d.Content = aged(m.env, e.Ref), &content{store: se.c.Store, id: spool.ID(e.Ref.ID), size: m.env.Size}
+	d.Envelope = aged(m.env, e.Ref)
+	d.Content = &content{store: se.c.Store, id: spool.ID(e.Ref.ID), size: m.env.Size}
 	aged := se.dispatcher.aged(e.Ref.Created)
 	outcomes := make([]mail.Outcome, 0, len(plan))
 	last := make(map[int][]byte, len(st.Outcomes))
@@ -382,7 +394,8 @@ func (se *settler) overdue(e schedule.Effect) {
 		if e.Ref.Late(aged) {
 			t.By = 0 // RFC 2852 section 4.1.4: one notice, and delivery goes on
 			for i, o := range outcomes {
-				outcomes[i].Status, outcomes[i].Text = mail.StatusExpired, late(o.Text)
+				outcomes[i].Status = mail.StatusExpired
+				outcomes[i].Text = late(o.Text)
 			}
 		}
 		clock := se.dispatcher.retryPolicy(e.Hop).Of(m.env.Priority, schedule.IsLocal(e.Hop))
@@ -415,14 +428,17 @@ func (se *settler) overdue(e schedule.Effect) {
 func lastOutcome(record []byte, e schedule.Effect) mail.Outcome {
 	why := e.Delay.Text
 	o := mail.Defer(e.Delay.Status, why)
-	o.At, o.Connector, o.Exit = mail.TimeOf(e.Delay.Tried), e.Hop.ConnectorName, e.Hop.Exit
+	o.At = mail.TimeOf(e.Delay.Tried)
+	o.Connector = e.Hop.ConnectorName
+	o.Exit = e.Hop.Exit
 	if record == nil {
 		return o
 	}
 	if a, err := codec.DecodeAttempt(record); err == nil {
 		o.Remote, o.At = a.Remote, a.Last
 		if e.Delay.Note == nil {
-			o.Status, o.Text = a.Status, cmp.Or(a.Text, why)
+			o.Status = a.Status
+			o.Text = cmp.Or(a.Text, why)
 		}
 		// RFC 3461 section 6.3 (i): a remote host's reply is reported as that host's.
 		if r, ok := mail.ParseReply(a.Text); ok && a.Remote != "" {
@@ -504,7 +520,8 @@ func (se *settler) move(from string, ref schedule.Ref, key schedule.Key, t sched
 		if s.to != "" && ref.Multi {
 			if there, err := se.stands(ref.ID, name); there || err != nil {
 				se.dispatcher.do(func(now int64) { se.dispatcher.sched.Abandon(name, ref.ID, now) })
-				s.to, ok = "", err == nil
+				s.to = ""
+				ok = err == nil
 			}
 		}
 	}
@@ -525,7 +542,8 @@ func (se *settler) stands(id mail.ID, queue string) (bool, error) {
 
 // ruleEnded releases a message whose rule has ended or was removed. Another rule may then apply to it.
 func (se *settler) ruleEnded(e schedule.Effect, key schedule.Key, t schedule.Tag) {
-	now, ended := se.c.now(), schedule.RuleOf(key.Hold)
+	now := se.c.now()
+	ended := schedule.RuleOf(key.Hold)
 	key.Hold = ""
 	s := se.move(e.Queue, e.Ref, key, withoutHold(t, now), e.Ref.Due)
 	if s == nil {

@@ -102,7 +102,8 @@ func TestRecipientsFollowInTheLastAttemptToo(t *testing.T) {
 
 func TestFurtherTransactionsKeepToAProvidersLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, w := newRig(), &fakeWebhooks{}
+		g := newRig()
+		w := &fakeWebhooks{}
 		hop := mail.Hop{Kind: mail.HopSmartHost, Name: "out", Connector: mail.GUID{7}}
 		g.router.set("SMTP:x", hop)
 		g.router.set("SMTP:y", hop)

@@ -107,7 +107,8 @@ func (a *actionRun) keepPending() error {
 	if a.sel.ByRule || a.dry {
 		return nil // each start applies the rules again
 	}
-	cr, o := a.controlRecord, &a.action
+	cr := a.controlRecord
+	o := &a.action
 	cr.mu.Lock()
 	defer cr.mu.Unlock()
 	a.mu.Lock()

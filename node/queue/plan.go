@@ -132,7 +132,8 @@ func (pl *planner) group(env *mail.Envelope, p *Plan, d *details) ([]group, []ma
 	targets := make([]mail.Target, 0, len(p.Targets))
 	// All targets share the class and the visited groups, so the destination determines the key.
 	keys := map[mail.Destination]schedule.Key{}
-	seen, named := map[way]int{}, map[string]int{}
+	seen := map[way]int{}
+	named := map[string]int{}
 	parts := partsOf(env.Inherited)
 	for _, t := range p.Targets {
 		if t.Destination.Place == mail.PlaceForeign && t.Destination.Connector.IsZero() {
@@ -198,7 +199,8 @@ func (pl *planner) sentOn(s *redirection, env *mail.Envelope, t mail.Target, key
 	}
 	pl.log.Warn("redirect_refused", zap.Stringer("id", env.ID), zap.String("to", s.To.Name), zap.String("who", s.Note.By), zap.Error(err))
 	e := eventOf(env, mail.EventRedirect, "ADMIN", pl.c.Now())
-	e.Recipients, e.Detail = []string{addressOf(t)}, "not to "+s.To.Name+": "+err.Error()
+	e.Recipients = []string{addressOf(t)}
+	e.Detail = "not to " + s.To.Name + ": " + err.Error()
 	pl.c.Events(e)
 	return key, rule
 }
@@ -256,7 +258,8 @@ func (pl *planner) enqueue(it item, p Plan, targets []mail.Target, groups []grou
 		}
 		// RFC 2852 section 4.1.4 allows one notice. If the deadline passed before the message arrived, the previous server has sent it.
 		if by := it.env.DeliverBy; !by.IsZero() && (by.Return || by.Deadline.After(it.env.Received)) {
-			t.By, t.ByReturn = by.Deadline.UnixMilli(), by.Return
+			t.By = by.Deadline.UnixMilli()
+			t.ByReturn = by.Return
 		}
 		if len(groups) == 1 {
 			t.Targets = nil
@@ -319,7 +322,8 @@ func (pl *planner) reserve(it item, groups []group) (hops []mail.Hop, reserved [
 			}
 			reserved = append(reserved, pl.dispatcher.sched.Reserve(g.name, it.id))
 			hop, serving := pl.dispatcher.sched.Hop(g.name, now)
-			hops, hot = append(hops, hop), hot || serving
+			hops = append(hops, hop)
+			hot = hot || serving
 		}
 	})
 	return hops, reserved, hot
@@ -329,7 +333,10 @@ func (pl *planner) announceRoutes(env *mail.Envelope, targets []mail.Target, gro
 	now := pl.c.Now()
 	for i, g := range groups {
 		e := eventOf(env, mail.EventRoute, "ROUTING", now)
-		e.Peer, e.Connector, e.Detail, e.Table = hops[i].Name, hops[i].ConnectorName, hops[i].Reason, hops[i].TableVersion
+		e.Peer = hops[i].Name
+		e.Connector = hops[i].ConnectorName
+		e.Detail = hops[i].Reason
+		e.Table = hops[i].TableVersion
 		if wait := returnDelay(env, g.key); wait > 0 {
 			e.Detail = join(e.Detail, fmt.Sprintf("waits %s, for it has been here %d times before", wait, env.Returns))
 		}
@@ -355,7 +362,8 @@ func (pl *planner) announce(env *mail.Envelope, p Plan) {
 	for _, f := range p.Failed {
 		e := eventOf(env, mail.EventFail, "CATEGORIZER", f.Outcome.At)
 		e.Recipients = []string{addressOf(f.Target)}
-		e.Status, e.Detail = f.Outcome.Status.String(), f.Outcome.Text
+		e.Status = f.Outcome.Status.String()
+		e.Detail = f.Outcome.Text
 		pl.c.Events(e)
 	}
 	for _, d := range p.diverted {

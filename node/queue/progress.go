@@ -42,7 +42,8 @@ func Progress(st spool.Stored) ([]byte, error) {
 			}
 			part.Targets = append(part.Targets, t)
 		}
-		p.Sender, p.Parts = cmp.Or(p.Sender, key.Class.Sender), append(p.Parts, part)
+		p.Sender = cmp.Or(p.Sender, key.Class.Sender)
+		p.Parts = append(p.Parts, part)
 	}
 	slices.SortFunc(p.Parts, func(a, b mail.Part) int { return a.Indexes[0] - b.Indexes[0] })
 	return codec.EncodeProgress(p), nil
@@ -115,8 +116,11 @@ func inheritTag(t schedule.Tag, env *mail.Envelope, part *mail.Part) schedule.Ta
 		return t
 	}
 	t.Created += part.Paused
-	t.Notified, t.Exempt = t.Notified || part.Notified, part.Exempt
-	t.Unfiltered, t.Released, t.Excused = part.Unfiltered, part.Released, part.Excused
+	t.Notified = t.Notified || part.Notified
+	t.Exempt = part.Exempt
+	t.Unfiltered = part.Unfiltered
+	t.Released = part.Released
+	t.Excused = part.Excused
 	if by := env.DeliverBy; !by.IsZero() && !by.Return {
 		t.By = by.Deadline.UnixMilli()
 		if part.NotifiedLate {

@@ -42,7 +42,8 @@ type office struct {
 }
 
 func newOffice(t *testing.T, p *standin.Provider, limits schedule.Account, bridgeheads int) *office {
-	network, authority := &standin.Network{Delay: 40 * time.Millisecond}, standin.NewAuthority(t)
+	network := &standin.Network{Delay: 40 * time.Millisecond}
+	authority := standin.NewAuthority(t)
 	p.Passwords = map[string]string{mailbox: "secret"}
 	p.Serve(t, network.Listen(":587"), authority)
 	password := filepath.Join(t.TempDir(), "password")
@@ -77,7 +78,11 @@ func bridgehead(i int) mail.GUID { return mail.GUID{byte(i + 1)} }
 
 func (o *office) start(i int, g *rig, m schedule.Memory) {
 	account := o.limits
-	account.Key, account.Name, account.Connectors, account.Senior, account.Silence = mailbox, "account "+mailbox, []mail.GUID{o.hop.Connector}, i, time.Minute
+	account.Key = mailbox
+	account.Name = "account " + mailbox
+	account.Connectors = []mail.GUID{o.hop.Connector}
+	account.Senior = i
+	account.Silence = time.Minute
 	account.Self = bridgehead(i)
 	for peer := range o.heads {
 		if peer != i {
@@ -89,7 +94,9 @@ func (o *office) start(i int, g *rig, m schedule.Memory) {
 	}
 	g.reporter.full = true // reports are noted, but not sent
 	g.start(func(c *Config) {
-		c.Agent, c.Retry, c.Accounts = o, schedule.DefaultRetryPolicy(), []schedule.Account{account}
+		c.Agent = o
+		c.Retry = schedule.DefaultRetryPolicy()
+		c.Accounts = []schedule.Account{account}
 		if account.RecipientsPerMessage == 0 { // every preset and all limits set it
 			c.Accounts = nil
 		}

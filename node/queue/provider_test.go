@@ -88,7 +88,8 @@ func TestADayOfASmallSitePassesMicrosoft(t *testing.T) {
 				slices.SortFunc(day, func(a, b arrival) int { return int(a.at - b.at) })
 
 				o := newOffice(t, standin.Microsoft365Submission(), microsoftLimits, bridgeheads)
-				began, total := time.Now(), 0
+				began := time.Now()
+				total := 0
 				for i, a := range day {
 					time.Sleep(time.Until(began.Add(a.at)))
 					o.send(i%4/3%bridgeheads, mailbox, recipients(fmt.Sprint("m", i), a.recipients)...)
@@ -106,8 +107,10 @@ func TestADayOfASmallSitePassesMicrosoft(t *testing.T) {
 // still counts after it has stopped and the other has restarted.
 func TestBridgeheadsShareTheDailyLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, limits := standin.Microsoft365Submission(), microsoftLimits
-		p.Recipients.Max, limits.RecipientsPerDay = 1000, 1000
+		p := standin.Microsoft365Submission()
+		limits := microsoftLimits
+		p.Recipients.Max = 1000
+		limits.RecipientsPerDay = 1000
 		o := newOffice(t, p, limits, 2)
 		o.send(1, mailbox, recipients("first", 700)...)
 		pass(10 * time.Minute)
@@ -151,7 +154,8 @@ func TestTheLastBridgeheadGetsTheWholeRate(t *testing.T) {
 		}
 		pass(time.Minute + 3*time.Second)
 		o.wantWaiting("its turn with account scan@example.com (messages a minute: 30, of which this bridgehead has 15)")
-		both, second := inTwoMinutes(), o.heads[1]
+		both := inTwoMinutes()
+		second := o.heads[1]
 		o.stop(1)
 		pass(3 * time.Minute)
 		if one := inTwoMinutes(); both < 54 || one < 54 {
@@ -266,7 +270,8 @@ func TestTheSameReplyOfARecipientsHostBounces(t *testing.T) {
 // Recipients that are deferred again and again must not keep the later parts of a message back.
 func TestAMessageInPartsGoesOnPastDeferredRecipients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, busy := newRig(), time.Now().Add(30*time.Second)
+		g := newRig()
+		busy := time.Now().Add(30 * time.Second)
 		hop := mail.Hop{Kind: mail.HopSmartHost, Name: "relay", Connector: mail.GUID{1}, ConnectorName: "out"}
 		g.router.set("SMTP:x", hop)
 		g.agent.answer = func(_ mail.Hop, _ *mail.Transaction, to mail.Target) mail.Outcome {

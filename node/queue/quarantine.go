@@ -58,7 +58,10 @@ func (q *quarantine) isolate(id mail.ID, env *mail.Envelope, cause error, taken 
 		}
 	}
 	if env != nil {
-		d.Origin, d.MessageID, d.Sender, d.Size = env.Origin, env.MessageID, env.From.String(), env.Size
+		d.Origin = env.Origin
+		d.MessageID = env.MessageID
+		d.Sender = env.From.String()
+		d.Size = env.Size
 		for _, rcpt := range env.Recipients {
 			d.Recipients = append(d.Recipients, rcpt.Address.String())
 		}
@@ -158,11 +161,16 @@ func (q *quarantine) Quarantined() []Message {
 		if err == nil {
 			d, err = codec.DecodeDamage(note)
 		}
-		m.Origin, m.MessageID, m.Sender, m.Recipients, m.Size = d.Origin, d.MessageID, d.Sender, d.Recipients, d.Size
+		m.Origin = d.Origin
+		m.MessageID = d.MessageID
+		m.Sender = d.Sender
+		m.Recipients = d.Recipients
+		m.Size = d.Size
 		if d.Crashed {
 			m.Queue, m.Kind = schedule.IDPoison, schedule.KindPoison
 		}
-		m.State, m.LastError = schedule.Frozen.String(), d.Reason
+		m.State = schedule.Frozen.String()
+		m.LastError = d.Reason
 		if err != nil {
 			m.LastError = cmp.Or(m.LastError, err.Error())
 		}

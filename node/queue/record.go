@@ -169,7 +169,8 @@ func Matcher(f *filter.Filter, node string, destination func(schedule.Info) stri
 		if !f.Match(r) {
 			return false
 		}
-		r.to, r.failed = []string{it.Recipient()}, []string{it.LastErr}
+		r.to = []string{it.Recipient()}
+		r.failed = []string{it.LastErr}
 		return f.Match(r)
 	}
 }

@@ -48,7 +48,9 @@ func (f *connection) holdRefused(d *delivery, outcomes []mail.Outcome, now int64
 				held, ok = s.Rejected(f.id, d.serial, p.queue, p.ref, o, now)
 			}
 			if ok {
-				o.Result, o.Status, p.held = mail.Deferred, statusHeld, held
+				o.Result = mail.Deferred
+				o.Status = statusHeld
+				p.held = held
 			}
 		}
 	}

@@ -300,12 +300,14 @@ func TestMailForAMissingSmartHostIsHeld(t *testing.T) {
 	for cause, bounces := range map[string]int{"no-host": 0, schedule.CauseRefusesAll: 2} {
 		t.Run(cause, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, hop := newRig(), mail.Hop{Kind: mail.HopSmartHost, Name: "relay", Connector: mail.GUID{1}, ConnectorName: "out"}
+				g := newRig()
+				hop := mail.Hop{Kind: mail.HopSmartHost, Name: "relay", Connector: mail.GUID{1}, ConnectorName: "out"}
 				g.reporter.full = true
 				g.router.set("SMTP:x", hop)
 				missing := &missingHost{Agent: g.agent, until: time.Now().Add(72 * time.Hour)}
 				g.start(func(c *Config) {
-					c.Agent, c.Retry = missing, schedule.DefaultRetryPolicy()
+					c.Agent = missing
+					c.Retry = schedule.DefaultRetryPolicy()
 					if bounces == 0 { // a preset
 						c.Accounts = []schedule.Account{{Key: "k", Connectors: []mail.GUID{hop.Connector}}}
 					}

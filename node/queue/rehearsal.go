@@ -31,7 +31,8 @@ func (r *fixedBucket) Bucket(dest mail.Destination, class mail.Class, visited []
 // Rehearse plans with this router and these size limits in place of the runner's own. judge evaluates
 // the filters of the rules; if it is nil, no rule applies. The messages have no header: see [Item.Record].
 func (r *Runner) Rehearse(router Router, sizeLimits []int64, judge func(*mailrule.Rule, Item) filter.Verdict) *Rehearsal {
-	c, h := *r.c, &Rehearsal{router: &fixedBucket{Router: router}}
+	c := *r.c
+	h := &Rehearsal{router: &fixedBucket{Router: router}}
 	c.Router, c.SizeLimits = h.router, func() []int64 { return sizeLimits }
 	rules := &ruleSet{c: &c}
 	if judge != nil {
@@ -60,7 +61,8 @@ type Placement struct {
 
 // Place finds the queue for one target of a message that is in this bucket.
 func (h *Rehearsal) Place(env *mail.Envelope, sender mail.Sender, t mail.Target, bucket uint8) (at Placement) {
-	h.router.bucket, h.planner.ruleSet.met = bucket, &at.Met
+	h.router.bucket = bucket
+	h.planner.ruleSet.met = &at.Met
 	p := Plan{Targets: []mail.Target{t}, Sender: sender}
 	switch groups, _ := h.planner.group(env, &p, &details{c: h.planner.c}); {
 	case len(p.diverted) > 0:

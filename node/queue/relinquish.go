@@ -166,8 +166,13 @@ func (r *Runner) cededEvent(id mail.ID, st spool.Stored, to string) mail.Event {
 		}
 	} else if note, err := r.c.Store.AsideNote(spool.ID(id)); err == nil {
 		d, _ := codec.DecodeDamage(note)
-		e.Origin, e.MessageID, e.Sender, e.Recipients, e.Size = d.Origin, d.MessageID, d.Sender, d.Recipients, d.Size
+		e.Origin = d.Origin
+		e.MessageID = d.MessageID
+		e.Sender = d.Sender
+		e.Recipients = d.Recipients
+		e.Size = d.Size
 	}
-	e.Peer, e.Detail = to, "taken over by "+to
+	e.Peer = to
+	e.Detail = "taken over by " + to
 	return e
 }

@@ -90,7 +90,8 @@ func TestCedeWaitsForTheAttempt(t *testing.T) {
 // A node that starts opens no connection until it has asked its keepers.
 func TestCedeWhileConnectionsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, asked := newRig(), make(chan struct{})
+		g := newRig()
+		asked := make(chan struct{})
 		g.router.set("SMTP:x", mail.Hop{Kind: mail.HopNode, Name: "x", Server: mail.GUID{1}})
 		g.agent.dial = func(mail.Hop) error { <-asked; return nil }
 		defer g.start().stop()

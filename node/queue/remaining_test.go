@@ -19,7 +19,9 @@ func TestRemainingHasOnlyTheRecipientsThatWait(t *testing.T) {
 			return delivered
 		}
 		defer g.start().stop()
-		partly, gone, suspect := g.send(1, "b@x", "full@x"), g.send(2, "b@x"), envelope(3, "b@x")
+		partly := g.send(1, "b@x", "full@x")
+		gone := g.send(2, "b@x")
+		suspect := envelope(3, "b@x")
 		suspect.Quarantine = "a virus"
 		g.store.accept(suspect)
 		g.Enqueue(suspect.ID, suspect)

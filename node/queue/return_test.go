@@ -15,7 +15,8 @@ import (
 // came is a message that another node hands over, when it has been here that often before.
 func (g *rig) came(n, returns int, rcpts ...string) *mail.Envelope {
 	env := envelope(n, rcpts...)
-	env.FromNode, env.Returns = mail.GUID{7}, returns
+	env.FromNode = mail.GUID{7}
+	env.Returns = returns
 	g.store.accept(env)
 	g.Enqueue(env.ID, env)
 	return env

@@ -35,13 +35,19 @@ func NewRule(r mailrule.Rule, match func(Item) bool) Rule {
 	a := Action{Note: schedule.Note{By: "rule " + r.Name, Reason: r.Reason}, Match: match}
 	switch r.Effect {
 	case mailrule.Hold:
-		a.Verb, a.Hold = VerbFreeze, schedule.RuleHold(r.Name)
+		a.Verb = VerbFreeze
+		a.Hold = schedule.RuleHold(r.Name)
 	case mailrule.Bounce:
-		a.Verb, a.Report, a.Status = VerbDelete, true, mail.StatusNoPermission
+		a.Verb = VerbDelete
+		a.Report = true
+		a.Status = mail.StatusNoPermission
 	case mailrule.Discard, mailrule.Redirect:
-		a.Verb, a.Diverts, a.Address = VerbDelete, true, r.Address
+		a.Verb = VerbDelete
+		a.Diverts = true
+		a.Address = r.Address
 	case mailrule.Reroute:
-		a.Verb, a.To = VerbRedirect, RouteOverride(r.Route)
+		a.Verb = VerbRedirect
+		a.To = RouteOverride(r.Route)
 	}
 	return Rule{Rule: r, Action: a}
 }
@@ -75,7 +81,8 @@ func (r *Rule) judge(it Item) filter.Verdict {
 			return filter.No // its first node has judged it, and may have other rules than this one
 		}
 		if i := it.Target.Recipient; i >= 0 && i < len(env.Recipients) {
-			it.Target.Address, it.Target.Foreign = env.Recipients[i].Address, ""
+			it.Target.Address = env.Recipients[i].Address
+			it.Target.Foreign = ""
 		}
 		it.Recipients = []string{it.Recipient()}
 	}
@@ -108,7 +115,8 @@ type ruleSet struct {
 
 // set replaces the rules. mu must be locked.
 func (rs *ruleSet) set(all []Rule) {
-	rs.list, rs.holds = nil, map[string]int64{}
+	rs.list = nil
+	rs.holds = map[string]int64{}
 	for _, rule := range all {
 		if !rule.Elsewhere {
 			rs.list = append(rs.list, rule)
@@ -168,7 +176,8 @@ func (rs *ruleSet) preceded(earlier []Rule, it Item) bool {
 		return true
 	}
 	usual := it.Key
-	usual.Via, usual.Destination.Connector = "", it.Target.Destination.Connector
+	usual.Via = ""
+	usual.Destination.Connector = it.Target.Destination.Connector
 	if usual.Via == it.Key.Via && usual.Destination == it.Key.Destination {
 		return false
 	}

@@ -229,11 +229,14 @@ func (f *finder) unplanned() bool {
 // few reports whether the wanted queues are searched by lookups. Their counts may be too low after a start, which only makes
 // the search slower.
 func (f *finder) few() bool {
-	queues, messages, all := 0, int64(0), int64(0)
+	queues := 0
+	messages := int64(0)
+	all := int64(0)
 	for _, p := range f.queues {
 		all += p.Messages
 		if p.wanted {
-			queues, messages = queues+1, messages+p.Messages
+			queues = queues + 1
+			messages = messages + p.Messages
 		}
 	}
 	return few(queues, messages, all)
@@ -328,7 +331,9 @@ func (f *finder) look(id mail.ID, st *spool.Stored) (more bool) {
 		if at := (Cursor{id, e.at.ID}); at.Compare(f.search.After) <= 0 {
 			continue
 		}
-		rec.at, rec.entry, rec.tag = e.at, &e.Entry, schedule.Tag{}
+		rec.at = e.at
+		rec.entry = &e.Entry
+		rec.tag = schedule.Tag{}
 		if st.Plan != nil {
 			rec.tag, _ = schedule.DecodeTag(e.Tag, true)
 		} else {

@@ -41,7 +41,8 @@ func (r *record) decode() {
 	}
 	r.decoded = true
 	if r.st.Envelope == nil {
-		r.env, r.err = &mail.Envelope{}, errors.New("the envelope cannot be read")
+		r.env = &mail.Envelope{}
+		r.err = errors.New("the envelope cannot be read")
 		return
 	}
 	if r.env, r.err = codec.DecodeEnvelope(r.st.Envelope); r.err != nil {
@@ -181,7 +182,8 @@ func (r *record) attempts() (n int, text string) {
 			continue
 		}
 		if a, err := codec.DecodeAttempt(o.Payload); err == nil && a.Text != "" {
-			n, text = max(n, a.Attempts), a.Text
+			n = max(n, a.Attempts)
+			text = a.Text
 		}
 	}
 	return n, text
@@ -228,7 +230,10 @@ func (r *record) describe() Message {
 	m.Recipients = r.recipients()
 	m.State = r.state()
 	m.Priority = r.env.Priority
-	m.Kind, m.NextHop, m.Connector, m.Destination = r.at.Kind, r.at.NextHop, r.at.Connector, r.at.destination
+	m.Kind = r.at.Kind
+	m.NextHop = r.at.NextHop
+	m.Connector = r.at.Connector
+	m.Destination = r.at.destination
 	m.VirtualServer = r.at.VirtualServer
 	m.Attempts, m.LastError = r.attempts()
 	m.NextAttempt = r.at.NextAttempt
@@ -247,7 +252,8 @@ func (r *record) describe() Message {
 		m.Frozen = *r.tag.Note
 	}
 	if r.action.frozen() {
-		m.Hold, m.Frozen = schedule.HoldByHand, r.action.Note
+		m.Hold = schedule.HoldByHand
+		m.Frozen = r.action.Note
 	}
 	if r.err != nil {
 		m.LastError = r.err.Error()

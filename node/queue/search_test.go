@@ -204,7 +204,8 @@ func TestSearchIsStable(t *testing.T) {
 			store.accept(env)
 			return env.ID
 		}
-		stays, goes := map[string]bool{}, []mail.ID{}
+		stays := map[string]bool{}
+		goes := []mail.ID{}
 		for range rapid.IntRange(1, 20).Draw(rt, "messages") {
 			id := put()
 			if rapid.Bool().Draw(rt, "stays") {

@@ -14,7 +14,10 @@ var hasty = mail.GUID{7}
 
 func hastyTerms() map[mail.GUID]schedule.Terms {
 	c := testPolicy
-	c.First, c.Second, c.Third, c.Subsequent = 7*time.Minute, 7*time.Minute, 7*time.Minute, 7*time.Minute
+	c.First = 7 * time.Minute
+	c.Second = 7 * time.Minute
+	c.Third = 7 * time.Minute
+	c.Subsequent = 7 * time.Minute
 	c.DelayNotice, c.Expiration = 30*time.Minute, 2*time.Hour
 	return map[mail.GUID]schedule.Terms{hasty: {Retry: c}}
 }

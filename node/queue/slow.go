@@ -38,10 +38,12 @@ func (in *intake) takeSlow() (it item, ok bool) {
 		if _, occupied := in.working[in.slow.last]; occupied {
 			break
 		}
-		it, in.slow.items[0] = in.slow.items[0], item{}
+		it = in.slow.items[0]
+		in.slow.items[0] = item{}
 		in.slow.items = in.slow.items[1:]
 		if in.current(it) {
-			in.working[it.id], in.slow.last = struct{}{}, it.id
+			in.working[it.id] = struct{}{}
+			in.slow.last = it.id
 			return it, true
 		}
 		in.stale--

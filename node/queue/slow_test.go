@@ -36,7 +36,8 @@ func TestSlowMessagesHoldUpNoOthers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, proceed := newRig(), make(chan struct{})
+				g := newRig()
+				proceed := make(chan struct{})
 				matches := Matcher(messageFilter(t, c.match), "", nil)
 				rule := ruleOf("costly", withReport)
 				rule.Action.Match = func(it Item) bool {
@@ -46,7 +47,8 @@ func TestSlowMessagesHoldUpNoOthers(t *testing.T) {
 					return false
 				}
 				defer g.start(func(config *Config) {
-					config.Store, config.Rules = sameBody{g.store, padded, spool.ID(env.ID)}, slices.Repeat([]Rule{rule}, c.rules)
+					config.Store = sameBody{g.store, padded, spool.ID(env.ID)}
+					config.Rules = slices.Repeat([]Rule{rule}, c.rules)
 				}).stop()
 				synctest.Wait()
 				for n := range 5 {

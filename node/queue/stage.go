@@ -214,7 +214,9 @@ func (in *intake) sweep() {
 		}
 	}
 	clear(in.ready[len(kept):])
-	in.ready, in.head, in.stale = kept, 0, 0
+	in.ready = kept
+	in.head = 0
+	in.stale = 0
 	in.slow.items = slices.DeleteFunc(in.slow.items, func(it item) bool { return !in.current(it) })
 	put := in.later[:0]
 	for _, it := range in.later {

@@ -56,7 +56,8 @@ func withQuarantine(env *mail.Envelope, reason string) *mail.Envelope {
 
 func quarantineEvent(env *mail.Envelope, recipients []string, at time.Time) mail.Event {
 	e := eventOf(env, mail.EventFreeze, "QUEUE", at)
-	e.Recipients, e.Detail = recipients, join(byQuarantine, env.Quarantine)
+	e.Recipients = recipients
+	e.Detail = join(byQuarantine, env.Quarantine)
 	return e
 }
 
@@ -84,7 +85,8 @@ func (se *settler) freezeSuspects(s *settled, d *delivery, p part, outcomes []ma
 	unfiltered := false
 	for i := p.from; i < p.to; i++ {
 		if outcomes[i].Quarantine {
-			targets, recipients = append(targets, p.plan[i-p.from]), append(recipients, addressOf(d.Targets[i]))
+			targets = append(targets, p.plan[i-p.from])
+			recipients = append(recipients, addressOf(d.Targets[i]))
 			unfiltered = unfiltered || outcomes[i].Unfiltered
 		}
 	}
@@ -99,7 +101,10 @@ func (se *settler) freezeSuspects(s *settled, d *delivery, p part, outcomes []ma
 	key.Hold = schedule.HoldByHand
 	note := NoteOf(byQuarantine, d.Envelope.Quarantine, now)
 	t := p.ref.Again(p.ref.Attempts+1, targets)
-	t.Note, t.Unfiltered, t.Failed, t.Multi = &note, unfiltered, 0, t.Multi || s.next != nil
+	t.Note = &note
+	t.Unfiltered = unfiltered
+	t.Failed = 0
+	t.Multi = t.Multi || s.next != nil
 	moved := se.move(p.queue, p.ref, key, t, note.At)
 	if moved == nil {
 		return nil
@@ -108,7 +113,9 @@ func (se *settler) freezeSuspects(s *settled, d *delivery, p part, outcomes []ma
 	if s.rest = s.next; s.rest != nil {
 		s.commit.Also = []spool.Entry{*s.commit.Requeue}
 	}
-	s.to, s.next, s.commit.Requeue = moved.to, moved.next, moved.commit.Requeue
+	s.to = moved.to
+	s.next = moved.next
+	s.commit.Requeue = moved.commit.Requeue
 	s.events = append(s.events, quarantineEvent(d.Envelope, recipients, now))
 	return s
 }

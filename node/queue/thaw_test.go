@@ -20,7 +20,8 @@ func onServers(r Rule, servers ...mail.GUID) Rule {
 }
 
 func TestAThawOverrulesTheRulesOfItsServer(t *testing.T) {
-	first, next := mail.GUID{1}, mail.GUID{2}
+	first := mail.GUID{1}
+	next := mail.GUID{2}
 	hold := rule("audit", Action{Verb: VerbFreeze}, "b")
 	for name, c := range map[string]struct {
 		rule Rule
@@ -34,9 +35,13 @@ func TestAThawOverrulesTheRulesOfItsServer(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			g := newRig()
 			g.reporter.full = true
-			defer g.start(func(cf *Config) { cf.Self, cf.Rules = next, []Rule{c.rule} }).stop()
+			defer g.start(func(cf *Config) {
+				cf.Self = next
+				cf.Rules = []Rule{c.rule}
+			}).stop()
 			env := envelope(1, "b@x")
-			env.FromNode, env.ThawedOn = first, []mail.GUID{first}
+			env.FromNode = first
+			env.ThawedOn = []mail.GUID{first}
 			g.store.accept(env)
 			g.Enqueue(env.ID, env)
 			pass(time.Minute)
@@ -48,7 +53,8 @@ func TestAThawOverrulesTheRulesOfItsServer(t *testing.T) {
 // Both recipients wait for one link. The thaw of one must not speak for the other.
 func TestAThawLeavesWithItsRecipientsOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, opens := newRig(), time.Now().Add(time.Minute)
+		g := newRig()
+		opens := time.Now().Add(time.Minute)
 		for _, domain := range []string{"SMTP:x", "SMTP:y"} {
 			g.router.set(domain, mail.Hop{Kind: mail.HopNode, Name: "next", Server: mail.GUID{2}})
 		}
@@ -59,7 +65,10 @@ func TestAThawLeavesWithItsRecipientsOnly(t *testing.T) {
 			}
 			return delivered
 		}
-		defer g.start(func(c *Config) { c.Self, c.Rules = mail.GUID{1}, []Rule{rule("audit", Action{Verb: VerbFreeze}, "b")} }).stop()
+		defer g.start(func(c *Config) {
+			c.Self = mail.GUID{1}
+			c.Rules = []Rule{rule("audit", Action{Verb: VerbFreeze}, "b")}
+		}).stop()
 		g.send(1, "b@x", "c@y")
 		pass(time.Second)
 		g.act(t, Selection{}, letGo)
@@ -75,7 +84,8 @@ func TestAThawFollowsARedirectToAnAddress(t *testing.T) {
 		g := newRig()
 		var thawedOn []string
 		defer g.start(func(c *Config) {
-			c.Self, c.Rules = mail.GUID{1}, []Rule{hold, rule("2", Action{Verb: VerbDelete, Diverts: true, Address: mail.Address{Local: "c", Domain: "x"}}, "b")}
+			c.Self = mail.GUID{1}
+			c.Rules = []Rule{hold, rule("2", Action{Verb: VerbDelete, Diverts: true, Address: mail.Address{Local: "c", Domain: "x"}}, "b")}
 			c.Copy = func(e *mail.Envelope, _ mail.Content) (spool.Incoming, error) {
 				thawedOn = append(thawedOn, fmt.Sprint(e.ThawedOn))
 				return spool.Incoming{}, errAway
@@ -110,7 +120,8 @@ func TestARuleOfTheOwnerHoldsWhatItMatchesUntilItEnds(t *testing.T) {
 		"the owner has told of a hold": {rule("audit", Action{Verb: VerbFreeze}, "b"), true, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			env, progress := envelope(1, "b@x"), []byte(nil)
+			env := envelope(1, "b@x")
+			progress := []byte(nil)
 			if c.told {
 				owner := newRig().start(func(cf *Config) { cf.Rules = []Rule{c.rule} })
 				defer owner.stop()

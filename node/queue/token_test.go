@@ -49,7 +49,8 @@ func (c textContent) Open() (io.ReadCloser, error) {
 func TestExpiringTokensDelayNoMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const user, life, gap = "a@here", 5 * time.Minute, 250 * time.Millisecond
-		network, authority := &standin.Network{Delay: 20 * time.Millisecond}, standin.NewAuthority(t)
+		network := &standin.Network{Delay: 20 * time.Millisecond}
+		authority := standin.NewAuthority(t)
 		host := standin.GoogleRelay()
 		host.Tokens = &standin.Tokens{Life: life, Delay: 3 * time.Second}
 		host.Tokens.Serve(t, network.Listen(":443"), authority)
@@ -100,7 +101,8 @@ func TestExpiringTokensDelayNoMessage(t *testing.T) {
 func TestAnExpiredSecretRaisesTheAlarmAtOnce(t *testing.T) {
 	for _, connector := range []string{"out", ""} { // without a connector, the smart host is that of a virtual server
 		synctest.Test(t, func(t *testing.T) {
-			network, authority := &standin.Network{}, standin.NewAuthority(t)
+			network := &standin.Network{}
+			authority := standin.NewAuthority(t)
 			host := standin.GoogleRelay()
 			host.Tokens = &standin.Tokens{}
 			host.Tokens.Refuse(standin.SecretExpired)

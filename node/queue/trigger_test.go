@@ -96,7 +96,8 @@ func TestHandOfOneDomain(t *testing.T) {
 				for tr := f.Next(); tr != nil; tr = f.Next() {
 					out := make([]mail.Outcome, len(tr.Targets))
 					for i, target := range tr.Targets {
-						got, out[i] = append(got, target.Address.String()), delivered
+						got = append(got, target.Address.String())
+						out[i] = delivered
 					}
 					f.Done(tr, out)
 				}

@@ -55,7 +55,11 @@ func TestWatchdogFreesWedgedDelivery(t *testing.T) {
 				t.Error("a delivery that was given up gets more mail")
 			}
 		}
-		g.start(func(c *Config) { c.Agent, c.Logger, c.Retry.Stuck = a, zap.New(core), testStuck })
+		g.start(func(c *Config) {
+			c.Agent = a
+			c.Logger = zap.New(core)
+			c.Retry.Stuck = testStuck
+		})
 		g.send(1, "a@x")
 		g.send(2, "b@x")
 		pass(testStuck - time.Minute)

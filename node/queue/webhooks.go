@@ -49,7 +49,8 @@ func (c *Config) notes(typ mail.DeliveryEventType, env *mail.Envelope, o mail.Ou
 		e := mail.DeliveryEvent{Type: typ, Envelope: env, Recipient: addressOf(t), Outcome: o, Round: round}
 		r := itemRecord{Item: &Item{Envelope: env, details: &details{c: c}}, to: []string{e.Recipient}, queue: QueueRecord{Queue: &schedule.Info{}, Destination: noName}}
 		if _, original, err := mail.ParseOriginal(t.Original); err == nil && original != e.Recipient {
-			e.Original, r.to = original, append(r.to, original)
+			e.Original = original
+			r.to = append(r.to, original)
 		}
 		notes = append(notes, c.Webhooks.Notes(e, r)...)
 	}
@@ -186,7 +187,8 @@ func (r *Runner) NoteWaiting(ctx context.Context) (err error) {
 		if typ, o := standstill(q); typ != "" {
 			w := waitingQueue{q.Name, typ}
 			at, failed := r.noteQueue(ctx, w, reached[w], o)
-			reached[w], err = at, cmp.Or(err, failed)
+			reached[w] = at
+			err = cmp.Or(err, failed)
 		}
 	}
 	r.noted = reached
@@ -225,7 +227,8 @@ func (r *Runner) noteQueue(ctx context.Context, w waitingQueue, at spool.Positio
 				more = false
 				break
 			}
-			next, notes = spool.Position{Due: e.Due, ID: e.ID}, append(notes, r.waitingNotes(w.typ, e, o)...)
+			next = spool.Position{Due: e.Due, ID: e.ID}
+			notes = append(notes, r.waitingNotes(w.typ, e, o)...)
 		}
 		if err := r.c.Webhooks.Write(notes); err != nil {
 			return at, err

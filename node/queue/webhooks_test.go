@@ -55,7 +55,8 @@ func (w *fakeWebhooks) take() []string {
 
 func TestDeliveryEventsOfOutcomes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, w := newRig(), &fakeWebhooks{}
+		g := newRig()
+		w := &fakeWebhooks{}
 		g.agent.answer = func(_ mail.Hop, tr *mail.Transaction, to mail.Target) mail.Outcome {
 			o := delivered
 			if to.Address.Local == "node" {
@@ -76,7 +77,8 @@ func TestDeliveryEventsOfOutcomes(t *testing.T) {
 
 func TestMailWithoutAConnectionIsDeferredOnceAndExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, w := newRig(), &fakeWebhooks{}
+		g := newRig()
+		w := &fakeWebhooks{}
 		g.agent.dial = func(mail.Hop) error { return errAway }
 		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
 		g.send(1, "b@x")
@@ -95,7 +97,8 @@ func TestMailWithoutAConnectionIsDeferredOnceAndExpires(t *testing.T) {
 // A queue is not in the state Retry while its link tries to connect.
 func TestSlowConnectionAttemptsRepeatNoEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, w := newRig(), &fakeWebhooks{}
+		g := newRig()
+		w := &fakeWebhooks{}
 		g.agent.dial = func(mail.Hop) error { time.Sleep(20 * time.Second); return errAway }
 		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
 		g.send(1, "b@x")
@@ -117,7 +120,8 @@ func TestSlowConnectionAttemptsRepeatNoEvent(t *testing.T) {
 
 func TestMailThatIsFrozenBeforeItsLookupIsAcceptedAndHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, w := newRig(), &fakeWebhooks{}
+		g := newRig()
+		w := &fakeWebhooks{}
 		g.dir.set(errAway)
 		defer g.start(func(c *Config) { c.Webhooks = w }).stop()
 		env := g.send(1, "b@x")
@@ -129,7 +133,8 @@ func TestMailThatIsFrozenBeforeItsLookupIsAcceptedAndHeld(t *testing.T) {
 
 func TestASenderFilterSelectsTheCopyOfAList(t *testing.T) {
 	env := envelope(1, "member@x")
-	env.From, env.Author = mail.Address{Local: "owner", Domain: "x"}, mail.Address{Local: "shop", Domain: "x"}
+	env.From = mail.Address{Local: "owner", Domain: "x"}
+	env.Author = mail.Address{Local: "shop", Domain: "x"}
 	w := &fakeWebhooks{}
 	(&Config{Webhooks: w, Now: time.Now}).notes(mail.DeliveryDelivered, env, delivered, 1, unresolved(env.Recipients)...)
 	equal(t, "senders", w.senders, []string{"owner@x", "shop@x"})
@@ -157,14 +162,25 @@ func TestOnlyTheFirstNodeTellsOfAnAcceptance(t *testing.T) {
 		change func(*mail.Envelope)
 		want   int
 	}{
-		"from a client":             {func(*mail.Envelope) {}, 1},
-		"from a node":               {func(e *mail.Envelope) { e.ID, e.FromNode = mail.ID{9}, mail.GUID{1} }, 0},
-		"from a scanner":            {func(e *mail.Envelope) { e.Scanned = true }, 0},
-		"sent again":                {func(e *mail.Envelope) { e.ID = mail.ID{9} }, 0},
-		"a probe":                   {func(e *mail.Envelope) { e.System, e.From = true, mail.ProbeFrom() }, 0},
-		"taken over without a plan": {func(e *mail.Envelope) { e.ID, e.TakenOver = mail.ID{9}, true }, 1},
+		"from a client": {func(*mail.Envelope) {}, 1},
+		"from a node": {func(e *mail.Envelope) {
+			e.ID = mail.ID{9}
+			e.FromNode = mail.GUID{1}
+		}, 0},
+		"from a scanner": {func(e *mail.Envelope) { e.Scanned = true }, 0},
+		"sent again":     {func(e *mail.Envelope) { e.ID = mail.ID{9} }, 0},
+		"a probe": {func(e *mail.Envelope) {
+			e.System = true
+			e.From = mail.ProbeFrom()
+		}, 0},
+		"taken over without a plan": {func(e *mail.Envelope) {
+			e.ID = mail.ID{9}
+			e.TakenOver = true
+		}, 1},
 		"taken over with a plan": {func(e *mail.Envelope) {
-			e.ID, e.TakenOver, e.Inherited = mail.ID{9}, true, &mail.Progress{Planned: true}
+			e.ID = mail.ID{9}
+			e.TakenOver = true
+			e.Inherited = &mail.Progress{Planned: true}
 		}, 0},
 	} {
 		env := envelope(1, "b@x")
@@ -181,9 +197,14 @@ func TestNoAllocationsWithoutAWebhook(t *testing.T) {
 }
 
 func noAllocations(t *testing.T, w Webhooks) {
-	c, env := &Config{Webhooks: w}, envelope(1, "b@x")
-	d, outcomes, p, o := &delivery{}, []mail.Outcome{delivered}, &Plan{Failed: make([]Failure, 1)}, &Action{Verb: VerbDelete}
-	d.Envelope, d.Targets = env, make([]mail.Target, 1)
+	c := &Config{Webhooks: w}
+	env := envelope(1, "b@x")
+	d := &delivery{}
+	outcomes := []mail.Outcome{delivered}
+	p := &Plan{Failed: make([]Failure, 1)}
+	o := &Action{Verb: VerbDelete}
+	d.Envelope = env
+	d.Targets = make([]mail.Target, 1)
 	if n := testing.AllocsPerRun(100, func() {
 		c.written(c.planNotes(env, p, d.Targets, nil))
 		c.written(c.outcomeNotes(d, part{to: 1}, outcomes, mail.Hop{}))

@@ -12,7 +12,9 @@ func TestEveryHopNamesItsExit(t *testing.T) {
 	oslo := func(down ...string) routing.Topology { // with the line leading to paris
 		top := topology("oslo-1", down...)
 		c := &top.Connectors[slices.IndexFunc(top.Connectors, func(c routing.Connector) bool { return c.Name == "paris-oslo" })]
-		c.Group, c.Targets, c.Remote = guid("oslo"), []routing.Edge{{Group: guid("paris"), Cost: 10}}, []routing.GUID{guid("paris-1")}
+		c.Group = guid("oslo")
+		c.Targets = []routing.Edge{{Group: guid("paris"), Cost: 10}}
+		c.Remote = []routing.GUID{guid("paris-1")}
 		c.Bridgeheads = []routing.Bridgehead{{Server: guid("oslo-1"), Up: !slices.Contains(down, c.Name)}}
 		return top
 	}

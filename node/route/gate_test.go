@@ -50,13 +50,17 @@ var outside = mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "
 // A schedule comes with the hop; what is oversize has its own, and its own link.
 func TestGated(t *testing.T) {
 	r := gatedRoute(t, func(c *directoryv1.SMTPConnector, _ *directoryv1.VirtualServer) {
-		c.Schedule, c.OversizeSchedule, c.OversizeThreshold, c.RemoteTriggered = "night", "never", 1000, true
+		c.Schedule = "night"
+		c.OversizeSchedule = "never"
+		c.OversizeThreshold = 1000
+		c.RemoteTriggered = true
 	})
 	if limits := r.SizeLimits(); !slices.Equal(limits, []int64{100, 1000}) {
 		t.Fatalf("sizes %v", limits)
 	}
 	class := func(size int64) mail.Class { return mail.Class{Size: mail.SizeBound(size, r.SizeLimits())} }
-	small, large := r.Gated(outside, class(1000), nil), r.Gated(outside, class(1001), nil)
+	small := r.Gated(outside, class(1000), nil)
+	large := r.Gated(outside, class(1001), nil)
 	if small.ConnectorName != "internet" || small.Options.Timetable.Name != "night" || !small.Options.Remote {
 		t.Errorf("small: %+v", small)
 	}

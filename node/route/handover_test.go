@@ -41,16 +41,19 @@ func TestHandOver(t *testing.T) {
 		{name: "both are drained", hold: HoldAll, change: drain(0, 1), want: smartHost},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			top, holds := topology("paris-1"), Holds{Connectors: map[string]Hold{"internet": c.hold}, Takers: map[mail.GUID]bool{second: true}}
+			top := topology("paris-1")
+			holds := Holds{Connectors: map[string]Hold{"internet": c.hold}, Takers: map[mail.GUID]bool{second: true}}
 			internet := &top.Connectors[slices.IndexFunc(top.Connectors, func(c routing.Connector) bool { return c.Name == "internet" })]
 			internet.Bridgeheads = append(internet.Bridgeheads, routing.Bridgehead{Server: guid("paris-2"), Up: true})
 			if c.change != nil {
 				c.change(&top, &holds)
 			}
-			r, dest := New(), foreign("SMTP", "x.net")
+			r := New()
+			dest := foreign("SMTP", "x.net")
 			r.Update(top, configuration(t))
 			r.SetHolds(holds)
-			h, x := r.Hop(dest, mail.Class{}, c.visited), r.Explain(dest, mail.Class{}, c.visited)
+			h := r.Hop(dest, mail.Class{}, c.visited)
+			x := r.Explain(dest, mail.Class{}, c.visited)
 			if x.NextHop != h.Name || h.Exit != "internet" || h.ConnectorName != "internet" {
 				t.Errorf("the hop %+v is explained as %v", h, x)
 			}

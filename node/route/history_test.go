@@ -14,7 +14,8 @@ var noon = time.Date(2026, 5, 4, 12, 0, 0, 0, time.UTC)
 
 func TestHistory(t *testing.T) {
 	conf := configuration(t)
-	r, h := New(), new(History)
+	r := New()
+	h := new(History)
 	var got []Change
 	note := func(version uint64, change func(*routing.Topology)) {
 		top := topology("paris-1")
@@ -70,7 +71,8 @@ func TestTriggers(t *testing.T) {
 	}{
 		{
 			"server down", func(top *routing.Topology) {
-				top.Servers[2].Up, top.Servers[2].Reason = false, "server is down, says paris-1"
+				top.Servers[2].Up = false
+				top.Servers[2].Reason = "server is down, says paris-1"
 			},
 			[]string{"server oslo-1: server is down, says paris-1"}, []string{"server oslo-1: up"},
 		},

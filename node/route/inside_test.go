@@ -12,7 +12,8 @@ func TestInsideIsTheNearestServerWithDetails(t *testing.T) {
 	for state, want := range map[string]string{ // of paris-2, and of the line to oslo
 		"up": "paris-2", "down": "oslo-1", "unheard": "oslo-1", "hashed": "oslo-1", "drained": "oslo-1", "drained, cut": "paris-2", "hashed, cut": "currently unreachable",
 	} {
-		conf, top := configuration(t), topology("paris-1")
+		conf := configuration(t)
+		top := topology("paris-1")
 		if strings.HasSuffix(state, "cut") {
 			top = topology("paris-1", "paris-oslo", "dns")
 		}
@@ -22,7 +23,8 @@ func TestInsideIsTheNearestServerWithDetails(t *testing.T) {
 		if strings.HasPrefix(state, "drained") {
 			s.Spec.Drain = directoryv1.DrainMode_DRAIN_MODE_HARD
 		}
-		r, inside := New(), mail.Destination{Place: mail.PlaceServer}
+		r := New()
+		inside := mail.Destination{Place: mail.PlaceServer}
 		r.Update(top, conf)
 		if h, x := r.Hop(inside, mail.Class{}, nil), r.Explain(inside, mail.Class{}, nil); h.Name != want || x.NextHop != want || x.Destination != "inside" {
 			t.Errorf("%s: %s, explained as %s to %s; want %s", state, h.Name, x.NextHop, x.Destination, want)

@@ -135,7 +135,8 @@ func TestHop(t *testing.T) {
 	conf := configuration(t)
 	own := mail.HopOptions{TLS: mail.TLSRequired, Port: 2526, MaxConnections: 9}
 	glitch := func(o mail.HopOptions) mail.HopOptions {
-		o.Glitch, o.GlitchWait = 3, time.Minute
+		o.Glitch = 3
+		o.GlitchWait = time.Minute
 		return o
 	}
 	for _, c := range []struct {
@@ -212,7 +213,9 @@ func TestHop(t *testing.T) {
 			if !strings.Contains(got.Reason, c.reason) {
 				t.Errorf("reason %q, want %q in it", got.Reason, c.reason)
 			}
-			got.Reason, got.Options.Settings, got.Exit = "", 0, ""
+			got.Reason = ""
+			got.Options.Settings = 0
+			got.Exit = ""
 			c.want.TableVersion = 4
 			if !reflect.DeepEqual(got, c.want) {
 				t.Errorf("\ngot  %+v\nwant %+v", got, c.want)
@@ -304,7 +307,9 @@ func TestProbes(t *testing.T) {
 
 // The server that is asked about comes first, those known to be down last.
 func TestRemotesInOrder(t *testing.T) {
-	a, b, c := routing.GUID{1}, routing.GUID{2}, routing.GUID{3}
+	a := routing.GUID{1}
+	b := routing.GUID{2}
+	c := routing.GUID{3}
 	v := newSnapshot(routing.Topology{
 		Servers:    []routing.Server{{GUID: a}, {GUID: b, Up: true}, {GUID: c, Up: true}},
 		Connectors: []routing.Connector{{GUID: routing.GUID{9}, Remote: []routing.GUID{a, b, c}}},
@@ -350,7 +355,8 @@ func TestMap(t *testing.T) {
 // A bridgehead that is dead is none that works, whatever it said of the link last.
 func TestMapOfTheDead(t *testing.T) {
 	top := topology("paris-1")
-	top.Servers[1].Up, top.Servers[1].Reason = false, "server is down, says paris-1"
+	top.Servers[1].Up = false
+	top.Servers[1].Reason = "server is down, says paris-1"
 	r := New()
 	r.Update(top, configuration(t))
 	for _, c := range r.Map(anyState).Connectors {

@@ -111,7 +111,8 @@ func TestSenderTellsLinksApart(t *testing.T) {
 		return withSenders(t, edits...).Hop(foreign("SMTP", "x.net"), mail.Class{}, nil).Key()
 	}
 	const before = "localBridgeheads: [paris-1]\n  smartHosts"
-	one, other := key(), key(before, strings.Replace(before, "paris-1", "paris-1/v2", 1))
+	one := key()
+	other := key(before, strings.Replace(before, "paris-1", "paris-1/v2", 1))
 	if one == other {
 		t.Errorf("both are %s", one)
 	}

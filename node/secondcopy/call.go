@@ -33,7 +33,9 @@ func (o *owner) keepCalling(ctx context.Context, p *peer) {
 		}
 		var news bool
 		o.change(func() {
-			news, p.failed, p.problem = !p.failed, true, inWords(err)
+			news = !p.failed
+			p.failed = true
+			p.problem = inWords(err)
 			o.core.Disconnected(p.server, time.Now())
 			if over = (over || !p.mayHoldMail) && !o.core.KeeperState(p.server).Wanted; over {
 				o.core.Forget(p.server)
@@ -87,13 +89,17 @@ func (o *owner) call(ctx context.Context, p *peer) error {
 	if err != nil {
 		o.change(func() {
 			if c.relinquishing && p.relists < maxRelists {
-				p.mustRelist, p.relists = true, p.relists+1
+				p.mustRelist = true
+				p.relists = p.relists + 1
 			}
 		})
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	o.change(func() {
-		p.mayHoldMail, p.failed, p.relists, p.expected = true, false, 0, time.Time{}
+		p.mayHoldMail = true
+		p.failed = false
+		p.relists = 0
+		p.expected = time.Time{}
 		p.mustRelist = p.mustRelist && ctx.Err() != nil
 	})
 	o.c.Logger.Info("keeper_connected", zap.String("keeper", o.c.name(p.server)))
@@ -138,7 +144,9 @@ func (c *call) list(ctx context.Context) error {
 
 // holds passes one listed copy to the core, with the verdict on its mark.
 func (c *call) holds(h *secondcopyv1.Held) {
-	id, mark, passed := mail.ID(sixteen(h.GetId())), markOf(h.GetMark()), c.passed(h.GetMark())
+	id := mail.ID(sixteen(h.GetId()))
+	mark := markOf(h.GetMark())
+	passed := c.passed(h.GetMark())
 	c.lookUp(id)
 	c.change(func() {
 		neverSent := mark.Run == c.c.Spool.LastMark().Run && c.core.Receipts(c.keeper).NeverSent(id, mark.Number)

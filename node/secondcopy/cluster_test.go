@@ -193,7 +193,8 @@ func (l line) Read(b []byte) (int, error) {
 }
 
 func (h *host) dial(ctx context.Context, address string) (net.Conn, error) {
-	from, to := h.port.Load(), h.of.host(address[0]).port.Load()
+	from := h.port.Load()
+	to := h.of.host(address[0]).port.Load()
 	if from == nil || to == nil {
 		return nil, errors.New("connection refused")
 	}
@@ -269,7 +270,8 @@ func (h *host) free() (uint64, error) {
 }
 
 func (h *host) start() {
-	c, p := h.of, &port{Listener: bufconn.Listen(64 << 10)}
+	c := h.of
+	p := &port{Listener: bufconn.Listen(64 << 10)}
 	p.ctx, p.unplug = context.WithCancel(context.Background())
 	h.port.Store(p)
 	var err error

@@ -167,7 +167,8 @@ const killedAt = "POSTROAD_TEST_KILLED_AT"
 
 func (c *cluster) onDisk(dir string) {
 	for _, h := range c.hosts {
-		h.fs, h.dir = vfs.Default, filepath.Join(dir, h.name)
+		h.fs = vfs.Default
+		h.dir = filepath.Join(dir, h.name)
 	}
 }
 

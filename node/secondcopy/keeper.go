@@ -168,7 +168,9 @@ func (k *keeper) load(repair bool) error {
 			k.ownerState(server).orders = orders
 		} else if id, ok := readNote(n, noteProgress, u); ok && copies[id].of != nil {
 			c := copies[id]
-			c.Digest, c.Mark, c.Updated = digestOf(u.GetProgress()), markOf(u.GetMark()), true
+			c.Digest = digestOf(u.GetProgress())
+			c.Mark = markOf(u.GetMark())
+			c.Updated = true
 			copies[id] = c
 		} else if ok {
 			stale.Notes = append(stale.Notes, spool.Note{Key: n.Key})

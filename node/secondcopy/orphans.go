@@ -53,7 +53,8 @@ func (k *keeper) FindOrphans(match func(*mail.Envelope) bool, limit int, within 
 	for w, silent := range k.absent() {
 		owners[w.server] = silent
 	}
-	copySpool, end := k.copySpool.Load(), time.Now().Add(within)
+	copySpool := k.copySpool.Load()
+	end := time.Now().Add(within)
 	if copySpool == nil || len(owners) == 0 {
 		return nil
 	}

@@ -90,7 +90,11 @@ func (r *requester) send() (more bool, err error) {
 	if r.released || windowFull {
 		return false, nil
 	}
-	r.req, r.content, r.marked, r.octets, r.unmarked = &secondcopyv1.KeepRequest{}, r.content[:0], r.marked[:0], 0, false
+	r.req = &secondcopyv1.KeepRequest{}
+	r.content = r.content[:0]
+	r.marked = r.marked[:0]
+	r.octets = 0
+	r.unmarked = false
 	r.addSmall()
 	r.addLarge()
 	if len(r.req.Pieces) > 0 || r.newsDue {
@@ -109,7 +113,8 @@ func (r *requester) send() (more bool, err error) {
 	if r.octets == 0 && r.req.Orders == nil && time.Since(r.sent) < heartbeat {
 		return more, nil
 	}
-	r.req.Mark, r.sent = markToWire(custody.Mark(r.c.Spool.LastMark())), time.Now()
+	r.req.Mark = markToWire(custody.Mark(r.c.Spool.LastMark()))
+	r.sent = time.Now()
 	r.change(func() {
 		r.core.Sent(r.keeper, r.sent)
 		r.core.Receipts(r.keeper).Sent(r.req.Mark.GetNumber(), r.marked)
@@ -183,7 +188,8 @@ func (r *requester) open(id mail.ID, fresh *awaited) *outgoing {
 	m := &outgoing{id: id, last: &secondcopyv1.Piece{Id: id[:]}}
 	var err error
 	if fresh != nil {
-		m.last.Envelope, m.last.VirtualServer = fresh.envelope, fresh.virtualServer[:]
+		m.last.Envelope = fresh.envelope
+		m.last.VirtualServer = fresh.virtualServer[:]
 	} else {
 		m.last.Envelope, m.last.Progress, err = r.load(id)
 		m.last.VirtualServer = envelopeOf(m.last.Envelope).VirtualServer[:]
@@ -201,7 +207,8 @@ func (r *requester) open(id mail.ID, fresh *awaited) *outgoing {
 
 // addPiece adds the next piece of a message to the request, and reports whether more pieces follow.
 func (r *requester) addPiece(m *outgoing) (more bool) {
-	from, n := len(r.content), min(m.left, pieceSize)
+	from := len(r.content)
+	n := min(m.left, pieceSize)
 	r.content = append(r.content, make([]byte, n)...)
 	piece := m.last
 	if m.left -= n; m.left > 0 {
@@ -209,13 +216,15 @@ func (r *requester) addPiece(m *outgoing) (more bool) {
 	}
 	piece.Content = r.content[from:]
 	if _, err := io.ReadFull(m.body, piece.Content); err != nil {
-		piece, m.left = &secondcopyv1.Piece{Id: m.id[:], Abandoned: true}, 0
+		piece = &secondcopyv1.Piece{Id: m.id[:], Abandoned: true}
+		m.left = 0
 		r.unsent(m.id, err)
 	}
 	if m.left == 0 {
 		m.body.Close()
 	}
-	r.req.Pieces, r.marked = append(r.req.Pieces, piece), append(r.marked, m.id)
+	r.req.Pieces = append(r.req.Pieces, piece)
+	r.marked = append(r.marked, m.id)
 	r.octets += int(n) + len(piece.Envelope) + len(piece.Progress)
 	return m.left > 0
 }
@@ -240,7 +249,10 @@ func (r *requester) unread(id mail.ID, err error) {
 func (r *requester) addNews() {
 	var n custody.News
 	r.change(func() { n = r.core.News(r.keeper, page) })
-	r.req.Drop, r.req.Lost, r.req.Damaged, r.req.Ceded = idsToWire(n.Drop), idsToWire(n.Lost), idsToWire(n.Damaged), idsToWire(n.Relinquished)
+	r.req.Drop = idsToWire(n.Drop)
+	r.req.Lost = idsToWire(n.Lost)
+	r.req.Damaged = idsToWire(n.Damaged)
+	r.req.Ceded = idsToWire(n.Relinquished)
 	named := len(n.Drop) + len(n.Lost) + len(n.Damaged) + len(n.Relinquished)
 	r.octets += named * len(mail.ID{})
 	r.newsDue = named+len(n.Changed) >= page/2

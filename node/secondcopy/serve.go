@@ -143,7 +143,8 @@ func (s *session) list(of custody.Spool) (*secondcopyv1.KeepRequest, error) {
 	s.locked(func() { ids = w.core.Connected(of) })
 	w.disk.Unlock()
 	for {
-		res, n := &secondcopyv1.KeepResponse{}, min(len(ids), 10*page)
+		res := &secondcopyv1.KeepResponse{}
+		n := min(len(ids), 10*page)
 		s.locked(func() {
 			res.Taken = idsToWire(w.core.Unreported(page))
 			for _, id := range ids[:n] {
@@ -167,7 +168,9 @@ type step struct {
 }
 
 func (t *step) update(id mail.ID, c custody.Copy, progress []byte, mark *secondcopyv1.Mark) {
-	c.Digest, c.Mark, c.Updated = digestOf(progress), markOf(mark), true
+	c.Digest = digestOf(progress)
+	c.Mark = markOf(mark)
+	c.Updated = true
 	t.stored[id] = c
 	t.Notes = append(t.Notes, note(noteProgress, id, &secondcopyv1.Update{Progress: progress, Mark: mark}))
 }
@@ -226,7 +229,8 @@ func (s *session) discard(id mail.ID) {
 func (s *session) plan(req *secondcopyv1.KeepRequest, whole []*secondcopyv1.Piece) *step {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w, t := s.w, &step{stored: make(map[mail.ID]custody.Copy, len(whole))}
+	w := s.w
+	t := &step{stored: make(map[mail.ID]custody.Copy, len(whole))}
 	for _, p := range whole {
 		id := sixteen(p.GetId())
 		if s.kept(id) {

@@ -35,7 +35,8 @@ func settingsOf(conf *directory.Configuration, self directory.GUID) *settings {
 		return &settings{}
 	}
 	usual := of(directory.GUID{})
-	s, used := &settings{modes: map[mail.GUID]mode{{}: usual}}, usual.wanted
+	s := &settings{modes: map[mail.GUID]mode{{}: usual}}
+	used := usual.wanted
 	for _, v := range conf.VirtualServers() { // includes those of other nodes, for mail that was taken over
 		if m := of(v.GUID); m != usual {
 			s.modes[v.GUID] = m

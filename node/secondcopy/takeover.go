@@ -51,7 +51,8 @@ func (k *keeper) run(ctx context.Context) {
 	for last, wait := time.Now(), tickEvery; pace.Doze(ctx, max(wait, tickPause(len(k.allOwners()) > 0)), k.wake); {
 		// Time during which this process was suspended does not count as an owner's silence.
 		passed := min(time.Since(last), 2*wait)
-		last, wait = time.Now(), tickEvery
+		last = time.Now()
+		wait = tickEvery
 		for _, w := range k.allOwners() {
 			if err := k.attend(w, passed); err != nil {
 				k.c.Logger.Error("takeover_failed", zap.String("owner", k.NameOf(w.server)), zap.Error(err), zap.Duration("retry_in", retryEvery))
@@ -76,7 +77,8 @@ const clockPatience = 24 * time.Hour
 
 // attend advances one owner's clock, takes over one batch of due copies, and forgets expired takeovers.
 func (k *keeper) attend(w *ownerState, passed time.Duration) error {
-	conf, down := k.c.Directory(), !k.c.Alive(w.server) && !k.c.CutOff()
+	conf := k.c.Directory()
+	down := !k.c.Alive(w.server) && !k.c.CutOff()
 	_, exists := k.c.server(w.server)
 	_, member := k.c.server(k.c.Self) // a deleted node cannot hear any owner, so it must not take one for dead
 	w.disk.Lock()
@@ -113,7 +115,8 @@ func (k *keeper) TakeOver(ctx context.Context, owner mail.GUID, by string) (mess
 	}
 	w := k.ownerState(owner)
 	w.disk.Lock()
-	before, more := w.took, false
+	before := w.took
+	more := false
 	k.locked(func() { more = w.core.TakeAll("by order of " + by) })
 	w.disk.Unlock()
 	if !more {
@@ -144,7 +147,8 @@ func (k *keeper) takeSome(w *ownerState) (more bool, err error) {
 			in.Body.Discard()
 		}
 	}()
-	now, octets := time.Now(), int64(0)
+	now := time.Now()
+	octets := int64(0)
 	for _, t := range due {
 		in, tell, err := k.adopt(w, t)
 		if errors.Is(err, spool.ErrUnreadable) && w.misreads < maxMisreads {
@@ -157,7 +161,9 @@ func (k *keeper) takeSome(w *ownerState) (more bool, err error) {
 		} else if err != nil {
 			return false, err
 		}
-		taken, announce, own.In = append(taken, t), append(announce, tell), append(own.In, in)
+		taken = append(taken, t)
+		announce = append(announce, tell)
+		own.In = append(own.In, in)
 		own.Notes = append(own.Notes, note(noteTaken, t.ID, &secondcopyv1.Taken{Owner: w.server[:], Spool: t.Spool[:], AtUnixMs: now.UnixMilli()}))
 		if octets += in.Body.Size(); octets >= stepOctets {
 			break

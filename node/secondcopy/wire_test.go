@@ -120,7 +120,8 @@ func TestStoredForms(t *testing.T) {
 
 // Whatever one owner says, the copy spool is sound, agrees with the memory, and has the copies of others.
 func FuzzRequests(f *testing.F) {
-	m, other := [][]byte{wireID("m"), wireID("m"), nil}, [][]byte{wireID("other")}
+	m := [][]byte{wireID("m"), wireID("m"), nil}
+	other := [][]byte{wireID("other")}
 	for _, req := range []*request{
 		{Drop: m},
 		{Drop: m, Pieces: piece("m"), Updates: []*secondcopyv1.Update{{Id: m[0], Progress: []byte("half")}}},

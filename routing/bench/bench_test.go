@@ -36,7 +36,8 @@ func maps() (routing.Topology, *simple.WeightedDirectedGraph) {
 		g.AddNode(simple.Node(n))
 	}
 	for i := range connectors {
-		from, to := i%groups, r.IntN(groups)
+		from := i % groups
+		to := r.IntN(groups)
 		if i < groups {
 			to = (from + 1) % groups // a ring keeps the map in one piece
 		}

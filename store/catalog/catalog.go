@@ -90,8 +90,13 @@ type state struct {
 }
 
 func (s *state) follow(p directory.Position, contact time.Time) {
-	s.Identity, s.Revision, s.Last, s.Contact = p.Identity, p.Revision, p.Last, contact
-	s.Salt, s.Mixed, s.Kinds = p.Salt, false, len(directory.Kinds())
+	s.Identity = p.Identity
+	s.Revision = p.Revision
+	s.Last = p.Last
+	s.Contact = contact
+	s.Salt = p.Salt
+	s.Mixed = false
+	s.Kinds = len(directory.Kinds())
 }
 
 // Open opens the catalog in a folder, or makes a new one in an empty or missing

@@ -381,7 +381,8 @@ func TestFirstStartThatEndsAfterTheStoreIsMade(t *testing.T) {
 func TestStoredObjectIsComplete(t *testing.T) {
 	c := opened(t, Options{})
 	want := mailbox("a", "x@t")
-	want.Metadata.Guid, want.Metadata.Revision = guid(7), 5
+	want.Metadata.Guid = guid(7)
+	want.Metadata.Revision = 5
 	must(t, c.apply(snapshot(5, want)))
 	if got, _, err := c.Lookup("x@t"); err != nil || !proto.Equal(got, want) {
 		t.Errorf("got %v, %v", got, err)

@@ -65,7 +65,8 @@ func (c *Catalog) apply(e directory.Event) error {
 	if err := c.mix(e.Position.Salt); err != nil {
 		return err
 	}
-	mixed, losesKey := c.state.Load().Mixed, c.losesKey(e)
+	mixed := c.state.Load().Mixed
+	losesKey := c.losesKey(e)
 	ch := newChange(c)
 	defer ch.batch.Close()
 	if err := ch.fill(e); err != nil {
@@ -100,7 +101,8 @@ func (c *Catalog) mix(salt string) error {
 	if err := writeFormat(c.dir, formatHashed); err != nil {
 		return fmt.Errorf("catalog: %w", err)
 	}
-	s.Mixed, s.Revision = true, 0
+	s.Mixed = true
+	s.Revision = 0
 	c.state.Store(&s)
 	return nil
 }

@@ -205,7 +205,9 @@ func TestAddressAfterCutOffSnapshot(t *testing.T) {
 	var before, page, after []*directoryv1.Object
 	want := map[string]string{}
 	for i := range 20 {
-		a, z, moved := fmt.Sprintf("a%02d", i), fmt.Sprintf("z%02d", i), fmt.Sprintf("moved%d@t", i)
+		a := fmt.Sprintf("a%02d", i)
+		z := fmt.Sprintf("z%02d", i)
+		moved := fmt.Sprintf("moved%d@t", i)
 		before = append(before, mailbox(a, a+"@t"), mailbox(z, z+"@t", moved))
 		page = append(page, mailbox(a, a+"@t", moved))
 		after = append(after, mailbox(a, a+"@t"), mailbox(z, z+"@t"))

@@ -24,7 +24,8 @@ func TestHashingIsSwitchedOnAndOff(t *testing.T) {
 		all := snapshot(2, organization(), to.ann)
 		all.Position.Salt = to.salt
 		first := all
-		first.Put, first.End = all.Put[:1], false
+		first.Put = all.Put[:1]
+		first.End = false
 		must(t, c.apply(first))
 		closed(t, c)
 		c = open(t, dir, Options{})

@@ -33,7 +33,9 @@ func TestGroupsOf(t *testing.T) {
 		e := directory.Event{Position: at(revision)}
 		snapshot := r.IntN(10) == 0
 		if snapshot {
-			e.Snapshot, e.Begin, e.End = true, true, true
+			e.Snapshot = true
+			e.Begin = true
+			e.End = true
 			truth = map[string][]string{}
 		}
 		for _, g := range names {

@@ -25,7 +25,9 @@ func TestFitting(t *testing.T) {
 	for revision := int64(1); revision < 400; revision++ {
 		e := directory.Event{Position: at(revision)}
 		if r.IntN(20) == 0 {
-			e.Snapshot, e.Begin, e.End = true, true, true
+			e.Snapshot = true
+			e.Begin = true
+			e.End = true
 			clear(office)
 			clear(wants)
 		}
@@ -35,13 +37,15 @@ func TestFitting(t *testing.T) {
 			}
 			delete(office, name)
 			delete(wants, name)
-			o, where := mailbox(name, name+"@example.test"), []string{"Paris", "Oslo"}[r.IntN(2)]
+			o := mailbox(name, name+"@example.test")
+			where := []string{"Paris", "Oslo"}[r.IntN(2)]
 			switch r.IntN(4) {
 			case 0:
 				e.Deleted = append(e.Deleted, directory.KeyOf(o))
 				continue
 			case 1:
-				o, wants[name] = queryGroup(name, "office = "+where), where
+				o = queryGroup(name, "office = "+where)
+				wants[name] = where
 			default:
 				office[name] = where
 			}
@@ -54,9 +58,13 @@ func TestFitting(t *testing.T) {
 			c = open(t, dir, Options{})
 		}
 		for _, name := range names {
-			ask, where, others := c.GroupsOf, office[name], wants
+			ask := c.GroupsOf
+			where := office[name]
+			others := wants
 			if wants[name] != "" {
-				ask, where, others = c.Fitting, wants[name], office
+				ask = c.Fitting
+				where = wants[name]
+				others = office
 			}
 			want := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return where == "" || others[n] != where })
 			if got, err := ask(name); err != nil || !slices.Equal(got, want) {

@@ -27,7 +27,8 @@ func (c *Catalog) Page(kind string, page *directoryv1.Page) (objs []*directoryv1
 		return nil, nil, fmt.Errorf("catalog: %w", err)
 	}
 	totals = map[string]int32{}
-	s, skip := newSearch(page.GetSearch()), page.GetOffset()
+	s := newSearch(page.GetSearch())
+	skip := page.GetOffset()
 	for ok := it.First(); ok; {
 		its := directory.KindRecipient
 		if rest, found := bytes.CutPrefix(it.Key(), []byte(configPrefix)); found {

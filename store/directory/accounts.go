@@ -55,9 +55,13 @@ func derive(password string, salt []byte, iterations int) (scram.StoredCredentia
 // pass nil for an unknown account and tell nobody which accounts exist.
 func VerifyPassword(keys *directoryv1.ScramKeys, password string) bool {
 	usable := usableKeys(keys)
-	salt, iters, want := fixedSalt(), iterations, make([]byte, keySize)
+	salt := fixedSalt()
+	iters := iterations
+	want := make([]byte, keySize)
 	if usable {
-		salt, iters, want = keys.GetSalt(), int(keys.GetIterations()), keys.GetStoredKey()
+		salt = keys.GetSalt()
+		iters = int(keys.GetIterations())
+		want = keys.GetStoredKey()
 	}
 	got, err := derive(password, salt, iters)
 	return err == nil && usable && subtle.ConstantTimeCompare(got.StoredKey, want) == 1

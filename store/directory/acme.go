@@ -55,7 +55,8 @@ func acmeNames(v *directoryv1.VirtualServer, s *directoryv1.Server) (names []str
 		written = []string{cmp.Or(v.GetFqdn(), s.GetFqdn())}
 	}
 	for _, w := range written {
-		host, name := strings.TrimPrefix(w, "*."), acmeKey(w)
+		host := strings.TrimPrefix(w, "*.")
+		name := acmeKey(w)
 		// A name becomes the name of a folder, and an older node stores it unchecked.
 		if certifiable(host) && !slices.Contains(names, name) {
 			names = append(names, name)

@@ -70,13 +70,15 @@ func ParseAddressSpace(s string) (*directoryv1.AddressSpace, error) {
 	as := &directoryv1.AddressSpace{}
 	rest := s
 	if t, r, ok := strings.Cut(s, ":"); ok {
-		as.Type, rest = t, r
+		as.Type = t
+		rest = r
 	}
 	// The last part is the cost only if it is a number: X.400 patterns have
 	// semicolons of their own.
 	if i := strings.LastIndexByte(rest, ';'); i >= 0 {
 		if n, err := strconv.ParseInt(rest[i+1:], 10, 32); err == nil {
-			as.Cost, rest = int32(n), rest[:i]
+			as.Cost = int32(n)
+			rest = rest[:i]
 		}
 	}
 	as.Pattern = rest

@@ -69,7 +69,8 @@ func NewAddressing(config []*Object) *Addressing {
 	a := &Addressing{domains: c.domains, tried: map[string]int{}}
 	list := c.byKind[KindRecipientPolicy]
 	slices.SortFunc(list, func(x, y *Object) int {
-		p, q := x.GetRecipientPolicy(), y.GetRecipientPolicy()
+		p := x.GetRecipientPolicy()
+		q := y.GetRecipientPolicy()
 		return cmp.Or(trueFirst(p.GetOrder() > 0, q.GetOrder() > 0), cmp.Compare(p.GetOrder(), q.GetOrder()),
 			trueFirst(p.GetFilter() != "", q.GetFilter() != ""), compareKeys(KeyOf(x), KeyOf(y)))
 	})
@@ -133,7 +134,8 @@ func (a *Addressing) Apply(changes []Change, others map[string]*Object, owner fu
 
 // Addressed gives a whole organisation with the addresses that its policies make.
 func Addressed(all []*Object) []*Object {
-	changes, list := make([]Change, len(all)), make([]*Object, len(all))
+	changes := make([]Change, len(all))
+	list := make([]*Object, len(all))
 	for i, o := range all {
 		changes[i] = changeOf(nil, o)
 	}
@@ -165,7 +167,8 @@ func (a *Addressing) ours(address string) bool {
 
 // policyOf is the first that fits; one without templates if none does.
 func (a *Addressing) policyOf(o *Object) addressPolicy {
-	r, own := o.GetRecipient(), ownAddresses(o)
+	r := o.GetRecipient()
+	own := ownAddresses(o)
 	// An address of ours would let the world write through us to somebody who is only known here.
 	stranger := r.GetContact() != nil && len(own) > 0 && !slices.ContainsFunc(own, func(address string) bool {
 		return a.ours(address) && !strings.HasPrefix(address, "*@") && AddressKey(address) != AddressKey(r.GetContact().GetTargetAddress())
@@ -213,7 +216,8 @@ func (a *Addressing) ends(o *Object, address string) bool {
 
 // addressBy finds the address that a recipient has by a template, or adds the first free one.
 func (a *Addressing) addressBy(t template, o *Object, take func(string) bool) string {
-	r, stem := o.GetRecipient(), t.stem(o)
+	r := o.GetRecipient()
+	stem := t.stem(o)
 	if stem == "" {
 		return ""
 	}
@@ -228,7 +232,8 @@ func (a *Addressing) addressBy(t template, o *Object, take func(string) bool) st
 	for {
 		a.tried[first]++
 		if address := t.address(stem, a.tried[first]); AddressKey(address) != onward && take(AddressKey(address)) {
-			r.Addresses, o.Metadata.Generated = append(r.Addresses, address), append(o.Metadata.Generated, address)
+			r.Addresses = append(r.Addresses, address)
+			o.Metadata.Generated = append(o.Metadata.Generated, address)
 			return address
 		}
 	}
@@ -250,10 +255,12 @@ func putFirst(r *directoryv1.Recipient, address string) {
 // keepGenerated carries over what policies have made. Who lists an address as generated and
 // leaves it out of the addresses removes it; who lists it among these alone makes it his own.
 func keepGenerated(next, current *Object) {
-	r, meta := next.GetRecipient(), next.Metadata
+	r := next.GetRecipient()
+	meta := next.Metadata
 	for _, a := range current.GetMetadata().GetGenerated() {
 		if !slices.Contains(meta.Generated, a) && !HasAddress(r, a) {
-			r.Addresses, meta.Generated = append(r.Addresses, a), append(meta.Generated, a)
+			r.Addresses = append(r.Addresses, a)
+			meta.Generated = append(meta.Generated, a)
 		}
 	}
 	meta.Generated = slices.DeleteFunc(meta.Generated, func(a string) bool { return !slices.Contains(r.GetAddresses(), a) })

@@ -92,7 +92,8 @@ func Merge(want, current *directoryv1.Object) (Change, error) {
 
 // merge completes next.
 func merge(next, current *directoryv1.Object) (Change, error) {
-	meta, key := next.Metadata, KeyOf(next)
+	meta := next.Metadata
+	key := KeyOf(next)
 	meta.Kind = key.Kind
 	var conflict error
 	if seen, has := meta.GetRevision(), current.GetMetadata().GetRevision(); seen != 0 && seen != has {
@@ -148,7 +149,8 @@ func NumberAdded(changes []Change, config map[Key]*directoryv1.Object) {
 func Replace(want, current *directoryv1.Object) (Change, error) {
 	o := proto.CloneOf(want)
 	guid := o.GetMetadata().GetGuid()
-	o.Metadata.Guid, o.Metadata.Revision = "", 0
+	o.Metadata.Guid = ""
+	o.Metadata.Revision = 0
 	ch, err := merge(o, current)
 	if err != nil {
 		return ch, err
@@ -160,7 +162,8 @@ func Replace(want, current *directoryv1.Object) (Change, error) {
 	}
 	if added := want.GetMetadata().GetAdded(); meta.GetGuid() != has.GetGuid() || added != has.GetAdded() {
 		ch.After = proto.CloneOf(ch.After)
-		ch.After.Metadata.Guid, ch.After.Metadata.Added = meta.GetGuid(), added
+		ch.After.Metadata.Guid = meta.GetGuid()
+		ch.After.Metadata.Added = added
 		if current != nil {
 			ch.Action = directoryv1.Action_ACTION_CHANGED
 		}

@@ -55,7 +55,9 @@ type width [3]uint64
 func (w width) compare(o width) int { return slices.Compare(w[:], o[:]) }
 
 func (r ClientRange) width() width {
-	first, last, be := r.First.As16(), r.Last.As16(), binary.BigEndian
+	first := r.First.As16()
+	last := r.Last.As16()
+	be := binary.BigEndian
 	low, borrow := bits.Sub64(be.Uint64(last[8:]), be.Uint64(first[8:]), 0)
 	high, _ := bits.Sub64(be.Uint64(last[:8]), be.Uint64(first[:8]), borrow)
 	return width{0, high, low}

@@ -19,7 +19,8 @@ func Compare(stored, want []*Object, label string, prune bool) (changes []Change
 	if err != nil {
 		return nil, err
 	}
-	all, recipients := map[Key]*Object{}, map[string]*Object{}
+	all := map[Key]*Object{}
+	recipients := map[string]*Object{}
 	hasPassword := map[Key]bool{}
 	for _, o := range stored {
 		all[KeyOf(o)] = o

@@ -227,7 +227,8 @@ func (c *Configuration) derive() {
 		}
 	}
 	c.domainNames = slices.Sorted(maps.Keys(c.domains))
-	c.serverDomains, c.formerNames = make(map[string]int, len(c.servers.list)), map[string]bool{}
+	c.serverDomains = make(map[string]int, len(c.servers.list))
+	c.formerNames = map[string]bool{}
 	for i, s := range c.servers.list {
 		c.serverDomains[DomainKey(s.Spec.GetFqdn())] = i
 		for _, name := range s.Spec.GetFormerNames() {
@@ -424,7 +425,8 @@ func (c *Configuration) Undeliverable(server string, taker GUID) Undeliverable {
 	var u Undeliverable
 	for _, v := range c.VirtualServersOf(server) {
 		if u.NDRCopyTo == "" {
-			u.NDRCopyTo, u.NDRCopyHeadersOnly = v.Spec.GetNdrCopyTo(), v.Spec.GetNdrCopyHeadersOnly()
+			u.NDRCopyTo = v.Spec.GetNdrCopyTo()
+			u.NDRCopyHeadersOnly = v.Spec.GetNdrCopyHeadersOnly()
 		}
 		u.BadmailDirectory = cmp.Or(u.BadmailDirectory, v.Spec.GetBadmailDirectory())
 		u.UnresolvedHost = cmp.Or(u.UnresolvedHost, v.Spec.GetUnresolvedHost())
@@ -488,7 +490,9 @@ func (c *Configuration) UnpacksTNEF(domain string) bool {
 // FormatFor is the message format for mail to a domain: the domain's own, else that of
 // the longest "*.suffix", else "*". The Spec is empty where there is none.
 func (c *Configuration) FormatFor(domain string) MessageFormat {
-	key, best, length := DomainKey(domain), MessageFormat{Spec: &directoryv1.MessageFormat{}}, -1
+	key := DomainKey(domain)
+	best := MessageFormat{Spec: &directoryv1.MessageFormat{}}
+	length := -1
 	for _, f := range c.formats.list {
 		pattern := f.Spec.GetDomain()
 		n := len(pattern) // "example.com" beats "*.com", which beats "*"

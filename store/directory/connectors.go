@@ -228,8 +228,8 @@ func (c *checker) sendersOf(bridgeheads []string, group string) []string {
 func (c *checker) smartHost(field, h string) {
 	failf := func(format string, args ...any) {
 		if MayHoldPassword(h) {
-			format, args = "is %s, must be only a host and a port, like mail.example.com:587; write an account into credentials, with a passwordFile",
-				[]any{secret.Withheld}
+			format = "is %s, must be only a host and a port, like mail.example.com:587; write an account into credentials, with a passwordFile"
+			args = []any{secret.Withheld}
 		}
 		c.failf(field, format, args...)
 	}
@@ -495,7 +495,8 @@ func (c *Configuration) Dequeuing(s *directoryv1.SMTPConnector) (d Dequeuing, ok
 
 // dequeueHost is the provider with its port; "" if none is named.
 func dequeueHost(s *directoryv1.SMTPConnector) string {
-	q, host := s.GetDequeue(), s.GetDequeue().GetHost()
+	q := s.GetDequeue()
+	host := s.GetDequeue().GetHost()
 	if host == "" && len(s.GetSmartHosts()) > 0 {
 		host = s.GetSmartHosts()[0]
 		if q.GetMethod() == directoryv1.DequeueMethod_DEQUEUE_METHOD_ATRN {

@@ -151,7 +151,8 @@ func entryName(fd protoreflect.FieldDescriptor, v protoreflect.Value) string {
 		}
 		return network.Masked().String()
 	}
-	entry, fields := v.Message(), fd.Message().Fields()
+	entry := v.Message()
+	fields := fd.Message().Fields()
 	if space, ok := entry.Interface().(*directoryv1.AddressSpace); ok {
 		return cmp.Or(space.GetType(), TypeSMTP) + ":" + space.GetPattern()
 	}

@@ -129,11 +129,14 @@ func KeyChanges(seen *Configuration, stored map[Key]*Object, keys map[string]*di
 
 // keepKey stops apply from making a key sign, and from changing one that DNS may have.
 func keepKey(next, current *Object) error {
-	k, has := next.GetDkimKey(), current.GetDkimKey()
+	k := next.GetDkimKey()
+	has := current.GetDkimKey()
 	if k == nil || has == nil && Destroyed(k) {
 		return nil
 	}
-	k.State, k.Since, k.Due = has.GetState(), has.GetSince(), has.GetDue()
+	k.State = has.GetState()
+	k.Since = has.GetSince()
+	k.Due = has.GetDue()
 	if has == nil {
 		return nil
 	}

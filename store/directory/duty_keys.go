@@ -72,7 +72,9 @@ func JudgeKeySteps(conf *Configuration, changes []Change, now time.Time) error {
 // sameKey reports whether two keys differ only in their state and in what follows from it.
 func sameKey(was, is *directoryv1.DKIMKey) bool {
 	was = proto.CloneOf(was)
-	was.State, was.Since, was.Due = is.GetState(), is.GetSince(), is.GetDue()
+	was.State = is.GetState()
+	was.Since = is.GetSince()
+	was.Due = is.GetDue()
 	if Destroyed(was) {
 		was.PrivateKey = ""
 	}

@@ -13,7 +13,8 @@ import (
 // It leaves out secrets and everything that Postroad writes by itself: metadata, imported
 // recipients, and DKIM keys, which change as they rotate. Applying the result changes nothing.
 func Export(stored []*Object) []*Object {
-	addressing, kinds := NewAddressing(stored), Kinds()
+	addressing := NewAddressing(stored)
+	kinds := Kinds()
 	var list []*Object
 	for _, o := range stored {
 		if KindOf(o) == KindDKIMKey || o.GetMetadata().GetSource() != nil {
@@ -28,7 +29,8 @@ func Export(stored []*Object) []*Object {
 		if generated := o.GetMetadata().GetGenerated(); len(generated) > 0 {
 			e.GetRecipient().Addresses = ownAddresses(o)
 			if !addressing.restores(e, o) {
-				e.GetRecipient().Addresses, e.Metadata.Generated = o.GetRecipient().GetAddresses(), generated
+				e.GetRecipient().Addresses = o.GetRecipient().GetAddresses()
+				e.Metadata.Generated = generated
 			}
 		}
 		list = append(list, e)

@@ -24,7 +24,8 @@ func HashAddress(salt, key string) string {
 // Hashed is all that such a server learns of a recipient, whose GUID stands for its name. Followers
 // keep a sum of it (see [Mark]): what it gives for a stored object must stay the same.
 func Hashed(salt string, o *Object) *Object {
-	from, to := o.GetRecipient(), &directoryv1.Recipient{}
+	from := o.GetRecipient()
+	to := &directoryv1.Recipient{}
 	for _, a := range from.GetAddresses() {
 		to.Addresses = append(to.Addresses, HashAddress(salt, AddressKey(a)))
 	}
@@ -87,7 +88,8 @@ func (c *Configuration) PresumedSender(chosen GUID) []uint64 {
 	note := func(r *directoryv1.Restrictions, passes bool) {
 		rejected := recipientIDs(r.GetRejectFrom())
 		if passes {
-			accepts, never = append(accepts, recipientIDs(r.GetAcceptFrom())), append(never, rejected...)
+			accepts = append(accepts, recipientIDs(r.GetAcceptFrom()))
+			never = append(never, rejected...)
 		} else {
 			ids = append(ids, rejected...)
 		}

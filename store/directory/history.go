@@ -35,13 +35,15 @@ type History struct{ *directoryv1.History }
 func (h History) Record(ch Change, edit *directoryv1.Edit) {
 	switch {
 	case ch.After == nil:
-		h.Edits, edit.Scope = nil, scopeDeleted
+		h.Edits = nil
+		edit.Scope = scopeDeleted
 	case ch.Before == nil:
 		edit.Scope = scopeCreated
 	default:
 		touched := map[uint64]bool{}
 		for _, d := range differences(ch.Before, ch.After) {
-			touched[fieldID(d.field)], edit.Fields = true, append(edit.Fields, fieldID(d.field))
+			touched[fieldID(d.field)] = true
+			edit.Fields = append(edit.Fields, fieldID(d.field))
 		}
 		for _, e := range h.Edits {
 			e.Fields = slices.DeleteFunc(e.Fields, func(id uint64) bool { return touched[id] })
@@ -134,7 +136,8 @@ func Detached(ch Change) Change {
 // although it has the same name or label, so it counts as proven only if both have a commit.
 func (h History) Seen(f *directoryv1.AppliedFile, exactly bool) (presumed, proven int64) {
 	for _, old := range h.Files {
-		a, b := old.GetFile().GetName(), f.GetFile().GetName()
+		a := old.GetFile().GetName()
+		b := f.GetFile().GetName()
 		isCopy := a != Piped && b != Piped && (a == b && a != "" || (a == "" || b == "") && !exactly) || f.Label != "" && f.Label == old.Label
 		isSame := f.FilesId != "" && f.FilesId == old.FilesId
 		if !isSame && (!isCopy || isBehind(f.GetFile(), old.GetFile())) {

@@ -173,7 +173,8 @@ func (im *importer) read(e *directoryv1.ImportEntry) *importRow {
 			in.Set(fd, protoreflect.ValueOfString(printable(in.Get(fd).String())))
 		}
 	})
-	problem, list := e.GetProblem(), r.spec.Addresses
+	problem := e.GetProblem()
+	list := r.spec.Addresses
 	if members := len(r.spec.GetGroup().GetMembers()); len(list) > maxAddresses || members > maxMembers {
 		problem = fmt.Sprintf("has %d addresses and %d members, may have %d and %d; divide it", len(list), members, maxAddresses, maxMembers)
 	}
@@ -239,7 +240,8 @@ func (im *importer) build() {
 		if r.skipped {
 			continue
 		}
-		was, wish := r.current.GetMetadata(), r.wish()
+		was := r.current.GetMetadata()
+		wish := r.wish()
 		meta := &directoryv1.Metadata{Kind: KindRecipient, Name: was.GetName(), Guid: was.GetGuid(), Revision: was.GetRevision()}
 		if r.current == nil {
 			for meta.Name, meta.Guid = wish, uuid.NewString(); taken[meta.Name] > 0; {
@@ -279,7 +281,8 @@ func (im *importer) update(r *importRow) {
 	meta.Source.Edited = slices.Clone(was.GetEdited())
 	if !adopted {
 		meta.Label = r.current.Metadata.Label
-		meta.Source.Id, meta.Source.Dn = cmp.Or(meta.Source.Id, was.GetId()), cmp.Or(meta.Source.Dn, was.GetDn())
+		meta.Source.Id = cmp.Or(meta.Source.Id, was.GetId())
+		meta.Source.Dn = cmp.Or(meta.Source.Dn, was.GetDn())
 	}
 	given := map[string]bool{editPrimary: true, editType: r.spec.GetMailbox() == nil}
 	eachField("", r.spec.ProtoReflect(), func(path string, _ protoreflect.Message, _ protoreflect.FieldDescriptor) {
@@ -362,7 +365,8 @@ func (im *importer) grantPrimaries() (settled bool) {
 			}
 			delete(im.after, r.next.Metadata.Name)
 			if stored {
-				im.after[r.next.Metadata.Name], settled = r.current, false
+				im.after[r.next.Metadata.Name] = r.current
+				settled = false
 			}
 			r.skip("%s", im.whose(list[0]))
 		}
@@ -380,7 +384,8 @@ func (im *importer) grant(r *importRow, key string) bool {
 
 func (im *importer) whose(address string) string {
 	o := im.after[im.owners[AddressKey(address)]]
-	text, source := fmt.Sprintf("%s belongs to %s", address, KeyOf(o)), o.GetMetadata().GetSource()
+	text := fmt.Sprintf("%s belongs to %s", address, KeyOf(o))
+	source := o.GetMetadata().GetSource()
 	switch {
 	case indexOfAddress(o.Metadata.Generated, address) >= 0:
 		return text + " by a RecipientPolicy; apply that recipient with exemptFromPolicies and without the address, or choose another here"

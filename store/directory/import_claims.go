@@ -87,7 +87,8 @@ func (r *importRow) giveUp(unwanted func(addressKey string) bool) (lost []string
 		if r.lost == nil {
 			r.lost = map[string]bool{}
 		}
-		r.lost[key], lost = true, append(lost, a)
+		r.lost[key] = true
+		lost = append(lost, a)
 		return true
 	})
 	return lost

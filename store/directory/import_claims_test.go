@@ -64,7 +64,8 @@ var claimants = texts{
 // The strongest claim wins in any order of entries, and whoever had the address before.
 func TestStrongerClaimWins(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		o, ids := newOffice(t), rapid.Bool().Draw(t, "ids")
+		o := newOffice(t)
+		ids := rapid.Bool().Draw(t, "ids")
 		for range 3 {
 			present := rapid.SliceOfNDistinct(rapid.IntRange(0, len(claimants)-1), 1, -1, rapid.ID).Draw(t, "entries")
 			best := slices.Min(present)
@@ -111,7 +112,8 @@ func TestWeakerClaims(t *testing.T) {
 		o := newOffice(t)
 		o.run(o.file(ldif(admin + "|mail: adm@x.test")))
 		req := o.file(ldif(admin+"|mail: adm@x.test", john))
-		req.Prune, req.Fields = false, texts{"alias"}
+		req.Prune = false
+		req.Fields = texts{"alias"}
 		o.imports(req, "adm adm@; john john@", "stronger claim")
 	})
 	t.Run("only pruning deletes", func(t *testing.T) {

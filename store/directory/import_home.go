@@ -38,7 +38,9 @@ func (im *importer) home(r *importRow) string {
 
 // chosenHome is the server that a rule, the entry or the stored mailbox names; "" if none does.
 func (im *importer) chosenHome(r *importRow) string {
-	said, named, others := r.spec.GetMailbox().GetHomeServer(), "", ""
+	said := r.spec.GetMailbox().GetHomeServer()
+	named := ""
+	others := ""
 	for i, rule := range im.req.GetHomeServers() {
 		if rule.GetFilter() == "" {
 			others = cmp.Or(others, rule.GetServer())
@@ -111,7 +113,8 @@ func tidyContact(r *directoryv1.Recipient) {
 		return
 	}
 	if !IsRelayRecipient(r) {
-		c.MailHost, c.CopyTo = "", nil
+		c.MailHost = ""
+		c.CopyTo = nil
 	}
 	c.CopyTo = slices.DeleteFunc(c.CopyTo, func(a string) bool { return HasAddress(r, a) })
 }

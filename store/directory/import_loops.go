@@ -13,7 +13,8 @@ const maxFlatLoop = 20
 // unloop mends groups that contain each other, which other directories allow: mail for any of
 // them reaches the members of all.
 func (im *importer) unloop() {
-	inner, rows := map[string][]string{}, map[string]*importRow{}
+	inner := map[string][]string{}
+	rows := map[string]*importRow{}
 	for name := range im.after {
 		for _, m := range im.membersOf(name) {
 			if im.after[m].GetRecipient().GetGroup() != nil {
@@ -58,7 +59,8 @@ func (im *importer) open(loop []string, rows map[string]*importRow) {
 	}
 	// The restrictions and the owner of that group count for all, so it should have none.
 	hub := slices.MinFunc(made, func(a, b *importRow) int {
-		x, y := a.next.GetRecipient(), b.next.GetRecipient()
+		x := a.next.GetRecipient()
+		y := b.next.GetRecipient()
 		return cmp.Or(trueFirst(x.GetRestrictions() == nil, y.GetRestrictions() == nil),
 			trueFirst(!x.GetGroup().GetReportToOwner(), !y.GetGroup().GetReportToOwner()))
 	})

@@ -40,7 +40,8 @@ func (im *importer) match() {
 			})
 			switch list = slices.Compact(list); {
 			case len(list) == 1 || len(list) > 1 && !sign.unsure:
-				r.current, matched[list[0]] = list[0], true
+				r.current = list[0]
+				matched[list[0]] = true
 				if r.displaced {
 					im.displaced[r.current] = true
 				}
@@ -76,7 +77,8 @@ func (m matcher) add(o *Object) {
 // it. The address alone does not tell apart two entries that both claim it. An entry without a DN
 // that has given up its first address is the recipient that has its second one too.
 func (m matcher) unmoved(r *importRow) (list []*Object) {
-	dn, primary := r.entry.GetDn(), PrimaryKey(r.entry.GetRecipient())
+	dn := r.entry.GetDn()
+	primary := PrimaryKey(r.entry.GetRecipient())
 	for _, o := range m.byAddress.get(primary) {
 		sameDN := dn != "" && strings.EqualFold(o.Metadata.Source.GetDn(), dn)
 		hasSecondAddress := dn == "" && r.lost[primary] && m.held[PrimaryKey(r.spec)] == o.Metadata.Name
@@ -151,7 +153,8 @@ func sameGivenName(a, b *directoryv1.Recipient) bool {
 
 // mayBe says whether nothing speaks against an entry being a stored recipient.
 func (im *importer) mayBe(r *importRow, o *Object) bool {
-	source, id := o.GetMetadata().GetSource(), printable(r.entry.GetId())
+	source := o.GetMetadata().GetSource()
+	id := printable(r.entry.GetId())
 	sameDN := source.GetDn() != "" && strings.EqualFold(r.entry.GetDn(), source.GetDn())
 	aliasOfOne := r.spec.GetContact() != nil && !im.req.GetPrune() && !sameDN
 	isAlias := r.spec.GetGroup() != nil || aliasOfOne

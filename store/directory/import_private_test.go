@@ -24,7 +24,8 @@ func TestPrivateAddressesAreLeftOut(t *testing.T) {
 		o := newOffice(t)
 		req := o.file("Mail,UserPrincipalName\npat@home.test;pat@x.test,\n")
 		informal := req.Entries[0].InformalAddresses
-		req.Prune, req.Entries[0].InformalAddresses = false, nil
+		req.Prune = false
+		req.Entries[0].InformalAddresses = nil
 		o.imports(req, "pat pat@home.test pat@", "")
 		req.Entries[0].InformalAddresses = informal
 		o.imports(req, "pat pat@", left)

@@ -21,10 +21,13 @@ const nobody = "@nobody.invalid"
 func withoutReferences(r *directoryv1.Recipient) *directoryv1.Recipient {
 	r = proto.CloneOf(r)
 	if g := r.GetGroup(); g != nil {
-		g.Members, g.Owner, g.ReportToOwner = nil, "", false
+		g.Members = nil
+		g.Owner = ""
+		g.ReportToOwner = false
 	}
 	if m := r.GetMailbox(); m != nil {
-		m.ForwardTo, m.DeliverAndForward = "", false
+		m.ForwardTo = ""
+		m.DeliverAndForward = false
 	}
 	if x := r.GetRestrictions(); x != nil {
 		x.AcceptFrom, x.RejectFrom = nil, nil
@@ -215,7 +218,8 @@ func (r *importRow) resolve(find func(string) string) {
 
 // forward leaves mail in the mailbox where it cannot go on.
 func (im *importer) forward(r *importRow, find func(string) string) {
-	box, said := r.next.GetRecipient().GetMailbox(), r.spec.GetMailbox()
+	box := r.next.GetRecipient().GetMailbox()
+	said := r.spec.GetMailbox()
 	if box == nil {
 		return
 	}
@@ -243,13 +247,15 @@ func (im *importer) forgetDeleted(r *directoryv1.Recipient) {
 	if g := r.GetGroup(); g != nil {
 		g.Members = slices.DeleteFunc(g.Members, gone)
 		if gone(g.Owner) {
-			g.Owner, g.ReportToOwner = "", false
+			g.Owner = ""
+			g.ReportToOwner = false
 		}
 	}
 	sender := func(text string) bool { return slices.ContainsFunc(namesAmong([]string{text}), gone) }
 	if x := r.GetRestrictions(); x != nil {
 		closed := len(x.AcceptFrom) > 0
-		x.AcceptFrom, x.RejectFrom = slices.DeleteFunc(x.AcceptFrom, sender), slices.DeleteFunc(x.RejectFrom, sender)
+		x.AcceptFrom = slices.DeleteFunc(x.AcceptFrom, sender)
+		x.RejectFrom = slices.DeleteFunc(x.RejectFrom, sender)
 		if closed && len(x.AcceptFrom) == 0 {
 			x.AcceptFrom = []string{nobody}
 		}
@@ -266,7 +272,8 @@ func tidy(o *Object) {
 	if x := r.GetRestrictions(); proto.Size(x) == 0 {
 		r.Restrictions = nil
 	} else {
-		x.AcceptFrom, x.RejectFrom = distinctSenders(x.AcceptFrom), distinctSenders(x.RejectFrom)
+		x.AcceptFrom = distinctSenders(x.AcceptFrom)
+		x.RejectFrom = distinctSenders(x.RejectFrom)
 	}
 	if proto.Size(r.Person) == 0 {
 		r.Person = nil

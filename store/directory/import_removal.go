@@ -20,7 +20,8 @@ func (im *importer) prune() (notes []*directoryv1.ImportNote) {
 	if !im.req.GetPrune() {
 		return nil
 	}
-	listed, users := map[*Object]bool{}, map[string][]Key{}
+	listed := map[*Object]bool{}
+	users := map[string][]Key{}
 	for _, r := range im.rows {
 		listed[r.current] = !r.displaced
 	}
@@ -105,7 +106,8 @@ func losses() []loss {
 // hold says why changes need a person's word; nil if they do not, or have it.
 func (im *importer) hold(changes []Change) *directoryv1.ImportHold {
 	limit := int(cmp.Or(im.req.GetMaxRemoval(), defaultMaxRemoval))
-	reason, sum := "", sha256.New()
+	reason := ""
+	sum := sha256.New()
 	for _, l := range losses() {
 		all := 0
 		for _, o := range im.stored {

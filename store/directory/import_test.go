@@ -54,7 +54,10 @@ const (
 )
 
 func TestImportMatches(t *testing.T) {
-	adds := func(r *directoryv1.ImportRequest) { r.Prune, r.Fields = false, texts{"person.title"} }
+	adds := func(r *directoryv1.ImportRequest) {
+		r.Prune = false
+		r.Fields = texts{"person.title"}
+	}
 	runImports(t, map[string]importCase{
 		"renamed":          {first: texts{ada}, then: texts{"1: addresses: [lee@x.test]"}, want: "ada lee@"},
 		"swapped":          {first: texts{ada, bob}, then: texts{"1: addresses: [bob@x.test]", "2: addresses: [ada@x.test]"}, want: "ada bob@; bob ada@"},
@@ -175,7 +178,8 @@ func TestRemovalsWait(t *testing.T) {
 			t.Fatalf("hold is %v, want %q", hold, want)
 		}
 		other := o.request(all[20:]...)
-		other.MaxRemoval, other.Confirm = 0, hold.GetToken()
+		other.MaxRemoval = 0
+		other.Confirm = hold.GetToken()
 		if o.run(other).Hold == nil {
 			t.Errorf("%q: its token confirms other removals", want)
 		}
@@ -230,7 +234,8 @@ func TestImportsKeepTheRules(t *testing.T) {
 			for _, e := range req.Entries {
 				drawDoubts(t, e)
 			}
-			asked, before := proto.CloneOf(req), &office{recipients: maps.Clone(o.recipients)}
+			asked := proto.CloneOf(req)
+			before := &office{recipients: maps.Clone(o.recipients)}
 			was := before.String()
 			for _, ch := range o.run(req).Changes {
 				source := ch.Before.GetMetadata().GetSource()
@@ -267,7 +272,9 @@ func BenchmarkPlanImport(b *testing.B) {
 			req := o.request("g: addresses: [g@x.test], group: {}", "0: person: {givenName: Jo, surname: Li}")
 			for g, i := req.Entries[0].Recipient.GetGroup(), 1; i < n; i++ {
 				e := proto.CloneOf(req.Entries[1])
-				e.Id, e.Dn, e.Recipient.Addresses = fmt.Sprint(i), fmt.Sprint("cn=", i), texts{fmt.Sprintf("u%d@x.test", i)}
+				e.Id = fmt.Sprint(i)
+				e.Dn = fmt.Sprint("cn=", i)
+				e.Recipient.Addresses = texts{fmt.Sprintf("u%d@x.test", i)}
 				req.Entries = append(req.Entries, e)
 				if i%5 == 0 {
 					g.Members = append(g.Members, e.Dn)
@@ -285,7 +292,8 @@ func BenchmarkPlanImport(b *testing.B) {
 
 func TestImportWithPolicy(t *testing.T) {
 	policy := texts{policyText("p", `primaryAddress: "%g@x.test", filter: department != T, retiredAddresses: ["@x.test"]`)}
-	sam, jo := ": addresses: [sf@x.test], person: {givenName: Sam}", ": person: {givenName: Jo, department: "
+	sam := ": addresses: [sf@x.test], person: {givenName: Sam}"
+	jo := ": person: {givenName: Jo, department: "
 	runImports(t, map[string]importCase{
 		"given away": {before: policy, first: texts{sam}, then: texts{": addresses: [sam@x.test]", sam}, want: "sf sam@ sf@", note: "line 1: sam@x.test belongs to Recipient/sf by a RecipientPolicy"},
 		"given back": {before: policy, first: texts{sam}, hand: texts{"generated: [sam@x.test], " + mailboxText("sf", "addresses: [sf@x.test], exemptFromPolicies: true")},

@@ -96,7 +96,8 @@ func mergeConsolePassword(key Key, u, current *directoryv1.ConsoleUser) error {
 	if err := mergePassword(a, &directoryv1.Account{Keys: current.GetKeys()}); err != nil {
 		return Invalid([]Problem{{key.Kind, key.Name, "password", err.Error() + "; choose another"}})
 	}
-	u.Password, u.Keys = "", a.Keys
+	u.Password = ""
+	u.Keys = a.Keys
 	return nil
 }
 

@@ -16,7 +16,8 @@ func TestConsoleSignInIsChecked(t *testing.T) {
 		ldap   = "ldap: {source: corp}"
 	)
 	oidc := func(issuer, more string) string { return "oidc: {clientId: a, issuer: '" + issuer + "'" + more + "}" }
-	own, google := oidc("https://id.example/realms/a", ""), oidc(directory.GoogleIssuer, ", hostedDomain: example.com")
+	own := oidc("https://id.example/realms/a", "")
+	google := oidc(directory.GoogleIssuer, ", hostedDomain: example.com")
 	for _, c := range [][2]string{
 		{own + ", viewers: {groups: [/staff/desk]}", ""},
 		{oidc("http://localhost:9998/", ", scopes: [email], expires: '2030-01-31'") + admins, ""},

@@ -31,7 +31,8 @@ func TestLargeLoopStaysSmall(t *testing.T) {
 	o := newOffice(t)
 	req := o.nested(manyGroups, func(i int) []int { return []int{(i + 1) % manyGroups} })
 	req.Entries[0].Recipient.Restrictions = &directoryv1.RecipientRestrictions{AuthenticatedSendersOnly: true}
-	res, members := o.run(req), 0
+	res := o.run(req)
+	members := 0
 	for _, r := range o.recipients {
 		members += len(r.GetRecipient().GetGroup().GetMembers())
 	}

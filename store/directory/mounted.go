@@ -54,7 +54,9 @@ func (h History) KeepEmergencies(ch Change) (_ Change, warnings []Problem) {
 	if ch.Before == nil || ch.After == nil || ch.Before == ch.After {
 		return ch, nil
 	}
-	last, before, after := h.lastEdits(), specOf(ch.Before), specOf(ch.After)
+	last := h.lastEdits()
+	before := specOf(ch.Before)
+	after := specOf(ch.After)
 	for _, fd := range emergencyFields(before) {
 		e := last(fd.JSONName(), false)
 		setByPerson := e != nil && !e.Mounted && e.Scope != scopeDeleted

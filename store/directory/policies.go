@@ -137,7 +137,8 @@ func HostPort(text string) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
-		host, port = strings.Trim(text, "[]"), "25"
+		host = strings.Trim(text, "[]")
+		port = "25"
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	isHost := net.ParseIP(host) != nil || mail.CheckDomain(host) == nil

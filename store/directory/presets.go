@@ -112,7 +112,8 @@ func (c *checker) connectorPreset(s *directoryv1.SMTPConnector) {
 }
 
 func (c *checker) tenantDomain(s *directoryv1.SMTPConnector) {
-	domain, derived := s.GetTenantDomain(), len(s.GetSmartHosts()) == 0
+	domain := s.GetTenantDomain()
+	derived := len(s.GetSmartHosts()) == 0
 	switch {
 	case s.GetPreset() != directoryv1.ConnectorPreset_CONNECTOR_PRESET_MICROSOFT365_CONNECTOR:
 		if domain != "" {

@@ -33,12 +33,15 @@ func withStoredPreset(o *Object) *Object {
 	o = proto.CloneOf(o)
 	s := o.GetSmtpConnector()
 	dropStoredPreset(s) // an older node hands objects out with their marks
-	filled, unknown := WithConnectorPreset(s), s.ProtoReflect().GetUnknown()
+	filled := WithConnectorPreset(s)
+	unknown := s.ProtoReflect().GetUnknown()
 	if len(s.SmartHosts) == 0 {
-		s.SmartHosts, unknown = filled.SmartHosts, append(unknown, presetMark(markPresetHost)...)
+		s.SmartHosts = filled.SmartHosts
+		unknown = append(unknown, presetMark(markPresetHost)...)
 	}
 	if s.Tls != filled.Tls {
-		s.Tls, unknown = filled.Tls, append(unknown, presetMark(markPresetTLS)...)
+		s.Tls = filled.Tls
+		unknown = append(unknown, presetMark(markPresetTLS)...)
 	}
 	s.ProtoReflect().SetUnknown(unknown)
 	return o

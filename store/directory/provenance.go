@@ -91,7 +91,8 @@ func tidyEdits(o *Object) {
 // carryOver copies into an imported recipient what it had and shall keep; keeps is asked with
 // the path of a field and the name of the edit.
 func carryOver(next, current *Object, keeps func(path, edit string) bool) {
-	r, kept := next.GetRecipient(), proto.CloneOf(current.GetRecipient())
+	r := next.GetRecipient()
+	kept := proto.CloneOf(current.GetRecipient())
 	kept.Addresses = slices.DeleteFunc(ownAddresses(current), func(a string) bool { return HasAddress(r, a) })
 	if typeOf(kept) != typeOf(r) {
 		if keeps(editType, editType) {
@@ -106,7 +107,8 @@ func carryOver(next, current *Object, keeps func(path, edit string) bool) {
 			}
 			return
 		}
-		list, n := in.Mutable(fd).List(), 0
+		list := in.Mutable(fd).List()
+		n := 0
 		for i := range list.Len() {
 			if keeps(path, path+"="+list.Get(i).String()) {
 				list.Set(n, list.Get(i))
@@ -134,7 +136,8 @@ func Reverted(changes []Change) (warnings []Problem) {
 				NewProblem(ch.Key(), "source", "is %s, which may change or delete it; write `source: {}` if it is made by hand", source))
 			continue
 		}
-		has, fields := editable(ch.After), map[string]bool{}
+		has := editable(ch.After)
+		fields := map[string]bool{}
 		for edit := range editable(ch.Before) {
 			if has[edit] == "" && !slices.Contains(ch.Before.GetMetadata().GetSource().GetEdited(), edit) {
 				path, _, _ := strings.Cut(edit, "=")

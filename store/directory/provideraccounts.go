@@ -31,7 +31,8 @@ type ProviderAccount struct {
 // providerAccountOf identifies the account of a connector. Without credentials, the connector is
 // an account of its own.
 func providerAccountOf(e SMTPConnector) (key, name string) {
-	user, hosts := e.Spec.GetCredentials().GetUser(), e.Spec.GetSmartHosts()
+	user := e.Spec.GetCredentials().GetUser()
+	hosts := e.Spec.GetSmartHosts()
 	if user == "" || len(hosts) == 0 {
 		return e.GUID.String(), "connector " + e.Name
 	}
@@ -63,13 +64,15 @@ func (c *Configuration) ProviderAccounts(server string) (all []ProviderAccount) 
 func (c *Configuration) providerAccount(connectors []SMTPConnector, self Server) (a ProviderAccount, used bool) {
 	a.Key, a.Name = providerAccountOf(connectors[0])
 	a.Limits = &directoryv1.ConnectorLimits{}
-	limits, group := a.Limits.ProtoReflect(), self.Spec.GetRoutingGroup()
+	limits := a.Limits.ProtoReflect()
+	group := self.Spec.GetRoutingGroup()
 	groups := map[string]bool{group: true}
 	for _, e := range connectors {
 		a.Connectors = append(a.Connectors, e.GUID)
 		if name := e.Spec.GetRoutingGroup(); !e.Spec.GetDisabled() && !groups[name] {
 			other, _ := c.Group(name)
-			groups[name], a.OtherGroups = true, append(a.OtherGroups, other.GUID)
+			groups[name] = true
+			a.OtherGroups = append(a.OtherGroups, other.GUID)
 		}
 		e.Spec.GetLimits().ProtoReflect().Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 			if !limits.Has(fd) || v.Int() < limits.Get(fd).Int() {

@@ -226,17 +226,20 @@ func (c *checker) loops(list []*Object, find func(string) (*directoryv1.Recipien
 		}
 		if i, ok := onPath[name]; ok {
 			if i >= 0 {
-				c.at, onPath[name] = Key{KindRecipient, name}, -1
+				c.at = Key{KindRecipient, name}
+				onPath[name] = -1
 				c.failf("group.members", "the group contains itself: %s > %s; take one of them out", abridged(path[i:]), name)
 			}
 			return 0
 		}
-		onPath[name], path = len(path), append(path, name)
+		onPath[name] = len(path)
+		path = append(path, name)
 		for _, m := range r.GetGroup().GetMembers() {
 			depth = max(depth, visit(m))
 		}
 		delete(onPath, name)
-		depths[name], path = depth+1, path[:len(path)-1]
+		depths[name] = depth + 1
+		path = path[:len(path)-1]
 		return depth + 1
 	}
 	deepest := ""

@@ -92,10 +92,12 @@ func indexesBy(id protoreflect.FieldDescriptor, list protoreflect.List) map[stri
 // changedEntries drops the equal entries at the start and at the end of two lists of indexes.
 func changedEntries(before, after protoreflect.List, old, now []int) (gone, come []int) {
 	for len(old) > 0 && len(now) > 0 && before.Get(old[0]).Equal(after.Get(now[0])) {
-		old, now = old[1:], now[1:]
+		old = old[1:]
+		now = now[1:]
 	}
 	for len(old) > 0 && len(now) > 0 && before.Get(old[len(old)-1]).Equal(after.Get(now[len(now)-1])) {
-		old, now = old[:len(old)-1], now[:len(now)-1]
+		old = old[:len(old)-1]
+		now = now[:len(now)-1]
 	}
 	return old, now
 }

@@ -48,7 +48,8 @@ func ReadSchedule(name string, s *directoryv1.Schedule) (*Week, error) {
 func (w *Week) add(s string) bool {
 	days, times, ok := strings.Cut(s, " ")
 	if !ok {
-		days, times = "Mon-Sun", s
+		days = "Mon-Sun"
+		times = s
 	}
 	a, b, ok := strings.Cut(times, "-")
 	from, ok1 := quarterOf(a)
@@ -116,7 +117,8 @@ func (c *Configuration) Opening(g GUID) Opening {
 	smtp, _ := e.Spec.(*directoryv1.SMTPConnector)
 	o := Opening{Week: c.week(e.Spec.GetSchedule()), Remote: smtp.GetRemoteTriggered()}
 	if name := e.Spec.GetOversizeSchedule(); name != "" {
-		o.Oversize, o.Threshold = c.week(name), cmp.Or(e.Spec.GetOversizeThreshold(), DefaultOversize)
+		o.Oversize = c.week(name)
+		o.Threshold = cmp.Or(e.Spec.GetOversizeThreshold(), DefaultOversize)
 	}
 	return o
 }

@@ -80,7 +80,9 @@ func TestOpening(t *testing.T) {
 		g := directory.GUID{6: 0x40, 8: 0x80, 15: last}
 		return conf.Opening(g)
 	}
-	a, b, c := at(10), at(11), at(12)
+	a := at(10)
+	b := at(11)
+	c := at(12)
 	if a.Week == nil || a.Week.Name != "night" || a.Week.Location.String() != "Europe/Paris" || a.Oversize == nil || a.Threshold != directory.DefaultOversize || !a.Remote {
 		t.Errorf("a: %+v", a)
 	}

@@ -134,7 +134,9 @@ func (c *Configuration) keepers(self Server, perimeterToo, drainedToo bool) []Se
 func ringAfter(self Server, group []Server) (ring []Server, first int) {
 	slices.SortStableFunc(group, func(a, b Server) int { return cmp.Compare(failureDomain(a.Spec), failureDomain(b.Spec)) })
 	at := slices.IndexFunc(group, func(s Server) bool { return s.GUID == self.GUID })
-	step, own, sizes := 1, 1, map[string]int{}
+	step := 1
+	own := 1
+	sizes := map[string]int{}
 	for i, s := range group {
 		if d := failureDomain(s.Spec); d != "" {
 			sizes[d]++

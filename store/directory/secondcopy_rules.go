@@ -14,7 +14,8 @@ import (
 // error: it would stop all other changes once the last keeper of a server is deleted.
 func (c *checker) secondCopies() {
 	var organization *directoryv1.SecondCopy
-	groups, takers := map[string]*directoryv1.SecondCopy{}, map[string][]string{}
+	groups := map[string]*directoryv1.SecondCopy{}
+	takers := map[string][]string{}
 	each(c, KindOrganization, (*Object).GetOrganization, func(o *directoryv1.Organization) {
 		organization = o.GetSecondCopy()
 		c.secondCopy(organization)
@@ -33,7 +34,8 @@ func (c *checker) secondCopies() {
 		}
 		group := s.GetRoutingGroup()
 		own := secondCopyOf(group, organization, groups[group])
-		wanted, effect := own.demanded(), "its mail will have no second copy"
+		wanted := own.demanded()
+		effect := "its mail will have no second copy"
 		var refusing []Key
 		for _, name := range takers[c.at.Name] {
 			set := secondCopyOf(group, organization, groups[group], c.virtualServers[name].GetSecondCopy())

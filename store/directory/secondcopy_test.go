@@ -160,7 +160,8 @@ func TestKeepersAreElsewhereAndEvenlyLoaded(t *testing.T) {
 			way /= 3
 		}
 		_, c := copying(t, [3]string{}, servers...)
-		largest, load := max(1, sizes[1], sizes[2]), map[string]int{}
+		largest := max(1, sizes[1], sizes[2])
+		load := map[string]int{}
 		for _, s := range c.Servers() {
 			keepers := c.Keepers(s.GUID)
 			if len(keepers) > directory.KeepersInGroup || (len(keepers) == 0) != (largest == n) {

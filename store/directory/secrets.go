@@ -60,10 +60,12 @@ func describe(format string, args ...any) (text string, values []string) {
 // are among it: they allow guessing offline.
 func HideSecrets(o *Object) {
 	if a := o.GetAccount(); a != nil {
-		a.Keys, a.Password = nil, ""
+		a.Keys = nil
+		a.Password = ""
 	}
 	if u := o.GetConsoleUser(); u != nil {
-		u.Keys, u.Password = nil, ""
+		u.Keys = nil
+		u.Password = ""
 	}
 	if k := o.GetDkimKey(); k != nil {
 		k.PrivateKey = ""

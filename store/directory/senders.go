@@ -111,7 +111,8 @@ func (c *Configuration) deriveSenderLists() {
 	var reject, accept [][]uint64
 	for _, e := range c.connectors.list {
 		r := e.Spec.GetRestrictions()
-		reject, accept = c.senderLists.add(reject, r.GetRejectFrom()), c.senderLists.add(accept, r.GetAcceptFrom())
+		reject = c.senderLists.add(reject, r.GetRejectFrom())
+		accept = c.senderLists.add(accept, r.GetAcceptFrom())
 	}
 	var reserved [][]uint64
 	for _, e := range c.smtpConnectors.list {

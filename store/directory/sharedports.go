@@ -94,7 +94,8 @@ func (c *Configuration) ListsClients(server string) bool {
 // no error, because a node may connect from another address than the one at which it listens.
 func (c *Configuration) ShutOutNodes(server Server, nodes []NodeAddress) (found []Finding) {
 	all := c.VirtualServersOf(server.Name)
-	chooser, local := NewChooser(all), NodeBinding(server.Spec)
+	chooser := NewChooser(all)
+	local := NodeBinding(server.Spec)
 	listening := -1
 	for i := range all {
 		if chooser.Listens(i, local) {

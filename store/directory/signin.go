@@ -58,7 +58,8 @@ func (c *checker) oauth(field string, cr *directoryv1.OutboundCredentials) {
 	if cr.GetPasswordFile() != "" {
 		c.failf(field+".passwordFile", "is not used beside oauth; remove one of them")
 	}
-	o, field := cr.GetOauth(), field+".oauth"
+	o := cr.GetOauth()
+	field = field + ".oauth"
 	c.secretFile(field+".secretFile", o.GetSecretFile())
 	c.secretFile(field+".serviceAccountFile", o.GetServiceAccountFile())
 	c.keyPair(field, o.GetCertificateFile(), o.GetKeyFile())
@@ -67,7 +68,8 @@ func (c *checker) oauth(field string, cr *directoryv1.OutboundCredentials) {
 	if o.GetTokenUrl() != "" && !validURL {
 		c.failf(field+".tokenUrl", "must be an https URL without a user or password; write it like https://login.example.com/token")
 	}
-	bySecret, byCertificate := o.GetSecretFile() != "", o.GetCertificateFile()+o.GetKeyFile() != ""
+	bySecret := o.GetSecretFile() != ""
+	byCertificate := o.GetCertificateFile()+o.GetKeyFile() != ""
 	switch {
 	case o.GetServiceAccountFile() != "":
 		if bySecret || byCertificate || o.GetTenant()+o.GetClientId() != "" {

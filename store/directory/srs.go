@@ -42,7 +42,8 @@ func completeSRS(s, current *directoryv1.SRS) {
 	if s == nil || len(s.GetSecrets()) > 0 {
 		return
 	}
-	s.Secrets, s.Rotated = current.GetSecrets(), cmp.Or(current.GetRotated(), s.GetRotated())
+	s.Secrets = current.GetSecrets()
+	s.Rotated = cmp.Or(current.GetRotated(), s.GetRotated())
 	if len(s.Secrets) == 0 {
 		s.Secrets = []string{rand.Text()}
 	}

@@ -45,7 +45,8 @@ func TestStranded(t *testing.T) {
 		if c.before == "" {
 			changes = []directory.Change{{After: objects(ada)[0]}}
 		} else {
-			before, after := objects(c.before), objects(strings.ReplaceAll(c.before, c.old, c.new))
+			before := objects(c.before)
+			after := objects(strings.ReplaceAll(c.before, c.old, c.new))
 			for i := range before {
 				changes = append(changes, directory.Change{Before: before[i], After: after[i]})
 			}

@@ -38,7 +38,9 @@ func parseTemplate(text string) (t template, err error) {
 		if err := mail.CheckDomain(strings.ToLower(rest[at+1:])); err != nil {
 			return t, err
 		}
-		text, t.tail, t.domain = rest[:at], strings.ToLower(rest[at:]), rest[at+1:]
+		text = rest[:at]
+		t.tail = strings.ToLower(rest[at:])
+		t.domain = rest[at+1:]
 		if text == "" {
 			text = "%m"
 		}

@@ -55,7 +55,8 @@ func FuzzTemplate(f *testing.F) {
 		if stem == "" || len(p.domain) > 180 {
 			return
 		}
-		c, a := newChecker(nil), p.address(stem, 12)
+		c := newChecker(nil)
+		a := p.address(stem, 12)
 		c.address("", a)
 		if len(c.problems) > 0 || !p.made(stem, a) {
 			t.Errorf("%q gives %q: %v", text, a, c.problems)

@@ -103,7 +103,8 @@ func newChecker(config []*Object) *checker {
 		foreignDomains: map[string]bool{},
 	}
 	for _, o := range config {
-		kind, name := KindOf(o), o.GetMetadata().GetName()
+		kind := KindOf(o)
+		name := o.GetMetadata().GetName()
 		c.byKind[kind] = append(c.byKind[kind], o)
 		c.keys[Key{kind, name}] = true
 		switch kind {

@@ -165,7 +165,8 @@ func (d *Directory) inSteps(ctx context.Context, p *plan, indexes []int) (revisi
 		if err != nil {
 			return 0, err
 		}
-		revision, indexes = max(revision, r), indexes[n:]
+		revision = max(revision, r)
+		indexes = indexes[n:]
 	}
 	return revision, nil
 }

@@ -69,7 +69,8 @@ func TestPasswordNeverStored(t *testing.T) {
 		t.Error("the keys do not tell right passwords from wrong ones")
 	}
 	account := get(t, d, directory.KindAccount, "alice")
-	account.GetAccount().Password, account.GetAccount().Keys = "another one", nil
+	account.GetAccount().Password = "another one"
+	account.GetAccount().Keys = nil
 	apply(t, d, account)
 	if k := get(t, d, directory.KindAccount, "alice").GetAccount().GetKeys(); !directory.VerifyPassword(k, "another one") || directory.VerifyPassword(k, "demo-password") {
 		t.Error("the password was not replaced")
@@ -86,7 +87,8 @@ func TestPasswordNeverStored(t *testing.T) {
 func TestCompareAndSwap(t *testing.T) {
 	d := newDirectory(t)
 	apply(t, d, loadThreeSites(t)...)
-	first, second := get(t, d, directory.KindServer, "oslo-1"), get(t, d, directory.KindServer, "oslo-1")
+	first := get(t, d, directory.KindServer, "oslo-1")
+	second := get(t, d, directory.KindServer, "oslo-1")
 	first.GetServer().Drain = directoryv1.DrainMode_DRAIN_MODE_SOFT
 	apply(t, d, first)
 	second.GetServer().Drain = directoryv1.DrainMode_DRAIN_MODE_HARD
@@ -101,7 +103,8 @@ func TestCompareAndSwap(t *testing.T) {
 	other.Metadata.Guid = "11111111-1111-4111-8111-111111111111"
 	requireIs(t, applyError(t, d, other), directory.ErrInvalid)
 	copied := get(t, d, directory.KindRecipient, "olav")
-	copied.Metadata.Name, copied.Metadata.Revision = "olaf", 0
+	copied.Metadata.Name = "olaf"
+	copied.Metadata.Revision = 0
 	copied.GetRecipient().Addresses = []string{"olaf@example.test"}
 	requireIs(t, applyError(t, d, copied), directory.ErrInvalid)
 }
@@ -310,7 +313,10 @@ func TestDeleteServerRacesNewMailbox(t *testing.T) {
 		server := get(t, d, directory.KindServer, "oslo-1")
 		server.Metadata = &directoryv1.Metadata{Name: name}
 		s := server.GetServer()
-		s.Fqdn, s.SmtpAddress, s.GossipAddress, s.AdminAddress = name+".example.test", "", "", ""
+		s.Fqdn = name + ".example.test"
+		s.SmtpAddress = ""
+		s.GossipAddress = ""
+		s.AdminAddress = ""
 		apply(t, d, server)
 		var wg sync.WaitGroup
 		var deleted, created error
@@ -355,9 +361,14 @@ func TestSendersExist(t *testing.T) {
 // default is 128 operations a transaction.
 func limitedDirectory(t *testing.T, maxOps uint) *Directory {
 	t.Helper()
-	cfg, anyPort := embed.NewConfig(), []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
-	cfg.Dir, cfg.ListenClientUrls, cfg.ListenPeerUrls = t.TempDir(), anyPort, anyPort
-	cfg.TickMs, cfg.ElectionMs, cfg.EnableGRPCGateway = 20, 200, false
+	cfg := embed.NewConfig()
+	anyPort := []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
+	cfg.Dir = t.TempDir()
+	cfg.ListenClientUrls = anyPort
+	cfg.ListenPeerUrls = anyPort
+	cfg.TickMs = 20
+	cfg.ElectionMs = 200
+	cfg.EnableGRPCGateway = false
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
 	cfg.MaxTxnOps = maxOps
 	e, err := embed.StartEtcd(cfg)

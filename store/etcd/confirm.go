@@ -122,7 +122,8 @@ func (d *Directory) UndoUnconfirmed(ctx context.Context, leads func() bool) {
 		u, err := d.Unconfirmed(ctx)
 		if err == nil {
 			if u.GetRevision() != known {
-				known, due = u.GetRevision(), time.Now().Add(remaining(u, time.Now(), starting, 2*every))
+				known = u.GetRevision()
+				due = time.Now().Add(remaining(u, time.Now(), starting, 2*every))
 			}
 			starting = false
 		}
@@ -162,7 +163,8 @@ func remaining(u *directoryv1.Unconfirmed, now time.Time, starting bool, late ti
 func (d *Directory) takeBack(ctx context.Context, u *directoryv1.Unconfirmed) {
 	revision := u.GetRevision()
 	a, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
-	a.Command, a.Reason = fmt.Sprintf("undo %d", revision), "it was not confirmed"
+	a.Command = fmt.Sprintf("undo %d", revision)
+	a.Reason = "it was not confirmed"
 	ctx = context.WithValue(ctx, directory.AuthorKey{}, a)
 	_, changes, err := d.Logged(ctx, revision)
 	if err == nil {

@@ -123,7 +123,8 @@ func (c *conflictCheck) check(ch directory.Change, h *history, file *directoryv1
 		c.warnings = append(c.warnings, kept...)
 	}
 	has := ch.Before.GetMetadata().GetRevision()
-	known, outdated := h.known(read, has, c.ask.GetSeenRevision()), read != 0 && read != has
+	known := h.known(read, has, c.ask.GetSeenRevision())
+	outdated := read != 0 && read != has
 	seen, proven := h.Seen(file, read != 0)
 	seen, proven = max(seen, known), max(proven, known)
 	doubtful := ch

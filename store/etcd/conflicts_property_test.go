@@ -71,12 +71,14 @@ func (m *model) changed(who string, next settings, revision int64) {
 			}
 		}
 	}
-	m.before, m.now = m.now, next
+	m.before = m.now
+	m.now = next
 }
 
 func (m *model) applyFile(rt *rapid.T) {
 	name := rapid.SampledFrom([]string{"own", "other", "git"}).Draw(rt, "file")
-	file, ask := m.files[name], named(name)
+	file := m.files[name]
+	ask := named(name)
 	m.commits++
 	if name == "git" { // a new runner each time
 		ask = fromFile(fmt.Sprint(m.commits), &directoryv1.File{Name: name, Commit: fmt.Sprint(m.commits), CommitUnix: m.commits})
@@ -87,7 +89,8 @@ func (m *model) applyFile(rt *rapid.T) {
 	for range rapid.IntRange(0, 2).Draw(rt, "edits") {
 		file.alter(rt)
 	}
-	next, want := maps.Clone(file), []string{}
+	next := maps.Clone(file)
+	want := []string{}
 	if next["spam "] == "" { // apply leaves other objects alone
 		next["spam "] = m.now["spam "]
 	}
@@ -121,7 +124,8 @@ func (m *model) applyFile(rt *rapid.T) {
 
 // edit sends what `edit` and the console send.
 func (m *model) edit(rt *rapid.T) {
-	who, next := rapid.SampledFrom([]string{"edit", "console"}).Draw(rt, "who"), maps.Clone(m.now)
+	who := rapid.SampledFrom([]string{"edit", "console"}).Draw(rt, "who")
+	next := maps.Clone(m.now)
 	next.alter(rt)
 	var revision int64
 	var err error
@@ -143,7 +147,8 @@ func (m *model) groupCost(rt *rapid.T) {
 	var l layout.Layout
 	_, err := m.d.Read(rt.Context(), "", 0, func(page []*directoryv1.Object, _ int64) error { l = append(l, page...); return nil })
 	must(rt, err)
-	next, cost := maps.Clone(m.now), rapid.Int32Range(1, 3).Draw(rt, "cost")
+	next := maps.Clone(m.now)
+	cost := rapid.Int32Range(1, 3).Draw(rt, "cost")
 	e, err := l.SetCost(layout.Link{From: "paris", To: "oslo", OneWay: true}, cost)
 	must(rt, err)
 	_, revision, _, err := m.d.Apply(by("group", &applyRequest{Edited: true}), e.Put, false)
@@ -202,7 +207,8 @@ func TestNoChangeIsLostWithoutAWord(t *testing.T) {
 		apply(t, d, decodeAll(t, protectedOrganization)...)
 		m := &model{t: t, d: d, now: settings{"link cost": "1", "spam ": "yes"}, files: map[string]settings{}, unseen: map[string]map[string]string{}}
 		for _, name := range []string{"own", "other", "git"} {
-			m.files[name], m.unseen[name] = maps.Clone(m.now), map[string]string{}
+			m.files[name] = maps.Clone(m.now)
+			m.unseen[name] = map[string]string{}
 		}
 		rt.Repeat(map[string]func(*rapid.T){
 			"apply": m.applyFile, "apply again": m.applyFile, "edit": m.edit, "group": m.groupCost, "undo": m.undo, "forget": m.forgetLog, "": m.check,

@@ -239,7 +239,8 @@ func (s story) copies(current, other *directoryv1.File, label string) {
 
 func TestMountedFile(t *testing.T) {
 	s := newStory(t)
-	mounted, edit := fromFile("", &directoryv1.File{Name: "/mail.yaml", Mounted: true}), by("bruno", &applyRequest{Edited: true})
+	mounted := fromFile("", &directoryv1.File{Name: "/mail.yaml", Mounted: true})
+	edit := by("bruno", &applyRequest{Edited: true})
 	file := "[" + relayWith(office) + ", " + spamFilter + "]"
 	s.edits(relayWith(office, printer))
 	s.says(by("container", mounted), file, nil, addedBy)

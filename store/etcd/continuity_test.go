@@ -25,16 +25,22 @@ func TestJudge(t *testing.T) {
 		from    int64
 		refused bool
 	}{
-		"continued":                     {at, same, 10, false},
-		"by a version that marks none":  {at, now(func(e *evidence) { e.touched = 0 }), 10, false},
-		"a new node":                    {directory.Position{}, same, 0, false},
-		"a new node, empty etcd":        {directory.Position{Revision: 3}, evidence{revision: 4}, 3, false},
-		"a new node, emptied again":     {directory.Position{Revision: 3}, evidence{revision: 1}, 0, false},
-		"emptied":                       {at, evidence{revision: 1}, 0, true},
-		"only the identity is left":     {at, now(func(e *evidence) { e.organization = false }), 0, true},
-		"another organisation":          {at, now(func(e *evidence) { e.identity = "B" }), 0, true},
-		"another that is meant":         {at, now(func(e *evidence) { e.identity, e.succeeds = "B", true }), 0, false},
-		"the same, restored once more":  {at, now(func(e *evidence) { e.succeeds, e.revision = true, 7 }), 0, true},
+		"continued":                    {at, same, 10, false},
+		"by a version that marks none": {at, now(func(e *evidence) { e.touched = 0 }), 10, false},
+		"a new node":                   {directory.Position{}, same, 0, false},
+		"a new node, empty etcd":       {directory.Position{Revision: 3}, evidence{revision: 4}, 3, false},
+		"a new node, emptied again":    {directory.Position{Revision: 3}, evidence{revision: 1}, 0, false},
+		"emptied":                      {at, evidence{revision: 1}, 0, true},
+		"only the identity is left":    {at, now(func(e *evidence) { e.organization = false }), 0, true},
+		"another organisation":         {at, now(func(e *evidence) { e.identity = "B" }), 0, true},
+		"another that is meant": {at, now(func(e *evidence) {
+			e.identity = "B"
+			e.succeeds = true
+		}), 0, false},
+		"the same, restored once more": {at, now(func(e *evidence) {
+			e.succeeds = true
+			e.revision = 7
+		}), 0, true},
 		"an older copy":                 {at, now(func(e *evidence) { e.revision = 7 }), 0, true},
 		"an older copy, unmarked":       {unmarked, now(func(e *evidence) { e.revision = 7 }), 0, true},
 		"unmarked":                      {unmarked, same, 10, false},
@@ -46,11 +52,20 @@ func TestJudge(t *testing.T) {
 		"a deletion":                    {gone, now(func(e *evidence) { e.last = directory.Mark{} }), 10, false},
 		"a deletion that did not occur": {gone, now(func(e *evidence) { e.last.Revision = 5 }), 0, true},
 		"compacted":                     {at, now(func(e *evidence) { e.compacted = true }), 0, false},
-		"compacted, changed since":      {at, now(func(e *evidence) { e.compacted, e.last.Revision = true, 11 }), 0, false},
-		"compacted, deleted since":      {at, now(func(e *evidence) { e.compacted, e.last = true, directory.Mark{} }), 0, false},
-		"compacted, older":              {at, now(func(e *evidence) { e.compacted, e.last.Revision = true, 5 }), 0, true},
-		"an unfinished snapshot":        {with(func(p *directory.Position) { p.Revision = 0 }), same, 0, false},
-		"unfinished, then emptied":      {with(func(p *directory.Position) { p.Revision = 0 }), evidence{revision: 1}, 0, true},
+		"compacted, changed since": {at, now(func(e *evidence) {
+			e.compacted = true
+			e.last.Revision = 11
+		}), 0, false},
+		"compacted, deleted since": {at, now(func(e *evidence) {
+			e.compacted = true
+			e.last = directory.Mark{}
+		}), 0, false},
+		"compacted, older": {at, now(func(e *evidence) {
+			e.compacted = true
+			e.last.Revision = 5
+		}), 0, true},
+		"an unfinished snapshot":   {with(func(p *directory.Position) { p.Revision = 0 }), same, 0, false},
+		"unfinished, then emptied": {with(func(p *directory.Position) { p.Revision = 0 }), evidence{revision: 1}, 0, true},
 	} {
 		if from, reason := judge(c.at, c.now); from != c.from || (reason != "") != c.refused {
 			t.Errorf("%s: from %d, %q; want from %d, refused %v", name, from, reason, c.from, c.refused)
@@ -80,7 +95,8 @@ func (s *site) restart(from string) (left string) {
 	if err := os.CopyFS(dir, os.DirFS(from)); err != nil {
 		s.t.Fatal(err)
 	}
-	left, s.config.Dir = s.config.Dir, dir
+	left = s.config.Dir
+	s.config.Dir = dir
 	s.etcd = startEtcd(s.t, s.config)
 	return left
 }

@@ -380,7 +380,8 @@ func (d *Directory) getByRange(ctx context.Context, keys map[string]bool, revisi
 	}
 	var from, to string
 	for k := range keys {
-		from, to = min(cmp.Or(from, k), k), max(to, k)
+		from = min(cmp.Or(from, k), k)
+		to = max(to, k)
 	}
 	to += "\x00"
 	resp, err := d.get(ctx, from, clientv3.WithRange(to), clientv3.WithCountOnly(), clientv3.WithRev(revision))

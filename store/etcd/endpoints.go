@@ -76,7 +76,9 @@ func (k knownMembers) with(members []*pb.Member) knownMembers {
 
 // listedBy returns k with the IDs of the cluster and of the members that a list has.
 func (k knownMembers) listedBy(list *pb.MemberListResponse, before knownMembers) knownMembers {
-	k.Cluster, k.IDs, k.Removed = list.GetHeader().GetClusterId(), nil, nil
+	k.Cluster = list.GetHeader().GetClusterId()
+	k.IDs = nil
+	k.Removed = nil
 	for _, m := range list.GetMembers() {
 		k.IDs = append(k.IDs, m.GetID())
 	}

@@ -43,7 +43,8 @@ func exportSteps(t *testing.T) []string {
 // Whatever was stored, its export has no secret, passes the check, and changes nothing. On the way,
 // the comparison that a viewer can make foresees each change.
 func TestExportChangesNothing(t *testing.T) {
-	d, steps := newDirectory(t), exportSteps(t)
+	d := newDirectory(t)
+	steps := exportSteps(t)
 	apply(t, d, loadThreeSites(t)...)
 	exported := func() (stored []*directoryv1.Object, text string) {
 		_, stored = backup(t, d)

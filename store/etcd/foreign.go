@@ -114,7 +114,8 @@ func (d *Directory) avoidForeign(ctx context.Context) (found bool) {
 	defer d.own.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, membersWithin)
 	defer cancel()
-	known, before := d.own.known.Load(), d.own.avoided
+	known := d.own.known.Load()
+	before := d.own.avoided
 	candidates := slices.Concat(d.Endpoints(), before)
 	answers := d.statuses(ctx, candidates)
 	own := func(e string) bool { return answers[e].err == nil && known.owns(answers[e].Header) }

@@ -42,7 +42,9 @@ const private = `
 
 func newBorder(t *testing.T) *border {
 	ca := trusttest.New(t, "default")
-	id, config, ofMX := ca.Identity(trust.RoleMember, "etcd"), ca.Identity(trust.RoleAdmin, "ada").EtcdTLS(), ca.Identity(trust.RoleServer, "mx").EtcdTLS()
+	id := ca.Identity(trust.RoleMember, "etcd")
+	config := ca.Identity(trust.RoleAdmin, "ada").EtcdTLS()
+	ofMX := ca.Identity(trust.RoleServer, "mx").EtcdTLS()
 	e := startEtcd(t, member.Config{Identity: id, Perimeter: member.Perimeter{Servers: []string{"mx"}}})
 	t.Cleanup(e.Stop)
 	open := func(c *tls.Config) *Directory {
@@ -76,7 +78,8 @@ func (b *border) hashedIn(r *replica, when string) {
 	b.Helper()
 	objs, _, err := b.admin.List(b.Context(), "")
 	succeeds(b.T, err)
-	salt, want := get(b, b.admin, directory.KindServer, "mx").Metadata.Guid, map[directory.Key]*directory.Object{}
+	salt := get(b, b.admin, directory.KindServer, "mx").Metadata.Guid
+	want := map[directory.Key]*directory.Object{}
 	for _, o := range objs {
 		revision := o.Metadata.Revision
 		if o.GetRecipient() != nil {
@@ -93,7 +96,8 @@ func (b *border) hashedIn(r *replica, when string) {
 }
 
 func TestHashedFollower(t *testing.T) {
-	b, r := newBorder(t), newReplica()
+	b := newBorder(t)
+	r := newReplica()
 	many := decodeAll(t, private)
 	for i := range 2*pageSize + 1 {
 		many = append(many, mailbox(fmt.Sprint("m", i), "paris-1", fmt.Sprintf("m%d@example.test", i)))
@@ -156,7 +160,8 @@ func TestSnapshotIsTakenOnceAfterACompactedDeletion(t *testing.T) {
 		apply(t, b.admin, mailbox("gone", "oslo-1", "gone@example.test"))
 		_, err := b.admin.client.Compact(t.Context(), b.remove("gone"))
 		succeeds(t, err)
-		snapshots, watches := 0, errors.New("watches")
+		snapshots := 0
+		watches := errors.New("watches")
 		err = d.Watch(t.Context(), directory.Position{}, func(e directory.Event) error {
 			if !e.Snapshot {
 				return watches
@@ -176,7 +181,9 @@ func TestHashedServerReadsNoDetails(t *testing.T) {
 	before := apply(t, b.admin, decodeAll(t, private)...)[0].After.Metadata.Revision
 	b.hashing(true)
 	last := b.remove("secret-joe")
-	ctx, c, keys := t.Context(), b.mx.client, b.mx.keys
+	ctx := t.Context()
+	c := b.mx.client
+	keys := b.mx.keys
 	tells := func(what string, answer any) {
 		if text := fmt.Sprint(answer); strings.Contains(text, "secret") || !strings.Contains(text, "hashed:") {
 			t.Errorf("%s: %s", what, text)

@@ -118,7 +118,8 @@ func (d *Directory) catchUp(ctx context.Context, p *plan, ch directory.Change) e
 			return err
 		}
 		if logged.After == nil || logged.Before == nil && e.GetCommand() != "apply" {
-			h.Since, h.pristine = revision, logged.After != nil
+			h.Since = revision
+			h.pristine = logged.After != nil
 			if h.revision > 0 && logged.After == nil {
 				h.Missed(revision)
 			}
@@ -194,7 +195,8 @@ func (d *Directory) remember(ctx context.Context, p *plan) error {
 		if err := d.catchUp(ctx, p, ch); err != nil {
 			return err
 		}
-		h, revision := p.history(ch), p.revision
+		h := p.history(ch)
+		revision := p.revision
 		if author.Apply.GetDetach() {
 			h.Detach()
 		} else if ch.Before == ch.After && h.Knows(file) {

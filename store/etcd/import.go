@@ -26,7 +26,8 @@ func (d *Directory) ImportSource(ctx context.Context, req *directoryv1.ImportReq
 const maxTooLarge = 20
 
 func (d *Directory) importEntries(ctx context.Context, req *directoryv1.ImportRequest, ofSource bool) (directory.Imported, error) {
-	r, skipped := &record{}, 0
+	r := &record{}
+	skipped := 0
 	for attempt := 0; attempt < maxAttempts; attempt++ {
 		p, res, err := d.planImport(ctx, req, ofSource)
 		if err != nil || req.GetDryRun() || res.Hold != nil {
@@ -37,7 +38,9 @@ func (d *Directory) importEntries(ctx context.Context, req *directoryv1.ImportRe
 		}
 		if large, ok := errors.AsType[*tooLargeError](err); ok && skipped < maxTooLarge {
 			if i, ok := res.Entries[large.largest.Name]; ok {
-				req, skipped, attempt = skipping(req, i), skipped+1, 0
+				req = skipping(req, i)
+				skipped = skipped + 1
+				attempt = 0
 				continue
 			}
 		}
@@ -74,7 +77,8 @@ func (d *Directory) planImport(ctx context.Context, req *directoryv1.ImportReque
 	if res, err = directory.PlanImport(req, p.config, p.recipients); err != nil {
 		return nil, res, err
 	}
-	p.changes, p.divisible = res.Changes, true
+	p.changes = res.Changes
+	p.divisible = true
 	err = d.complete(ctx, p, nil)
 	res.Revision = p.revision
 	res.Warnings = directory.Summarize(append(p.warnings, directory.Stranded(p.changes, func(name string) *directoryv1.Server {

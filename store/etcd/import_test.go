@@ -29,7 +29,8 @@ func requireSound(t *testing.T, d *Directory) {
 
 // staff are people from..to in a group; with swapped, neighbours have each other's address.
 func staff(from, to, swapped int) *directoryv1.ImportRequest {
-	req, all := &directoryv1.ImportRequest{Source: "hr", Prune: true, MaxRemoval: 100}, group("all").GetRecipient()
+	req := &directoryv1.ImportRequest{Source: "hr", Prune: true, MaxRemoval: 100}
+	all := group("all").GetRecipient()
 	for i := from; i < to; i++ {
 		address := fmt.Sprintf("u%d@example.test", i^swapped)
 		req.Entries = append(req.Entries, &directoryv1.ImportEntry{Id: fmt.Sprint(i), Recipient: mailbox("", "oslo-1", address).GetRecipient()})
@@ -70,7 +71,8 @@ func TestImportInSteps(t *testing.T) {
 	d := limitedDirectory(t, embed.DefaultMaxTxnOps)
 	apply(t, d, loadThreeSites(t)...)
 	imported(t, d, staff(0, 60, 0))
-	kv, cuts := d.client.KV, 0
+	kv := d.client.KV
+	cuts := 0
 	for ; ; cuts++ {
 		objs, revision, err := d.List(t.Context(), directory.KindRecipient)
 		if err != nil || cuts > 100 {
@@ -103,8 +105,12 @@ func TestImportThatWritesNothing(t *testing.T) {
 	apply(t, d, append(loadThreeSites(t), decodeAll(t, "{kind: DirectorySource, name: ad, spec: {urls: ['ldaps://dc.example.test'], bases: [dc=x]}}")...)...)
 	imported(t, d, staff(0, 10, 0))
 	before := contents(t, d)
-	dry, held, taken := staff(5, 20, 0), staff(5, 20, 0), staff(5, 20, 0)
-	dry.DryRun, held.MaxRemoval, taken.Source = true, 0, "ad"
+	dry := staff(5, 20, 0)
+	held := staff(5, 20, 0)
+	taken := staff(5, 20, 0)
+	dry.DryRun = true
+	held.MaxRemoval = 0
+	taken.Source = "ad"
 	if len(imported(t, d, dry).Changes) != 16 || imported(t, d, held).Hold == nil {
 		t.Error("a dry run must tell all, and a large removal wait")
 	}
@@ -152,7 +158,8 @@ func TestPrune(t *testing.T) {
 		_, _, _, err := d.ApplyLabelled(t.Context(), objs, label, true, false)
 		return err
 	}
-	stays, other := mailbox("stays", "oslo-1", "stays@example.test"), mailbox("other", "oslo-1", "other@example.test")
+	stays := mailbox("stays", "oslo-1", "stays@example.test")
+	other := mailbox("other", "oslo-1", "other@example.test")
 	if err := errors.Join(prune("a", stays), prune("team=b", other)); err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +191,8 @@ func TestWhatEtcdRefusesIsNamed(t *testing.T) {
 	apply(t, d, loadThreeSites(t)...)
 	req := staff(0, 5, 0)
 	e := req.Entries[2]
-	e.Place, e.Recipient.Restrictions = "line 3", &directoryv1.RecipientRestrictions{}
+	e.Place = "line 3"
+	e.Recipient.Restrictions = &directoryv1.RecipientRestrictions{}
 	for i := range int(embed.DefaultMaxRequestBytes) / 200 {
 		e.Recipient.Restrictions.RejectFrom = append(e.Recipient.Restrictions.RejectFrom, fmt.Sprintf("%060[1]d@%060[1]d.%060[1]d.%060[1]d.test", i))
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 func TestKeysInTheDirectory(t *testing.T) {
-	d, ctx := newDirectory(t), t.Context()
+	d := newDirectory(t)
+	ctx := t.Context()
 	apply(t, d, loadThreeSites(t)...)
 	apply(t, d, decodeAll(t, "{kind: DKIMKey, name: k, spec: {domain: example.test, selector: s, state: signing}}")...)
 	created := get(t, d, directory.KindDKIMKey, "k").GetDkimKey()

@@ -38,7 +38,8 @@ type Commission struct {
 // For returns a directory for that one change. It is not safe for concurrent use.
 func (d *Directory) For(ctx context.Context, c Commission) (*Directory, error) {
 	one := Over(d.client, "", d.log)
-	one.keys, one.commission = d.keys, c
+	one.keys = d.keys
+	one.commission = c
 	if c.Follows != "" {
 		one.refused.Store(&refusal{identity: c.Follows})
 	}

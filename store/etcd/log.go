@@ -193,7 +193,10 @@ func (r *record) write(t *transaction) {
 
 // written notes what a transaction has done; the next ones need not write all of it again.
 func (r *record) written(t *transaction, revision int64) {
-	r.undo, r.forget, r.settles, r.latest = "", "", 0, revision
+	r.undo = ""
+	r.forget = ""
+	r.settles = 0
+	r.latest = revision
 	for _, i := range t.changes {
 		r.done = append(r.done, t.plan.changes[i])
 	}

@@ -16,7 +16,8 @@ import (
 func (d *Directory) MemberCertificates(ctx context.Context) (chains map[string][]*x509.Certificate, missing map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, membersWithin)
 	defer cancel()
-	chains, missing = map[string][]*x509.Certificate{}, map[string]string{}
+	chains = map[string][]*x509.Certificate{}
+	missing = map[string]string{}
 	list, err := d.client.MemberList(ctx, clientv3.WithSerializable())
 	if err != nil {
 		for _, e := range d.client.Endpoints() {

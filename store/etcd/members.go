@@ -76,7 +76,8 @@ func (d *Directory) Members(ctx context.Context) []*directoryv1.Member {
 func (d *Directory) Clusters(ctx context.Context, endpoints []string) map[uint64][]string {
 	ctx, cancel := context.WithTimeout(ctx, membersWithin)
 	defer cancel()
-	answers, clusters := d.statuses(ctx, endpoints), map[uint64][]string{}
+	answers := d.statuses(ctx, endpoints)
+	clusters := map[uint64][]string{}
 	for _, e := range endpoints {
 		if a := answers[e]; a.err == nil {
 			clusters[a.Header.GetClusterId()] = append(clusters[a.Header.GetClusterId()], protocol.HostPort(e))
@@ -177,7 +178,8 @@ func (d *Directory) status(ctx context.Context, address string) (a answer) {
 	var header metadata.MD
 	var from peer.Peer
 	a.StatusResponse, a.err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header), grpc.Peer(&from))
-	a.warnings, a.renewal = header.Get(protocol.WarningsKey), renewalIn(header)
+	a.warnings = header.Get(protocol.WarningsKey)
+	a.renewal = renewalIn(header)
 	a.backups = backupsIn(header)
 	a.started = startedIn(header)
 	if t, ok := from.AuthInfo.(credentials.TLSInfo); ok && len(t.State.PeerCertificates) > 0 {
@@ -203,8 +205,13 @@ func describe(to *directoryv1.Member, m *pb.Member, answers map[string]answer, c
 		if a.Header.GetMemberId() != m.GetID() {
 			continue
 		}
-		to.Version, to.Size, to.SizeInUse, to.Quota = a.Version, a.DbSize, a.DbSizeInUse, a.DbSizeQuota
-		to.Warnings, to.CertificateExpiresUnixMs, to.Renewal = a.warnings, a.certificateEnds, a.renewal
+		to.Version = a.Version
+		to.Size = a.DbSize
+		to.SizeInUse = a.DbSizeInUse
+		to.Quota = a.DbSizeQuota
+		to.Warnings = a.warnings
+		to.CertificateExpiresUnixMs = a.certificateEnds
+		to.Renewal = a.renewal
 		to.Backups = a.backups
 		to.StartedUnixMs = a.started
 		if a.Leader == 0 {
@@ -225,7 +232,8 @@ func describe(to *directoryv1.Member, m *pb.Member, answers map[string]answer, c
 	}
 	to.Error = "has not started yet"
 	for _, u := range m.GetClientURLs() {
-		to.Error, to.Foreign = "another etcd answers there", answers[u].err == nil && answers[u].Header.GetClusterId() != cluster
+		to.Error = "another etcd answers there"
+		to.Foreign = answers[u].err == nil && answers[u].Header.GetClusterId() != cluster
 		if err := answers[u].err; err != nil {
 			to.Error = why(err)
 			return

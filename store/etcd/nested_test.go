@@ -21,7 +21,8 @@ func aliases(stem string, n int) (list []string) {
 func TestManyAliasesFitDefaultLimits(t *testing.T) {
 	d := limitedDirectory(t, embed.DefaultMaxTxnOps)
 	apply(t, d, loadThreeSites(t)...)
-	before, req := contents(t, d), staff(0, 5, 0)
+	before := contents(t, d)
+	req := staff(0, 5, 0)
 	wide := req.Entries[2].Recipient
 	for _, more := range [][]string{aliases("a", 130), aliases("b", 999), aliases("c", 999)} {
 		wide.Addresses = append(wide.Addresses[:1], more...)

@@ -69,7 +69,8 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 		return nil, err
 	}
 	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
-	p.files, p.changes = filesOf(author.Apply, req), slices.Grow(p.changes, len(want))
+	p.files = filesOf(author.Apply, req)
+	p.changes = slices.Grow(p.changes, len(want))
 	for i, o := range want {
 		// Before the first change, a revision is that of another directory. The revisions of files are checked by field.
 		if o.GetMetadata().GetRevision() != 0 && (p.identity == "" || p.file(i) != nil) {
@@ -106,10 +107,12 @@ func (d *Directory) plan(ctx context.Context, req request) (*plan, error) {
 // address has the policies give their addresses: to all recipients if a policy is among the
 // changes, even unchanged, so that applying it again completes what was cut off.
 func (d *Directory) address(ctx context.Context, p *plan) (err error) {
-	config, policy := maps.Clone(p.config), false
+	config := maps.Clone(p.config)
+	policy := false
 	for _, ch := range p.changes {
 		if key := ch.Key(); key.Kind == directory.KindRecipientPolicy {
-			config[key], policy = ch.After, true
+			config[key] = ch.After
+			policy = true
 		}
 	}
 	after := slices.Collect(maps.Values(config))

@@ -112,7 +112,8 @@ func (d *Directory) backupOf(ctx context.Context, address string) (name string, 
 	for err == nil {
 		var part *directoryv1.NewestBackupResponse
 		part, err = parts.Recv()
-		name, file = cmp.Or(name, part.GetName()), append(file, part.GetContent()...)
+		name = cmp.Or(name, part.GetName())
+		file = append(file, part.GetContent()...)
 	}
 	if !errors.Is(err, io.EOF) {
 		return "", nil, err

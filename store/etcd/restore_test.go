@@ -75,8 +75,10 @@ func upset(t *testing.T, d *Directory) {
 	heir.Metadata.Guid = gone.GetMetadata().GetGuid()
 	server := proto.CloneOf(get(t, d, directory.KindServer, "oslo-1"))
 	server.Metadata = &directoryv1.Metadata{Kind: directory.KindServer, Name: "oslo-7"}
-	server.GetServer().SmtpAddress, server.GetServer().GossipAddress = "192.0.2.77:25", "192.0.2.77:7946"
-	server.GetServer().AdminAddress, server.GetServer().Fqdn = "192.0.2.77:6955", "oslo-7.example.test"
+	server.GetServer().SmtpAddress = "192.0.2.77:25"
+	server.GetServer().GossipAddress = "192.0.2.77:7946"
+	server.GetServer().AdminAddress = "192.0.2.77:6955"
+	server.GetServer().Fqdn = "oslo-7.example.test"
 	apply(t, d, heir, server)
 	apply(t, d, mailbox("newcomer", "oslo-7", "newcomer@example.test"), group("crowd", "newcomer", "heir"))
 }

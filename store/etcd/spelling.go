@@ -16,7 +16,8 @@ func (d *Directory) Spelling(ctx context.Context, kind, name string) (string, er
 	if !directory.IsKind(kind) || !directory.ValidName(name) {
 		return "", nil
 	}
-	found, letters := []string{""}, []rune(name)
+	found := []string{""}
+	letters := []rune(name)
 	for i, r := range letters {
 		options := []clientv3.OpOption{clientv3.WithCountOnly()}
 		if i < len(letters)-1 {

@@ -121,7 +121,8 @@ func (t *transaction) add(i int) error {
 
 // recipient updates the guard keys of a recipient; was or is may be nil.
 func (t *transaction) recipient(name string, was, is *directoryv1.Object) {
-	before, after := was.GetRecipient(), is.GetRecipient()
+	before := was.GetRecipient()
+	after := is.GetRecipient()
 	for _, a := range before.GetAddresses() {
 		// Whoever takes the address over in the same change writes the guard.
 		if guard := t.keys.Address(a); !directory.HasAddress(after, a) && !t.claimed(guard, name) {

@@ -184,7 +184,8 @@ func same(a, b *directoryv1.Object) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	a, b = proto.CloneOf(directory.WithoutSigningSecrets(a)), proto.CloneOf(directory.WithoutSigningSecrets(b))
+	a = proto.CloneOf(directory.WithoutSigningSecrets(a))
+	b = proto.CloneOf(directory.WithoutSigningSecrets(b))
 	a.Metadata.Revision, b.Metadata.Revision = 0, 0
 	return proto.Equal(a, b)
 }

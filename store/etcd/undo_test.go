@@ -111,7 +111,8 @@ func TestUndo(t *testing.T) {
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			before, beforeGuards := everything(t, d), guards(t, d)
+			before := everything(t, d)
+			beforeGuards := guards(t, d)
 			revision, err := tc.change()
 			if err != nil {
 				t.Fatal(err)
@@ -192,7 +193,8 @@ func TestUndoRefused(t *testing.T) {
 func TestUndoAll(t *testing.T) {
 	d := newDirectory(t)
 	apply(t, d, loadThreeSites(t)...)
-	before, beforeGuards := everything(t, d), guards(t, d)
+	before := everything(t, d)
+	beforeGuards := guards(t, d)
 	seed := rand.Uint64()
 	r := rand.New(rand.NewPCG(seed, 0))
 	var done []int64

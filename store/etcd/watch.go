@@ -36,7 +36,8 @@ const mostPatience = 8
 // says why. Values that are not objects of this version are logged and passed over.
 func (d *Directory) Watch(ctx context.Context, from directory.Position, fn func(directory.Event) error) error {
 	f := &follower{d: d, at: from, fn: fn}
-	pause, limit := firstPause, d.requestTimeout
+	pause := firstPause
+	limit := d.requestTimeout
 	for {
 		before := f.at
 		err := f.session(context.WithValue(ctx, limitKey{}, limit))
@@ -139,7 +140,8 @@ func (f *follower) session(ctx context.Context) error {
 		return f.d.client.Watch(clientv3.WithRequireLeader(ctx), f.d.keys.Objects(),
 			clientv3.WithPrefix(), clientv3.WithRev(f.at.Revision), clientv3.WithFragment(), clientv3.WithCreatedNotify())
 	}
-	watching, tries := watch(), 2*len(f.d.client.Endpoints())
+	watching := watch()
+	tries := 2 * len(f.d.client.Endpoints())
 	tick := time.NewTicker(f.d.heartbeat)
 	defer tick.Stop()
 	f.stream, f.missed = 0, 0
@@ -151,7 +153,8 @@ func (f *follower) session(ctx context.Context) error {
 				return errors.New("the watch ended")
 			case errors.Is(resp.Err(), rpctypes.ErrNoLeader) && f.stream == 0 && tries > 0:
 				// The members take turns. In a new session, the check would use up the turn of the working member again.
-				watching, tries = watch(), tries-1
+				watching = watch()
+				tries = tries - 1
 				continue
 			case resp.Err() != nil: // told below
 			case resp.Created:

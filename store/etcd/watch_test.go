@@ -195,7 +195,8 @@ func TestSnapshotInPages(t *testing.T) {
 			}
 			last = k
 		}
-		pages, objects = pages+1, objects+len(e.Put)
+		pages = pages + 1
+		objects = objects + len(e.Put)
 		if e.End {
 			return ended
 		}

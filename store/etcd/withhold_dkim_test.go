@@ -18,7 +18,8 @@ const (
 
 // A node's certificate finds no private key, however it asks.
 func TestServerThatDoesNotSignReadsNoDKIMKey(t *testing.T) {
-	b, ctx := newBorder(t), t.Context()
+	b := newBorder(t)
+	ctx := t.Context()
 	first := apply(t, b.admin, decodeAll(t, ourKey)...)[0].After.GetMetadata().GetRevision()
 	key := b.admin.keys.Object(directory.Key{Kind: directory.KindDKIMKey, Name: "k"})
 	sees := func(opts ...clientv3.OpOption) bool {
@@ -73,7 +74,8 @@ func TestServerThatDoesNotSignReadsNoDKIMKey(t *testing.T) {
 
 // The last change that the follower knows is the key, of which it then gets only a part.
 func TestFollowerGoesOnWhenItsLastKeyIsWithheld(t *testing.T) {
-	b, r := newBorder(t), newReplica()
+	b := newBorder(t)
+	r := newReplica()
 	key := directory.Key{Kind: directory.KindDKIMKey, Name: "k"}
 	apply(t, b.admin, decodeAll(t, ourKey)...)
 	stop := follow(t, b.mx, r)

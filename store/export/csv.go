@@ -24,7 +24,9 @@ type row struct {
 func rows(text string, separator rune) iter.Seq[row] {
 	open := func(text string) *csv.Reader {
 		r := csv.NewReader(strings.NewReader(text))
-		r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = separator, -1, separator != '\t'
+		r.Comma = separator
+		r.FieldsPerRecord = -1
+		r.TrimLeadingSpace = separator != '\t'
 		return r
 	}
 	return func(yield func(row) bool) {
@@ -39,7 +41,8 @@ func rows(text string, separator rune) iter.Seq[row] {
 			empty := len(read) - len(raw)
 			if err != nil {
 				raw, _, _ = strings.Cut(raw, "\n")
-				read, cells = read[:empty+len(raw)], nil
+				read = read[:empty+len(raw)]
+				cells = nil
 				r = open(rest[len(read):])
 				if errors.Is(err, csv.ErrBareQuote) && strings.Count(raw, `"`)%2 == 0 { // Robert "Bob" Smith
 					lazy := open(raw)
@@ -50,7 +53,8 @@ func rows(text string, separator rune) iter.Seq[row] {
 			if (cells == nil || filled(cells) > 0) && !yield(row{line + empty, cells, strings.HasPrefix(raw, "#")}) {
 				return
 			}
-			rest, line = rest[len(read):], line+strings.Count(read, "\n")
+			rest = rest[len(read):]
+			line = line + strings.Count(read, "\n")
 		}
 	}
 }
@@ -125,7 +129,8 @@ func (f *File) readTable(text string, head header, headers *people.Headers, grou
 				`is no LDIF, aliases or virtual, and has no header that is known; ` +
 					`write one such as "name,email" above the rows, or use --column address=HEADER or --format`)
 		}
-		head, f.Layout = header{row: row{cells: []string{"address"}}, separator: '\t'}, "one address a line"
+		head = header{row: row{cells: []string{"address"}}, separator: '\t'}
+		f.Layout = "one address a line"
 	}
 	var body []people.Row
 	for r := range rows(text, head.separator) {

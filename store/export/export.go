@@ -74,7 +74,8 @@ func Read(data []byte, opt Options) (*File, error) {
 		return nil, err
 	}
 	// Lists are never null in JSON.
-	f.Columns, f.Warnings = append([]people.Column{}, f.Columns...), append(append([]string{}, warnings...), f.Warnings...)
+	f.Columns = append([]people.Column{}, f.Columns...)
+	f.Warnings = append(append([]string{}, warnings...), f.Warnings...)
 	return f, nil
 }
 

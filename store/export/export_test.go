@@ -109,7 +109,8 @@ func TestFormatsInEncodings(t *testing.T) {
 
 // brief is "LINE! PROBLEM", or the line with names, addresses, targets and notes.
 func brief(e *directoryv1.ImportEntry) string {
-	line, r := strings.TrimPrefix(e.Place, "line "), e.Recipient
+	line := strings.TrimPrefix(e.Place, "line ")
+	r := e.Recipient
 	if e.Problem != "" {
 		return line + "! " + e.Problem
 	}

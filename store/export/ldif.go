@@ -47,7 +47,8 @@ func (f *File) readLDIF(text string, overrides []string) error {
 			e.Problem = cmp.Or(e.Problem, "is changed in "+at+"; export the entries as they are now")
 		}
 	}
-	f.Entries, f.Warnings = r.entries, people.PassedOver(r.others)
+	f.Entries = r.entries
+	f.Warnings = people.PassedOver(r.others)
 	f.Columns, f.Fields = mapping.Explain(r.seen)
 	if r.allMail && r.wanted["mail"] && !slices.Contains(f.Fields, "addresses") {
 		f.Fields = append(f.Fields, "addresses")
@@ -68,7 +69,8 @@ func unfolded(text string) iter.Seq2[int, string] {
 			if len(parts) > 0 && !yield(n, strings.TrimSpace(strings.Join(parts, ""))) {
 				return
 			}
-			n, parts = n+len(parts), append(parts[:0], line)
+			n = n + len(parts)
+			parts = append(parts[:0], line)
 		}
 	}
 }
@@ -128,7 +130,8 @@ func (r *ldifReader) wants(name, key string) bool {
 		}
 		columns, _ := r.mapping.Explain([]string{name})
 		wanted = len(columns[0].Fields) > 0
-		r.wanted[key], r.seen = wanted, append(r.seen, name)
+		r.wanted[key] = wanted
+		r.seen = append(r.seen, name)
 	}
 	return wanted
 }
@@ -170,5 +173,6 @@ func (r *ldifReader) finish() {
 	default:
 		r.others = append(r.others, rec.Place)
 	}
-	r.record, r.problem = people.Record{}, ""
+	r.record = people.Record{}
+	r.problem = ""
 }

@@ -27,7 +27,8 @@ func logicalLines(text string) iter.Seq2[int, string] {
 			case len(parts) > 0 && !yield(first, strings.Join(parts, " ")):
 				return
 			default:
-				first, parts = n, append(parts[:0], bare)
+				first = n
+				parts = append(parts[:0], bare)
 			}
 		}
 		if len(parts) > 0 {
@@ -53,7 +54,8 @@ func parseAlias(format string, n int, line string) alias {
 		a.name = strings.Fields(line)[0]
 		line = line[len(a.name):]
 	} else if m := aliasesLine().FindStringSubmatch(line); m != nil {
-		a.name, line = unquote(m[1]), line[len(m[0]):]
+		a.name = unquote(m[1])
+		line = line[len(m[0]):]
 	}
 	for _, m := range target().FindAllStringSubmatch(line, -1) {
 		if m[1] != "" {
@@ -78,9 +80,12 @@ func (f *File) readPostfix(text, domain string) error {
 	for n, line := range logicalLines(text) {
 		a := parseAlias(f.Format, n, line)
 		_, of, _ := strings.Cut(strings.ToLower(a.name), "@")
-		list, names[strings.ToLower(a.name)], domains[of] = append(list, a), true, true
+		list = append(list, a)
+		names[strings.ToLower(a.name)] = true
+		domains[of] = true
 	}
-	domain, needed := strings.TrimPrefix(domain, "@"), false
+	domain = strings.TrimPrefix(domain, "@")
+	needed := false
 	qualify := func(name string) string {
 		if hasAddress(name) {
 			return syntax.BareAddress(name)
@@ -97,7 +102,8 @@ func (f *File) readPostfix(text, domain string) error {
 		}
 		e := a.entry(f.Format, qualify)
 		if g := e.GetRecipient().GetGroup(); g != nil && f.Format == Aliases && names["owner-"+strings.ToLower(a.name)] {
-			g.Owner, g.ReportToOwner = qualify("owner-"+a.name), true
+			g.Owner = qualify("owner-" + a.name)
+			g.ReportToOwner = true
 		}
 		f.Entries = append(f.Entries, e)
 	}
@@ -147,7 +153,8 @@ func (a alias) entry(format string, qualify func(string) string) *directoryv1.Im
 	case len(others) > 1:
 		to.Type = &directoryv1.Recipient_Group{Group: &directoryv1.DistributionGroup{Members: others}}
 	case len(e.Notes) > 0:
-		e.Problem, e.Notes = e.Notes[0], nil
+		e.Problem = e.Notes[0]
+		e.Notes = nil
 	default:
 		e.Problem = "has no target; write an address behind the name"
 	}

@@ -30,14 +30,17 @@ func likeSamba(t *testing.T) tls.Certificate {
 }
 
 func TestPinnedCertificate(t *testing.T) {
-	s, cert := newServer(t, 1), likeSamba(t)
+	s := newServer(t, 1)
+	cert := likeSamba(t)
 	s.with(func() { s.tls = &tls.Config{Certificates: []tls.Certificate{cert}} })
-	fingerprint, other := fmt.Sprintf("%x", sha256.Sum256(cert.Certificate[0])), strings.Repeat("0a", sha256.Size)
+	fingerprint := fmt.Sprintf("%x", sha256.Sum256(cert.Certificate[0]))
+	other := strings.Repeat("0a", sha256.Size)
 	r := readerOf(t, s)
 	r.spec.Plaintext, r.spec.Credentials = false, &directoryv1.OutboundCredentials{User: "reader", PasswordFile: file(t, "x")}
 	r.spec.CaFile = file(t, string(cert.Certificate[0]))
 	fails(t, r, "no caFile can vouch for it; issue another, or write its fingerprint "+fingerprint)
-	r.spec.CaFile, r.spec.PinnedCertificates = "", []string{other}
+	r.spec.CaFile = ""
+	r.spec.PinnedCertificates = []string{other}
 	fails(t, r, "not among the pinned ones; if it was renewed, write its fingerprint "+fingerprint)
 	r.spec.PinnedCertificates = []string{other, fingerprint}
 	agrees(t, r, s, false)

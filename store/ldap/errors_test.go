@@ -65,7 +65,8 @@ func TestAPartIsAnError(t *testing.T) {
 }
 
 func TestReconnectsThenAsksTheNext(t *testing.T) {
-	a, b := newServer(t, pageSize+10), newServer(t, 3)
+	a := newServer(t, pageSize+10)
+	b := newServer(t, 3)
 	r := readerOf(t, a, b)
 	for cuts, want := range []*server{a, a, b} {
 		a.failing(cuts, cut)

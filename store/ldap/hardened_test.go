@@ -11,7 +11,8 @@ func TestASignInEndsSoonWhereTheStateIsHidden(t *testing.T) {
 	for capability, want := range map[string]error{"1.2.840.113556.1.4.800": errUnconfirmed, "1.2.3": nil} {
 		s := newServer(t, 1)
 		s.with(func() { s.capability = capability })
-		passwords, realm := NewPasswords(), Realm{Source: readerOf(t, s).spec}
+		passwords := NewPasswords()
+		realm := Realm{Source: readerOf(t, s).spec}
 		var then User
 		err := passwords.Check(t.Context(), realm, "ada", "x", func(u User) error {
 			then = u

@@ -66,7 +66,8 @@ func (v *verdicts) digest(parts ...string) digest {
 // try calls bind, unless the password was refused lately and stamp has not changed since. bind learns
 // whether the password has been right before, and says for how long its error is to be remembered.
 func (v *verdicts) try(ctx context.Context, account, stamp, password string, bind func(provenBefore bool) (time.Duration, error)) error {
-	who, key := v.digest(account), v.digest(account, stamp, password)
+	who := v.digest(account)
+	key := v.digest(account, stamp, password)
 	v.mu.Lock()
 	proven := v.proven[who] == key
 	v.mu.Unlock()

@@ -191,7 +191,8 @@ func (p *Passwords) findAt(ctx context.Context, a access, url string, r Realm, m
 func (c *conn) bindUser(u User, password string) error {
 	return c.timed(func() error {
 		res, err := c.simpleBind(u.entry.DN, password)
-		e, policy := answered(err), policyError(res)
+		e := answered(err)
+		policy := policyError(res)
 		switch {
 		case policy == goldap.BeheraPasswordExpired, policy == goldap.BeheraChangeAfterReset, windowsError(e, "532", "773"):
 			return errExpired

@@ -206,7 +206,8 @@ func (r *Reader) pass(c *conn) (again bool, err error) {
 		}
 	}
 	slices.Sort(wanted) // so that a read that fails halfway can be repeated exactly
-	before, fetched := r.version, 0
+	before := r.version
+	fetched := 0
 	err = r.fetch(c, wanted, func(rec people.Record) {
 		fetched++
 		r.keep(rec)
@@ -272,10 +273,12 @@ func (r *Reader) keep(rec people.Record) {
 	}
 	stamp, exact := stampOf(rec)
 	if it.stamp != stamp {
-		it.stamp, it.since = stamp, time.Now()
+		it.stamp = stamp
+		it.since = time.Now()
 	}
 	r.shifted = r.shifted || it.dn != rec.DN
-	it.dn, it.missed = rec.DN, false
+	it.dn = rec.DN
+	it.missed = false
 	it.stale = stamp == "" || !exact && time.Since(it.since) < 2*time.Second
 }
 

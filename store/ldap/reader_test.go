@@ -73,7 +73,8 @@ func TestPagesAndRanges(t *testing.T) {
 func TestFollowsAnyChanges(t *testing.T) {
 	s := newServer(t, 0)
 	rapid.Check(t, func(t *rapid.T) {
-		r, parent := readerOf(t, s), rapid.SampledFrom([]string{"ou=in", "ou=deep,ou=in", "ou=out"})
+		r := readerOf(t, s)
+		parent := rapid.SampledFrom([]string{"ou=in", "ou=deep,ou=in", "ou=out"})
 		s.with(func() {
 			s.objects, s.stamp = nil, rapid.SampledFrom([]string{"uSNChanged", ""}).Draw(t, "stamp")
 			s.add("ou=in")
@@ -83,8 +84,11 @@ func TestFollowsAnyChanges(t *testing.T) {
 			return func(*rapid.T) { s.with(func() { s.usn++; f(pick()) }) }
 		}
 		t.Repeat(map[string]func(*rapid.T){
-			"add":    change(func(o *object) { s.add(parent.Draw(t, "parent"), o) }),
-			"change": change(func(o *object) { o.mail, o.usn = "x"+o.mail, s.usn }),
+			"add": change(func(o *object) { s.add(parent.Draw(t, "parent"), o) }),
+			"change": change(func(o *object) {
+				o.mail = "x" + o.mail
+				o.usn = s.usn
+			}),
 			"move":   change(func(o *object) { o.dn = fmt.Sprintf("cn=p%05d,%s", s.usn, parent.Draw(t, "parent")) }),
 			"swap":   change(func(o *object) { other := pick(); o.dn, other.dn = other.dn, o.dn }),
 			"delete": change(func(o *object) { o.deleted = true }),
@@ -107,10 +111,12 @@ func TestMemberBorrowsANameDuringAFailedRead(t *testing.T) {
 		s := newServer(t, 0)
 		var owner, member *object
 		s.with(func() {
-			owner, member = s.add("ou=in"), s.add(parent)
+			owner = s.add("ou=in")
+			member = s.add(parent)
 			s.add("ou=in", member).dn = "cn=a,ou=in"
 		})
-		r, swap := readerOf(t, s), func() { owner.dn, member.dn = member.dn, owner.dn }
+		r := readerOf(t, s)
+		swap := func() { owner.dn, member.dn = member.dn, owner.dn }
 		agrees(t, r, s, false)
 		s.with(func() {
 			swap()
@@ -132,7 +138,8 @@ func TestMemberBorrowsANameDuringAFailedRead(t *testing.T) {
 func TestFetchesOnlyWhatChanged(t *testing.T) {
 	s := newServer(t, 100)
 	s.with(func() { s.add("ou=in", s.objects[:2]...) })
-	r, o := readerOf(t, s), s.objects
+	r := readerOf(t, s)
+	o := s.objects
 	last := agrees(t, r, s, false)
 	for _, tc := range []struct {
 		name          string
@@ -146,7 +153,10 @@ func TestFetchesOnlyWhatChanged(t *testing.T) {
 		{"a member moves", func() { o[0].dn = "cn=moved,ou=in" }, false, true, 2},
 		{"a deletion", func() { o[9].deleted = true }, false, true, 0},
 		{"a full run", func() { o[6].mail = "unstamped@example.test" }, true, true, 100},
-		{"another controller", func() { s.name, o[7].mail = "dc2", "other@example.test" }, false, true, 100},
+		{"another controller", func() {
+			s.name = "dc2"
+			o[7].mail = "other@example.test"
+		}, false, true, 100},
 	} {
 		s.with(func() { s.fetched = 0; tc.change() })
 		res := agrees(t, r, s, tc.full)
@@ -177,7 +187,8 @@ func TestMovesWhileItIsListed(t *testing.T) {
 	for _, to := range []string{"cn=b,ou=in", "cn=z,ou=in"} {
 		for _, tc := range []struct{ known, member bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 			s := newServer(t, pageSize+10)
-			r, mover := readerOf(t, s), s.objects[pageSize+5]
+			r := readerOf(t, s)
+			mover := s.objects[pageSize+5]
 			if tc.member {
 				s.with(func() { s.add("ou=in", mover).dn = "cn=a,ou=in" })
 			}

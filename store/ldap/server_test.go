@@ -182,9 +182,12 @@ func (s *server) answer(q search, send func(...*ber.Packet)) (code int) {
 	if s.before != nil {
 		code = s.before(q)
 	}
-	limit, from, next := 1000, "", goldap.NewControlPaging(0)
+	limit := 1000
+	from := ""
+	next := goldap.NewControlPaging(0)
 	if q.paging != nil {
-		limit, from = min(limit, int(q.paging.PagingSize)), string(q.paging.Cookie)
+		limit = min(limit, int(q.paging.PagingSize))
+		from = string(q.paging.Cookie)
 	}
 	list := slices.DeleteFunc(slices.Clone(s.objects), func(o *object) bool {
 		return o.deleted || o.dn < from || o.dn != q.base && !(q.subtree && strings.HasSuffix(o.dn, q.base))
@@ -222,7 +225,8 @@ func (s *server) attributes(o *object, asked []string) (list []*ber.Packet) {
 			s.fetched++
 			list = append(list, attribute(name, o.mail))
 		case name == "member":
-			from, dns := 0, o.memberDNs()
+			from := 0
+			dns := o.memberDNs()
 			_, _ = fmt.Sscanf(span, "%d-", &from)
 			switch dns = dns[min(from, len(dns)):]; {
 			case from > 0 && s.rangeName != "":

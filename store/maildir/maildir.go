@@ -153,7 +153,9 @@ func (r *Root) load() error {
 	if err != nil || now == r.read && r.folder != nil {
 		return err
 	}
-	r.folder, r.owner, r.named = map[[16]byte]string{}, map[string]Recipient{}, map[string]string{}
+	r.folder = map[[16]byte]string{}
+	r.owner = map[string]Recipient{}
+	r.named = map[string]string{}
 	r.read, r.torn = now, false
 	text, err := os.ReadFile(filepath.Join(r.path, fileName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -184,7 +186,8 @@ func (r *Root) enter(line string) {
 		return
 	}
 	guid, err := hex.DecodeString(fields[0])
-	folder, name := fields[1], strings.TrimPrefix(fields[2], noName)
+	folder := fields[1]
+	name := strings.TrimPrefix(fields[2], noName)
 	if err != nil || len(guid) != 16 || !filepath.IsLocal(folder) {
 		return
 	}
@@ -198,7 +201,8 @@ func (r *Root) enter(line string) {
 	if before, ok := r.folder[who.GUID]; ok && before != folder {
 		delete(r.owner, before)
 	}
-	r.folder[who.GUID], r.owner[folder] = folder, who
+	r.folder[who.GUID] = folder
+	r.owner[folder] = who
 	if name != "" {
 		r.named[name] = folder
 	}

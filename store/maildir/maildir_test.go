@@ -188,7 +188,8 @@ func TestUnreadable(t *testing.T) {
 }
 
 func TestAddressLongerThanAFileName(t *testing.T) {
-	r, long := newRoot(t), strings.Repeat("a", 250)
+	r := newRoot(t)
+	long := strings.Repeat("a", 250)
 	for range 2 {
 		r.expect(person(1, "one", long+"1@example.test"), long[:247])
 		r.expect(person(2, "two", long+"2@example.test"), long[:247]+"~2")

@@ -75,7 +75,8 @@ func cut(s string, at *regexp.Regexp) (list []string) {
 	from := 0
 	for _, m := range at.FindAllStringSubmatchIndex(s, -1) {
 		if !strings.HasPrefix(strings.ToUpper(s[m[3]:m[1]]), "DDA:") { // a part of an X.400 address
-			list, from = append(list, s[from:m[2]]), m[3]
+			list = append(list, s[from:m[2]])
+			from = m[3]
 		}
 	}
 	return trimmed(append(list, s[from:]))

@@ -40,7 +40,8 @@ func (r *reading) read() *directoryv1.ImportEntry {
 	if strings.Contains(to.Alias, "@") {
 		to.Alias = "" // it is among the addresses
 	}
-	class, target := r.class(), r.target(to.Addresses)
+	class := r.class()
+	target := r.target(to.Addresses)
 	hasNoMail := !r.listed && len(to.Addresses) == 0 && to.Alias+r.text(targetAddress) == ""
 	if class == machine || hasNoMail {
 		return nil
@@ -142,7 +143,8 @@ func (r *reading) addresses() []string {
 	seen := map[string]bool{}
 	for _, a := range slices.Concat(primary, smtp, aliases, foreign) {
 		if a = syntax.BareAddress(a); !seen[strings.ToLower(a)] {
-			list, seen[strings.ToLower(a)] = append(list, a), true
+			list = append(list, a)
+			seen[strings.ToLower(a)] = true
 		}
 	}
 	return list

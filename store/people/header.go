@@ -26,7 +26,8 @@ func NewHeaders(overrides []string) (*Headers, error) {
 		if err != nil {
 			return nil, err
 		}
-		h.chosen[f], h.known[fold(name)] = append(h.chosen[f], name), fold(name) != ""
+		h.chosen[f] = append(h.chosen[f], name)
+		h.known[fold(name)] = fold(name) != ""
 	}
 	for f, m := range meanings {
 		names := strings.Fields(m.attributes + " " + m.name + " " + m.path + " " + m.headers)
@@ -34,7 +35,8 @@ func NewHeaders(overrides []string) (*Headers, error) {
 			names = strings.Fields(m.attributes + " " + m.headers)
 		}
 		for _, name := range names {
-			h.usual[f], h.known[fold(name)] = append(h.usual[f], fold(name)), true
+			h.usual[f] = append(h.usual[f], fold(name))
+			h.known[fold(name)] = true
 		}
 	}
 	return h, nil
@@ -97,7 +99,8 @@ func (t *table) assign(h *Headers, header []string) error {
 			if i < 0 {
 				return fmt.Errorf("there is no column %q for %s; the header has %s", name, meanings[f].name, strings.Join(header, ", "))
 			}
-			t.columns[f], taken[i] = append(t.columns[f], t.all[i]), true
+			t.columns[f] = append(t.columns[f], t.all[i])
+			taken[i] = true
 		}
 	}
 	for f := range fieldCount {

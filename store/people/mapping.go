@@ -157,7 +157,8 @@ func (m *Mapping) explain(present []source) (columns []Column, fields []string) 
 		c := Column{Name: s.name, Fields: []string{}}
 		for f, sources := range m.sources {
 			if slices.ContainsFunc(sources, func(read source) bool { return read.key == s.key }) {
-				c.Fields, fields = append(c.Fields, meanings[f].name), append(fields, meanings[f].path)
+				c.Fields = append(c.Fields, meanings[f].name)
+				fields = append(fields, meanings[f].path)
 				if field(f) == routingAddress {
 					fields = append(fields, meanings[forwardTo].path)
 				} else if field(f) == homeServer && fold(s.name) == "mailhost" {

@@ -53,11 +53,13 @@ func (t *table) groups(memberOf string, perMember bool) (entries []*directoryv1.
 		e.Problem = cmp.Or(problem, e.Problem)
 		first := byName[name]
 		if first == nil {
-			byName[name], entries = e, append(entries, e)
+			byName[name] = e
+			entries = append(entries, e)
 			continue
 		}
 		all := first.Recipient.GetGroup()
-		all.Members, all.Owner = append(all.Members, g.Members...), cmp.Or(all.Owner, g.Owner)
+		all.Members = append(all.Members, g.Members...)
+		all.Owner = cmp.Or(all.Owner, g.Owner)
 		first.Recipient.Restrictions = cmp.Or(first.Recipient.Restrictions, e.Recipient.Restrictions)
 		if first.Problem == "" && e.Problem != "" {
 			first.Place, first.Problem = e.Place, e.Problem

@@ -39,7 +39,8 @@ func (r *reading) elsewhere() *directoryv1.Contact {
 func (r *reading) mailbox() *directoryv1.Mailbox {
 	box := &directoryv1.Mailbox{HomeServer: serverIn(r.text(homeServer))}
 	from, _ := r.first(forwardTo)
-	qmail, modes := fold(from.name) == "mailforwardingaddress", r.all(deliverAndForward)
+	qmail := fold(from.name) == "mailforwardingaddress"
+	modes := r.all(deliverAndForward)
 	switch to := r.references(forwardTo); {
 	case len(to) == 0:
 		// A routing address without a domain is a user of the same system.

@@ -109,7 +109,8 @@ func (t *table) reading(row Row) (r *reading, problem string) {
 	r = &reading{Mapping: &t.Mapping, Record: Record{Place: row.Place, Values: map[string][]string{}}}
 	for f := range fieldCount {
 		for _, c := range t.columns[f] {
-			v, key := row.cell(c), c.key
+			v := row.cell(c)
+			key := c.key
 			if strings.Contains(c.name, ";") && strings.HasPrefix(strings.ToLower(c.name), key+";range=") {
 				key = strings.ToLower(c.name)
 			}
@@ -149,7 +150,9 @@ func (t *table) recipients() (entries []*directoryv1.ImportEntry) {
 			others = append(others, row.Place)
 			continue
 		}
-		to, given, family := e.Recipient, r.text(givenName), r.text(surname)
+		to := e.Recipient
+		given := r.text(givenName)
+		family := r.text(surname)
 		// A policy would make a mailbox of the "Total" below a table.
 		lacksName := family == "" || addressed && given == ""
 		if len(to.Addresses) == 0 && to.Alias == "" && lacksName {

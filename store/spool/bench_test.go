@@ -64,14 +64,16 @@ func acceptOne(s *Spool, id ID, content, envelope []byte) error {
 // Wanted: 25,000 a second on two cores.
 func BenchmarkAccept10KiB64Writers(b *testing.B) {
 	s := benchSpool(b)
-	content, envelope := make([]byte, 10<<10), make([]byte, 300)
+	content := make([]byte, 10<<10)
+	envelope := make([]byte, 300)
 	eachWriter(b, func(n int64) error { return acceptOne(s, numbered(n), content, envelope) })
 }
 
 // Wanted: 12,000 a second on two cores.
 func BenchmarkCycle10KiB64Writers(b *testing.B) {
 	s := benchSpool(b)
-	content, envelope := make([]byte, 10<<10), make([]byte, 300)
+	content := make([]byte, 10<<10)
+	envelope := make([]byte, 300)
 	eachWriter(b, func(n int64) error { return cycle(s, numbered(n), content, envelope) })
 }
 
@@ -104,7 +106,8 @@ func cycle(s *Spool, id ID, content, envelope []byte) error {
 // the hundred.
 func BenchmarkCycleBatchedSettle(b *testing.B) {
 	s := benchSpool(b)
-	content, envelope := make([]byte, 10<<10), make([]byte, 300)
+	content := make([]byte, 10<<10)
+	envelope := make([]byte, 300)
 	var mu sync.Mutex
 	var waiting []Settlement
 	eachWriter(b, func(n int64) error {

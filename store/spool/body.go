@@ -105,7 +105,8 @@ func (b *Body) Write(p []byte) (int, error) {
 		n := copy(b.last[len(b.last):cap(b.last)], p)
 		b.last = b.last[:len(b.last)+n]
 		b.size += int64(n)
-		p, written = p[n:], written+n
+		p = p[n:]
+		written = written + n
 	}
 	return written, nil
 }
@@ -128,7 +129,9 @@ func (b *Body) Discard() {
 // end makes the body unusable and returns its buffer to the pool.
 func (b *Body) end(why error) {
 	b.of.buffers.put(b.last)
-	b.last, b.file, b.err = nil, nil, why
+	b.last = nil
+	b.file = nil
+	b.err = why
 }
 
 // stored returns the location that the body's envelope records.
@@ -221,7 +224,9 @@ func (r *BodyReader) Close() error {
 	}
 	if r.err == nil || r.buf != nil {
 		r.of.buffers.put(r.buf)
-		r.buf, r.rest, r.err = nil, nil, ErrClosed
+		r.buf = nil
+		r.rest = nil
+		r.err = ErrClosed
 	}
 	return nil
 }

@@ -99,11 +99,13 @@ func (f *bodyFiles) take() (*bodyFile, error) {
 	f.mu.Lock()
 	if n := len(f.spare) - 1; n >= 0 {
 		b.spareFile = f.spare[n]
-		f.spare, f.kept = f.spare[:n], f.kept-b.length
+		f.spare = f.spare[:n]
+		f.kept = f.kept - b.length
 	}
 	f.mu.Unlock()
 	if b.number == 0 {
-		b.number, b.fresh = f.newest.Add(1), true
+		b.number = f.newest.Add(1)
+		b.fresh = true
 	}
 	var err error
 	if b.File, err = f.fs.OpenReadWrite(f.path(b.number), vfs.WriteCategoryUnspecified); err != nil {
@@ -254,7 +256,8 @@ func (bs *bodies) syncFiles(msgs []Incoming) error {
 			b.last = nil // the abandoned write may still read the buffer, so it must not be reused
 			return err
 		}
-		b.synced, b.chunks = true, uint32(chunksOf(b.size))
+		b.synced = true
+		b.chunks = uint32(chunksOf(b.size))
 		if err := bs.store.fault(faultBodySynced); err != nil {
 			return err
 		}

@@ -294,7 +294,8 @@ type tidier struct {
 
 func (t *tidier) begin() {
 	t.ctx, t.stop = context.WithCancel(context.Background())
-	t.after, t.since = tidyAfter, time.Now()
+	t.after = tidyAfter
+	t.since = time.Now()
 }
 
 // tidy compacts the tables if they hold mostly finished mail and the spool is idle. The caller must read-lock store.pins.
@@ -303,7 +304,8 @@ func (t *tidier) tidy(tables int64) {
 		return // another call is running
 	}
 	defer t.mu.Unlock()
-	now, n := time.Now(), t.bodies.begun.Load()
+	now := time.Now()
+	n := t.bodies.begun.Load()
 	mail := t.inTables()
 	idle := n == t.seen
 	mostlyFinished := tables >= tidyAbove+2*mail
@@ -377,7 +379,8 @@ func pieces(levels [][]pebble.SSTableInfo) (cuts [][]byte) {
 		if size += t.Size; size < tidyPiece || bytes.Equal(last, t.Largest.UserKey) {
 			continue
 		}
-		last, size = t.Largest.UserKey, 0
+		last = t.Largest.UserKey
+		size = 0
 		cuts = append(cuts, last)
 	}
 	return cuts

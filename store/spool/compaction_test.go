@@ -69,7 +69,8 @@ func TestTablesOfFinishedMailGo(t *testing.T) {
 
 func aTable(size uint64, largest string) pebble.SSTableInfo {
 	var i pebble.SSTableInfo
-	i.Size, i.Largest.UserKey = size, []byte(largest)
+	i.Size = size
+	i.Largest.UserKey = []byte(largest)
 	return i
 }
 

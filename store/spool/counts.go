@@ -114,7 +114,8 @@ func (c *counts) WaitCounted(ctx context.Context) error {
 // count adds the readable contents of the snapshot, and stops early if the spool is closed. named
 // holds the files that envelopes refer to, and whole reports whether every envelope could be read.
 func (c *counts) count(snap *pebble.Snapshot, quarantined map[ID]map[entryKey]struct{}) (named map[uint64]struct{}, whole bool, err error) {
-	named, whole = map[uint64]struct{}{}, true
+	named = map[uint64]struct{}{}
+	whole = true
 	var id ID
 	var size int64
 	names := map[string]string{} // one string for each queue, not for each entry
@@ -122,7 +123,9 @@ func (c *counts) count(snap *pebble.Snapshot, quarantined map[ID]map[entryKey]st
 		switch k.kind {
 		case kindEnvelope:
 			body, _, err := parseEnvelope(v) // a corrupt envelope counts too, with size 0
-			id, size, whole = k.id, body.size, whole && err == nil
+			id = k.id
+			size = body.size
+			whole = whole && err == nil
 			c.message(1, size)
 			if body.file != 0 {
 				named[body.file] = struct{}{}

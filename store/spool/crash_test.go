@@ -285,7 +285,8 @@ func firstErrorOf(s *Spool) error {
 // streamInStore is a body that streams in as it did in the first format.
 func streamInStore(t *testing.T, s *Spool) {
 	t.Helper()
-	b, id := s.db.NewBatch(), newBodyID(s.epoch, s.begun.Add(1))
+	b := s.db.NewBatch()
+	id := newBodyID(s.epoch, s.begun.Add(1))
 	err := errors.Join(b.Set(appendOpenBodyKey(nil, id), nil, nil), b.Set(appendChunkKey(nil, id, 0), content(chunkSize, 4), nil), s.commitUnsynced(b))
 	if err != nil && !errors.Is(err, ErrFailed) {
 		t.Fatal(err)

@@ -260,7 +260,8 @@ func everyOperation(t *testing.T, times int64, fault error, concerns func(errorf
 	}
 	kinds := map[errorfs.OpKind]int{}
 	for at := from; at < from+batch*stride; at += stride {
-		disk, f := vfs.NewCrashableMem(), newFaulty(at, times, fault, concerns)
+		disk := vfs.NewCrashableMem()
+		f := newFaulty(at, times, fault, concerns)
 		l := &life{told: told{map[ID]fate{}, map[ID][]byte{}, map[ID]string{}}, disk: f}
 		l.lives(errorfs.Wrap(disk, f))
 		op := f.hit.Load()

@@ -59,7 +59,10 @@ func (f *folder) openStore() (*pebble.DB, error) {
 		if f.version, err = f.readFormat(); err != nil {
 			return nil, err
 		}
-		return f.openPebble(func(p *pebble.Options) { p.ErrorIfNotExists, p.ReadOnly = true, f.store.readOnly })
+		return f.openPebble(func(p *pebble.Options) {
+			p.ErrorIfNotExists = true
+			p.ReadOnly = f.store.readOnly
+		})
 	case len(names) == 0 || slices.Contains(names, creatingName):
 		return f.create()
 	}

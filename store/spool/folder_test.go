@@ -175,7 +175,8 @@ func TestMigrations(t *testing.T) {
 	}
 
 	for _, point := range []string{faultMigrateBegin, faultMigrateBatch, faultMigrateDone} {
-		fs, no := release010(t), errors.New("no")
+		fs := release010(t)
+		no := errors.New("no")
 		if _, err := Open("data/spool", Options{FS: fs, migrations: steps, Faults: func(p string) error {
 			if p == point {
 				return no

@@ -142,7 +142,8 @@ func TestTableThatDoesNotOpenStopsItsMerging(t *testing.T) {
 	for _, fault := range []error{syscall.EIO, pebble.ErrCorruption} {
 		for _, early := range []bool{false, true} {
 			var bad atomic.Bool
-			gate, met := make(chan struct{}), make(chan struct{}, 9)
+			gate := make(chan struct{})
+			met := make(chan struct{}, 9)
 			s, err := Open("data", Options{FS: errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 				if bad.Load() && op.Kind == errorfs.OpOpen && disk.IsTable(op.Path) {
 					met <- struct{}{}
@@ -150,7 +151,10 @@ func TestTableThatDoesNotOpenStopsItsMerging(t *testing.T) {
 					return fault
 				}
 				return nil
-			})), tune: func(p *pebble.Options) { p.L0CompactionThreshold, p.DisableTableStats = 64, true }})
+			})), tune: func(p *pebble.Options) {
+				p.L0CompactionThreshold = 64
+				p.DisableTableStats = true
+			}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -196,7 +200,8 @@ func TestMergingWaitsForATableThatDoesNotOpen(t *testing.T) {
 		return
 	}
 	var bad atomic.Pointer[string] // the table that somebody opened first
-	gate, met := make(chan struct{}), make(chan struct{}, 9)
+	gate := make(chan struct{})
+	met := make(chan struct{}, 9)
 	s, err := Open("data", Options{FS: errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind != errorfs.OpOpen || !disk.IsTable(op.Path) {
 			return nil
@@ -208,7 +213,10 @@ func TestMergingWaitsForATableThatDoesNotOpen(t *testing.T) {
 			return syscall.EIO
 		}
 		return nil
-	})), tune: func(p *pebble.Options) { p.L0CompactionThreshold, p.DisableTableStats = 64, true }})
+	})), tune: func(p *pebble.Options) {
+		p.L0CompactionThreshold = 64
+		p.DisableTableStats = true
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,9 @@ func mergingSpool(t *testing.T) (s *Spool, logs *observer.ObservedLogs, merged, 
 	t.Helper()
 	core, logs := observer.New(zap.InfoLevel)
 	met := make(chan struct{}, 9)
-	merged, written, slow = make(chan struct{}), make(chan struct{}), new(atomic.Bool)
+	merged = make(chan struct{})
+	written = make(chan struct{})
+	slow = new(atomic.Bool)
 	s, err := Open("data", Options{Logger: zap.New(core), FS: errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		switch {
 		case !disk.IsTable(op.Path):
@@ -35,8 +37,11 @@ func mergingSpool(t *testing.T) (s *Spool, logs *observer.ObservedLogs, merged, 
 		}
 		return nil
 	})), tune: func(p *pebble.Options) {
-		p.L0CompactionThreshold, p.L0StopWritesThreshold, p.DisableTableStats = 3, 3, true
-		p.MemTableSize, p.MemTableStopWritesThreshold = 256<<10, 2
+		p.L0CompactionThreshold = 3
+		p.L0StopWritesThreshold = 3
+		p.DisableTableStats = true
+		p.MemTableSize = 256 << 10
+		p.MemTableStopWritesThreshold = 2
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -163,11 +163,14 @@ func hang(t *testing.T, all bool, n int, judge func(s *Spool, h *hung, ticks cha
 	t.Helper()
 	st := stories[n]
 	h := newHung(all, st.concerns)
-	disk, ticks := vfs.NewCrashableMem(), make(chan time.Time)
+	disk := vfs.NewCrashableMem()
+	ticks := make(chan time.Time)
 	core, logs := observer.New(zap.InfoLevel)
 	s, err := Open("data", Options{FS: &withUsage{errorfs.Wrap(disk, h)}, Logger: zap.New(core), MemTable: 2 << 20, DiskTimeout: hungTicks * tick, ticks: ticks,
 		tune: func(p *pebble.Options) {
-			p.L0CompactionThreshold, p.DisableTableStats, p.CacheSize = 64, true, 1
+			p.L0CompactionThreshold = 64
+			p.DisableTableStats = true
+			p.CacheSize = 1
 		}})
 	if err != nil {
 		t.Fatal(err)
@@ -302,7 +305,8 @@ func TestOpenOnADiskThatNeverAnswers(t *testing.T) {
 			var opened atomic.Bool
 			h := newHung(true, func(errorfs.Op) bool { return !opened.Load() && count.Add(1) > at })
 			h.on.Store(true)
-			ticks, ended := make(chan time.Time), make(chan struct{})
+			ticks := make(chan time.Time)
+			ended := make(chan struct{})
 			var s *Spool
 			var err error
 			go func() {

@@ -193,7 +193,8 @@ func cutQueueName(k []byte) (name, rest []byte, ok bool) {
 			}
 			return append(name, k[:i]...), k[i+2:], true
 		case queueEscape:
-			name, first = append(name, k[:i+1]...), false
+			name = append(name, k[:i+1]...)
+			first = false
 			k = k[i+2:]
 		default:
 			return nil, nil, false
@@ -262,7 +263,8 @@ func parseEnvelope(v []byte) (s stored, envelope []byte, err error) {
 		if len(v) < 8 {
 			return s, nil, fmt.Errorf("%w: an envelope record that ends in the number of a file", ErrCorrupt)
 		}
-		s.file, v = binary.BigEndian.Uint64(v), v[8:]
+		s.file = binary.BigEndian.Uint64(v)
+		v = v[8:]
 	}
 	if hasFile && (s.file == 0 || s.chunks < 2) {
 		return s, nil, fmt.Errorf("%w: an envelope record with file %d for %d chunks", ErrCorrupt, s.file, s.chunks)

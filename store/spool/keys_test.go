@@ -38,7 +38,8 @@ func TestQueueKeysSortByNameThenDueThenID(t *testing.T) {
 			if err != nil || queue != keys[i].queue || p != keys[i].p {
 				t.Fatalf("%+v came back as %q %+v, %v", keys[i], queue, p, err)
 			}
-			low, high := appendQueueName(nil, queue, queueEnd), appendQueueName(nil, queue, queueAfter)
+			low := appendQueueName(nil, queue, queueEnd)
+			high := appendQueueName(nil, queue, queueAfter)
 			if bytes.Compare(low, coded[i]) >= 0 || bytes.Compare(coded[i], high) >= 0 {
 				t.Fatalf("%+v is not within the bounds of its queue", keys[i])
 			}
@@ -57,7 +58,9 @@ func TestQueueKeysSortByNameThenDueThenID(t *testing.T) {
 
 func TestMessageKeysComeBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		id, target, e := drawID(t), rapid.Uint32().Draw(t, "target"), entryKey{drawQueue(t), drawDue(t)}
+		id := drawID(t)
+		target := rapid.Uint32().Draw(t, "target")
+		e := entryKey{drawQueue(t), drawDue(t)}
 		for _, c := range []struct {
 			key  []byte
 			want messageKey

@@ -144,7 +144,10 @@ func (w *mailCounter) end() {
 			}
 		}
 	}
-	w.enveloped, w.envelope, w.plan, w.tags = false, nil, nil, w.tags[:0]
+	w.enveloped = false
+	w.envelope = nil
+	w.plan = nil
+	w.tags = w.tags[:0]
 }
 
 // begin adds the ledger's keys to the first batch of an epoch. Usually it only updates keySince. It also posts an

@@ -151,7 +151,9 @@ func (w *walker) key(k, v []byte) (more bool, err error) {
 				return false, err
 			}
 		}
-		w.id, w.begun, w.buf = id, true, w.buf[:0]
+		w.id = id
+		w.begun = true
+		w.buf = w.buf[:0]
 		w.st = Stored{Outcomes: w.st.Outcomes[:0], Entries: w.st.Entries[:0]}
 	}
 	return true, w.take(k[head], k[head+1:], k, v)
@@ -283,7 +285,11 @@ func (l *lists) submittedFromMessages(after ID, limit int) ([]ID, error) {
 			}
 			// The first message after a gap may lack its first keys. The envelope comes before
 			// the plan, so a message with an envelope has all that matters here.
-			id, enveloped, planned, whole, tornAt = k.id, false, false, true, false
+			id = k.id
+			enveloped = false
+			planned = false
+			whole = true
+			tornAt = false
 		}
 		enveloped = enveloped || k.kind == kindEnvelope
 		planned = planned || k.kind != kindEnvelope

@@ -186,7 +186,8 @@ func (ms *messages) loadScan(id ID) (Stored, error) {
 			if err != nil {
 				return err
 			}
-			out.BodySize, out.Envelope = body.size, bytes.Clone(envelope)
+			out.BodySize = body.size
+			out.Envelope = bytes.Clone(envelope)
 		case kindPlan:
 			out.Plan = append([]byte{}, v...) // not nil, even if empty
 		case kindOutcome:

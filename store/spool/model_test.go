@@ -258,7 +258,8 @@ func (m *machine) Crash(t *rapid.T) {
 			t.Fatalf("message %x: %v", id, err)
 		}
 		if x.planned && got.Plan == nil && x.unsynced {
-			x.planned, x.entries = false, map[entryKey]bool{}
+			x.planned = false
+			x.entries = map[entryKey]bool{}
 		}
 		x.unsynced = false
 	}
@@ -287,7 +288,8 @@ func (m *machine) Check(t *rapid.T) {
 		if err != nil || x.planned != (got.Plan != nil) || !bytes.Equal(got.Envelope, id[:]) {
 			t.Fatalf("message %x: %+v, %v, want planned %v", id, got, err, x.planned)
 		}
-		entries, outcomes := map[entryKey]bool{}, map[uint32]string{}
+		entries := map[entryKey]bool{}
+		outcomes := map[uint32]string{}
 		for _, e := range got.Entries {
 			entries[entryKey{e.Queue, e.Due}] = true
 			counts[e.Queue] = counts[e.Queue].plus(times(1, int64(len(x.text))))

@@ -39,7 +39,8 @@ func (o *orphans) begin() bool {
 func (o *orphans) takeRequest() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.running, o.asked = o.asked, false
+	o.running = o.asked
+	o.asked = false
 	return o.running
 }
 

@@ -97,7 +97,8 @@ func decodeQuarantineRecord(v []byte) (*quarantineRecord, error) {
 	number := func() uint64 {
 		n, k := binary.Uvarint(v)
 		if k <= 0 {
-			n, k = 1<<62, 0
+			n = 1 << 62
+			k = 0
 		}
 		v = v[k:]
 		return n

@@ -145,7 +145,9 @@ func (rp *repairer) repairTables(h *repairRecord, names []string, all bool) erro
 		}
 	}
 	if len(h.Lost) == 0 { // nothing was lost, so the earlier read errors were temporary
-		h.Epoch, h.Ledger, h.Control = false, false, false
+		h.Epoch = false
+		h.Ledger = false
+		h.Control = false
 	}
 	rp.compactor.scheduler = newScheduler()
 	if rp.store.db, err = rp.folder.openStore(); err != nil {

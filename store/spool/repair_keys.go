@@ -336,7 +336,8 @@ func (r *reconciler) bodies() error {
 func (r *reconciler) renew() error {
 	for _, tag := range []byte{tagMessage, tagOpenBody, tagQueue, tagReference, tagSubmitted, tagQuarantine} {
 		for _, l := range r.lost {
-			low, high := slices.Clone(l.Low), append(slices.Clone(l.High), 0)
+			low := slices.Clone(l.Low)
+			high := append(slices.Clone(l.High), 0)
 			if bytes.Compare(low, []byte{tag}) < 0 {
 				low = []byte{tag}
 			}

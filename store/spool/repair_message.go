@@ -183,7 +183,8 @@ func (r *reconciler) dropIfLost(found bool, key []byte) error {
 
 // stage decides whether the message is submitted, planned, or in quarantine.
 func (r *reconciler) stage(id ID, m *foundKeys) error {
-	submitted, plan := appendSubmittedKey(nil, id), appendMessageKey(nil, id, kindPlan)
+	submitted := appendSubmittedKey(nil, id)
+	plan := appendMessageKey(nil, id, kindPlan)
 	quarantined := m.quarantined != nil && m.quarantined.submitted
 	surelySubmitted := m.submitted && !r.in(submitted)
 	surelyQuarantined := quarantined && !r.in(appendQuarantineKey(nil, id))
@@ -253,8 +254,11 @@ func (r *reconciler) stage(id ID, m *foundKeys) error {
 
 // entry restores the keys of an entry from each other, and says whether it exists.
 func (r *reconciler) entry(id ID, m *foundKeys, p *pair) (there bool, err error) {
-	own, queue := appendEntryKey(nil, id, p.entryKey), appendQueueKey(nil, p.queue, p.due, id)
-	ownLost, queueLost, recordLost := r.in(own), r.in(queue), r.in(appendQuarantineKey(nil, id))
+	own := appendEntryKey(nil, id, p.entryKey)
+	queue := appendQueueKey(nil, p.queue, p.due, id)
+	ownLost := r.in(own)
+	queueLost := r.in(queue)
+	recordLost := r.in(appendQuarantineKey(nil, id))
 	hasAllKeys := p.own && p.queued && p.quarantined
 	switch {
 	case hasAllKeys && recordLost && !queueLost:

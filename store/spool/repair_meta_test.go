@@ -93,7 +93,9 @@ func TestWhatCouldBeReadOfTheSpoolItselfStays(t *testing.T) {
 
 	failed := errors.New("the power fails")
 	for at, whole := 0, false; !whole; at++ {
-		fs, passed, point := broken.CrashClone(vfs.CrashCloneCfg{}), 0, "none"
+		fs := broken.CrashClone(vfs.CrashCloneCfg{})
+		passed := 0
+		point := "none"
 		s, err := open(fs, Options{Verify: true, Faults: func(p string) error {
 			if passed++; passed-1 == at {
 				point = p

@@ -225,7 +225,8 @@ func TestCrashDuringRepair(t *testing.T) {
 	broken := makeBroken(t)
 	for at := 0; ; at++ {
 		fs := broken.CrashClone(vfs.CrashCloneCfg{})
-		passed, failed := 0, errors.New("the power fails")
+		passed := 0
+		failed := errors.New("the power fails")
 		s, err := openSmallBlocks(fs, Options{Verify: true, Faults: func(p string) error {
 			if passed++; passed-1 == at {
 				seen[p] = true
@@ -268,14 +269,16 @@ func TestRepairOnBadDisks(t *testing.T) {
 		}
 		return
 	}
-	broken, hits := makeBroken(t), 0
+	broken := makeBroken(t)
+	hits := 0
 	for at := from; at < from+batch*stride; at += stride {
 		for _, c := range []struct {
 			times    int64
 			fault    error
 			concerns func(errorfs.Op) bool
 		}{{1, syscall.EIO, anyOperation}, {1 << 40, syscall.EIO, anyOperation}, {3, syscall.ENOSPC, needsRoom}} {
-			disk, f := broken.CrashClone(vfs.CrashCloneCfg{}), newFaulty(at, c.times, c.fault, c.concerns)
+			disk := broken.CrashClone(vfs.CrashCloneCfg{})
+			f := newFaulty(at, c.times, c.fault, c.concerns)
 			after := fmt.Sprintf("operation %d fails %d times with %v", at, c.times, c.fault)
 			s, err := openSmallBlocks(errorfs.Wrap(disk, f), Options{Verify: true, retry: time.Millisecond})
 			if err != nil && (f.hit.Load() == nil || c.fault == syscall.ENOSPC) {

@@ -137,7 +137,8 @@ func next(id ID) ID { out, _ := after(id, 0); return out }
 func middle(a, b ID) (out ID) {
 	low, borrow := bits.Sub64(binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(a[8:]), 0)
 	high, _ := bits.Sub64(binary.BigEndian.Uint64(b[:8]), binary.BigEndian.Uint64(a[:8]), borrow)
-	low, high = low>>1|high<<63, high>>1
+	low = low>>1 | high<<63
+	high = high >> 1
 	low, carry := bits.Add64(low, binary.BigEndian.Uint64(a[8:]), 0)
 	high, _ = bits.Add64(high, binary.BigEndian.Uint64(a[:8]), carry)
 	binary.BigEndian.PutUint64(out[:8], high)

@@ -167,7 +167,8 @@ func TestFailedDisk(t *testing.T) {
 		}
 		return
 	}
-	disk, b := vfs.NewCrashableMem(), &broken{}
+	disk := vfs.NewCrashableMem()
+	b := &broken{}
 	s, err := Open("data/spool", Options{FS: errorfs.Wrap(disk, b)})
 	if err != nil {
 		t.Fatal(err)

@@ -113,7 +113,8 @@ func readBody(t testing.TB, s *Spool, id ID) []byte {
 func TestLifeOfAMessage(t *testing.T) {
 	fs := vfs.NewMem()
 	s := opened(t, fs)
-	id, text := ID{1}, content(10_000, 1)
+	id := ID{1}
+	text := content(10_000, 1)
 	accept(t, s, id, text)
 	if ids, err := s.Submitted(ID{}, 10); err != nil || !reflect.DeepEqual(ids, []ID{id}) {
 		t.Fatalf("submitted: %x, %v", ids, err)
@@ -175,7 +176,8 @@ func expectEmpty(t testing.TB, s *Spool) {
 func TestBodiesOfAllSizes(t *testing.T) {
 	s := opened(t, vfs.NewMem())
 	for i, size := range []int{0, 1, smallBuffer - 1, smallBuffer, smallBuffer + 1, chunkSize - 1, chunkSize, chunkSize + 1, 2 * chunkSize, 3*chunkSize + 17} {
-		id, text := ID{byte(i + 1)}, content(size, uint64(i))
+		id := ID{byte(i + 1)}
+		text := content(size, uint64(i))
 		b := s.NewBody()
 		for rest := text; len(rest) > 0; {
 			n := min(len(rest), 1+size/7)

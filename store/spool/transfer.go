@@ -9,7 +9,9 @@ import (
 // OpenAnnex opens or creates another spool in a subfolder of this one, with the same options. verify is Options.Verify.
 func (f *folder) OpenAnnex(name string, verify bool) (*Spool, error) {
 	o := f.o
-	o.Logger, o.Recipients, o.Verify = o.Logger.Named(name), nil, verify
+	o.Logger = o.Logger.Named(name)
+	o.Recipients = nil
+	o.Verify = verify
 	return Open(f.store.disk.PathJoin(f.dir, name), o)
 }
 
@@ -49,7 +51,9 @@ func (w *writer) Transfer(t Transfer) error {
 		return err
 	}
 	c := w.newChange(int(size) + 80*len(t.Out))
-	c.lock, c.reports, c.line = shardsOf(t.In), t.In, TakenOver
+	c.lock = shardsOf(t.In)
+	c.reports = t.In
+	c.line = TakenOver
 	for _, id := range t.Out {
 		c.lock |= 1 << shardOf(id)
 	}

@@ -114,7 +114,9 @@ func (c *cleaner) Transform(dst, src []byte, atEOF bool) (nDst, nSrc int, err er
 			nSrc++
 			if len(rest) == 1 || rest[1] != '\n' {
 				dst[nDst] = '\n'
-				nDst, c.line, c.start = nDst+1, c.line+1, true
+				nDst = nDst + 1
+				c.line = c.line + 1
+				c.start = true
 			}
 			continue
 		}

@@ -162,7 +162,8 @@ func (q question) quote(answer string) string {
 
 // agrees refuses a flag that contradicts the answers of an earlier run.
 func (a Answers) agrees(earlier Answers) error {
-	now, before := a.questions(), earlier.questions()
+	now := a.questions()
+	before := earlier.questions()
 	for i, q := range now {
 		if *q.value == "" {
 			*q.value = *before[i].value

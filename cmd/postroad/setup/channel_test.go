@@ -58,7 +58,9 @@ func TestBadChannelFlags(t *testing.T) {
 		"an address is required":   {Channel: "mail"},
 		"only used with --channel": {ChannelTo: "ada@example.net"},
 	} {
-		a.Domain, a.Hostname, a.Admin = "example.com", "mail.example.com", "ada"
+		a.Domain = "example.com"
+		a.Hostname = "mail.example.com"
+		a.Admin = "ada"
 		if err := new(prompter).complete(t.Context(), &a); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {
 			t.Errorf("%+v: %v, want %q", a, err, want)
 		}

@@ -83,7 +83,9 @@ func (c *children) command(name string, args []string) *exec.Cmd {
 		args = []string{"node", "--config", h.prepareNodeConfig()}
 	}
 	cmd := exec.Command(h.executable, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", h.Log, h.Log
+	cmd.Dir = "/"
+	cmd.Stdout = h.Log
+	cmd.Stderr = h.Log
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "NOTIFY_SOCKET=") })
 	if h.ownName != "" {
 		cmd.Env = append(cmd.Env, container.OwnNameVariable+"="+h.ownName)

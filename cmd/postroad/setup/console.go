@@ -22,7 +22,8 @@ func (c *ctlRunner) showConsole(ctx context.Context, address, user string) {
 	}
 	var said bytes.Buffer
 	cmd := c.command(ctx, "console", "--output", "json")
-	cmd.Stdout, cmd.Stderr = nil, &said
+	cmd.Stdout = nil
+	cmd.Stderr = &said
 	answer, err := cmd.Output()
 	var link consolev1.CreateLinkResponse
 	err = cmp.Or(err, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(answer, &link))

@@ -75,7 +75,8 @@ func TestLayout(t *testing.T) {
 		"etcd has a volume":       {mounted: []string{packaged.Etcd}, want: container.Layout{Etc: one.Etc, Etcd: packaged.Etcd, Socket: one.Socket}},
 		"etcd gets a volume late": {mounted: []string{packaged.Etcd}, files: []string{one.Etcd + "/member/db"}, want: one},
 	} {
-		h, mounts := newContainer(t), ""
+		h := newContainer(t)
+		mounts := ""
 		for _, point := range c.mounted {
 			mounts += "2 1 8:1 / " + point + " rw - ext4 /dev/sda1 rw\n"
 		}
@@ -162,7 +163,8 @@ func (r *recorder) ApplyLabelled(_ context.Context, objs []*directoryv1.Object, 
 
 func TestFileIsWatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, r := newContainer(t), new(recorder)
+		h := newContainer(t)
+		r := new(recorder)
 		groups := func(names ...string) (text string) {
 			for _, name := range names {
 				text += "---\n{kind: RoutingGroup, name: " + name + "}\n"
@@ -282,7 +284,8 @@ func TestObjectsLeaveTheFile(t *testing.T) {
 	noError(t, err)
 	next := newContainer(t)
 	putFile(t, next.File, rule)
-	next.File, next.Foreground = "", true
+	next.File = ""
+	next.Foreground = true
 	noError(t, newFounder(next).chooseFile(saved))
 	if next.follows() {
 		t.Errorf("a container without the flag follows %s again", next.File)
@@ -365,7 +368,9 @@ func TestNodeConfigFallsBack(t *testing.T) {
 }
 
 func TestContextOutlivesItsCertificate(t *testing.T) {
-	h, a, now := newContainer(t), relayAnswers(), time.Now()
+	h := newContainer(t)
+	a := relayAnswers()
+	now := time.Now()
 	t.Setenv(contexts.PathVariable, h.etc("contexts.yaml"))
 	ca, err := trust.OpenAuthority(h.etc("ca"), a.Organization, now)
 	noError(t, err)
@@ -387,7 +392,8 @@ func TestContextOutlivesItsCertificate(t *testing.T) {
 }
 
 func TestLeavingTheFileAsksForAMovedContext(t *testing.T) {
-	h, a := newContainer(t), relayAnswers()
+	h := newContainer(t)
+	a := relayAnswers()
 	t.Setenv(contexts.PathVariable, h.etc("contexts.yaml"))
 	f := &follower{host: h, progress: progress{Init: &a, File: h.File}, answers: a,
 		open: func(ctx context.Context) (store, error) { return newFounder(h).openAsAdministrator(ctx, a) }}

@@ -24,7 +24,9 @@ func (c *ctlRunner) useContext(path, name string) {
 // command prepares a run of postroadctl whose output goes to the administrator.
 func (c *ctlRunner) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.host.ctlPath(), append(args, "--endpoint", "unix:"+c.host.socket())...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Environ(), c.env...), c.host.Out, c.host.Out
+	cmd.Env = append(cmd.Environ(), c.env...)
+	cmd.Stdout = c.host.Out
+	cmd.Stderr = c.host.Out
 	return cmd
 }
 

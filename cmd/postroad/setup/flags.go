@@ -61,7 +61,8 @@ func changeable(flag string) bool {
 // takeFlags returns the earlier answers with the changeable flags of a, and reports the other changes.
 // A container is restarted if it refuses its flags, and would then take no mail at all.
 func (f *founder) takeFlags(a, earlier Answers) Answers {
-	given, next := a.questions(), earlier.questions()
+	given := a.questions()
+	next := earlier.questions()
 	for i, q := range next {
 		if *given[i].value == "" {
 			continue

@@ -82,7 +82,9 @@ func (f *follower) watch(ctx context.Context) {
 	for first, unreadable := true, false; first || pace.Sleep(ctx, lookEvery); first = false {
 		text, err := readMounted(path)
 		if first || unreadable != (err != nil) || !bytes.Equal(text, seen) {
-			seen, unreadable, due = text, err != nil, time.Now().Add(settleTime)
+			seen = text
+			unreadable = err != nil
+			due = time.Now().Add(settleTime)
 		}
 		if due.IsZero() || time.Now().Before(due) {
 			continue

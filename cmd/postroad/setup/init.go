@@ -247,7 +247,8 @@ func (f *founder) makeKeys(ctx context.Context) ([]*directoryv1.KeyStatus, error
 	for _, verb := range []string{"create", "list"} {
 		var said bytes.Buffer
 		cmd := f.ctl.command(ctx, "dkim", verb, "--output", "json")
-		cmd.Stdout, cmd.Stderr = nil, &said
+		cmd.Stdout = nil
+		cmd.Stderr = &said
 		var err error
 		if answer, err = cmd.Output(); err != nil {
 			return nil, fmt.Errorf("postroadctl dkim %s: %w: %s", verb, err, bytes.TrimSpace(said.Bytes()))

@@ -51,7 +51,8 @@ func readMounted(path string) ([]byte, error) {
 func decodeMounted(path string, text []byte) ([]*directoryv1.Object, error) {
 	objs, err := document.DecodeYAML(bytes.NewReader(text), path)
 	for _, o := range objs {
-		o.Metadata.Revision, o.Metadata.Label = 0, directory.MountedLabel
+		o.Metadata.Revision = 0
+		o.Metadata.Label = directory.MountedLabel
 	}
 	return objs, err
 }
@@ -86,7 +87,8 @@ func (f *founder) firstObjects(a Answers) ([]*directoryv1.Object, error) {
 // keepProtections keeps an Organization strict if the file names it only to change another setting.
 func keepProtections(next, current *directoryv1.Object) {
 	if o, was := next.GetOrganization(), current.GetOrganization(); o != nil && was != nil {
-		o.Security, o.ProtectChanges = cmp.Or(o.Security, was.Security), cmp.Or(o.ProtectChanges, was.ProtectChanges)
+		o.Security = cmp.Or(o.Security, was.Security)
+		o.ProtectChanges = cmp.Or(o.ProtectChanges, was.ProtectChanges)
 	}
 }
 

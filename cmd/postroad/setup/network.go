@@ -209,7 +209,8 @@ func explainLoopback(err error, address string) error {
 func splitSmartHost(s string) (host string, port uint64, ok bool) {
 	host, number, err := net.SplitHostPort(s)
 	if err != nil {
-		host, number = strings.TrimSuffix(strings.TrimPrefix(s, "["), "]"), portSMTP
+		host = strings.TrimSuffix(strings.TrimPrefix(s, "["), "]")
+		number = portSMTP
 	}
 	if port, err = strconv.ParseUint(number, 10, 16); err != nil || port == 0 {
 		return "", 0, false

@@ -152,7 +152,8 @@ func (r *rootReplacement) moveToNewRoot(ctx context.Context, d *etcd.Directory, 
 		return err
 	}
 	for _, o := range servers {
-		name, s := o.GetMetadata().GetName(), o.GetServer()
+		name := o.GetMetadata().GetName()
+		s := o.GetServer()
 		addresses[name] = directory.AdminAddress(s)
 		if name == r.node.Name.Name && (s.GetPerimeter() || s.GetHashedRecipients()) {
 			return fmt.Errorf("%s is in the perimeter, and must not hold the organisation's keys; choose a host inside", name)

@@ -110,7 +110,9 @@ func (r *rescue) prepare(ctx context.Context) (err error) {
 	if r.progress, err = r.readProgress(); err != nil {
 		return fmt.Errorf("%w. 'postroad recover' works on a new host, and on one that 'postroad init' or 'postroad join' has set up", err)
 	}
-	r.fresh, r.interrupted, r.server = r.progress.Server == "", r.progress.Recovering, r.progress.Server
+	r.fresh = r.progress.Server == ""
+	r.interrupted = r.progress.Recovering
+	r.server = r.progress.Server
 	r.useOwnName(r.progress)
 	if r.Admin, err = plainName(cmp.Or(r.Admin, os.Getenv("SUDO_USER"), "admin")); err != nil {
 		return fmt.Errorf("--admin: %w", err)

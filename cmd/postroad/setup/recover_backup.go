@@ -82,7 +82,8 @@ type candidate struct {
 
 // findBackups lists the backups to try, the newest first.
 func (r *rescue) findBackups(ctx context.Context, own *trust.Identity) (found []candidate, err error) {
-	paths, now := []string{r.Backup}, time.Now()
+	paths := []string{r.Backup}
+	now := time.Now()
 	if r.Backup == "" {
 		paths, err = recovery.List(recovery.Folder(r.etcdData()), now)
 	} else if info, failed := os.Stat(r.Backup); failed != nil {

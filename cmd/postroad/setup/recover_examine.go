@@ -38,7 +38,8 @@ func (r *rescue) examine(ctx context.Context) error {
 		r.distrust = err.Error()
 	}
 	r.withdrawals = lacking(r.backup.Record, r.visitor.Record().Withdrawn)
-	r.hasData, r.canStart = member.HasData(r.etcdData()), !r.beside || r.DryRun
+	r.hasData = member.HasData(r.etcdData())
+	r.canStart = !r.beside || r.DryRun
 	r.caFolder = r.etc("ca")
 	r.hasACME, r.hasAuthority = len(r.backup.ACME[r.server]) > 0, r.ownContext() != nil
 	r.lostAdmins = r.findLostAdmins()

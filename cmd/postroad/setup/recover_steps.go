@@ -61,7 +61,8 @@ func (r *rescue) carryOut(ctx context.Context, l launcher, steps []step) error {
 }
 
 func (r *rescue) writeFiles(steps []step) error {
-	a, found := r.answers(), slices.Contains(steps, foundEtcd)
+	a := r.answers()
+	found := slices.Contains(steps, foundEtcd)
 	if found {
 		if err := r.beginRebuild(); err != nil {
 			return err
@@ -110,7 +111,10 @@ func (r *rescue) beginRebuild() error {
 		ports = append(ports, memberPorts()...)
 	}
 	p := &r.progress
-	p.Organization, p.Server, p.Address, p.Recovering = r.backup.Organization, r.server, r.Address, true
+	p.Organization = r.backup.Organization
+	p.Server = r.server
+	p.Address = r.Address
+	p.Recovering = true
 	r.useOwnName(*p)
 	if err := checkPorts(ports); err != nil {
 		return err
@@ -191,7 +195,8 @@ func (r *rescue) writeEtcd(ctx context.Context, l launcher, steps []step) error 
 		return err
 	}
 	defer d.Close()
-	record, restore := r.visitor.Record(), slices.Contains(steps, restoreConfiguration)
+	record := r.visitor.Record()
+	restore := slices.Contains(steps, restoreConfiguration)
 	if !restore && !slices.Contains(steps, shrinkEtcd) {
 		record.Withdrawn = r.adminWithdrawals() // etcd has lost none, and the plan has shown no others
 	}

@@ -98,7 +98,8 @@ func newestFirst(found map[string]*survivor, backup *directoryv1.BackupOrigin) [
 func aheadOf(at directory.Position, found map[string]*survivor) (ahead string) {
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		if s := found[name]; s.identity != "" && s.identity == at.Identity && s.revision > at.Revision {
-			ahead, at.Revision = name, s.revision
+			ahead = name
+			at.Revision = s.revision
 		}
 	}
 	return ahead
@@ -134,7 +135,8 @@ func lacking(record trust.Record, withdrawals []trust.Withdrawal) (names []strin
 func (r *rescue) serverCalled(name string) directory.Server {
 	s, ok := r.config.Server(name)
 	if !ok {
-		s.Name, s.Spec = name, &directoryv1.Server{Fqdn: "localhost"}
+		s.Name = name
+		s.Spec = &directoryv1.Server{Fqdn: "localhost"}
 	}
 	return s
 }
@@ -158,7 +160,9 @@ func (r *rescue) askAll(ctx context.Context, servers []directory.Server, found m
 				if err := errors.Join(errStatus, errNodes, errList); err != nil {
 					return err
 				}
-				s.nodes, s.revision, s.withdrawals = nodes, own.GetDirectoryRevision(), list.GetWithdrawals()
+				s.nodes = nodes
+				s.revision = own.GetDirectoryRevision()
+				s.withdrawals = list.GetWithdrawals()
 				if !s.exposed {
 					s.identity = keptIdentity(ctx, conn)
 				}
@@ -199,7 +203,8 @@ func (r *rescue) call(ctx context.Context, s directory.Server, within time.Durat
 // the root that has just opened that node stays valid, and no withdrawal reaches into the future.
 func believable(all []*trustv1.Withdrawal, root trust.KeyID, now time.Time) (kept []trust.Withdrawal) {
 	for _, w := range all {
-		at, key := time.UnixMilli(w.GetAtUnixMs()).UTC(), trust.KeyID(w.GetKey())
+		at := time.UnixMilli(w.GetAtUnixMs()).UTC()
+		key := trust.KeyID(w.GetKey())
 		if key == root {
 			continue
 		}
@@ -228,7 +233,8 @@ func (r *rescue) readKept(ctx context.Context, name string) error {
 	if err == nil {
 		_, err = r.visitor.Learn(trust.Record{Authorities: record.Authorities})
 	}
-	id, old := origin.GetIdentity(), r.backup.Origin
+	id := origin.GetIdentity()
+	old := r.backup.Origin
 	superseded := slices.Contains(old.GetSucceeds(), id)
 	notNewer := id == old.GetIdentity() && origin.GetRevision() <= old.GetRevision()
 	if err != nil || id == "" || superseded || notNewer {

@@ -87,7 +87,8 @@ func TestBelievableWithdrawals(t *testing.T) {
 }
 
 func TestWithdrawalsOfThePerimeterAreLeftOut(t *testing.T) {
-	eve, ada := &trustv1.Withdrawal{Role: "admin", Name: "eve"}, &trustv1.Withdrawal{Role: "admin", Name: "ada"}
+	eve := &trustv1.Withdrawal{Role: "admin", Name: "eve"}
+	ada := &trustv1.Withdrawal{Role: "admin", Name: "ada"}
 	record, leftOut := gatherWithdrawals(trust.Record{}, map[string]*survivor{
 		"inside": {withdrawals: []*trustv1.Withdrawal{eve}},
 		"edge":   {withdrawals: []*trustv1.Withdrawal{eve, ada}, exposed: true},

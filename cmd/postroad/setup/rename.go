@@ -18,7 +18,8 @@ func (j *joiner) readdress(ctx context.Context, to *issuerv1.MemberAddresses) er
 	if err != nil {
 		return err
 	}
-	client, peer := slices.Index(flags, "--client")+1, slices.Index(flags, "--peer")+1
+	client := slices.Index(flags, "--client") + 1
+	peer := slices.Index(flags, "--peer") + 1
 	if min(client, peer) == 0 || max(client, peer) == len(flags) || slices.Contains(flags, "--cluster") {
 		return nil // the administrator has written the file
 	}

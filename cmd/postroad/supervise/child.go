@@ -63,7 +63,8 @@ func (c *Child) start() error {
 	}
 	// In a process group of its own, a child gets only our signal for Ctrl-C. A second one would end
 	// it at once. The death signal keeps it from outliving a parent that was killed.
-	c.cmd.SysProcAttr.Setpgid, c.cmd.SysProcAttr.Pdeathsig = true, syscall.SIGTERM
+	c.cmd.SysProcAttr.Setpgid = true
+	c.cmd.SysProcAttr.Pdeathsig = syscall.SIGTERM
 	start := c.cmd.Start
 	if c.Crowded {
 		start = func() error { return StartInCrowd(c.cmd, c.cmd.Start) }
@@ -82,7 +83,8 @@ func (c *Child) start() error {
 // that, Run returns its error, which is nil for exit code 0.
 func (c *Child) Run(ctx context.Context) error {
 	for {
-		cmd, exited := c.cmd, make(chan error, 1)
+		cmd := c.cmd
+		exited := make(chan error, 1)
 		go func() {
 			err := cmd.Wait()
 			c.pid.Store(0)

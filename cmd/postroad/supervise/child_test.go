@@ -36,7 +36,8 @@ func TestCrashAndStop(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- c.Run(ctx) }()
-	between, err := -1, ErrNotRunning
+	between := -1
+	err := ErrNotRunning
 	for errors.Is(err, ErrNotRunning) { // Run may not have begun yet
 		err = c.Crash(func() error { between = c.PID(); return nil })
 	}

@@ -59,8 +59,11 @@ func (o *organization) replace(all []*directoryv1.Object) {
 		switch {
 		case p == nil:
 		case obj.GetServer() != nil:
-			from, to := p.GetServer(), obj.GetServer()
-			to.SmtpAddress, to.GossipAddress, to.AdminAddress = from.GetSmtpAddress(), from.GetGossipAddress(), from.GetAdminAddress()
+			from := p.GetServer()
+			to := obj.GetServer()
+			to.SmtpAddress = from.GetSmtpAddress()
+			to.GossipAddress = from.GetGossipAddress()
+			to.AdminAddress = from.GetAdminAddress()
 		case obj.GetVirtualServer() != nil && o.moved:
 			bind(obj.GetVirtualServer(), p.GetVirtualServer().GetBindings()...)
 		}

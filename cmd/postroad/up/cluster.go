@@ -221,7 +221,8 @@ func (c *cluster) save() error {
 func (c *cluster) startNodes(ctx, stopping context.Context) error {
 	c.mu.Lock()
 	admin := c.at.identity(operator)
-	c.state.Organization, c.state.PID = c.org.name, os.Getpid()
+	c.state.Organization = c.org.name
+	c.state.PID = os.Getpid()
 	c.state.Admin = endpoints.Files{CA: admin.CA, Cert: admin.Cert, Key: admin.Key}
 	for _, s := range c.org.servers {
 		c.state.Nodes = append(c.state.Nodes, endpoints.Node{

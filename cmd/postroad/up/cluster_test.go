@@ -12,7 +12,8 @@ import (
 
 // A start waits for etcd, but not for longer than it was told, nor after an answer.
 func TestUntilAnswered(t *testing.T) {
-	away, refused := fmt.Errorf("list: %w", directory.ErrUnavailable), errors.New("refused")
+	away := fmt.Errorf("list: %w", directory.ErrUnavailable)
+	refused := errors.New("refused")
 	for _, tc := range []struct {
 		name    string
 		answers []error

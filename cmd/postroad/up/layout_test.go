@@ -18,7 +18,8 @@ func TestSocket(t *testing.T) {
 	if got := exact.socket(name); len(got) != maxSocketPath || !strings.HasPrefix(got, string(exact)) {
 		t.Errorf("a path of exactly %d octets became %s", maxSocketPath, got)
 	}
-	long, other := layout("/"+strings.Repeat("d", 200)), layout("/"+strings.Repeat("e", 200))
+	long := layout("/" + strings.Repeat("d", 200))
+	other := layout("/" + strings.Repeat("e", 200))
 	got := long.socket(name)
 	if len(got) > maxSocketPath || !strings.HasPrefix(got, os.TempDir()) || filepath.Base(got) != name+".sock" {
 		t.Errorf("a long path became %s", got)

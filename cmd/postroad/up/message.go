@@ -97,7 +97,9 @@ func (o *organization) everyone() (address string, members []mailbox) {
 			groups[b.group] = true
 		}
 		if len(groups) > best {
-			best, address, members = len(groups), primary(r), m
+			best = len(groups)
+			address = primary(r)
+			members = m
 		}
 	}
 	return address, members

@@ -73,7 +73,8 @@ func checkOrganization(name string, objs []*directoryv1.Object) error {
 func place(objs []*directoryv1.Object, basePort int) (*organization, error) {
 	o := &organization{objects: objs}
 	var servers []*directoryv1.Object
-	keep, listeners := basePort == 0, 0
+	keep := basePort == 0
+	listeners := 0
 	for _, obj := range objs {
 		if obj.GetOrganization() != nil {
 			o.name = obj.GetMetadata().GetName()
@@ -102,10 +103,13 @@ func place(objs []*directoryv1.Object, basePort int) (*organization, error) {
 	o.spare = loopback(extra + listeners)
 	o.etcd = [2]string{loopback(basePort), loopback(basePort + 1)}
 	for i, obj := range servers {
-		s, first := obj.GetServer(), basePort+2+portsPerNode*i
+		s := obj.GetServer()
+		first := basePort + 2 + portsPerNode*i
 		name := obj.GetMetadata().GetName()
 		if !keep {
-			s.SmtpAddress, s.GossipAddress, s.AdminAddress = loopback(first), loopback(first+1), loopback(first+2)
+			s.SmtpAddress = loopback(first)
+			s.GossipAddress = loopback(first + 1)
+			s.AdminAddress = loopback(first + 2)
 			extra = o.rebind(name, s.SmtpAddress, extra)
 		}
 		o.servers = append(o.servers, server{name, s.GetRoutingGroup(), s.GetSmtpAddress(), s.GetGossipAddress(), s.GetAdminAddress(), loopback(first + 3), ""})

@@ -222,7 +222,9 @@ func TestRecounted(t *testing.T) {
 				added := proto.CloneOf(o)
 				added.GetMetadata().Name = "oslo-2"
 				to := added.GetServer()
-				to.SmtpAddress, to.GossipAddress, to.AdminAddress = "127.0.0.1:2596", "127.0.0.1:2597", "127.0.0.1:2598"
+				to.SmtpAddress = "127.0.0.1:2596"
+				to.GossipAddress = "127.0.0.1:2597"
+				to.AdminAddress = "127.0.0.1:2598"
 				objs = append(objs, added)
 			}
 		}

@@ -48,7 +48,9 @@ func (o *organization) astray(put []*directoryv1.Object) []*directoryv1.Object {
 				continue // it gets its process at the next start
 			}
 			to := fixed.GetServer()
-			to.SmtpAddress, to.GossipAddress, to.AdminAddress = o.servers[i].smtp, o.servers[i].gossip, o.servers[i].admin
+			to.SmtpAddress = o.servers[i].smtp
+			to.GossipAddress = o.servers[i].gossip
+			to.AdminAddress = o.servers[i].admin
 		case obj.GetVirtualServer() != nil:
 			i := slices.IndexFunc(o.objects, func(p *directoryv1.Object) bool {
 				return p.GetVirtualServer() != nil && p.GetMetadata().GetName() == obj.GetMetadata().GetName()

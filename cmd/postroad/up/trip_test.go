@@ -45,7 +45,8 @@ func TestTrip(t *testing.T) {
 }
 
 func TestUndelivered(t *testing.T) {
-	olav, oda := mailbox{"olav@x", "oslo-1", "oslo"}, mailbox{"oda@x", "oslo-1", "oslo"}
+	olav := mailbox{"olav@x", "oslo-1", "oslo"}
+	oda := mailbox{"oda@x", "oslo-1", "oslo"}
 	l := letter{expected: []mailbox{olav, oda}}
 	if got := undelivered(trip(), l); !slices.Equal(got, []mailbox{oda}) || arrived(trip(), l) {
 		t.Errorf("undelivered %v, want oda, to whom the letter was only sent on", got)

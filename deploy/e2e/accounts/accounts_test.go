@@ -40,7 +40,8 @@ func shows(t *testing.T, text func() string, want ...string) {
 }
 
 func TestAnAccountAtAProvider(t *testing.T) {
-	port, password := harness.Ports(t, 1), harness.TempFile(t, "secret")
+	port := harness.Ports(t, 1)
+	password := harness.TempFile(t, "secret")
 	l := harness.Listen(t, fmt.Sprint("127.0.0.1:", port))
 	provider := standin.Microsoft365Submission()
 	provider.Passwords = map[string]string{mailbox: "secret"}

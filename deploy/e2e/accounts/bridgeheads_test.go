@@ -40,7 +40,8 @@ func newSite(t *testing.T, connector string) *site {
 	s := &site{t: t, dns: harness.StartDNS(t, ""), provider: map[string]*standin.Provider{}}
 	behind := map[string]string{}
 	for node, source := range map[string]string{"oslo-1": "127.0.0.11", "oslo-2": "127.0.0.12"} {
-		p, l := standin.Microsoft365Connector("example.test"), listen(t)
+		p := standin.Microsoft365Connector("example.test")
+		l := listen(t)
 		p.ListedAddress = true
 		p.Serve(t, l, standin.NewAuthority(t))
 		s.provider[node], behind[source] = p, l.Addr().String()

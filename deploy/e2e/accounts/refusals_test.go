@@ -32,10 +32,13 @@ type relay struct {
 }
 
 func newRelay(t *testing.T) *relay {
-	port, password := harness.Ports(t, 1), harness.TempFile(t, "secret")
+	port := harness.Ports(t, 1)
+	password := harness.TempFile(t, "secret")
 	l := harness.Listen(t, fmt.Sprint("127.0.0.1:", port))
 	p := standin.Gmail()
-	p.Passwords, p.Messages, p.Recipients = map[string]string{mailbox: "secret"}, standin.Limit{}, standin.Limit{}
+	p.Passwords = map[string]string{mailbox: "secret"}
+	p.Messages = standin.Limit{}
+	p.Recipients = standin.Limit{}
 	p.Serve(t, l, standin.NewAuthority(t))
 	return &relay{t: t, provider: p, Cluster: harness.Up(t, fmt.Sprintf(relayOrganization, harness.StartDNS(t, "").Address, port, mailbox, password))}
 }

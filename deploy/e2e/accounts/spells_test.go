@@ -41,10 +41,13 @@ func spells(r *rand.Rand) standin.Script {
 	left, id := 0, 0
 	return func(at standin.Stage, _ string, to []string) string {
 		if left--; left < 0 {
-			left, reply, only = r.IntN(60), "", []string{"", "", "d1.test"}[r.IntN(3)]
+			left = r.IntN(60)
+			reply = ""
+			only = []string{"", "", "d1.test"}[r.IntN(3)]
 			if r.IntN(3) > 0 {
 				stages := []standin.Stage{standin.AtHello, standin.AtAuth, standin.AtMail, standin.AtRcpt, standin.AtRcpt, standin.AtData, standin.AtData}
-				stage, reply = stages[r.IntN(len(stages))], randomReply(r)
+				stage = stages[r.IntN(len(stages))]
+				reply = randomReply(r)
 			}
 		}
 		if reply == "" || at != stage || len(to) > 0 && !strings.HasSuffix(to[0], only) {
@@ -84,7 +87,9 @@ func TestRandomRefusalsLoseNoMail(t *testing.T) {
 	t.Logf("seed %d", *seed)
 	r := newRelay(t)
 	for round := range *rounds {
-		random, killed, first := rand.New(rand.NewPCG(*seed, uint64(round))), round%5 == 4, len(r.sent)
+		random := rand.New(rand.NewPCG(*seed, uint64(round)))
+		killed := round%5 == 4
+		first := len(r.sent)
 		log := harness.File(r.Node("oslo-1").Log)
 		logged := len(log())
 		r.provider.Follow(spells(rand.New(rand.NewPCG(random.Uint64(), 0))))

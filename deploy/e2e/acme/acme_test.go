@@ -95,7 +95,8 @@ func sharedNames(t *testing.T) {
 // The name leads to b, which can order only after a has stopped.
 func renewal(t *testing.T) {
 	const name = "short.example.test"
-	ca, later := startAuthority(t, 8*time.Second), filepath.Join(t.TempDir(), "later.crt")
+	ca := startAuthority(t, 8*time.Second)
+	later := filepath.Join(t.TempDir(), "later.crt")
 	settings := ca.settings + `, names: [` + name + `], httpBinding: "%s:80", caFile: %s`
 	c := harness.Up(t, organization(t, fmt.Sprintf(settings, "127.0.2.1", ca.caFile), fmt.Sprintf(settings, "127.0.2.2", later)))
 	first := ca.shown(t, c, "a", name, nil)

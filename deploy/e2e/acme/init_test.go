@@ -17,7 +17,8 @@ import (
 func TestInit(t *testing.T) {
 	const name = "mail.example.test"
 	startNameServers(t)
-	ca, root := startAuthority(t, quarter), t.TempDir()
+	ca := startAuthority(t, quarter)
+	root := t.TempDir()
 	put := func(path, text string) string {
 		path = filepath.Join(root, path)
 		harness.Must(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)))

@@ -145,7 +145,8 @@ func startAuthority(t *testing.T, life time.Duration) authority {
 }
 
 func startAuthorityAsking(t *testing.T, life time.Duration, nameServer string) authority {
-	dir, port := t.TempDir(), harness.Ports(t, 2)
+	dir := t.TempDir()
+	port := harness.Ports(t, 2)
 	cert, key := filepath.Join(dir, "https.crt"), filepath.Join(dir, "https.key")
 	harness.Certificate(t, "pebble.test", cert, key)
 	cmd := exec.Command(harness.Binary(t, "tools/pebble"), "-dnsserver", nameServer+":53", "-config",
@@ -177,7 +178,8 @@ func organization(t *testing.T, acme ...string) string {
 		"{kind: RecipientPolicy, name: default, spec: {domains: [{domain: example.test}]}}\n---\n{kind: RoutingGroup, name: oslo}\n---\n" +
 		"{kind: Recipient, name: olav, spec: {addresses: [olav@example.test], mailbox: {homeServer: a}}}\n"
 	for i, settings := range acme {
-		name, port := string(rune('a'+i)), harness.Ports(t, 3)
+		name := string(rune('a' + i))
+		port := harness.Ports(t, 3)
 		text += fmt.Sprintf(`---
 {kind: Server, name: %[1]s, spec: {routingGroup: oslo, fqdn: %[1]s.example.test, smtpAddress: "127.0.0.1:%[2]d", gossipAddress: "127.0.0.1:%[3]d", adminAddress: "127.0.0.1:%[4]d"}}
 ---

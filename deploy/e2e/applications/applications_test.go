@@ -53,7 +53,8 @@ func (picky) Header(name, value string, _ milter.Modifier) (*milter.Response, er
 func TestApplications(t *testing.T) {
 	t.Parallel()
 	s := start(t)
-	filter, l := milter.NewServer(milter.WithMilter(func() milter.Milter { return picky{} })), harness.Listen(t, "127.0.0.1:0")
+	filter := milter.NewServer(milter.WithMilter(func() milter.Milter { return picky{} }))
+	l := harness.Listen(t, "127.0.0.1:0")
 	go filter.Serve(l)
 	t.Cleanup(func() { filter.Close() })
 
@@ -233,7 +234,8 @@ func (s *site) stateAndRecords() {
 	harness.Shows(s.t, within, s.state(id), `"address":"state@example.net","state":"sent"`, `"address":"info@example.com","state":"delivered"`,
 		`"address":"nobody@example.net","state":"failed","status":"5.1.1","smtpReply":"550 5.1.1 No such user"`, `"incomplete":false`, "!ada@")
 	harness.Must(s.t, s.grpcurl("SHOP:"+password, "GetMessage", `{"id":"`+id+`"}`).Says(0, `"state": "failed"`))
-	other, none := s.curl("limited:"+password, "/v1/messages/"+id, ""), s.curl("limited:"+password, "/v1/messages/06GRH4T1ZD8Q3V5N7K2M9XW0AC", "")
+	other := s.curl("limited:"+password, "/v1/messages/"+id, "")
+	none := s.curl("limited:"+password, "/v1/messages/06GRH4T1ZD8Q3V5N7K2M9XW0AC", "")
 	if other.Code != 404 || other != none {
 		s.t.Errorf("another account gets %+v, and for an unknown ID %+v", other, none)
 	}

@@ -36,7 +36,10 @@ func (pruner) EndOfMessage(m milter.Modifier) (*milter.Response, error) {
 // An application hears of mail that is discarded on arrival, and can still learn its IDs and states from a paused virtual server.
 func TestDiscardsAndPauses(t *testing.T) {
 	t.Parallel()
-	s, secret, events, heard := start(t), filepath.Join(t.TempDir(), "secret"), make(chan string, 100), ""
+	s := start(t)
+	secret := filepath.Join(t.TempDir(), "secret")
+	events := make(chan string, 100)
+	heard := ""
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var e struct {
 			Type string
@@ -58,7 +61,8 @@ func TestDiscardsAndPauses(t *testing.T) {
 	s.Await(within, "linkstate", "validate")
 
 	const body = `{"from": "shop@example.com", "to": ["pat@example.net", "gone@example.net"], "text": "x"}`
-	pruned, dropped := s.send(body, "Idempotency-Key", "k").ID, s.send(strings.Replace(body, "shop@", "info@", 1)).ID
+	pruned := s.send(body, "Idempotency-Key", "k").ID
+	dropped := s.send(strings.Replace(body, "shop@", "info@", 1)).ID
 	harness.Shows(t, within, func() string {
 		for len(events) > 0 {
 			heard += <-events

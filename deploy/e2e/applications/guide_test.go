@@ -17,7 +17,9 @@ import (
 // machine's addresses and folders in place of the reader's.
 func TestGuide(t *testing.T) {
 	t.Parallel()
-	s, folder, events := start(t), t.TempDir(), make(chan string, 10)
+	s := start(t)
+	folder := t.TempDir()
+	events := make(chan string, 10)
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		events <- string(body)

@@ -20,7 +20,8 @@ const bothWays = `
 
 // removeEdge removes the node on which one message has bounced, and which has accepted another that still waits.
 func (s *site) removeEdge() {
-	port, edge := harness.Ports(s.t, 2), *s
+	port := harness.Ports(s.t, 2)
+	edge := *s
 	edge.api = fmt.Sprint("127.0.0.1:", port+1)
 	s.Apply(fmt.Sprintf(bothWays, port, edge.api, password)).OK(s.t)
 	edge.awaitAPI()

@@ -76,7 +76,9 @@ func start(t *testing.T) *site {
 	})
 	s.Cluster = harness.Up(t, fmt.Sprintf(organization, s.dns.Address, s.outside.Host))
 	port := harness.Ports(t, 2)
-	s.ca, s.smtp, s.api = s.Endpoints().Admin.CA, fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1)
+	s.ca = s.Endpoints().Admin.CA
+	s.smtp = fmt.Sprint("127.0.0.1:", port)
+	s.api = fmt.Sprint("127.0.0.1:", port+1)
 	return s
 }
 
@@ -131,7 +133,9 @@ func (s *site) curl(login, path, body string, headers ...string) answer {
 		if body[0] == '{' {
 			kind = "application/json"
 		}
-		req.Method, args, headers = http.MethodPost, append(args, "--data-binary", "@-"), append(headers, "Content-Type", kind)
+		req.Method = http.MethodPost
+		args = append(args, "--data-binary", "@-")
+		headers = append(headers, "Content-Type", kind)
 	}
 	for i := 0; i < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])

@@ -127,7 +127,8 @@ func TestSenderAuthentication(t *testing.T) {
 			for _, lines := range []int{0, 3, 30000} {
 				for _, signer := range []string{"rsa", "ed25519", "opendkim"} {
 					id := fmt.Sprint(signer, form, lines)
-					server, text := postfix.Address(), letter("bank.test", id, lines)
+					server := postfix.Address()
+					text := letter("bank.test", id, lines)
 					if signer != "opendkim" {
 						server, text = edge, sign(t, signer, form, text)
 					}

@@ -58,7 +58,8 @@ func (d demo) TestAllowARefusedPrinterInFourClicks(t *testing.T) {
 	refusedWith(t, "Unable to relay", func() error { return scan(relay, printer, "refused@scan", to) })
 	harness.Must(t, scan(relay, unnamed, "unnamed@scan", to))
 
-	k, clicks := desk{d.atTheDoor(t, "admin", "printer-admin"), t, new(int)}, 0
+	k := desk{d.atTheDoor(t, "admin", "printer-admin"), t, new(int)}
+	clicks := 0
 	click := func(label string) { k.Press(label); clicks++ }
 	k.ExpectStatus(http.StatusBadRequest)
 	click("Sign in")

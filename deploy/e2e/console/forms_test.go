@@ -96,7 +96,8 @@ func refusedWith(t *testing.T, code string, try func() error) {
 // submission opens a port at which people sign in, and returns a function that does so and sends
 // a message to each of the given recipients.
 func (d demo) submission(t *testing.T) func(user, password string, to ...string) error {
-	cert, key := filepath.Join(t.TempDir(), "crt"), filepath.Join(t.TempDir(), "key")
+	cert := filepath.Join(t.TempDir(), "crt")
+	key := filepath.Join(t.TempDir(), "key")
 	harness.Certificate(t, "localhost", cert, key)
 	address := fmt.Sprint("127.0.0.1:", harness.Ports(t, 1))
 	d.Apply(fmt.Sprintf("kind: VirtualServer\nname: desk\nspec: {server: %s, preset: submission, bindings: [%q], tls: {certificateFile: %q, keyFile: %q}}",

@@ -32,7 +32,8 @@ const oneNode = `
 
 func TestListener(t *testing.T) {
 	d := demo{Cluster: harness.Up(t, oneNode, "--restart-delay", "100ms")}
-	node, admin := d.Node("berlin-2"), d.Endpoints().Admin
+	node := d.Node("berlin-2")
+	admin := d.Endpoints().Admin
 	config, err := os.ReadFile(node.Config)
 	harness.Must(t, err)
 	// restart gives the node a console, and waits until `postroadctl console` says the text.
@@ -72,7 +73,8 @@ func TestListener(t *testing.T) {
 			t.Fatalf("%s %s: status %d, want %d and %q:\n%s", method, url, got, want, text, body)
 		}
 	}
-	console, ada := "https://"+address, httpsClient(t, admin.CA, d.user(t, "admin", "ada"))
+	console := "https://" + address
+	ada := httpsClient(t, admin.CA, d.user(t, "admin", "ada"))
 	ask(httpsClient(t, admin.CA), http.MethodGet, console, "", http.StatusUnauthorized, "postroadctl console")
 	ask(httpsClient(t, admin.CA, user{cert: own + ".crt", key: own + ".key"}), http.MethodGet, console, "", http.StatusUnauthorized, "not a person")
 	ask(ada, http.MethodGet, console, "", http.StatusOK, "admin on berlin-2")

@@ -58,7 +58,8 @@ func TestWaitingMail(t *testing.T) {
 		}
 		return nil
 	})
-	cert, key := filepath.Join(t.TempDir(), "mx.crt"), filepath.Join(t.TempDir(), "mx.key")
+	cert := filepath.Join(t.TempDir(), "mx.crt")
+	key := filepath.Join(t.TempDir(), "mx.key")
 	harness.Certificate(t, "edge.example.test", cert, key)
 	d.browser = harness.Chromium(t)
 	d.Cluster = harness.Up(t, fmt.Sprintf(twoNodes, cert, key, d.provider.Host), "--console", "inner", "--no-restart")

@@ -68,9 +68,11 @@ func assassin(t *testing.T, c *harness.Cluster, l *ledger, r *rand.Rand) (kills 
 		signal := syscall.SIGKILL
 		switch r.IntN(12) {
 		case 0:
-			name, pid = "etcd", f.Etcd.PID
+			name = "etcd"
+			pid = f.Etcd.PID
 		case 1:
-			name, signal = name+" hangs", syscall.SIGSTOP
+			name = name + " hangs"
+			signal = syscall.SIGSTOP
 		}
 		if syscall.Kill(pid, signal) != nil {
 			continue // dead, and not yet started again

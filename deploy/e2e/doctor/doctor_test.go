@@ -41,7 +41,8 @@ func (s *site) leavesNoTrace() {
 		return s.ctl("get", "-o", "yaml").OK(s.t).Stdout +
 			s.on("mail", "find mail paris-1 oslo-1 -path '*/track*' -type f -size +0 -o -path '*/maildir/*'").OK(s.t).Stdout
 	}
-	before, logins := state(), strings.Count(s.provider.Log(), "auth=1")
+	before := state()
+	logins := strings.Count(s.provider.Log(), "auth=1")
 	s.eventually(func() error {
 		if out := s.ctl("doctor").Stdout; !strings.Contains(out, "Checked 3 nodes: 0 failed, ") || strings.Contains(out, "PASS") ||
 			strings.Contains(out, "unknown") {

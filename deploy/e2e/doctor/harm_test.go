@@ -125,7 +125,8 @@ func (s *site) shrink(node string, free uint64) {
 // send hands a message to the host "mail", from the Internet or from that host itself.
 func (s *site) send(host, to, body string) (err error) {
 	s.t.Helper()
-	from, server := "pat@example.org", mailAddress
+	from := "pat@example.org"
+	server := mailAddress
 	if host == "mail" {
 		from, server = "ada@example.com", "127.0.0.1"
 	}

@@ -116,7 +116,8 @@ func healthy(t *testing.T) *site {
 		"$AUTH", s.logins.AuthSocket(), "$LDAP", s.ldap.SecureURL).Replace(harness.ReadFile(s.t, "testdata/organization.yaml")))
 
 	key := records(s.ctl("dkim", "create").OK(t).Stdout)[0]
-	s.dkimName, key.Header().Ttl = key.Header().Name, 1
+	s.dkimName = key.Header().Name
+	key.Header().Ttl = 1
 	s.replace(s.dkimName, dns.TypeTXT, key)
 	s.await("dkim", "publish")
 	s.await("get", "Recipient", "bo")

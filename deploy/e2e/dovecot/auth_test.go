@@ -54,7 +54,8 @@ func TestAccountsOfDovecot(t *testing.T) {
 	}
 	t.Run("mutt", func(t *testing.T) {
 		for user, password := range map[string]string{"carol@dovecot.test": "correct horse", "alice": "demo-password"} {
-			url, subject := "smtp://"+user+"@"+c.Node("paris-1").SMTP, "mutt as "+user
+			url := "smtp://" + user + "@" + c.Node("paris-1").SMTP
+			subject := "mutt as " + user
 			from := strings.Replace(user, "alice", "alice@example.test", 1) // users may send only from their own addresses
 			harness.Mutt(t, url, password, c.Endpoints().Admin.CA, from, "alice@example.test", subject).OK(t)
 			c.WaitMail(20*time.Second, "paris-1", "alice@example.test", subject)

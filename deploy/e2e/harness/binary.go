@@ -67,7 +67,8 @@ func Command(t testing.TB, stdin, name string, args ...string) Result {
 	}
 	cmd.WaitDelay = 5 * time.Second // what it started may hold its output open
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	err := cmd.Run()
 	if cmd.ProcessState == nil {
 		t.Fatalf("%s: %v", name, err)

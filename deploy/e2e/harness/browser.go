@@ -50,7 +50,8 @@ func Chromium(t testing.TB) *Browser {
 func ChromiumWith(t testing.TB, cert, key string) *Browser {
 	t.Helper()
 	return startChromium(t, "chromium", func(home string) []string {
-		store, bundle := filepath.Join(home, ".pki", "nssdb"), filepath.Join(home, "user.p12")
+		store := filepath.Join(home, ".pki", "nssdb")
+		bundle := filepath.Join(home, "user.p12")
 		Must(t, errors.Join(os.MkdirAll(store, 0o700), os.Mkdir(filepath.Join(home, "Default"), 0o700)))
 		Command(t, "", Program(t, "openssl"), "pkcs12", "-export", "-in", cert, "-inkey", key, "-out", bundle, "-passout", "pass:secret").OK(t)
 		Command(t, "", Program(t, "certutil"), "-N", "-d", "sql:"+store, "--empty-password").OK(t)

@@ -25,7 +25,8 @@ AddHeader Replace
 // StartClamAV runs clamd, and a clamav-milter that quarantines what it finds.
 func StartClamAV(t testing.TB) *Milter {
 	t.Helper()
-	m, clamd := newMilter(t), Ports(t, 1)
+	m := newMilter(t)
+	clamd := Ports(t, 1)
 	m.file("test.ndb", fmt.Sprintf("Test.Virus:0:*:%x\n", Virus))
 	m.start(clamd, "/usr/sbin/clamd", "-c", m.file("clamd.conf", fmt.Sprintf(clamdConf, clamd, m.dir)))
 	m.PID = m.start(m.port, "/usr/sbin/clamav-milter", "-c", m.file("milter.conf", fmt.Sprintf(clamavMilterConf, m.port, clamd, m.dir)))

@@ -35,7 +35,8 @@ type Fault struct{ From, To time.Time }
 // Send hands in one message and closes the connection. It reports whether the server has acknowledged the message.
 func (c *Clients) Send(conn net.Conn, from, id, body string, to ...string) bool {
 	const domain = "@example.test"
-	begun, client := time.Now(), smtp.NewClient(conn)
+	begun := time.Now()
+	client := smtp.NewClient(conn)
 	client.CommandTimeout, client.SubmissionTimeout = 20*time.Second, 20*time.Second
 	defer client.Close()
 	if client.Mail(from+domain, nil) != nil || slices.ContainsFunc(to, func(name string) bool { return client.Rcpt(name+domain, nil) != nil }) {
@@ -116,7 +117,8 @@ func (c *Clients) Account(t testing.TB, mailboxes map[string][]string, track fun
 // A delivery may be repeated only if the message was on its way during a fault.
 func (c *Clients) Repeated(t testing.TB, folders []string, faults []Fault) (repeated, copies int) {
 	t.Helper()
-	deliveries, origins := map[[2]string][]time.Time{}, map[string]string{}
+	deliveries := map[[2]string][]time.Time{}
+	origins := map[string]string{}
 	for _, e := range tracked(t, folders) {
 		if o := origins[e.MessageID]; o != "" && o != e.Origin {
 			t.Errorf("%s has the origins %s and %s: one did not travel", e.MessageID, o, e.Origin)
@@ -131,7 +133,8 @@ func (c *Clients) Repeated(t testing.TB, folders []string, faults []Fault) (repe
 	}
 	for key, times := range deliveries {
 		const slack = 100 * time.Millisecond // between a fault and the note of it
-		begun, end := c.sent[key[0]].begun, slices.MaxFunc(times, time.Time.Compare)
+		begun := c.sent[key[0]].begun
+		end := slices.MaxFunc(times, time.Time.Compare)
 		repeated += len(times) - 1
 		if len(times) > 1 && !slices.ContainsFunc(faults, func(f Fault) bool { return f.To.After(begun.Add(-slack)) && f.From.Before(end.Add(slack)) }) {
 			t.Errorf("%s was stored %d times between %v and %v, without a fault in that time", key, len(times), begun, end)

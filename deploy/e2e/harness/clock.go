@@ -27,7 +27,8 @@ func ShiftClock(t testing.TB, pid int, by time.Duration) {
 	defer program.Close()
 	symbols, err := program.Symbols()
 	Must(t, err)
-	now, text := symbols[slices.IndexFunc(symbols, func(s elf.Symbol) bool { return s.Name == "time.Now" })], program.Section(".text")
+	now := symbols[slices.IndexFunc(symbols, func(s elf.Symbol) bool { return s.Name == "time.Now" })]
+	text := program.Section(".text")
 	code := make([]byte, now.Size)
 	_, err = text.ReadAt(code, int64(now.Value-text.Addr))
 	Must(t, err)

@@ -76,7 +76,8 @@ func (d *DNS) TXT(name string) (texts []string, _ error) {
 func (d *DNS) ServeDNS(w dns.ResponseWriter, ask *dns.Msg) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	m, q := new(dns.Msg).SetRcode(ask, dns.RcodeNameError), ask.Question[0]
+	m := new(dns.Msg).SetRcode(ask, dns.RcodeNameError)
+	q := ask.Question[0]
 	m.RecursionAvailable = true
 	for _, rr := range d.records {
 		h := rr.Header()

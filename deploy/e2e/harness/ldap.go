@@ -67,7 +67,9 @@ func (d *LDAP) begin(program string, args ...string) *exec.Cmd {
 	}
 	defer out.Close()
 	cmd := exec.Command(Program(d.t, program), args...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = out, out, &syscall.SysProcAttr{Setpgid: true}
+	cmd.Stdout = out
+	cmd.Stderr = out
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := d.host.Start(cmd); err != nil {
 		d.t.Fatal(err)
 	}

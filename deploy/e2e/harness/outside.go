@@ -49,9 +49,14 @@ func StartRefusingOutside(t testing.TB, rcpt func(to string) error) *Outside {
 // Serve serves until the test ends.
 func (o *Outside) Serve(t testing.TB, l net.Listener) *Outside {
 	address := l.Addr().(*net.TCPAddr)
-	o.Host, o.Port, o.t, o.mail = fmt.Sprintf("[%s]:%d", address.IP, address.Port), address.Port, t, map[string][]Taken{}
+	o.Host = fmt.Sprintf("[%s]:%d", address.IP, address.Port)
+	o.Port = address.Port
+	o.t = t
+	o.mail = map[string][]Taken{}
 	server := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) { return &outsideSession{o: o}, nil }))
-	server.Domain, server.MaxLineLength, server.TLSConfig = "mx.outside.test", 0, o.TLS
+	server.Domain = "mx.outside.test"
+	server.MaxLineLength = 0
+	server.TLSConfig = o.TLS
 	go server.Serve(l)
 	t.Cleanup(func() { server.Close() })
 	return o

@@ -59,7 +59,8 @@ func (p *Postfix) moveServices() map[int]string {
 	if err != nil {
 		given = []byte("smtp inet n - n - - smtpd\n")
 	}
-	moved, master := map[int]string{}, ""
+	moved := map[int]string{}
+	master := ""
 	for line := range strings.Lines(string(given)) {
 		f := strings.Fields(line)
 		if len(f) < 8 || line[0] == ' ' || line[0] == '#' {

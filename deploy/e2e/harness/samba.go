@@ -62,7 +62,8 @@ func StartDomain(t testing.TB) *Domain {
 func startSamba(t testing.TB, services string, schema []string) *LDAP {
 	t.Helper()
 	d := newLDAP(t)
-	d.CAFile, d.CertificateFile = filepath.Join(d.dir, "private/tls/ca.pem"), filepath.Join(d.dir, "private/tls/cert.pem")
+	d.CAFile = filepath.Join(d.dir, "private/tls/ca.pem")
+	d.CertificateFile = filepath.Join(d.dir, "private/tls/cert.pem")
 	conf := "--configfile=" + d.file("smb.conf", fmt.Sprintf(sambaConf, d.dir, services))
 	d.run("samba-tool", "domain", "provision", conf, "--server-role=dc", "--dns-backend=NONE", "--host-ip=127.0.0.1",
 		"--realm=CORP.TEST", "--domain=CORP", "--adminpass="+LDAPPassword)

@@ -16,7 +16,8 @@ const patience = 3 * time.Minute
 // says what is promised on a machine that has nothing else to do.
 func Eventually(t testing.TB, within time.Duration, check func() error) {
 	t.Helper()
-	start, before := time.Now(), starved()
+	start := time.Now()
+	before := starved()
 	for {
 		began := time.Now()
 		err := check()

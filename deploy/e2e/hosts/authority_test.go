@@ -106,7 +106,8 @@ func startWithMembers(t *testing.T, names []string) (*world, []*process) {
 	for _, name := range names {
 		h := w.net.Host(name, "etcd")
 		hosts = append(hosts, h)
-		cluster, endpoints = append(cluster, fmt.Sprintf("%s=%s:2380", name, h.Addr)), append(endpoints, fmt.Sprintf("https://%s:2379", h.Addr))
+		cluster = append(cluster, fmt.Sprintf("%s=%s:2380", name, h.Addr))
+		endpoints = append(endpoints, fmt.Sprintf("https://%s:2379", h.Addr))
 	}
 	w.net.Start()
 	w.ca("ca", "issue", "--admin", "ada")

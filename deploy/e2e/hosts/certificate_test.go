@@ -29,7 +29,8 @@ func (w *world) expire(authority, holder string, after time.Duration) (day strin
 		harness.Must(w.t, err)
 		return c
 	}
-	ca, leaf := load(authority, "ca"), load("ca", holder).Leaf
+	ca := load(authority, "ca")
+	leaf := load("ca", holder).Leaf
 	leaf.NotAfter = time.Now().Add(after)
 	der, err := x509.CreateCertificate(rand.Reader, leaf, ca.Leaf, leaf.PublicKey, ca.PrivateKey)
 	harness.Must(w.t, err)
@@ -48,7 +49,8 @@ func (w *world) shows(node string, command []string, code int, patterns ...strin
 			return fmt.Errorf("%v at %s ends with %d, want %d:\n%s", command, node, r.Code, code, output)
 		}
 		for _, p := range patterns {
-			wanted, expr := p[0] != '!', p
+			wanted := p[0] != '!'
+			expr := p
 			if !wanted {
 				expr = p[1:]
 			}
@@ -74,7 +76,8 @@ func TestCertificateExpires(t *testing.T) {
 	w.agree(30 * time.Second)
 
 	t.Log("weeks before, commands warn and still succeed")
-	day, etcdDay := w.expire("ca", "berlin-1", 20*24*time.Hour), w.expire("ca", "etcd", 21*24*time.Hour)
+	day := w.expire("ca", "berlin-1", 20*24*time.Hour)
+	etcdDay := w.expire("ca", "etcd", 21*24*time.Hour)
 	warnings := []string{`berlin-1: its certificate \S+ expires on ` + day, `etcd postroad: its certificate expires on ` + etcdDay}
 	w.shows("paris-1", nodeList, 0, warnings...)
 	w.shows("paris-1", validate, 0, append(warnings, "WARN  no certificate has expired")...)

@@ -44,7 +44,8 @@ var slow = wan.Path{Delay: 20 * time.Millisecond, Loss: 0.01}
 // returns to the cheap way after the link is whole.
 func cutAndHeal(w *world, _ *load) {
 	w.way("west-1", "east-1", "cost 20")
-	sent, before := w.node["hub-1"].newsSent(), time.Now()
+	sent := w.node["hub-1"].newsSent()
+	before := time.Now()
 	w.cut("hub", "east")
 	cut := time.Now()
 	first, last := w.known(cut, "connector_down", "hub-east")

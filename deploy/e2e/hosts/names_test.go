@@ -76,7 +76,8 @@ func TestNewAddress(t *testing.T) {
 	t.Parallel()
 	w := startNamed(t)
 	for i := range *moves {
-		host, other := w.node[byName.servers[i%3]].host, byName.servers[(i+1)%3]
+		host := w.node[byName.servers[i%3]].host
+		other := byName.servers[(i+1)%3]
 		w.works(time.Minute)
 		watchPrints := w.watch(w.node[other].host, host.Name)
 		watchPrints("alive")
@@ -110,7 +111,8 @@ func startNamed(t *testing.T) *named {
 	w.serveDNS()
 	var cluster, endpoints []string
 	for _, name := range byName.servers {
-		cluster, endpoints = append(cluster, name+"="+fqdn(name)+":2380"), append(endpoints, "https://"+fqdn(name)+":2379")
+		cluster = append(cluster, name+"="+fqdn(name)+":2380")
+		endpoints = append(endpoints, "https://"+fqdn(name)+":2379")
 	}
 	w.ca("ca", "init")
 	w.ca("ca", "issue", "--admin", "ada")

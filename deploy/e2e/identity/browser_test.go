@@ -86,7 +86,8 @@ func (s site) renewSessions(signIn string) {
 
 func TestBrowserSignsInAtAProvider(t *testing.T) {
 	t.Parallel()
-	s, p := newSite(t), harness.StartOpenID(t, false)
+	s := newSite(t)
+	p := harness.StartOpenID(t, false)
 	p.SetTokenLife(time.Minute) // each renewal of a session then refreshes the token
 	signIn := func(subject string, groups ...string) {
 		p.SetAccount(subject, harness.Claims{"email": subject + "@example.test", "email_verified": true, "groups": groups})

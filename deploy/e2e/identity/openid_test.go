@@ -170,7 +170,8 @@ func TestClaimsAtUserInfo(t *testing.T) {
 	t.Parallel()
 	r := newRelyingParty(t)
 	r.provider.KeepClaimsAtUserInfo()
-	ada, eve := r.tokens(t, "ada", harness.Claims{"groups": "mail-admins"}), r.tokens(t, "eve", harness.Claims{"groups": "sales"})
+	ada := r.tokens(t, "ada", harness.Claims{"groups": "mail-admins"})
+	eve := r.tokens(t, "eve", harness.Claims{"groups": "sales"})
 	expect(t, outcome(r.VerifyToken(t.Context(), r.spec, ada.ID, "nonce")), "refusal: the account has no role")
 	expect(t, outcome(r.AskUserInfo(t.Context(), r.spec, ada.ID, ada.Access)), "ada admin")
 	expect(t, outcome(r.AskUserInfo(t.Context(), r.spec, eve.ID, eve.Access)), "refusal: the account has no role.*UserInfo has .*sales")
@@ -183,7 +184,8 @@ func TestClaimsAtUserInfo(t *testing.T) {
 func TestFaultsAreNoRefusals(t *testing.T) {
 	t.Parallel()
 	r := newRelyingParty(t)
-	ctx, spec := t.Context(), r.spec.GetOidc()
+	ctx := t.Context()
+	spec := r.spec.GetOidc()
 	check := func() string {
 		return failure(nil, errors.Join(consoleusers.CheckSecret(spec), r.Check(ctx, r.spec, nil)))
 	}
@@ -210,7 +212,8 @@ func TestFaultsAreNoRefusals(t *testing.T) {
 	expect(t, check(), "fault: oidc.secretFile .* has no text")
 	spec.SecretFile += ".missing"
 	expect(t, check(), "fault: oidc.secretFile: .*no such file")
-	spec.SecretFile, spec.Issuer = "", spec.GetIssuer()+"/"
+	spec.SecretFile = ""
+	spec.Issuer = spec.GetIssuer() + "/"
 	expect(t, check(), `fault: the provider calls itself "https://.*/oidc"; write exactly that`)
 	spec.CaFile = ""
 	expect(t, check(), "fault: .*unknown authority.*oidc.caFile")

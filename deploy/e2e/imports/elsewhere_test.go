@@ -37,7 +37,9 @@ mailRoutingAddress: alice
 `
 
 func TestMailboxesElsewhere(t *testing.T) {
-	internet, hosted, far := harness.StartOutside(t), harness.StartOutside(t), harness.StartOutside(t)
+	internet := harness.StartOutside(t)
+	hosted := harness.StartOutside(t)
+	far := harness.StartOutside(t)
 	w := world{t, harness.Up(t, organization+fmt.Sprintf(connectors, internet.Host, hosted.Host, far.Host))}
 	w.imports("sales@shared.test sales@shared.test, archive@partner.test\n", "", 0, "1 created", "gets no mailbox here")
 	w.imports(routed, "", 0, "3 created")

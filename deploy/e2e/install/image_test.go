@@ -98,7 +98,8 @@ func put(t *testing.T, path, content string, mode os.FileMode, user int) {
 func (i image) run(root string, command ...string) *exec.Cmd {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Err = nil // it is looked up in the image
-	cmd.Env, cmd.Dir = []string{"NOTIFY_SOCKET=/run/notify", "WATCHDOG_USEC=200000"}, "/"
+	cmd.Env = []string{"NOTIFY_SOCKET=/run/notify", "WATCHDOG_USEC=200000"}
+	cmd.Dir = "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Chroot: root, Pdeathsig: syscall.SIGKILL,
 		Credential: &syscall.Credential{Uid: uint32(i.user), Gid: uint32(i.user), NoSetGroups: true},

@@ -103,7 +103,9 @@ func TestLostMemberOpensNothing(t *testing.T) {
 	for _, name := range memberNames {
 		d.awaitStart(name, 1)
 	}
-	ada, lost, late := d.open(d.holder("ada"), "a", patience), d.holder("etcd-c"), d.holder("late")
+	ada := d.open(d.holder("ada"), "a", patience)
+	lost := d.holder("etcd-c")
+	late := d.holder("late")
 	harness.Must(d.t, d.read(d.open(lost, "a", patience)))
 	harness.Must(d.t, d.askPeer(lost.EtcdTLS(), "a"))
 	harness.Must(d.t, d.read(d.open(late, "a", patience)))

@@ -50,7 +50,8 @@ say purged "$(states) $(ls /etc/postroad /var/lib/postroad/mail) $(grep -c '^nam
 		t.Run(format, func(t *testing.T) {
 			t.Parallel()
 			r := on(t, build(t, format, "v1.0.0-rc1"), script).OK(t)
-			got, want := said(r), map[string]string{
+			got := said(r)
+			want := map[string]string{
 				"removed": "",
 				"again":   "postroad-etcd.service.active postroad-etcd.service.enabled postroad.service.enabled",
 				"files":   "etcd.env node.key node.yaml 1 root:postroad 640",

@@ -113,7 +113,8 @@ func TestLifeOfAKey(t *testing.T) {
 }
 
 func TestKeysOfOtherProgramsAreTakenOver(t *testing.T) {
-	w, dir := start(t), t.TempDir()
+	w := start(t)
+	dir := t.TempDir()
 	for _, tc := range []struct{ selector, file, script string }{
 		{"mail", "mail.private", "/usr/sbin/opendkim-genkey -s mail -d example.test && cat mail.txt"},
 		{"rs", "example.test.rs.key", "rspamadm dkim_keygen -s rs -k example.test.rs.key"},

@@ -85,7 +85,8 @@ func (w *world) says(command string, code int, pattern string) string {
 // add makes an entry of "attribute: value".
 func (w *world) add(dn string, lines ...string) {
 	w.Helper()
-	req, values := ldap.NewAddRequest(dn, nil), map[string][]string{}
+	req := ldap.NewAddRequest(dn, nil)
+	values := map[string][]string{}
 	for _, l := range lines {
 		name, value, _ := strings.Cut(l, ": ")
 		values[name] = append(values[name], value)
@@ -124,7 +125,8 @@ func (w *world) rcpt(node, name string) error {
 // reaches waits until mail to an address is taken, and is in these mailboxes.
 func (w *world) reaches(name string, mailboxes ...string) {
 	w.Helper()
-	id, to := rand.Text()+"@example.net", name+"@example.test"
+	id := rand.Text() + "@example.net"
+	to := name + "@example.test"
 	harness.Eventually(w.TB, within, func() error {
 		return w.Send("second", "stranger@example.net", id, "Hello", to)
 	})

@@ -73,7 +73,9 @@ func TestANodeWithOneGigabyteSurvives(t *testing.T) {
 	c := harness.Up(t, fmt.Sprintf(organization, outside.Host), "--console", "relay")
 	port := harness.Ports(t, 3)
 	address := func(i int) string { return fmt.Sprint("127.0.0.1:", port+i) }
-	api, checked, node := address(1), address(2), c.Node("relay")
+	api := address(1)
+	checked := address(2)
+	node := c.Node("relay")
 	c.Apply(fmt.Sprintf(entrances, address(0), api, checked, bodyChecks(100))).OK(t)
 	c.Kill("relay")
 	pid := c.StartNodeWith(limited(t, cmp.Or(*program, harness.Binary(t, "postroad")), gigabyte), "relay")

@@ -116,7 +116,9 @@ func unitTest(story string, minute int, query string, has bool) object {
 		labels := ""
 		open, end := strings.Index(s, "{"), strings.Index(s, "}")
 		if open >= 0 {
-			name, labels, values = s[:open], s[open+1:end], s[end+2:]
+			name = s[:open]
+			labels = s[open+1 : end]
+			values = s[end+2:]
 		}
 		series = append(series, object{"series": fmt.Sprintf(`%s{job="postroad",instance="a:9691",%s}`, name, labels), "values": values})
 	}

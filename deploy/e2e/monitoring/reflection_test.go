@@ -13,7 +13,8 @@ import (
 // checkReflection has grpcurl write the schemas that reflection gives it. They must have the
 // comments that grpcurl's own parser finds in the source, each above the same declaration.
 func checkReflection(t *testing.T, c *harness.Cluster) {
-	grpcurl, socket := harness.Binary(t, filepath.Join("tools", "grpcurl")), c.Node("paris-1").AdminSocket
+	grpcurl := harness.Binary(t, filepath.Join("tools", "grpcurl"))
+	socket := c.Node("paris-1").AdminSocket
 	out := harness.Command(t, "", grpcurl, "-plaintext", "-unix", socket, "describe", "postroad.tracking.v1.TopRow").OK(t).Stdout
 	if !strings.Contains(out, "// The counts, which are never too high.\n") {
 		t.Errorf("describe has no comments:\n%s", out)

@@ -87,7 +87,9 @@ type internet struct {
 
 func startInternet(t *testing.T) *internet {
 	in := &internet{mail: map[string][]delivery{}, first: map[string]time.Time{}}
-	ca, records, configs := newAuthority(t), zone, map[string]*tls.Config{}
+	ca := newAuthority(t)
+	records := zone
+	configs := map[string]*tls.Config{}
 	for _, domain := range worldDomains {
 		records += domain + ".example.test. MX 10 mx.world.example.test.\n"
 	}
@@ -119,7 +121,9 @@ func startInternet(t *testing.T) *internet {
 					_, secure := c.TLSConnectionState()
 					return &session{in: in, conn: c, provider: slices.Contains(providers, host), delivery: delivery{Host: host + ":" + port, TLS: secure}}, nil
 				}))
-				server.Domain, server.TLSConfig, server.AllowInsecureAuth = host+".example.test", configs[host], true
+				server.Domain = host + ".example.test"
+				server.TLSConfig = configs[host]
+				server.AllowInsecureAuth = true
 				server.ErrorLog = log.New(io.Discard, "", 0)
 				go server.Serve(l)
 				if host == "mx.dual" && port == "25" {

@@ -53,7 +53,8 @@ func overlay(t *testing.T, folders ...string) {
 	layers := os.Getenv("POSTROAD_TEST_MACHINE")
 	harness.Must(t, syscall.Mount("tmpfs", layers, "tmpfs", 0, ""))
 	for i, folder := range folders {
-		upper, work := filepath.Join(layers, fmt.Sprint("upper", i)), filepath.Join(layers, fmt.Sprint("work", i))
+		upper := filepath.Join(layers, fmt.Sprint("upper", i))
+		work := filepath.Join(layers, fmt.Sprint("work", i))
 		harness.Must(t, os.Mkdir(upper, 0o755))
 		harness.Must(t, os.Mkdir(work, 0o755))
 		harness.Must(t, syscall.Mount("overlay", folder, "overlay", 0, "lowerdir="+folder+",upperdir="+upper+",workdir="+work))
@@ -85,7 +86,8 @@ func initRelay(t *testing.T) {
 	t.Setenv("POSTROAD_CONFIG", filepath.Join(t.TempDir(), "contexts"))
 	cmd := exec.Command("/usr/local/bin/postroad", "init", "--foreground", "--type", "relay", "--domain", "corp.example.test", "--hostname", hostName,
 		"--smart-host", "out.isp.example.test", "--admin", "ada")
-	cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.Dir = "/"
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	p := harness.Start(t, cmd)
 	t.Cleanup(func() { p.Stop() })
 	p.Await(2*time.Minute, func() error {
@@ -121,7 +123,9 @@ func (a *authority) issue(t *testing.T, name string) tls.Certificate {
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour), IsCA: a.Leaf == nil, BasicConstraintsValid: true}
 	parent, signer := a.Leaf, a.PrivateKey
 	if c.IsCA {
-		parent, signer, c.KeyUsage = c, key, x509.KeyUsageCertSign
+		parent = c
+		signer = key
+		c.KeyUsage = x509.KeyUsageCertSign
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, parent, key.Public(), signer)
 	harness.Must(t, err)
@@ -144,7 +148,8 @@ func elsewhere(t *testing.T, listen func() error) {
 			cmd := exec.Command("sh", "-ec", `ip link add inside type veth peer name outside netns /proc/self/fd/3
 				ip link set lo up; ip link set inside up; ip address add 198.51.100.1/24 dev lo
 				ip address add 192.0.2.2/30 dev inside; ip route add default via 192.0.2.1; ip address add 2001:db8::2/64 dev inside nodad`)
-			cmd.ExtraFiles, cmd.Stderr = []*os.File{here}, os.Stderr
+			cmd.ExtraFiles = []*os.File{here}
+			cmd.Stderr = os.Stderr
 			err = cmd.Run()
 		}
 		if err == nil {

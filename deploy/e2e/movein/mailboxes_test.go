@@ -77,7 +77,8 @@ func (p probe) sendmail(t *testing.T, id string, command ...string) reply {
 
 // stored finds the copies of a probe in the mailboxes of the machine. Both servers deliver into the same ones.
 func stored(t *testing.T, id string) (found []delivery) {
-	returnPath, arguments := regexp.MustCompile(`(?m)^Return-Path: <(.*)>`), regexp.MustCompile(`(?m)^X-Arguments:.*`)
+	returnPath := regexp.MustCompile(`(?m)^Return-Path: <(.*)>`)
+	arguments := regexp.MustCompile(`(?m)^X-Arguments:.*`)
 	// The domain may differ: Postroad completes a bare name, and resolves addresses before a filter.
 	originalTo := regexp.MustCompile(`(?m)^X-Original-To: [^@\n]*`)
 	for _, root := range []string{"/var/mail", "/home"} {

@@ -146,7 +146,8 @@ func start(t *testing.T, files map[string]string, exitCode int, startPeers func(
 		for _, binding := range o.Spec.Bindings {
 			port, err := strconv.Atoi(binding[strings.LastIndexByte(binding, ':')+1:])
 			harness.Must(t, err)
-			p.new[port], p.trusted[port] = fmt.Sprint("127.0.0.1:", port), o.Spec.Relay.Networks
+			p.new[port] = fmt.Sprint("127.0.0.1:", port)
+			p.trusted[port] = o.Spec.Relay.Networks
 			harness.Eventually(t, time.Minute, func() error {
 				conn, err := net.Dial("tcp", p.new[port])
 				if err == nil {
@@ -298,10 +299,14 @@ func (p *pair) sameDeliveries(m probe, old, new []delivery) bool {
 		}
 		// A stranger's mail takes no connector with senders, and the converter says that too.
 		if !trusted && strings.Contains(p.file, " senders:") && a.Host+a.Login != b.Host+b.Login {
-			a.Host, a.Login, p.rerouted = b.Host, b.Login, append(p.rerouted, m.client)
+			a.Host = b.Host
+			a.Login = b.Login
+			p.rerouted = append(p.rerouted, m.client)
 		}
 		if (!trusted || m.sender == "") && a.Sender != b.Sender && strings.HasPrefix(b.Sender, m.sender) {
-			a.Sender, a.Host, a.Login = b.Sender, b.Host, b.Login
+			a.Sender = b.Sender
+			a.Host = b.Host
+			a.Login = b.Login
 		}
 		a.Recipient, b.Recipient = strings.ToLower(a.Recipient), strings.ToLower(b.Recipient) // a Recipient has one spelling
 		a.Shown, b.Shown = nil, nil

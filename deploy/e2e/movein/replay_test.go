@@ -25,7 +25,8 @@ type difference struct {
 // replay puts the log of the pair's Postfix to an organisation file.
 func (p *pair) replay(organization string) (r report) {
 	p.Helper()
-	file, log := filepath.Join(p.TempDir(), "relay.yaml"), filepath.Join(p.TempDir(), "mail.log")
+	file := filepath.Join(p.TempDir(), "relay.yaml")
+	log := filepath.Join(p.TempDir(), "mail.log")
 	for name, text := range map[string]string{file: organization, log: p.postfix.Log()} {
 		harness.WriteFile(p, name, text)
 	}

@@ -25,7 +25,8 @@ func TestPeers(t *testing.T) {
 
 // out sends through the node to the peer.
 func out(t *testing.T, c *harness.Cluster, p peer) {
-	known, node := "known@"+p.domain, c.Node("relay").SMTP
+	known := "known@" + p.domain
+	node := c.Node("relay").SMTP
 	there := func() []string { return p.mailbox("known") }
 	home := func() []string { return c.Mailbox("relay", alice) }
 	id := func(name string) string { return name + "-out@" + p.domain }

@@ -81,7 +81,8 @@ func (s *site) failures(want ...string) map[string]harness.Notice {
 		var got []string
 		for _, n := range s.channel.All() {
 			if n.Result == "fail" {
-				byCode[n.Code], got = n, append(got, map[bool]string{true: "over "}[n.Ended]+n.Code)
+				byCode[n.Code] = n
+				got = append(got, map[bool]string{true: "over "}[n.Ended]+n.Code)
 			}
 		}
 		if !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
@@ -127,7 +128,8 @@ func TestSenderDiesTogetherWithEtcd(t *testing.T) {
 func TestANodeThatIsKilledAgainAndAgainIsTold(t *testing.T) {
 	t.Parallel()
 	s := start(t)
-	victim, other := s.sender, nodes[(slices.Index(nodes, s.sender)+1)%len(nodes)]
+	victim := s.sender
+	other := nodes[(slices.Index(nodes, s.sender)+1)%len(nodes)]
 	for kills := range 3 {
 		s.AtNode(victim, "", "doctor", "--check", "node-killed").OK(t)
 		s.Kill(victim) // `postroad up` starts it again

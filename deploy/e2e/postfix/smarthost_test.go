@@ -16,7 +16,9 @@ func TestDemandingSmartHosts(t *testing.T) {
 	dir, err := os.MkdirTemp("", "postroad-smarthost-") // Postfix's user cannot enter the test's own folder
 	harness.Must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	cert, key, password := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"), filepath.Join(dir, "password")
+	cert := filepath.Join(dir, "cert.pem")
+	key := filepath.Join(dir, "key.pem")
+	password := filepath.Join(dir, "password")
 	harness.Command(t, "", harness.Program(t, "openssl"), "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=mx.outside.test",
 		"-set_serial", "-5", "-keyout", key, "-out", cert).OK(t)
 	harness.WriteFile(t, password, "correct horse\n")

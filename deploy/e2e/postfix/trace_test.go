@@ -35,7 +35,8 @@ func TestTraceAndLogs(t *testing.T) {
 	dovecot := harness.StartDovecotAuth(t, map[string]string{"carol@provider.test": "correct horse"})
 	provider := harness.StartPostfix(t, "outside.test", nil,
 		"smtpd_sasl_auth_enable = yes", "smtpd_sasl_type = dovecot", "smtpd_sasl_path = "+dovecot.AuthSocket())
-	password, logs := filepath.Join(t.TempDir(), "password"), t.TempDir()
+	password := filepath.Join(t.TempDir(), "password")
+	logs := t.TempDir()
 	harness.WriteFile(t, password, "correct horse\n")
 	base := harness.Ports(t, 64)
 	c := harness.Up(t, strings.NewReplacer("PROVIDER", fmt.Sprint(provider.Port),

@@ -32,7 +32,8 @@ type section struct {
 }
 
 func readGuide(t *testing.T) map[string]section {
-	guide, block := map[string]section{}, regexp.MustCompile("(?s)```(sh|yaml)\n(.*?)```")
+	guide := map[string]section{}
+	block := regexp.MustCompile("(?s)```(sh|yaml)\n(.*?)```")
 	command := regexp.MustCompile(`.*<<'EOF'\n(?s:.*?)\nEOF|.+`)
 	for _, text := range regexp.MustCompile(`(?m)^#+ `).Split(harness.ReadFile(t, filepath.Join(harness.Root(t), "docs/printers.md")), -1) {
 		var s section
@@ -60,8 +61,11 @@ type provider struct {
 
 // startProviders also leaves the secrets where the guide's reader would have saved them.
 func startProviders(t *testing.T, s *site) []provider {
-	connector, submission, relay := standin.Microsoft365Connector("example.com"), standin.Microsoft365Submission(), standin.GoogleRelay("example.com")
-	gmail, ses := standin.Gmail(), standin.AmazonSES("example.com")
+	connector := standin.Microsoft365Connector("example.com")
+	submission := standin.Microsoft365Submission()
+	relay := standin.GoogleRelay("example.com")
+	gmail := standin.Gmail()
+	ses := standin.AmazonSES("example.com")
 
 	certificate, key := standin.Files(t, s.authority.Issue("relay.example.com"))
 	s.write(t, "/relay.pem", harness.ReadFile(t, certificate)+harness.ReadFile(t, key))
@@ -113,11 +117,15 @@ func (p provider) takes(t *testing.T, recipient string) (mail.Header, string) {
 
 // One relay takes the providers in turn, because each connector replaces the one before it.
 func TestGuide(t *testing.T) {
-	guide, s := readGuide(t), newSite(t)
-	providers, teams := startProviders(t, s), s.listen(t, teamsHost, "443")
+	guide := readGuide(t)
+	s := newSite(t)
+	providers := startProviders(t, s)
+	teams := s.listen(t, teamsHost, "443")
 	s.network.Start()
-	setUp, rule := guide["1. Set the host up"].commands, guide["3. Give the devices one sender"].yaml
-	check, scan := guide["4. Apply and check"].commands, guide["5. Send a scan"].commands
+	setUp := guide["1. Set the host up"].commands
+	rule := guide["3. Give the devices one sender"].yaml
+	check := guide["4. Apply and check"].commands
+	scan := guide["5. Send a scan"].commands
 
 	harness.Has(t, s.start(t, setUp[0]), "printers.md")
 	harness.Has(t, s.run(t, "postroadctl get Organization example -o yaml").OK(t).Stdout, "security: strict")

@@ -95,11 +95,14 @@ func (s *site) command(line string) *exec.Cmd {
 func (s *site) start(t *testing.T, line string) string {
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	harness.Must(t, err)
-	cmd, log := s.command(line+" --foreground"), new(strings.Builder)
+	cmd := s.command(line + " --foreground")
+	log := new(strings.Builder)
 	cmd.Stdout, cmd.Stderr = out, log
 	harness.Must(t, s.relay.Start(cmd))
 	t.Cleanup(func() {
-		_, _, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait(), out.Close()
+		_ = cmd.Process.Signal(syscall.SIGTERM)
+		_ = cmd.Wait()
+		_ = out.Close()
 		if t.Failed() {
 			t.Log(log.String()[max(0, log.Len()-4000):])
 		}
@@ -129,7 +132,8 @@ func (s *site) run(t *testing.T, line string) (r harness.Result) {
 	}
 	var stdout, stderr strings.Builder
 	cmd := s.command(line)
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	harness.Must(t, s.relay.Start(cmd))
 	_ = cmd.Wait() // the result has the exit code
 	return harness.Result{Stdout: stdout.String(), Stderr: stderr.String(), Code: cmd.ProcessState.ExitCode()}

@@ -70,9 +70,13 @@ func (*recorder) Reset()        {}
 func (*recorder) Logout() error { return nil }
 
 func record(t *testing.T) (l net.Listener, got *sync.Map) {
-	got, l = new(sync.Map), harness.Listen(t, "127.0.0.1:0")
+	got = new(sync.Map)
+	l = harness.Listen(t, "127.0.0.1:0")
 	s := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) { return &recorder{got: got}, nil }))
-	s.Domain, s.EnableDSN, s.EnableSMTPUTF8, s.MaxLineLength = "provider.test", true, true, 1<<20
+	s.Domain = "provider.test"
+	s.EnableDSN = true
+	s.EnableSMTPUTF8 = true
+	s.MaxLineLength = 1 << 20
 	go func() { _ = s.Serve(l) }()
 	t.Cleanup(func() { _ = s.Close() })
 	return l, got

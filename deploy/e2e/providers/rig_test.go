@@ -44,8 +44,10 @@ func smartHost(l net.Listener) string {
 
 // startMicrosoft returns a stand-in, the settings of a connector that signs in there, and the file with the password.
 func startMicrosoft(t *testing.T, size int64) (p *standin.Provider, settings, passwordFile string) {
-	p, l := standin.Microsoft365Submission(), harness.Listen(t, "127.0.0.1:0")
-	p.Passwords, p.Size = map[string]string{mailbox: "secret"}, size
+	p = standin.Microsoft365Submission()
+	l := harness.Listen(t, "127.0.0.1:0")
+	p.Passwords = map[string]string{mailbox: "secret"}
+	p.Size = size
 	p.Serve(t, l, standin.NewAuthority(t))
 	passwordFile = harness.TempFile(t, "secret")
 	return p, fmt.Sprintf(`preset: microsoft365-submission, limits: {maxMessagesPerMinute: 6000}, smartHosts: ["%s"], tls: required, credentials: {user: %s, passwordFile: %s}`,

@@ -55,9 +55,12 @@ func (s *site) mail(from, to string) {
 // and must arrive at the first attempt.
 func (s *site) underLoad(a, b string, work func()) {
 	s.Helper()
-	atA, atB, sent := s.delivered(a), s.delivered(b), 0
+	atA := s.delivered(a)
+	atB := s.delivered(b)
+	sent := 0
 	logged := map[string]int{a: len(s.log(a)), b: len(s.log(b))}
-	stop, stopped := make(chan struct{}), make(chan error, 1)
+	stop := make(chan struct{})
+	stopped := make(chan error, 1)
 	go func() {
 		for {
 			select {

@@ -67,7 +67,8 @@ func install(t *testing.T, names ...string) *site {
 `
 	var peers, endpoints []string
 	for _, n := range names {
-		peers, endpoints = append(peers, fmt.Sprintf("%s=%s:2380", n, s.host[n].Addr)), append(endpoints, fmt.Sprintf("https://%s:2379", s.host[n].Addr))
+		peers = append(peers, fmt.Sprintf("%s=%s:2380", n, s.host[n].Addr))
+		endpoints = append(endpoints, fmt.Sprintf("https://%s:2379", s.host[n].Addr))
 		// Without idle connections, each message needs a handshake with the certificates of the moment.
 		org += "---\n" + s.server(n) + fmt.Sprintf(`---
 {kind: VirtualServer, name: %[1]s-smtp, spec: {server: %[1]s, bindings: ["%[2]s:25"], outbound: {idleTimeout: 10ms}}}

@@ -98,9 +98,11 @@ func (r *report) status(b []byte) error {
 		if err != nil {
 			return fmt.Errorf("block %q: %w", block, err)
 		}
-		allowed, needed := perRecipient, []string{"Final-Recipient", "Action", "Status"}
+		allowed := perRecipient
+		needed := []string{"Final-Recipient", "Action", "Status"}
 		if i == 0 {
-			allowed, needed = perMessage, []string{"Reporting-Mta"}
+			allowed = perMessage
+			needed = []string{"Reporting-Mta"}
 		}
 		for name, values := range h {
 			// RFC 3464 section 2.4: names that begin with X- are everybody's.

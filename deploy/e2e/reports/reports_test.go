@@ -196,7 +196,8 @@ func send(t *testing.T, server, from, to, id string, options *smtp.MailOptions, 
 	t.Helper()
 	rcpt := &smtp.RcptOptions{Notify: notify}
 	if len(notify) > 0 {
-		rcpt.OriginalRecipientType, rcpt.OriginalRecipient = smtp.DSNAddressTypeRFC822, to
+		rcpt.OriginalRecipientType = smtp.DSNAddressTypeRFC822
+		rcpt.OriginalRecipient = to
 	}
 	harness.Must(t, harness.Mail{Server: server, From: from, To: []string{to}, Text: harness.Letter(from, to, id, "hello"), Options: *options, Rcpt: rcpt}.Send())
 }

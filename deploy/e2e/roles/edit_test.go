@@ -18,7 +18,8 @@ import (
 func (u *users) edit(line string, rounds ...string) (r harness.Result, seen, kept []string) {
 	u.Helper()
 	folder := u.TempDir()
-	drafts, editor := filepath.Join(folder, "drafts"), "set -e\nn=$(ls "+folder+" | grep -c seen || true)\ncp \"$1\" "+folder+"/seen$n\ncase $n in\n"
+	drafts := filepath.Join(folder, "drafts")
+	editor := "set -e\nn=$(ls " + folder + " | grep -c seen || true)\ncp \"$1\" " + folder + "/seen$n\ncase $n in\n"
 	for i, script := range rounds {
 		editor += fmt.Sprintf("%d) %s;;\n", i, script)
 	}

@@ -273,7 +273,8 @@ func (u *users) makeStrict() {
 
 // leastRole states the table of docs/users.md. A call that it does not name is for administrators.
 func leastRole(m protoreflect.MethodDescriptor) trust.Role {
-	service, name := string(m.Parent().Name()), string(m.Name())
+	service := string(m.Parent().Name())
+	name := string(m.Name())
 	viewers := map[string]string{
 		"DirectoryService": "Get List Log Logged", "KeyService": "ListKeys", "SourceService": "ListSources", "DoctorService": "Examine MayStop",
 		"ChannelService":   "ListChannels",
@@ -370,7 +371,8 @@ func request(m protoreflect.MethodDescriptor, node string) proto.Message {
 // everyCall tries each role against each call: at the node that the user connects to, through that
 // node at another, and at the other node if the first had not checked the role.
 func (u *users) everyCall() {
-	methods, paris := u.methods(), u.connect("berlin-1", u.load(u.issue(u.copyOfAuthority(), "--server", "paris-1")))
+	methods := u.methods()
+	paris := u.connect("berlin-1", u.load(u.issue(u.copyOfAuthority(), "--server", "paris-1")))
 	for rank, role := range roles() {
 		user := u.identity(role)
 		conn := u.connect("paris-1", user)

@@ -27,7 +27,8 @@ type world struct {
 
 func start(t *testing.T) *world {
 	port := harness.Ports(t, 2)
-	scanned, mx := fmt.Sprint("127.0.0.1:", port), fmt.Sprint("127.0.0.1:", port+1)
+	scanned := fmt.Sprint("127.0.0.1:", port)
+	mx := fmt.Sprint("127.0.0.1:", port+1)
 	w := &world{
 		scanner: harness.StartPostfix(t, "scanner.test", map[string]string{"example.test": scanned, "outside.test": scanned},
 			"smtpd_data_restrictions = check_client_access static:{PREPEND X-Scanned: clean}"),

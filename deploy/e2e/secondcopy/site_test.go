@@ -201,7 +201,8 @@ func (s *site) holds(messages, copies number) {
 		all := s.statuses()
 		var queued, kept number
 		for _, n := range all {
-			queued, kept = queued+n.Queued, kept+n.Copies.Kept
+			queued = queued + n.Queued
+			kept = kept + n.Copies.Kept
 		}
 		return len(all) == len(s.running) && queued == messages && kept == copies, fmt.Sprintf("want %d messages and %d copies: %+v", messages, copies, all)
 	})
@@ -216,7 +217,9 @@ func (s *site) rests() {
 		all := s.statuses()
 		var queued, copied, kept number
 		for _, n := range all {
-			queued, copied, kept = queued+n.Queued, copied+n.Copies.Copied, kept+n.Copies.Kept
+			queued = queued + n.Queued
+			copied = copied + n.Copies.Copied
+			kept = kept + n.Copies.Kept
 		}
 		return len(all) == len(s.running) && queued == copied && copied == kept, fmt.Sprintf("not one copy of each message: %+v", all)
 	})

@@ -136,7 +136,8 @@ func TestALocalUserCannotSendAsAColleague(t *testing.T) {
 }
 
 func TestEncryptedBackups(t *testing.T) {
-	w, dir := start(t, ""), t.TempDir()
+	w := start(t, "")
+	dir := t.TempDir()
 	shell := func(script string) string {
 		return harness.Command(t, "", "/bin/sh", "-ec", "cd "+dir+"; "+script).OK(t).Stdout
 	}

@@ -85,7 +85,8 @@ func atTerminal(t *testing.T, typed string, args ...string) string {
 	t.Helper()
 	screen, terminal := openTerminal(t)
 	cmd := exec.Command(harness.Binary(t, "postroadctl"), args...)
-	cmd.Stdin, cmd.Stdout = strings.NewReader(typed), terminal
+	cmd.Stdin = strings.NewReader(typed)
+	cmd.Stdout = terminal
 	harness.Must(t, errors.Join(cmd.Run(), terminal.Close()))
 	shown, _ := io.ReadAll(screen) // a closed terminal ends with an error
 	return string(shown)

@@ -14,7 +14,9 @@ import (
 func TestClonedHost(t *testing.T) {
 	t.Parallel()
 	hosts := newHosts(t, "mail", "second", "copy")
-	first, second, copied := hosts["mail"], hosts["second"], hosts["copy"]
+	first := hosts["mail"]
+	second := hosts["second"]
+	copied := hosts["copy"]
 	witness := first.start(initMail).says(setUp)
 	first.write("/organization.yaml", "{kind: Organization, name: example, spec: {postmaster: ada@example.test, security: strict, "+
 		"linkState: {keepalive: 500ms, suspectAfter: 3s, refuteWithin: 2s}}}")
@@ -43,7 +45,8 @@ func TestClonedHost(t *testing.T) {
 	running = second.start(line).says("already set up")
 	quiet(from)
 
-	from, old := len(witness.log.String()), second.Addr.String()
+	from = len(witness.log.String())
+	old := second.Addr.String()
 	second.network.Move(second.Host)
 	first.write("/etc/hosts", strings.Replace(first.read("/etc/hosts"), old+" ", second.Addr.String()+" ", 1))
 	quiet(from)

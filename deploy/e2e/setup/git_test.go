@@ -40,7 +40,14 @@ func TestGitPage(t *testing.T) {
 	if len(steps) != 8 {
 		t.Fatalf("the page has %d steps, and this test knows 8", len(steps))
 	}
-	start, schema, check, viewer, drift, apply, adopt, discard := steps[0], steps[1], steps[2], steps[3], steps[4], steps[5], steps[6], steps[7]
+	start := steps[0]
+	schema := steps[1]
+	check := steps[2]
+	viewer := steps[3]
+	drift := steps[4]
+	apply := steps[5]
+	adopt := steps[6]
+	discard := steps[7]
 	repository := t.TempDir()
 	t.Setenv("REPOSITORY", repository)
 	startGitHost(t)
@@ -90,7 +97,8 @@ func TestGitPage(t *testing.T) {
 
 // startGitHost starts the host, and sets the variables of gitShell.
 func startGitHost(t *testing.T) {
-	name, admin := fmt.Sprint("postroad-git-", os.Getpid()), t.TempDir()
+	name := fmt.Sprint("postroad-git-", os.Getpid())
+	admin := t.TempDir()
 	t.Setenv("IMAGE", *image)
 	t.Setenv("NETWORK", name)
 	t.Setenv("ADMIN", admin)

@@ -45,7 +45,8 @@ func (h *host) follow(page string) (changes int) {
 			h.write("/step", "/usr/bin/postroadctl apply -f - <<'EOF'\n"+block+"EOF\n")
 			line, want = "sh -e /step", "created"
 		case m[3] == "yaml" && strings.HasPrefix(block, "  ") && edit != "":
-			line, want = edit, "changed"
+			line = edit
+			want = "changed"
 			if strings.Contains(block, "acme:") {
 				line += " --dry-run" // the node must not call a public authority
 			}

@@ -39,7 +39,8 @@ type host struct {
 // newHosts makes hosts in the domain example.test. As on Debian, each maps its own name to 127.0.1.1.
 func newHosts(t *testing.T, names ...string) map[string]*host {
 	t.Helper()
-	network, hosts := wan.New(t), map[string]*host{}
+	network := wan.New(t)
+	hosts := map[string]*host{}
 	for _, name := range names {
 		site, _, _ := strings.Cut(name, "-")
 		hosts[name] = &host{Host: network.Host(name, site), t: t, root: t.TempDir(), network: network}
@@ -127,9 +128,13 @@ func (o *output) String() string {
 // start types a line as the user ada, who may begin it with sudo.
 func (h *host) start(line string) *process {
 	h.t.Helper()
-	words, user, env := strings.Fields(line), uint32(ada), []string{"HOME=/home/ada"}
+	words := strings.Fields(line)
+	user := uint32(ada)
+	env := []string{"HOME=/home/ada"}
 	if words[0] == "sudo" {
-		words, user, env = words[1:], 0, []string{"HOME=/root", "SUDO_USER=ada", fmt.Sprint("SUDO_UID=", ada)}
+		words = words[1:]
+		user = 0
+		env = []string{"HOME=/root", "SUDO_USER=ada", fmt.Sprint("SUDO_UID=", ada)}
 	}
 	p := &process{t: h.t, ended: make(chan struct{})}
 	p.cmd = &exec.Cmd{Path: "/usr/bin/" + words[0], Args: words, Env: append(env, h.env...), Dir: "/", Stdout: &p.out, Stderr: &p.log,

@@ -18,7 +18,8 @@ func (h *host) resolveBy(records map[string]string) {
 	harness.Must(h.t, err)
 	h.t.Cleanup(func() { socket.Close() })
 	answer := func(w dns.ResponseWriter, ask *dns.Msg) {
-		m, q := new(dns.Msg).SetReply(ask), ask.Question[0]
+		m := new(dns.Msg).SetReply(ask)
+		q := ask.Question[0]
 		m.RecursionAvailable = true
 		if address, known := records[strings.TrimSuffix(q.Name, ".example.test.")]; !known {
 			m.Rcode = dns.RcodeNameError

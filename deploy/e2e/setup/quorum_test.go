@@ -79,7 +79,9 @@ func (p *process) logs(text string) {
 func TestMembersAreLost(t *testing.T) {
 	t.Parallel()
 	o := newTrio(t)
-	a, b, c := o.a, o.b, o.c
+	a := o.a
+	b := o.b
+	c := o.c
 
 	t.Log("a second etcd at the first host's address, as earlier versions began it, is used by no node")
 	o.running[a].stop().OK(t)

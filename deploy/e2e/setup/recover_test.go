@@ -177,7 +177,11 @@ func TestRecoverOnSurvivors(t *testing.T) {
 func TestRecoverFromBackup(t *testing.T) {
 	t.Parallel()
 	a := newAccident(t, "postroadctl node add paris-2", "postroadctl node add paris-3")
-	first, second, third, spare, desk := a.hosts["paris-1"], a.hosts["paris-2"], a.hosts["paris-3"], a.hosts["spare"], a.hosts["outside"]
+	first := a.hosts["paris-1"]
+	second := a.hosts["paris-2"]
+	third := a.hosts["paris-3"]
+	spare := a.hosts["spare"]
+	desk := a.hosts["outside"]
 	second.write("/var/lib/postroad/acme/account.key", "the account's key")
 	for _, user := range []string{"kim", "eve"} {
 		first.run("sudo postroadctl user add " + user + " --role admin").OK(t)

@@ -12,7 +12,9 @@ import (
 func TestFirstHostIsRemoved(t *testing.T) {
 	t.Parallel()
 	hosts := newHosts(t, "paris-1", "paris-2", "oslo-1")
-	first, second, oslo := hosts["paris-1"], hosts["paris-2"], hosts["oslo-1"]
+	first := hosts["paris-1"]
+	second := hosts["paris-2"]
+	oslo := hosts["oslo-1"]
 	first.start("sudo postroad init --foreground --domain example.test --hostname paris-1.example.test --group paris").says(setUp)
 	harness.Must(t, first.run("postroadctl node add paris-2 --group pairs").Says(3, "did you mean paris?"))
 	harness.Must(t, first.run("postroadctl node add oslo-1 --group oslo --dry-run").Says(0, "RoutingGroupConnector/paris-oslo created (dry run)", "noBasic: true"))

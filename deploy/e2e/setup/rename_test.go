@@ -29,7 +29,9 @@ func (h *host) setFQDN(server, name string) {
 func TestRenamedHostsAndFailingJoins(t *testing.T) {
 	t.Parallel()
 	hosts := newHosts(t, "mail", "second", "third", "fourth")
-	first, second, third := hosts["mail"], hosts["second"], hosts["third"]
+	first := hosts["mail"]
+	second := hosts["second"]
+	third := hosts["third"]
 	running := first.start(initMail).says(setUp)
 	const check = "postroadctl doctor --check name-unresolved,rename-unfinished,etcd-down,etcd-member-down,node-silent"
 	finds := func(parts ...string) {

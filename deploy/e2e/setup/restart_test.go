@@ -62,7 +62,8 @@ func TestRollingRestart(t *testing.T) {
 	harness.Must(t, os.Chown(key, 0, etcdUser))
 
 	o.a.run("postroadctl node restart --all").OK(t)
-	after, last := o.a.starts(), int64(0)
+	after := o.a.starts()
+	last := int64(0)
 	for _, name := range strings.Split("member paris-1,node paris-1,member paris-2,node paris-2,member paris-3,node paris-3", ",") {
 		if after[name] == before[name] || after[name] <= last {
 			t.Errorf("%s has not restarted in its turn: %v, then %v", name, before, after)

@@ -60,7 +60,9 @@ func TestAPersonWithoutAShellSignsIn(t *testing.T) {
 		harness.Has(t, v.ask("/sign-in", url.Values{"name": {name}, "password": {made.Password}}), "status 200", name, "Sign out")
 		return v
 	}
-	grace, otto, leaver := signIn("grace", "admin"), signIn("otto", "operator"), signIn("leaver", "viewer")
+	grace := signIn("grace", "admin")
+	otto := signIn("otto", "operator")
+	leaver := signIn("leaver", "viewer")
 	drain := url.Values{"reason": {"A new disk"}}
 	harness.Has(t, otto.ask("/nodes/relay/drain", drain), "status 403")
 	address, _ := url.Parse(leaver.console)

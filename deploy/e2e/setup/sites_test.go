@@ -26,7 +26,8 @@ func TestThreeSites(t *testing.T) {
 	names := []string{"paris-1", "paris-2", "berlin-1", "berlin-2", "oslo-1", "oslo-2"}
 	hosts := newHosts(t, names...)
 	first := hosts["paris-1"]
-	lines, running := map[string]string{}, map[string]*process{}
+	lines := map[string]string{}
+	running := map[string]*process{}
 	commands := 0
 	for _, line := range guide(t) {
 		words := strings.Fields(line)

@@ -13,7 +13,8 @@ import (
 func TestMemberFromSnapshotRejoins(t *testing.T) {
 	t.Parallel()
 	o := newTrio(t)
-	h, saved := o.c, filepath.Join(t.TempDir(), "snapshot")
+	h := o.c
+	saved := filepath.Join(t.TempDir(), "snapshot")
 	o.running[h].stop().OK(t) // a leader hands over when it stops
 	harness.Must(t, exec.Command("cp", "-a", h.path(memberFolder+"/member"), saved).Run())
 	o.start(h).logs("etcd_listening")

@@ -92,7 +92,8 @@ func introspection(t *testing.T, tokens *standin.Tokens) string {
 }
 
 func TestSignIn(t *testing.T) {
-	authority, tokens := standin.NewAuthority(t), new(standin.Tokens)
+	authority := standin.NewAuthority(t)
+	tokens := new(standin.Tokens)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	harness.Must(t, err)
 	tokens.Serve(t, l, authority)

@@ -37,17 +37,21 @@ func listenAsSystemd(t *testing.T) func() string {
 
 // The connector has no preset and no limits.
 func TestExpiredSecretShowsInEveryStatus(t *testing.T) {
-	authority, tokens := standin.NewAuthority(t), new(standin.Tokens)
+	authority := standin.NewAuthority(t)
+	tokens := new(standin.Tokens)
 	l := harness.Listen(t, "127.0.0.1:0")
 	tokens.Serve(t, l, authority)
 	t.Setenv("HTTPS_PROXY", proxyTo(t, l.Addr().String()))
 	t.Setenv("SSL_CERT_FILE", authority.File)
 	unitStatus := listenAsSystemd(t)
 	certificateFile, keyFile := standin.Files(t, authority.Issue("relay.office.test"))
-	provider, smtp := standin.Microsoft365Submission(), harness.Listen(t, "127.0.0.1:0")
-	provider.Host, provider.Tokens = "localhost", tokens
+	provider := standin.Microsoft365Submission()
+	smtp := harness.Listen(t, "127.0.0.1:0")
+	provider.Host = "localhost"
+	provider.Tokens = tokens
 	provider.Serve(t, smtp, authority)
-	port, secretFile := smtp.Addr().(*net.TCPAddr).Port, harness.TempFile(t, standin.Secret+"\n")
+	port := smtp.Addr().(*net.TCPAddr).Port
+	secretFile := harness.TempFile(t, standin.Secret+"\n")
 	t.Setenv("POSTROAD_TEST_NOTICE_SPEED", "5")
 	channel := &harness.Notices{}
 	receiver := httptest.NewServer(channel)

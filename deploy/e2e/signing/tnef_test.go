@@ -32,7 +32,9 @@ func richText(t *testing.T, c *harness.Cluster, partner *harness.Postfix, record
 	c.Await(time.Minute, "linkstate", "validate")
 	harness.Has(t, c.Ctl("route", "explain", to).OK(t).Stdout, "MessageFormat/partner unpacks")
 
-	got, ours, theirs := send("rich@id.test", tneftest.Letter()), t.TempDir(), t.TempDir()
+	got := send("rich@id.test", tneftest.Letter())
+	ours := t.TempDir()
+	theirs := t.TempDir()
 	harness.Has(t, harness.Command(t, got, "/usr/bin/python3", "-c", dkimpy, records).OK(t).Stdout, "[True, True]")
 	harness.Command(t, got, "/usr/bin/python3", "-c", saveAttachments, ours).OK(t)
 	harness.Command(t, string(tneftest.Letter()), "tnef", "--save-body", "--directory", theirs).OK(t)

@@ -53,7 +53,8 @@ func TestRemovedNodeReturnsWithItsDisk(t *testing.T) {
 	}
 	c := harness.Up(t, organization)
 	const bob = "bob@outside.test"
-	lost, etcd := c.Node("paris-2"), c.Endpoints().Etcd.PID
+	lost := c.Node("paris-2")
+	etcd := c.Endpoints().Etcd.PID
 	harness.Must(t, c.Send("paris-2", "alice@example.test", "waiting@sites.test", "hello", bob))
 	c.Terminate(lost.PID)
 	c.Await(time.Minute, "node", "remove", "paris-2", "--lost", "--yes")

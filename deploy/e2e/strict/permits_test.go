@@ -192,7 +192,8 @@ func (n node) commandsWork() {
 		harness.Must(n.T, err)
 		return r.GetCount()
 	}
-	a, backup := n.world.Endpoints().Admin, filepath.Join(n.TempDir(), "backup.yaml")
+	a := n.world.Endpoints().Admin
+	backup := filepath.Join(n.TempDir(), "backup.yaml")
 	run := func(stdin, command string) {
 		n.Helper()
 		before := tickets()
@@ -259,7 +260,8 @@ func (n node) digestAllowsOneRequest() {
 	if err != nil || !hasSecrets(all...) {
 		n.Fatalf("a backup's permit shows no secrets: %v", err)
 	}
-	first, rest := &directoryv1.RestoreRequest{Reason: "test"}, &directoryv1.RestoreRequest{Objects: all}
+	first := &directoryv1.RestoreRequest{Reason: "test"}
+	rest := &directoryv1.RestoreRequest{Objects: all}
 	ctx = n.signed(restores, first, rest)
 	for what, parts := range map[string][]proto.Message{
 		"a part less": {first}, "a part more": {first, rest, &directoryv1.RestoreRequest{Objects: n.objects(contact("eve"))}},

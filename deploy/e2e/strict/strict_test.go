@@ -69,7 +69,8 @@ func newWorld(t *testing.T) *world {
 	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", w.Endpoints().Etcd.PID))
 	harness.Must(w.T, err)
 	args := strings.Split(string(line), "\x00")
-	w.client, w.peer = w.Endpoints().Etcd.Address, args[slices.Index(args, "--peer")+1]
+	w.client = w.Endpoints().Etcd.Address
+	w.peer = args[slices.Index(args, "--peer")+1]
 	w.root, err = trust.OpenAuthority(filepath.Dir(w.Endpoints().Admin.CA), "example", time.Now())
 	harness.Must(w.T, err)
 	return w
@@ -201,7 +202,8 @@ func (w *world) record(r trust.Record) {
 func TestOnlyAnAdministratorWeakensAProtection(t *testing.T) {
 	w := newWorld(t)
 	node := w.issue(w.root, trust.RoleServer, "inside")
-	lax, backup := w.edited("Organization", "example", "signedOrders: true", "signedOrders: false"), filepath.Join(t.TempDir(), "backup.yaml")
+	lax := w.edited("Organization", "example", "signedOrders: true", "signedOrders: false")
+	backup := filepath.Join(t.TempDir(), "backup.yaml")
 	w.asAdmin("", "directory", "backup", backup)
 	strict := w.edited("Organization", "example", "signedOrders: true", "security: strict")
 	w.refused("strict on trial", w.asRoot(strict, "apply", "-f", "-", "--confirm", "1m"), "only an administrator may take `security: strict`")
@@ -257,7 +259,8 @@ func TestWhatCertificatesOpen(t *testing.T) {
 	hosts, err := trust.HostAuthority(hostCert, hostKey)
 	harness.Must(w.T, err)
 	w.record(trust.Record{Authorities: [][]byte{hostCert.Raw}})
-	inside, mx := w.issue(hosts, trust.RoleServer, "inside"), w.issue(hosts, trust.RoleServer, "mx")
+	inside := w.issue(hosts, trust.RoleServer, "inside")
+	mx := w.issue(hosts, trust.RoleServer, "mx")
 
 	t.Log("people other than administrators get nothing, and the host authority makes no administrator")
 	w.issue(w.root, trust.RoleViewer, "vic").opensNothing("a viewer")

@@ -30,7 +30,8 @@ var columns = regexp.MustCompile(`  +`)
 // firstRow gives the cells of a table's first row by their headings.
 func firstRow(table string) map[string]string {
 	lines := strings.Split(table+"\n", "\n")
-	heads, row := columns.Split(lines[0], -1), map[string]string{}
+	heads := columns.Split(lines[0], -1)
+	row := map[string]string{}
 	for i, cell := range columns.Split(lines[1], len(heads)) {
 		row[heads[i]] = cell
 	}

@@ -77,7 +77,8 @@ func configure(prefix netip.Prefix) error {
 		return err
 	}
 	defer unix.Close(control)
-	addr, mask := prefix.Addr().As4(), net.CIDRMask(prefix.Bits(), 32)
+	addr := prefix.Addr().As4()
+	mask := net.CIDRMask(prefix.Bits(), 32)
 	return errors.Join(
 		raise(control, "lo"),
 		address(control, unix.SIOCSIFADDR, addr[:]),

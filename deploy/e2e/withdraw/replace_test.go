@@ -31,7 +31,9 @@ func (w world) keepSending() (stop func() map[string][]string) {
 	var sending sync.WaitGroup
 	sending.Go(func() {
 		for i, tick := 0, time.Tick(100*time.Millisecond); ctx.Err() == nil; i++ {
-			from, to, id := nodes[i%3], nodes[(i+1+i/3%2)%3], fmt.Sprint("flow-", i)
+			from := nodes[i%3]
+			to := nodes[(i+1+i/3%2)%3]
+			id := fmt.Sprint("flow-", i)
 			if err := w.send(from, to, id); err != nil {
 				w.Errorf("%s has not taken %s: %v", from, id, err)
 				return
@@ -53,7 +55,9 @@ func TestRootIsReplacedWhileMailFlows(t *testing.T) {
 	t.Parallel()
 	w := start(t)
 	home := t.TempDir()
-	admin, viewer, newRoot := filepath.Join(home, "admin.yaml"), filepath.Join(home, "viewer.yaml"), filepath.Join(home, "ca2")
+	admin := filepath.Join(home, "admin.yaml")
+	viewer := filepath.Join(home, "viewer.yaml")
+	newRoot := filepath.Join(home, "ca2")
 	oldAdmin, oldNode := w.copyOf("operator"), w.copyOf("oslo-1")
 	w.as(admin, append([]string{"context", "import", "--ca-dir", w.caFolder(), "--endpoint", w.Node("paris-2").Admin}, oldAdmin.flags()...)...).OK(t)
 	w.does(admin, "ca", "issuer", "paris-1")

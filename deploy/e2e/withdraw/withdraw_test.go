@@ -144,7 +144,9 @@ func TestWithdrawalOutlivesEtcd(t *testing.T) {
 	w.issue("--admin", "ada")
 	ada, operator := w.copyOf("ada"), w.copyOf("operator")
 	w.carriedOut(func() harness.Result { return w.asks(ada, "oslo-1") })
-	earlier, later, group := filepath.Join(t.TempDir(), "earlier.yaml"), filepath.Join(t.TempDir(), "later.yaml"), filepath.Join(t.TempDir(), "group.yaml")
+	earlier := filepath.Join(t.TempDir(), "earlier.yaml")
+	later := filepath.Join(t.TempDir(), "later.yaml")
+	group := filepath.Join(t.TempDir(), "group.yaml")
 	harness.WriteFile(w.T, group, "{kind: RoutingGroup, name: rome, spec: {}}")
 	w.Ctl("directory", "backup", earlier).OK(t)
 

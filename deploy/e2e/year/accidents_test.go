@@ -120,7 +120,8 @@ var accidents = []action{
 			f := &fault{hits: append(whole(args[0]), "dns"), causes: pairs([]string{"mail-lost", "issuer-broken"}, args[0]), hidden: true}
 			m.add(f)
 			if m.rotated {
-				f.hits, f.causes = append(f.hits, m.issuer, "etcd"), pairs([]string{"mail-lost", "node-silent", "etcd-member-down"}, args[0])
+				f.hits = append(f.hits, m.issuer, "etcd")
+				f.causes = pairs([]string{"mail-lost", "node-silent", "etcd-member-down"}, args[0])
 				f.repair = func(w *world) { w.destroy(w.hosts[args[0]]); w.replace(args[0]) }
 			}
 			return func(w *world) {

@@ -56,9 +56,11 @@ var changes = []action{
 			return when(m.calm() && !m.hit("dismiss"), without([]string{"kim", "lou", "max"}, m.hired...)...)
 		},
 		begin: func(m *model, args ...string) work {
-			m.hired, m.busy = append(m.hired, args[0]), append(m.busy, "ldap", "dns")
+			m.hired = append(m.hired, args[0])
+			m.busy = append(m.busy, "ldap", "dns")
 			return func(w *world) {
-				address, entry := args[0]+"@"+domain, ldap.NewAddRequest("cn="+args[0]+","+harness.LDAPBase, nil)
+				address := args[0] + "@" + domain
+				entry := ldap.NewAddRequest("cn="+args[0]+","+harness.LDAPBase, nil)
 				for name, value := range map[string]string{"objectClass": "inetOrgPerson", "sn": args[0], "mail": address} {
 					entry.Attribute(name, []string{value})
 				}

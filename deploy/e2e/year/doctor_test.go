@@ -87,7 +87,8 @@ func (w *world) checkDiagnosis() {
 
 // mend cures doctor's first finding again and again, until doctor has found every fault and finds no more.
 func (w *world) mend(faults []*fault) {
-	left, pasted := slices.Clone(faults), map[string]bool{}
+	left := slices.Clone(faults)
+	pasted := map[string]bool{}
 	repair := func(some []*fault) {
 		for _, f := range some {
 			left = where(left, func(other *fault) bool { return other != f })

@@ -185,7 +185,8 @@ func (h *host) write(path, text string) {
 
 // pipe runs a script as root, and adds it to the host's log of commands.
 func (h *host) pipe(stdin, script string) harness.Result {
-	p, began := h.systemd.Load(), time.Now()
+	p := h.systemd.Load()
+	began := time.Now()
 	if p == nil {
 		return harness.Result{Stderr: h.Name + " is switched off", Code: -1}
 	}

@@ -142,10 +142,13 @@ func (m *model) begin(a action, args string) work {
 
 // draw returns the steps of a seed. About every fourth step does two things at once.
 func draw(seed uint64, count int, release string) []string {
-	m, random, steps := newModel(), rand.New(rand.NewPCG(seed, 0)), []string{"install " + release}
+	m := newModel()
+	random := rand.New(rand.NewPCG(seed, 0))
+	steps := []string{"install " + release}
 	_, _ = m.take(steps[0])
 	for len(steps) <= count {
-		m.step, m.busy = m.step+1, nil
+		m.step = m.step + 1
+		m.busy = nil
 		double := random.IntN(4) == 0
 		line := m.drawOne(random, double)
 		if double {

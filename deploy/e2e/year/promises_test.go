@@ -148,8 +148,11 @@ func (w *world) checkRoute() {
 	if len(targets) == 0 || w.requireCopies && !w.calm() { // A site without a keeper carries no mail for others.
 		return
 	}
-	from, target, misses := pick(random, working), pick(random, targets), 0
-	address, home := target+"@"+domain, w.homes[target]
+	from := pick(random, working)
+	target := pick(random, targets)
+	misses := 0
+	address := target + "@" + domain
+	home := w.homes[target]
 	if home == "" {
 		address = outsider
 	}

@@ -67,7 +67,9 @@ const (
 func (r *record) open(l letter) *letter {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l.id, l.sent, l.got = fmt.Sprintf("%d@year.test", len(r.letters)), time.Now(), map[string][]arrival{}
+	l.id = fmt.Sprintf("%d@year.test", len(r.letters))
+	l.sent = time.Now()
+	l.got = map[string][]arrival{}
 	if l.want == nil {
 		l.want = []string{l.to}
 	}
@@ -115,7 +117,8 @@ func (r *record) release(holds ...string) (ids []string) {
 	defer r.mu.Unlock()
 	for _, l := range r.letters {
 		if slices.Contains(holds, l.hold) {
-			l.hold, ids = "", append(ids, when(l.owed, l.id)...)
+			l.hold = ""
+			ids = append(ids, when(l.owed, l.id)...)
 		}
 	}
 	return ids

@@ -14,7 +14,8 @@ var hostActions = []action{
 	{name: "install", alone: true,
 		choices: func(m *model) []string { return when(len(m.servers) == 0, "current", "previous") },
 		begin: func(m *model, args ...string) work {
-			m.servers, m.old = slices.Clone(founders), when(args[0] == "previous", founders...)
+			m.servers = slices.Clone(founders)
+			m.old = when(args[0] == "previous", founders...)
 			return (*world).install
 		}},
 	{name: "upgrade", weight: 30, alone: true, mixed: true,
@@ -62,7 +63,8 @@ var hostActions = []action{
 	{name: "rename", weight: 2, alone: true,
 		choices: func(m *model) []string { return when(m.calm(), founders...) },
 		begin: func(m *model, args ...string) work {
-			name, before := args[0], m.fqdn[args[0]]
+			name := args[0]
+			before := m.fqdn[args[0]]
 			m.fqdn[name] = fmt.Sprintf("%s-n%d.%s", name, m.step, domain)
 			return func(w *world) {
 				w.publish(name)

@@ -91,9 +91,12 @@ func (w *world) send(draft letter) (*letter, error) {
 }
 
 func (w *world) submit(l *letter) error {
-	client, from, entry := w.desk.Host, "bert@"+domain, w.hosts[l.entry]
+	client := w.desk.Host
+	from := "bert@" + domain
+	entry := w.hosts[l.entry]
 	if l.door == fromInternet {
-		client, from = w.internet, outsider
+		client = w.internet
+		from = outsider
 	}
 	text := harness.Letter(from, l.to, l.id, l.body())
 	if l.door == fromSendmail {

@@ -117,7 +117,9 @@ func (w *world) startServices() {
 
 	authority := standin.NewAuthority(w.t)
 	w.provider = standin.GoogleRelay(domain)
-	w.provider.Host, w.provider.Messages, w.provider.Passwords = "smtp.example.net", standin.Limit{}, map[string]string{providerUser: password}
+	w.provider.Host = "smtp.example.net"
+	w.provider.Messages = standin.Limit{}
+	w.provider.Passwords = map[string]string{providerUser: password}
 	w.provider.Serve(w.t, listen(":587"), authority)
 	w.provider.Follow(func(at standin.Stage, _ string, to []string) string {
 		if reply, ok := w.replies.Load(strings.Join(to, "")); ok && at == standin.AtRcpt {

@@ -33,7 +33,8 @@ func Routes(t testing.TB, mux *http.ServeMux) (routes []Route) {
 	for pattern := range found {
 		methods := []string{http.MethodGet, http.MethodPost}
 		if method, path, has := strings.Cut(pattern, " "); has {
-			methods, pattern = []string{method}, path
+			methods = []string{method}
+			pattern = path
 		}
 		for _, method := range methods {
 			routes = append(routes, Route{method, wildcard.ReplaceAllString(strings.TrimSuffix(pattern, "{$}"), "x")})

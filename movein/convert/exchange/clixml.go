@@ -80,7 +80,8 @@ func parseClixml(file []byte) (*clixml, error) {
 				return nil, fmt.Errorf("elements are nested more than %d deep; export again without -Depth", maxDepth)
 			}
 			e := c.newElement(t)
-			parent.children, path = append(parent.children, e), append(path, e)
+			parent.children = append(parent.children, e)
+			path = append(path, e)
 		case xml.EndElement:
 			path = path[:len(path)-1]
 		case xml.CharData:
@@ -174,7 +175,8 @@ func (c *clixml) exported() (objects []*object, err error) {
 				if err != nil {
 					return nil, err
 				}
-				o.properties, o.values[p.name] = append(o.properties, p.name), values
+				o.properties = append(o.properties, p.name)
+				o.values[p.name] = values
 			}
 			objects = append(objects, o)
 		}

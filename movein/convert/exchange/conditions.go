@@ -48,7 +48,8 @@ func (c *conversion) conditions(o *object) (m match, err error) {
 			if prefix != "" {
 				e = not(e)
 			}
-			m.parts, m.perRecipient = append(m.parts, e), m.perRecipient || p.perRecipient
+			m.parts = append(m.parts, e)
+			m.perRecipient = m.perRecipient || p.perRecipient
 		}
 	}
 	return m, nil
@@ -126,7 +127,8 @@ func senderMatches(o *object, re string) filter.Expr {
 	if rest, ok := strings.CutPrefix(inHeader, "^"); ok {
 		inHeader = "(^|<)" + rest
 	}
-	envelope, header := matches(filter.Sender, "", re), matches(filter.Header, "From", inHeader)
+	envelope := matches(filter.Sender, "", re)
+	header := matches(filter.Header, "From", inHeader)
 	switch o.text("SenderAddressLocation") {
 	case "Envelope":
 		return envelope

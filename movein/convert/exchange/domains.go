@@ -85,7 +85,8 @@ func (c *conversion) acceptedDomains() error {
 	policy := &directoryv1.RecipientPolicy{}
 	relays := map[string]*directoryv1.SMTPConnector{} // by the name of the connector that they copy
 	for _, o := range c.objects[acceptedDomain] {
-		p, external := parseDomain(o.text("DomainName")), o.is("DomainType", "ExternalRelay")
+		p := parseDomain(o.text("DomainName"))
+		external := o.is("DomainType", "ExternalRelay")
 		p.subdomains = o.is("MatchSubDomains", "true") || p.subdomains
 		if !p.valid() {
 			o.fail("DomainName", "a domain")

@@ -58,7 +58,8 @@ func (e *Export) Add(file []byte) error {
 		return err
 	}
 	if e.byKind == nil {
-		e.byKind, e.seen = map[string][]*object{}, map[string]bool{}
+		e.byKind = map[string][]*object{}
+		e.seen = map[string]bool{}
 	}
 	for _, o := range objects {
 		if o.kind = kindOf(o.typ); o.kind == "" {

@@ -134,9 +134,11 @@ func TestADenialWins(t *testing.T) {
 func TestTheSameClientsRelay(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		objects := []string{receive("all")}
-		narrowest, relays := map[int]int{}, map[int]bool{}
+		narrowest := map[int]int{}
+		relays := map[int]bool{}
 		for i, width := range rapid.SliceOfNDistinct(rapid.IntRange(1, 40), 1, 6, rapid.ID).Draw(t, "widths") {
-			name, first := fmt.Sprint("c", i), rapid.IntRange(1, 20).Draw(t, "first")
+			name := fmt.Sprint("c", i)
+			first := rapid.IntRange(1, 20).Draw(t, "first")
 			how := rapid.SampledFrom([]string{"plain", "right", "denied", "secured", "users", "right and users", "disabled"}).Draw(t, "how")
 			properties := []string{fmt.Sprintf("RemoteIPRanges=10.0.0.%d-10.0.0.%d", first, first+width-1)}
 			properties = append(properties, map[string][]string{
@@ -154,7 +156,8 @@ func TestTheSameClientsRelay(t *testing.T) {
 			}
 			for host := first; host < first+width && how != "disabled"; host++ {
 				if narrowest[host] == 0 || width < narrowest[host] {
-					narrowest[host], relays[host] = width, slices.Contains([]string{"right", "right and users", "secured"}, how)
+					narrowest[host] = width
+					relays[host] = slices.Contains([]string{"right", "right and users", "secured"}, how)
 				}
 			}
 		}

@@ -38,7 +38,8 @@ func (c *conversion) receiveConnectors(server string) error {
 
 // isInternal recognises the three connectors that Exchange 2013 and later install for themselves.
 func isInternal(o *object, bindings []string) bool {
-	port, frontend := strings.Join(bindings, ""), o.is("TransportRole", "FrontendTransport")
+	port := strings.Join(bindings, "")
+	frontend := o.is("TransportRole", "FrontendTransport")
 	return (frontend && port == ":717" || !frontend && (port == ":2525" || port == ":465")) &&
 		!o.has("PermissionGroups", "AnonymousUsers") && !o.has("AuthMechanism", "ExternalAuthoritative")
 }

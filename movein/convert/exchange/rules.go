@@ -92,7 +92,8 @@ func (c *conversion) transportRule(o *object, now time.Time) (*directoryv1.MailR
 			return nil, errors.New("its ExpiryDate has no time zone")
 		}
 	}
-	conditions, listed := len(o.list("Conditions"))+len(o.list("Exceptions")), len(o.list("Actions"))-len(o.list("SetAuditSeverity"))
+	conditions := len(o.list("Conditions")) + len(o.list("Exceptions"))
+	listed := len(o.list("Actions")) - len(o.list("SetAuditSeverity"))
 	if left := slices.DeleteFunc(o.unread(), func(p string) bool { return among(p, aboutRule) }); len(left) > 0 {
 		return nil, errors.New("a MailRule has nothing like " + strings.Join(left, " and "))
 	}

@@ -124,7 +124,8 @@ func (c *conversion) smartHosts(o *object, s *directoryv1.SMTPConnector) {
 
 // channel converts what the connector asks of TLS.
 func (c *conversion) channel(o *object, s *directoryv1.SMTPConnector) {
-	level, domain := o.text("TlsAuthLevel"), parseDomain(o.text("TlsDomain")).domain
+	level := o.text("TlsAuthLevel")
+	domain := parseDomain(o.text("TlsDomain")).domain
 	switch {
 	case o.is("SmartHostAuthMechanism", "BasicAuthRequireTLS"), o.is("RequireTLS", "true") && strings.HasSuffix(level, "Validation"):
 		s.Tls = directoryv1.TLSPolicy_TLS_POLICY_VERIFIED
@@ -173,7 +174,8 @@ func (c *conversion) outbound(o *object) {
 		if c.sender == nil || mail.CheckDomain(helo) != nil || cmp.Or(c.sender.GetOutbound().GetHeloName(), helo) != helo {
 			c.NotPossible(o.setting("Fqdn"), "The connector greets with another name.", cure)
 		} else {
-			c.sender.DefaultSender, c.sender.Outbound = true, &directoryv1.Outbound{HeloName: helo}
+			c.sender.DefaultSender = true
+			c.sender.Outbound = &directoryv1.Outbound{HeloName: helo}
 			c.converted(o, "outbound.heloName, for all connectors", "Fqdn")
 		}
 	}

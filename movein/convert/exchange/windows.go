@@ -19,7 +19,8 @@ func (c *conversion) windows(o *object) *directoryv1.WindowsAuthentication {
 
 // noteUsers says what the users of a connector need before they can sign in.
 func (c *conversion) noteUsers(o *object, a *directoryv1.ServerAuthentication) {
-	why, cure := "Their passwords are in Active Directory, so they cannot sign in yet.", "Add a DirectorySource for the domain, and name it in authentication.ldap."
+	why := "Their passwords are in Active Directory, so they cannot sign in yet."
+	cure := "Add a DirectorySource for the domain, and name it in authentication.ldap."
 	if a.Windows != nil {
 		why += " Kerberos needs a keytab, and NTLM is not switched on."
 		cure += " Export a keytab to " + keytabFile + ", and list computers in principals of an Account. " +

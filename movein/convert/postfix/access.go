@@ -28,7 +28,8 @@ func parseVerdict(value string) (v verdict, ok bool) {
 	case word == "REJECT", word == "DEFER", word == "DEFER_IF_PERMIT":
 		v.action, v.temporary = actionRefuse, word != "REJECT" || strings.HasPrefix(replyCodes().FindString(text), "4")
 	case len(word) == 3 && replyCodes().FindString(word) == word && text != "":
-		v.action, v.temporary = actionRefuse, word[0] == '4'
+		v.action = actionRefuse
+		v.temporary = word[0] == '4'
 	case word == "DISCARD":
 		v.action = actionDiscard
 	case word == "HOLD":
@@ -262,15 +263,19 @@ func (r *restrictionReader) keys(field filter.Field, t *table) (found []keyedEnt
 		case namesClient(field) && !isClientName(e.key):
 			continue
 		case field == filter.Helo && !isClientName(e.key): // such as an IP address
-			k.domain, k.itself = e.key, true
+			k.domain = e.key
+			k.itself = true
 		case e.key == "<>":
 			k.local, k.domain = e.key, e.key
 		case at > 0:
 			k.local, k.domain = e.key[:at], e.key[at+1:]
 		case isDomain(e.key):
-			k.domain, k.itself, k.children = e.key, true, parents
+			k.domain = e.key
+			k.itself = true
+			k.children = parents
 		case !parents && isDomain(strings.TrimPrefix(e.key, ".")):
-			k.domain, k.children = e.key[1:], true
+			k.domain = e.key[1:]
+			k.children = true
 		default:
 			r.NotNeeded(e.where, "Postfix never matched this key. An access table takes user@domain, user@ and domain.")
 			continue

@@ -96,7 +96,8 @@ func parseArchive(file []byte) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, facts := &Archive{files: map[string][]byte{}}, []byte(nil)
+	a := &Archive{files: map[string][]byte{}}
+	facts := []byte(nil)
 	limited := &io.LimitedReader{R: zipped, N: maxArchiveSize}
 	for r := tar.NewReader(limited); ; {
 		h, err := r.Next()

@@ -105,7 +105,8 @@ func (r *restrictionReader) addUnlistedSender(s step) {
 			s.check.SenderDomains = append(s.check.SenderDomains, p)
 		}
 	}
-	s.when, s.key = and(s.when, not(or(known...))), accessKey{}
+	s.when = and(s.when, not(or(known...)))
+	s.key = accessKey{}
 	r.add(s, inspect)
 }
 
@@ -116,7 +117,8 @@ func (c *converter) replacedSenders() (each []condition) {
 			for _, e := range t.entries {
 				keys := []string{e.key}
 				if t.form == patterns {
-					each, keys = append(each, matching(filter.Sender, e)), nil
+					each = append(each, matching(filter.Sender, e))
+					keys = nil
 				} else if !strings.Contains(e.key, "@") {
 					keys = inDomains(e.key, c.classes.ownNames())
 				}

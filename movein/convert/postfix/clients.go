@@ -66,7 +66,8 @@ func (c clients) alternatives() (each []condition) {
 
 // condition tells the set from the other clients of all, by naming the shorter of the two lists.
 func (c clients) condition(all clients) condition {
-	in, out := c.within(all).alternatives(), all.minus(c).alternatives()
+	in := c.within(all).alternatives()
+	out := all.minus(c).alternatives()
 	if len(out) < len(in) {
 		return not(or(out...))
 	}
@@ -117,7 +118,8 @@ func (l *addressList) add(run []item) {
 	for _, it := range run {
 		if !l.ended {
 			networks, complete := l.networksIn(it)
-			found, l.ended = append(found, networks...), l.ended || !complete && it.excluded
+			found = append(found, networks...)
+			l.ended = l.ended || !complete && it.excluded
 		}
 	}
 	matched := clientsOf(found...)
@@ -242,7 +244,8 @@ func (v view) myNetworks() clients {
 		v.converted("mynetworks_style", "relay.networks, with the networks that Postfix found on its host")
 		return v.addressList("mynetworks")
 	}
-	own, style := v.ownAddresses(), v.get("mynetworks_style")
+	own := v.ownAddresses()
+	style := v.get("mynetworks_style")
 	if style == "host" {
 		v.converted("mynetworks_style",
 			"relay.networks, with the loopback addresses and those in inet_interfaces; add the host's other addresses if its programs connect to them")

@@ -162,7 +162,8 @@ func isForward(name string) bool { return strings.HasPrefix(path.Base(name), ".f
 func (c *collector) forwards(u *user) {
 	entries, err := os.ReadDir(u.Home) // many users have no home
 	if errors.Is(err, fs.ErrPermission) {
-		c.ClosedHomes, u.Forwards = append(c.ClosedHomes, u.Home), []string{".forward"}
+		c.ClosedHomes = append(c.ClosedHomes, u.Home)
+		u.Forwards = []string{".forward"}
 	}
 	room := maxForwards
 	for _, e := range entries {
@@ -174,7 +175,8 @@ func (c *collector) forwards(u *user) {
 			if err != nil {
 				c.Warnings = append(c.Warnings, err.Error())
 			} else if file != nil {
-				c.files[name], room = file, room-len(file)
+				c.files[name] = file
+				room = room - len(file)
 			}
 		}
 	}

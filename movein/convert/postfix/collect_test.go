@@ -36,7 +36,8 @@ func TestArchive(t *testing.T) {
 	must(t, err)
 	must(t, os.RemoveAll(other))
 	must(t, os.RemoveAll(etc))
-	archive, unpacked := filepath.Join(t.TempDir(), "old.tar.gz"), t.TempDir()
+	archive := filepath.Join(t.TempDir(), "old.tar.gz")
+	unpacked := t.TempDir()
 	must(t, os.WriteFile(archive, file, 0o600))
 	must(t, exec.Command("tar", "-C", unpacked, "-xf", archive).Run())
 	for _, source := range []string{archive, unpacked} {

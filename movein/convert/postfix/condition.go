@@ -40,12 +40,14 @@ func join(joiner string, neutral, decisive condition, parts []condition) conditi
 		return decisive
 	}
 	var texts []string
-	only, seen := neutral, map[condition]bool{neutral: true}
+	only := neutral
+	seen := map[condition]bool{neutral: true}
 	for _, p := range parts {
 		if seen[p] {
 			continue
 		}
-		only, seen[p] = p, true
+		only = p
+		seen[p] = true
 		if p.joiner != "" && p.joiner != joiner {
 			p.text = "(" + p.text + ")"
 		}

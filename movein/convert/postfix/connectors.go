@@ -41,7 +41,8 @@ func (r *routes) addConnector(route *route, mxPort string) {
 		r.addGateway(route)
 		return
 	}
-	name, origin := "internet", "From "+strings.Join(route.by, " and ")+"."
+	name := "internet"
+	origin := "From " + strings.Join(route.by, " and ") + "."
 	spec := &directoryv1.SMTPConnector{AllowRelay: route.open, Tls: route.tls}
 	for i, host := range strings.Fields(route.hosts) {
 		bare, port, _ := strings.Cut(host, ":")
@@ -66,7 +67,8 @@ func (r *routes) addConnector(route *route, mxPort string) {
 			name = bare
 		}
 	}
-	spec.ImplicitTls, spec.CertificateNames = route.implicit, strings.Fields(route.names)
+	spec.ImplicitTls = route.implicit
+	spec.CertificateNames = strings.Fields(route.names)
 	spec.Limits = orNil(&directoryv1.ConnectorLimits{MaxRecipientsPerMessage: route.recipients, MaxMessagesPerMinute: route.perMinute})
 	if route.user != "" {
 		spec.Credentials = &directoryv1.OutboundCredentials{User: route.user, PasswordFile: r.Password(route.user, route.password)}
@@ -76,7 +78,8 @@ func (r *routes) addConnector(route *route, mxPort string) {
 		spec.Tls = cmp.Or(spec.Tls, directoryv1.TLSPolicy_TLS_POLICY_OPPORTUNISTIC) // a certificate alone would make it required
 	}
 	if route.senders[0] != "*" {
-		spec.Senders, name = route.senders, "from-"+strings.Replace(strings.TrimPrefix(route.senders[0], "@"), "<>", "reports", 1)
+		spec.Senders = route.senders
+		name = "from-" + strings.Replace(strings.TrimPrefix(route.senders[0], "@"), "<>", "reports", 1)
 		origin += " Unlike in Postfix, mail from a client that may not relay never takes this way, because its sender may be forged."
 	}
 	if route.hosts == "" && route.patterns[0] != "*" {

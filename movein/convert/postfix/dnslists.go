@@ -42,9 +42,11 @@ func (r *restrictionReader) readList(argument string, s step) (ok bool) {
 
 // addAllowList adds permit_dnswl_client, which Postfix ignores for recipients that need relaying.
 func (r *restrictionReader) addAllowList(argument string, s step) {
-	s.setting, s.check = s.setting+", permit_dnswl_client", &directoryv1.Check{Action: "OK"}
+	s.setting = s.setting + ", permit_dnswl_client"
+	s.check = &directoryv1.Check{Action: "OK"}
 	if r.readList(argument, s) {
-		s.when, s.key = and(s.when, r.classes.condition()), accessKey{}
+		s.when = and(s.when, r.classes.condition())
+		s.key = accessKey{}
 		r.add(s, inspect)
 	}
 }
@@ -60,10 +62,11 @@ func (r *restrictionReader) convertListReply(argument string, k *directoryv1.Che
 		}
 		text = r.get(name)
 	}
-	known, complete := map[string]string{
+	known := map[string]string{
 		"rbl_code": strconv.Itoa(int(cmp.Or(k.Code, 554))), "rbl_domain": "{zone}", "rbl_what": "{address}", "rbl_reason": "", "rbl_txt": "",
 		"rbl_class": "Client host", "client_address": "{address}", "client": "{address}",
-	}, true
+	}
+	complete := true
 	if class, ok := map[directoryv1.Defect]string{
 		directoryv1.Defect_DEFECT_LISTED_HELO: "Helo command", directoryv1.Defect_DEFECT_LISTED_SENDER_DOMAIN: "Sender address",
 		directoryv1.Defect_DEFECT_LISTED_RECIPIENT_DOMAIN: "Recipient address"}[k.Refuse[0]]; ok {

@@ -74,7 +74,8 @@ func (c *converter) readClasses() {
 
 // readDomains evaluates a list of domains, in which the first match counts and "!" excludes.
 func (c *converter) readDomains(name string, of class) {
-	cs, decided := &c.classes, map[string]bool{}
+	cs := &c.classes
+	decided := map[string]bool{}
 	children := of == relayed && c.main.matchesSubdomains(name)
 	add := func(pattern string, excluded bool) {
 		for p := pattern; p != "*"; p = parentPattern(p) {

@@ -42,7 +42,8 @@ func (d *drafts) add(rule draft, when condition, l *listener) {
 func (d *drafts) finish(c *converter) {
 	const ruleLength = 2000 // half of what a filter may have
 	var order []draft
-	alternatives, listeners := map[draft][]condition{}, map[draft][]*listener{}
+	alternatives := map[draft][]condition{}
+	listeners := map[draft][]*listener{}
 	for _, e := range d.order {
 		rule := e.draft
 		if d.listeners[e][0] != nil {
@@ -60,7 +61,8 @@ func (d *drafts) finish(c *converter) {
 	for _, rule := range order {
 		whole := true
 		for rest := alternatives[rule]; len(rest) > 0; {
-			n, length := 1, len(rest[0].text)
+			n := 1
+			length := len(rest[0].text)
 			for ; n < len(rest) && length+len(rest[n].text) < ruleLength; n++ {
 				length += len(rest[n].text) + len(" or ")
 			}

@@ -33,7 +33,8 @@ func (c *converter) convertSizeLimit() {
 		switch size := l.number(name); {
 		case limit == 0 || size != 0 && size <= limit:
 		case c.servers == 1:
-			limit, c.OrganizationSpec().MaxMessageSize = size, size
+			limit = size
+			c.OrganizationSpec().MaxMessageSize = size
 			l.converted(name, "maxMessageSize of the Organization, which was lower")
 		case size == 0: // Finish reports the other sizes
 			l.notPossible(name, "The Organization refuses messages above "+syntax.FormatSize(limit)+".", "Remove its maxMessageSize.")
@@ -72,7 +73,8 @@ func (r *recipients) compareDomains() {
 		}
 		for _, d := range o.GetRecipientPolicy().GetDomains() {
 			domain := strings.ToLower(d.GetDomain())
-			setting, own := "The domain "+domain+" of the existing RecipientPolicy "+name, r.classes.of(domain) != foreign
+			setting := "The domain " + domain + " of the existing RecipientPolicy " + name
+			own := r.classes.of(domain) != foreign
 			switch {
 			case !d.GetShared() && r.passesOnAll(domain):
 				r.NotPossible(setting, "Postfix passed on all mail for this domain, but the organisation refuses unknown recipients in it.",

@@ -76,12 +76,14 @@ func (e *expansion) choose(holds bool, text string) (string, error) {
 	if text == "" || text[0] != '?' && text[0] != ':' {
 		return "", malformed
 	}
-	first, second := text[1:], ""
+	first := text[1:]
+	second := ""
 	if inner, rest, ok := braced(first); ok {
 		first = inner
 		if other, has := strings.CutPrefix(rest, ":"); has && text[0] == '?' {
 			if second, rest, ok = braced(other); !ok {
-				second, rest = other, ""
+				second = other
+				rest = ""
 			}
 		}
 		if rest != "" {
@@ -152,7 +154,8 @@ func braced(text string) (inner, rest string, ok bool) {
 
 // enclosed finds the bracket that closes the "{" or "(" with which text begins.
 func enclosed(text string) (inner, rest string, ok bool) {
-	closing, depth := "})"[strings.IndexByte("{(", text[0])], 0
+	closing := "})"[strings.IndexByte("{(", text[0])]
+	depth := 0
 	for i := range len(text) {
 		switch text[i] {
 		case text[0]:

@@ -36,7 +36,9 @@ func (c *converter) findFilters() {
 			return f.host == found.host && f.port == found.port && f.lmtp == found.lmtp
 		})
 		if i < 0 {
-			i, c.filters, found.mail = len(c.filters), append(c.filters, &found), never
+			i = len(c.filters)
+			c.filters = append(c.filters, &found)
+			found.mail = never
 		}
 		f := c.filters[i]
 		f.mail = or(f.mail, e.mail)
@@ -44,9 +46,11 @@ func (c *converter) findFilters() {
 			f.settings = append(f.settings, e.label("content_filter"))
 		}
 	}
-	kind, into := directoryv1.Scanner_SCANNER_OUTBOUND, "relay.scanner, because a content filter returns mail there"
+	kind := directoryv1.Scanner_SCANNER_OUTBOUND
+	into := "relay.scanner, because a content filter returns mail there"
 	if slices.ContainsFunc(c.listeners, func(l *listener) bool { return l.get("content_filter") != "" && !l.all.minus(l.trusted()).empty() }) {
-		kind, into = directoryv1.Scanner_SCANNER_INBOUND, into+"; that mail may be a stranger's, so Postroad's own DKIM keys do not sign it"
+		kind = directoryv1.Scanner_SCANNER_INBOUND
+		into = into + "; that mail may be a stranger's, so Postroad's own DKIM keys do not sign it"
 	}
 	for _, f := range c.filters {
 		server := c.ServerSpec()
@@ -134,7 +138,8 @@ func (e entrance) filter() (f contentFilter) {
 // reportSharedUser finds a program that is no filter, but whose mail would pass for filtered.
 func (c *converter) reportSharedUser(f *contentFilter) {
 	for _, name := range slices.Sorted(maps.Keys(c.transports)) {
-		t, address := c.transports[name], "unix:"+hostusers.TransportSocket(hostusers.Socket, name)
+		t := c.transports[name]
+		address := "unix:" + hostusers.TransportSocket(hostusers.Socket, name)
 		if user, _, _ := strings.Cut(t.User, ":"); user == f.user && t.Program != nil &&
 			!slices.ContainsFunc(c.filters, func(other *contentFilter) bool { return other.lmtp == address }) {
 			c.NotPossible(f.settings[0]+", user "+user, "The transport "+name+" has the same user, so aliases do not apply to the mail that its program sends.",
@@ -212,7 +217,8 @@ func (v view) convertFilterTransport(host string) {
 // convertFilters writes the rules that lead to the filters. They come last, because REDIRECT prevails in Postfix.
 func (c *converter) convertFilters() {
 	for _, f := range c.filters {
-		from, to := strings.Join(f.settings, " and "), net.JoinHostPort(f.host, f.port)
+		from := strings.Join(f.settings, " and ")
+		to := net.JoinHostPort(f.host, f.port)
 		into := "which must be running on " + to + "; amavis always learns the client by XFORWARD, and applies its @mynetworks"
 		if f.lmtp != "" {
 			to = f.lmtp

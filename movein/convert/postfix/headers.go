@@ -160,13 +160,16 @@ type earlierCheck struct {
 func (c *converter) convertCleanups() {
 	usual := c.source.service(c.main.get("cleanup_service_name"), "unix")
 	var order []*service
-	served, others := map[*service]condition{}, never
+	served := map[*service]condition{}
+	others := never
 	for _, l := range c.listeners {
 		if s := c.source.service(l.get("cleanup_service_name"), "unix"); s != usual && s != nil {
 			if _, ok := served[s]; !ok {
-				order, served[s] = append(order, s), never
+				order = append(order, s)
+				served[s] = never
 			}
-			served[s], others = or(served[s], is(filter.VirtualServer, l.name)), or(others, is(filter.VirtualServer, l.name))
+			served[s] = or(served[s], is(filter.VirtualServer, l.name))
+			others = or(others, is(filter.VirtualServer, l.name))
 			l.converted("cleanup_service_name", "match of the rules for its header checks")
 		}
 	}
@@ -234,7 +237,8 @@ func (c *headerChecks) missesOwnTrace(h headerCheck) bool {
 		return false
 	}
 	re := regexp.MustCompile("(?i)" + h.pattern) // parseHeaderCheck has compiled it
-	clients, from := []string{"127.0.0.1"}, "from pc "
+	clients := []string{"127.0.0.1"}
+	from := "from pc "
 	if h.isLine() {
 		from = "Received: " + from
 	}
@@ -298,7 +302,8 @@ func (c *headerChecks) convert(e *entry) {
 func (c *headerChecks) addVerdict(v verdict, guard, when condition) {
 	c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: and(c.match, guard)}, when, nil)
 	if v.action == actionRefuse { // returned mail is never refused
-		v.action, v.temporary = map[bool]directoryv1.MailRuleAction{true: actionHold, false: actionBounce}[v.temporary], false
+		v.action = map[bool]directoryv1.MailRuleAction{true: actionHold, false: actionBounce}[v.temporary]
+		v.temporary = false
 		c.drafts.add(draft{name: c.name, setting: c.label(c.name), verdict: v, guard: and(c.rechecked(), c.match, guard)}, when, nil)
 	}
 }

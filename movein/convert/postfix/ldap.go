@@ -119,7 +119,8 @@ func (r *recipients) addDirectorySource(name, spec string) bool {
 	if source == nil {
 		return false
 	}
-	o, label := r.main.options(spec), strings.TrimSuffix(path.Base(spec), ".cf")
+	o := r.main.options(spec)
+	label := strings.TrimSuffix(path.Base(spec), ".cf")
 	if o["bind"] != "no" && o["bind_dn"] != "" {
 		source.Credentials = &directoryv1.OutboundCredentials{User: o["bind_dn"], PasswordFile: r.Password(label, o["bind_pw"])}
 	}

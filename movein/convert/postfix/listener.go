@@ -105,11 +105,14 @@ func portNumber(text string) string {
 
 // bind sets the bindings, and returns the port. It is empty if the service cannot be converted.
 func (l *listener) bind(s *service) (port string) {
-	hosts, setting := l.main.list("inet_interfaces"), s.String()
+	hosts := l.main.list("inet_interfaces")
+	setting := s.String()
 	if i := strings.LastIndexByte(s.name, ':'); i >= 0 {
-		hosts, port = []string{cmp.Or(s.name[:i], "all")}, portNumber(s.name[i+1:])
+		hosts = []string{cmp.Or(s.name[:i], "all")}
+		port = portNumber(s.name[i+1:])
 	} else {
-		port, setting = portNumber(s.name), l.main.label("inet_interfaces")
+		port = portNumber(s.name)
+		setting = l.main.label("inet_interfaces")
 	}
 	if port == "" {
 		l.NotPossible(s.String(), "The converter does not know the port of that name, so nothing listens there.",

@@ -62,7 +62,8 @@ func (c *converter) adoptLocalDomains() {
 			if _, listed := c.classes.class[domain]; !listed {
 				c.classes.patterns = append(c.classes.patterns, domain)
 			}
-			c.classes.class[domain], c.classes.adopted = local, append(c.classes.adopted, domain)
+			c.classes.class[domain] = local
+			c.classes.adopted = append(c.classes.adopted, domain)
 			c.Converted(e.where, "further addresses of the host's users and aliases; other addresses there are refused at once")
 			if of == foreign {
 				c.refuseStrangers(inDomain(filter.Recipient, domain))
@@ -93,7 +94,8 @@ func (r *recipients) readLocalAddresses() {
 		}
 	}
 	for _, address := range slices.Sorted(maps.Keys(addresses)) {
-		name, domain := localPart(address), domainOf(address)
+		name := localPart(address)
+		domain := domainOf(address)
 		if len(r.localDomains()) == 0 || !r.isUser(name) && r.aliases[name] == nil {
 			r.skip(addresses[address], "The converter knows no such user or alias, so the mail may wait or take the way of its domain.",
 				"Convert an archive with localhost in mydestination, or add a Recipient.")

@@ -96,12 +96,15 @@ func (r *restrictionReader) loginMismatch(word string, s step) {
 		r.NotNeeded(s.setting, "After warn_if_reject, the restriction only wrote to Postfix's log.")
 		return
 	}
-	owners, signedIn := r.senderOwners(), is(filter.Submitter, "user")
+	owners := r.senderOwners()
+	signedIn := is(filter.Submitter, "user")
 	v := verdict{action: actionRefuse, reason: "the sender address belongs to another login"}
-	known, users := word == "reject_known_sender_login_mismatch", word != "reject_unauthenticated_sender_login_mismatch"
+	known := word == "reject_known_sender_login_mismatch"
+	users := word != "reject_unauthenticated_sender_login_mismatch"
 	r.ownersByPattern(word, s, v)
 	for _, key := range slices.Sorted(maps.Keys(owners)) {
-		sender, others := inDomain(filter.Sender, key[1:]), never
+		sender := inDomain(filter.Sender, key[1:])
+		others := never
 		if key[0] != '@' {
 			sender = r.keyCondition(accessKey{field: filter.Sender, local: localPart(key), domain: domainOf(key)})
 		}
@@ -240,7 +243,8 @@ func (c *converter) convertAccounts() {
 	for _, l := range c.listeners {
 		if l.signIn {
 			l.spec.SenderPolicy = cmp.Or(l.spec.SenderPolicy, &directoryv1.SenderPolicy{})
-			l.spec.SenderPolicy.AnyAddress, l.spec.SenderPolicy.OwnAddressesOnly = !c.logins.checked, c.logins.checked
+			l.spec.SenderPolicy.AnyAddress = !c.logins.checked
+			l.spec.SenderPolicy.OwnAddressesOnly = c.logins.checked
 			if !c.logins.checked {
 				c.Converted("the senders of users who sign in", "senderPolicy.anyAddress, because Postfix did not keep users to their own senders; "+
 					"it also frees the organisation's other Accounts that have no sendAs")
@@ -255,7 +259,8 @@ func (c *converter) convertAccounts() {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.logins.accounts)) {
-		a, err := c.logins.accounts[name], error(nil)
+		a := c.logins.accounts[name]
+		err := error(nil)
 		spec := &directoryv1.Account{Dovecot: a.password == ""}
 		if c.logins.checked {
 			if spec.SendAs = slices.Compact(slices.Sorted(slices.Values(c.logins.senders[a.saslName]))); spec.SendAs == nil {

@@ -138,7 +138,8 @@ func (v view) lmtpAddress(next string) string {
 	case !isSocket:
 		host, port, err := net.SplitHostPort(strings.TrimPrefix(next, "inet:"))
 		if err != nil {
-			host, port = strings.Trim(strings.TrimPrefix(next, "inet:"), "[]"), v.get("lmtp_tcp_port")
+			host = strings.Trim(strings.TrimPrefix(next, "inet:"), "[]")
+			port = v.get("lmtp_tcp_port")
 		}
 		if port = cmp.Or(portNumber(port), map[string]string{"lmtp": "24"}[port]); port == "" || smartHost(host) == "" {
 			return ""

@@ -97,7 +97,8 @@ func (c *converter) destinationOf(key string) destination {
 	}
 	if d.class != virtualAlias {
 		e, value := c.router.transports.find(append(keys, "*")...)
-		d.entry, d.single = value, e != nil && isAddress(e.key)
+		d.entry = value
+		d.single = e != nil && isAddress(e.key)
 	}
 	return d
 }
@@ -114,13 +115,16 @@ func (c *converter) hopFor(d destination, sender string) hop {
 	}[d.class]}
 	written := c.main.get(h.by)
 	if value := bySender(c.router.senderTransports); value != "" && d.class == foreign {
-		written, h.by = value, "sender_dependent_default_transport_maps"
+		written = value
+		h.by = "sender_dependent_default_transport_maps"
 	}
 	if h.transport, h.next, _ = strings.Cut(written, ":"); h.next == "" && (d.class == foreign || d.class == relayed) {
 		if value := bySender(c.router.senderHosts); value != "" {
-			h.next, h.by = value, "sender_dependent_relayhost_maps"
+			h.next = value
+			h.by = "sender_dependent_relayhost_maps"
 		} else if value := c.main.get("relayhost"); value != "" {
-			h.next, h.by = value, "relayhost"
+			h.next = value
+			h.by = "relayhost"
 		}
 	}
 	if transport, next, _ := strings.Cut(d.entry, ":"); transport != "" || next != "" {
@@ -141,7 +145,8 @@ func (c *converter) wayOver(h hop, d destination, sender string) (w way, by stri
 	s := c.source.service(h.transport, "unix")
 	command := ""
 	if s != nil {
-		command, s.used = s.command, true
+		command = s.command
+		s.used = true
 	}
 	if !strings.HasPrefix(h.by, "sender_dependent_") { // only an SMTPConnector has senders
 		address := c.storeAddress(s, h.next)
@@ -216,9 +221,11 @@ func (c *converter) smtpWay(client *smtpClient, h hop, d destination, sender str
 
 // smartHost writes a next hop with the number of its port, or without port 25. It is empty if the text is no host.
 func smartHost(text string) string {
-	host, port := text, "25"
+	host := text
+	port := "25"
 	if h, p, err := net.SplitHostPort(text); err == nil {
-		host, port = h, portNumber(p)
+		host = h
+		port = portNumber(p)
 	}
 	host = strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
 	_, err := netip.ParseAddr(strings.TrimPrefix(host, "ipv6:"))

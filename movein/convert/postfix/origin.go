@@ -23,9 +23,11 @@ func readSource(name string) (*source, error) {
 	if err != nil {
 		return nil, err
 	}
-	folder, file := name, filepath.Join(name, "main.cf")
+	folder := name
+	file := filepath.Join(name, "main.cf")
 	if !info.IsDir() {
-		folder, file = filepath.Dir(name), name
+		folder = filepath.Dir(name)
+		file = name
 	} else if facts, err := readFile(filepath.Join(name, hostFile)); err == nil {
 		var h host
 		if err := json.Unmarshal(facts, &h); err != nil {
@@ -83,7 +85,8 @@ func (s *source) load(name string, main []byte, masterName string, read func(str
 
 // open reads the file that has the given path on the Postfix host, and never another file of the same name.
 func (c *converter) open(name string) ([]byte, error) {
-	s, name := c.source, path.Clean("/"+name)
+	s := c.source
+	name = path.Clean("/" + name)
 	if s.collected {
 		file, err := s.read(name)
 		if errors.Is(err, fs.ErrNotExist) {

@@ -159,7 +159,8 @@ func (v view) withoutEffect(s *setting) string {
 	if s.service != nil {
 		otherwise = v.main.peek(s.name)
 	}
-	value, err := s.value, error(nil)
+	value := s.value
+	err := error(nil)
 	if !isLiteral(s.name) {
 		otherwise, _ = (&expansion{lookup: v.peek}).expand(otherwise)
 		if value, err = (&expansion{lookup: v.peek}).expand(value); err != nil {

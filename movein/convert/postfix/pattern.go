@@ -18,7 +18,8 @@ type pattern struct {
 // cutPattern reads "/pattern/flags" or "!/pattern/flags" at the start of text.
 func cutPattern(text string, posix bool) (p pattern, rest string, err error) {
 	for strings.HasPrefix(text, "!") {
-		p.negated, text = !p.negated, strings.TrimLeft(text[1:], blanks)
+		p.negated = !p.negated
+		text = strings.TrimLeft(text[1:], blanks)
 	}
 	end := 1
 	for ; end < len(text) && text[end] != text[0]; end++ {
@@ -35,7 +36,8 @@ func cutPattern(text string, posix bool) (p pattern, rest string, err error) {
 		p.text = fromPOSIX(p.text)
 	}
 	if !posix && strings.Count(flags, "x") == 1 && !strings.Contains(p.text, "#") {
-		p.text, flags = layout().ReplaceAllString(p.text, "$1"), strings.Replace(flags, "x", "", 1)
+		p.text = layout().ReplaceAllString(p.text, "$1")
+		flags = strings.Replace(flags, "x", "", 1)
 	}
 	if strings.Trim(flags, "im") != "" {
 		return p, "", errors.New("its pattern has a flag other than i and m, or a second pattern")

@@ -18,7 +18,8 @@ func (c *converter) addTransport(s *service, t hostusers.Transport) string {
 	base := fmt.Sprintf("%.40s", notInUnitName().ReplaceAllString(s.name, "-"))
 	for name, n := base, 2; ; name, n = fmt.Sprint(base, "-", n), n+1 {
 		if other, taken := c.transports[name]; !taken || reflect.DeepEqual(other, t) {
-			s.used, c.transports[name] = true, t
+			s.used = true
+			c.transports[name] = t
 			return "unix:" + hostusers.TransportSocket(hostusers.Socket, name)
 		}
 	}

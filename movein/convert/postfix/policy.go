@@ -74,7 +74,8 @@ func (r *recipients) refuseUnknown() {
 		case p[0] == '*':
 			known := map[string]condition{}
 			for _, key := range slices.Concat(r.classes.patterns, slices.Collect(maps.Keys(r.shared)), slices.Collect(maps.Keys(r.byAddress))) {
-				listed, domain := strings.Contains(key, "@"), domainOf(key)
+				listed := strings.Contains(key, "@")
+				domain := domainOf(key)
 				if domain == p || !strings.HasSuffix(domain, p[1:]) {
 					continue
 				}

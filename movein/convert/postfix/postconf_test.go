@@ -63,7 +63,8 @@ var fromTheHost = list("config_directory debug_peer_list mynetworks process_id p
 func TestValuesAreThoseOfPostconf(t *testing.T) {
 	folders := []string{copyOf(t, "provider"), copyOf(t, "by-sender"), folderOf(t, "myhostname = mail.$mydomain\nmydomain = example.test\n")}
 	for seed := range uint64(4) {
-		r, text := rand.New(rand.NewPCG(seed, 0)), usual
+		r := rand.New(rand.NewPCG(seed, 0))
+		text := usual
 		for n := range 100 {
 			text += fmt.Sprintf("p%d%s=%s\n", n, []string{"", " ", "\t"}[r.IntN(3)], randomValue(r, min(n, 8), 2))
 			text += fmt.Sprintf("debug_peer_list = $p%d\n", n)
@@ -78,7 +79,8 @@ func TestValuesAreThoseOfPostconf(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		v, compared := view{converter: &converter{source: s}}, 0
+		v := view{converter: &converter{source: s}}
+		compared := 0
 		for line := range strings.Lines(postconf(t, folder, "-x")) {
 			name, want, _ := cutAssignment(strings.TrimSpace(line))
 			_, known := defaults[name]

@@ -49,8 +49,10 @@ func Convert(path string, target convert.Target) (*convert.Result, error) {
 
 func (s *source) convert(target convert.Target) (_ *convert.Result, err error) {
 	c := &converter{source: s, tables: map[string]*table{}, unconverted: map[*entry]bool{}}
-	c.main, c.logins = view{converter: c}, logins{accounts: map[string]*account{}, senders: map[string][]string{}}
-	c.transports, c.virtuals = map[string]hostusers.Transport{}, map[*service]string{}
+	c.main = view{converter: c}
+	c.logins = logins{accounts: map[string]*account{}, senders: map[string][]string{}}
+	c.transports = map[string]hostusers.Transport{}
+	c.virtuals = map[*service]string{}
 	c.host = strings.ToLower(c.main.get("myhostname"))
 	if strings.HasPrefix(c.host, "/") {
 		return nil, fmt.Errorf("myhostname is the file %s, but Debian's Postfix reads only myorigin from a file and does not start with this; "+

@@ -24,7 +24,9 @@ const usual = "compatibility_level = 3.6\nmyhostname = relay.example.test\nmydes
 // folderOf writes main.cf, and after each line "-- NAME --" another file.
 func folderOf(t testing.TB, text string) string {
 	t.Helper()
-	folder, name, files := t.TempDir(), "main.cf", map[string]string{}
+	folder := t.TempDir()
+	name := "main.cf"
+	files := map[string]string{}
 	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); len(words) == 3 && words[0] == "--" && words[2] == "--" && !strings.ContainsAny(words[1], "/\x00") && len(words[1]) < 50 && words[1][0] != '.' {
 			name = words[1]
@@ -64,7 +66,8 @@ func missing(r *convert.Result) (settings []string) {
 func TestSamples(t *testing.T) {
 	for _, name := range []string{"provider", "by-sender"} {
 		r := converted(t, filepath.Join("testdata", name))
-		got, golden := r.File()+"\n"+r.Report(), filepath.Join("testdata", name+".golden")
+		got := r.File() + "\n" + r.Report()
+		golden := filepath.Join("testdata", name+".golden")
 		if *update {
 			if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 				t.Fatal(err)

@@ -143,7 +143,8 @@ func (r *recipients) readVirtual() {
 			case len(byRule) > 0 && r.patternTakes(byRule, e.key):
 				r.NotNeeded(e.where, "A pattern in an earlier table takes this address.")
 			case strings.HasPrefix(e.value, "@") || strings.HasPrefix(e.key, "@") && !r.canHavePolicy(e.key[1:]):
-				moved.entries, moved.index[e.key] = append(moved.entries, e), e
+				moved.entries = append(moved.entries, e)
+				moved.index[e.key] = e
 			case strings.HasPrefix(e.key, "@"):
 				domains = append(domains, e)
 			case strings.Contains(e.key, "@"):
@@ -185,7 +186,8 @@ func (r *recipients) rewriteVirtual(ts tables) {
 	if len(entries) == 0 {
 		return
 	}
-	domains, anywhere := map[string]bool{}, false
+	domains := map[string]bool{}
+	anywhere := false
 	r.rewriting = ts
 	for _, e := range entries {
 		if sample := example(group().ReplaceAllString(e.To, "x")); sample == e.To {
@@ -194,7 +196,8 @@ func (r *recipients) rewriteVirtual(ts tables) {
 			r.NotPossible("virtual_alias_maps, "+e.Address+e.Pattern, "Postfix looked the result "+e.To+" up again. The rewrite rule changes an address once.",
 				"Write the final address into your copy of the table.")
 		}
-		domains[domainOf(e.Address)], anywhere = true, anywhere || e.Address == ""
+		domains[domainOf(e.Address)] = true
+		anywhere = anywhere || e.Address == ""
 		if domain, whole := strings.CutPrefix(e.Address, "@"); whole {
 			r.shared[domain] = true
 		}
@@ -351,7 +354,8 @@ func (r *recipients) build(a *alias) {
 		return
 	}
 	spec := &directoryv1.Recipient{Addresses: a.addresses}
-	a.name, a.building = r.Add(strings.Replace(a.addresses[0], "*", "catch-all", 1), "From "+a.origin+".", spec), true
+	a.name = r.Add(strings.Replace(a.addresses[0], "*", "catch-all", 1), "From "+a.origin+".", spec)
+	a.building = true
 	defer func() { a.building = false }()
 	var self string
 	var others []string
@@ -375,7 +379,8 @@ func (r *recipients) build(a *alias) {
 		r.buildGroup(a, spec, others)
 		if owner != nil {
 			r.build(owner)
-			spec.GetGroup().Owner, spec.GetGroup().ReportToOwner = owner.name, true
+			spec.GetGroup().Owner = owner.name
+			spec.GetGroup().ReportToOwner = true
 		}
 		return
 	}
@@ -405,7 +410,8 @@ func (r *recipients) build(a *alias) {
 			others = r.add(a.origin, []string{fmt.Sprintf("copies-%d@forward.invalid", len(r.order))}, others).addresses
 		}
 		if len(others) == 1 {
-			box.ForwardTo, box.DeliverAndForward = others[0], true
+			box.ForwardTo = others[0]
+			box.DeliverAndForward = true
 		} else if len(others) > 1 {
 			r.NotPossible(a.origin+", "+self, "A mailbox forwards to one address only, so the copies are not sent.",
 				"Make a distribution group of the other addresses, and set forwardTo and deliverAndForward.")

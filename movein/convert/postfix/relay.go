@@ -73,7 +73,8 @@ type passage struct {
 }
 
 func (l *listener) passage(list restrictionList) passage {
-	p, left := passage{audience: l.everybody()}, l.everybody()
+	p := passage{audience: l.everybody()}
+	left := l.everybody()
 	var permissions []step
 	var permitted clients
 	stop := func(stopped clients) {
@@ -110,7 +111,8 @@ func (l *listener) passage(list restrictionList) passage {
 // relaying is the clients that pass all lists with a foreign recipient.
 func (l *listener) relaying(lists []restrictionList) audience {
 	var passages []passage
-	allowed, strictly := l.everybody(), l.all
+	allowed := l.everybody()
+	strictly := l.all
 	for _, list := range lists {
 		p := l.passage(list)
 		passages = append(passages, p)

@@ -87,7 +87,8 @@ func (r *restrictionReader) read(words []string, base step) {
 		if trial {
 			words = words[1:]
 		}
-		word, argument := words[0], ""
+		word := words[0]
+		argument := ""
 		words = words[1:]
 		if strings.Contains(word, ":") {
 			word, argument = "check_"+r.stage+"_access", word
@@ -118,7 +119,8 @@ func (r *restrictionReader) add(s step, e effect) {
 
 func (r *restrictionReader) refuse(s step, when condition, v verdict) {
 	if when != always {
-		s.when, s.key = and(s.when, when), accessKey{}
+		s.when = and(s.when, when)
+		s.key = accessKey{}
 	}
 	s.verdict = v
 	r.add(s, act)

@@ -67,7 +67,8 @@ func (c *converter) rewriteOnArrival(name, classes string, entries []*directoryv
 		local = c.headerRewriteClients()
 	}
 	if local == always {
-		envelope, header = append(envelope, header...), nil
+		envelope = append(envelope, header...)
+		header = nil
 	}
 	base := strings.TrimSuffix(name, "_maps")
 	if len(envelope) > 0 {
@@ -82,11 +83,13 @@ func (c *converter) rewriteOnArrival(name, classes string, entries []*directoryv
 // headerRewriteClients holds for the mail in whose header Postfix rewrites addresses. Each smtpd
 // service decides that by its own options, such as its mynetworks.
 func (c *converter) headerRewriteClients() condition {
-	each, alike := []condition{is(filter.Submitter, "local")}, true
+	each := []condition{is(filter.Submitter, "local")}
+	alike := true
 	first := c.listeners[0].rewriteClients()
 	for _, l := range c.listeners {
 		own := l.rewriteClients()
-		each, alike = append(each, and(is(filter.VirtualServer, l.name), own)), alike && own == first
+		each = append(each, and(is(filter.VirtualServer, l.name), own))
+		alike = alike && own == first
 	}
 	if alike {
 		return first
@@ -134,7 +137,8 @@ func (c *converter) addressRewrites(ts tables) []*directoryv1.AddressRewrite {
 			to, ok := c.newAddress(e, t.form)
 			add := func(to *[]*directoryv1.AddressRewrite, address, result string) {
 				if !seen[address] {
-					seen[address], *to = true, append(*to, &directoryv1.AddressRewrite{Address: address, To: result})
+					seen[address] = true
+					*to = append(*to, &directoryv1.AddressRewrite{Address: address, To: result})
 				}
 			}
 			switch {
@@ -329,7 +333,8 @@ func (c *converter) replacedRecipients(matters func(key string) bool) condition 
 		for _, e := range t.entries {
 			keys := []string{e.key}
 			if t.form == patterns {
-				each, keys = append(each, matching(filter.Recipient, e)), nil
+				each = append(each, matching(filter.Recipient, e))
+				keys = nil
 			} else if _, isDomain := c.classes.class[e.key]; !isDomain && !strings.Contains(e.key, "@") {
 				keys = inDomains(e.key, c.classes.ownNames())
 			}

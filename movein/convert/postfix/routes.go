@@ -69,11 +69,14 @@ func (c *converter) convertRoutes() {
 
 // listKeys collects the recipients and the senders that some table tells from the others.
 func (r *routes) listKeys() {
-	patterns, addresses, senders := map[string]bool{"*": true, r.host: true}, map[string]bool{}, map[string]bool{}
+	patterns := map[string]bool{"*": true, r.host: true}
+	addresses := map[string]bool{}
+	senders := map[string]bool{}
 	for _, p := range r.classes.patterns {
 		patterns[p] = true
 	}
-	byDomain, bySender := slices.Clone(r.router.transports), slices.Concat(r.router.senderHosts, r.router.senderTransports)
+	byDomain := slices.Clone(r.router.transports)
+	bySender := slices.Concat(r.router.senderHosts, r.router.senderTransports)
 	for _, s := range r.source.services {
 		v := (view{r.converter, s})
 		if s.command == "smtp" {
@@ -276,10 +279,12 @@ func (r *routes) groupColumns() {
 	for _, route := range perSender {
 		k := key{route.way, route.open, strconv.FormatBool(route.senders[0] == "*") + strings.Join(route.patterns, " ")}
 		if same := index[k]; same != nil {
-			same.senders, same.by = append(same.senders, route.senders...), append(same.by, route.by...)
+			same.senders = append(same.senders, route.senders...)
+			same.by = append(same.by, route.by...)
 			continue
 		}
-		index[k], r.list = route, append(r.list, route)
+		index[k] = route
+		r.list = append(r.list, route)
 	}
 }
 
@@ -377,7 +382,8 @@ func (r *routes) patternOf(address string) string {
 // domains, so such a recipient gets a mailHost, and the connector has that name as an address space.
 func (r *routes) singleAddresses() {
 	for _, address := range r.addresses {
-		col, usual := r.columnFor(r.destinationOf(address)), r.columns[r.patternOf(address)]
+		col := r.columnFor(r.destinationOf(address))
+		usual := r.columns[r.patternOf(address)]
 		w := col.ways["*"]
 		sentByMX := w.fate == sent && w.hosts+w.lmtp == ""
 		switch {
@@ -391,12 +397,15 @@ func (r *routes) singleAddresses() {
 		default:
 			i := slices.IndexFunc(r.list, func(x *route) bool { return x.way == w && x.senders[0] == "*" && !x.open })
 			if i < 0 {
-				i, r.list = len(r.list), append(r.list, &route{way: w, senders: []string{"*"}})
+				i = len(r.list)
+				r.list = append(r.list, &route{way: w, senders: []string{"*"}})
 			}
-			route, name := r.list[i], "route-"+strconv.Itoa(i+1)+".invalid"
+			route := r.list[i]
+			name := "route-" + strconv.Itoa(i+1) + ".invalid"
 			r.router.mailHosts[address] = name
 			if len(route.patterns) == 0 || route.patterns[len(route.patterns)-1] != name {
-				route.patterns, route.by = append(route.patterns, name), append(route.by, "transport_maps")
+				route.patterns = append(route.patterns, name)
+				route.by = append(route.by, "transport_maps")
 			}
 		}
 	}

@@ -77,7 +77,8 @@ func (c *collector) sasldbOf(v view, name string) string {
 
 // parseSasldb reads the output of db_dump, in which keys and values take turns as indented lines of hexadecimal digits.
 func parseSasldb(dump string) map[string]string {
-	passwords, texts := map[string]string{}, []string{}
+	passwords := map[string]string{}
+	texts := []string{}
 	for line := range strings.Lines(dump) {
 		if text, err := hex.DecodeString(strings.TrimSpace(line)); err == nil && line[0] == ' ' {
 			texts = append(texts, string(text))

@@ -13,7 +13,8 @@ import (
 
 // convertSending puts the settings of the queue and the SMTP client on the first virtual server.
 func (c *converter) convertSending() {
-	v, spec := c.main, c.listeners[0].spec
+	v := c.main
+	spec := c.listeners[0].spec
 	spec.DefaultSender = c.servers > 0 || len(c.listeners) > 1
 	spec.Retry = v.retryClock()
 	out := &directoryv1.Outbound{

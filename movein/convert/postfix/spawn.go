@@ -83,7 +83,8 @@ func (s *service) unitLines() (lines string, ok bool) {
 			}
 			ok = lines != "" && program != ""
 			if program == policydSPF { // DynamicUser makes the package's user if the host lacks it
-				lines, command[0] = lines+"DynamicUser=yes\n", policydSPFLibrary
+				lines = lines + "DynamicUser=yes\n"
+				command[0] = policydSPFLibrary
 			}
 			return lines + "ExecStart=" + strings.Join(command, " "), ok
 		}

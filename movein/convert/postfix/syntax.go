@@ -41,7 +41,8 @@ func logicalLines(file []byte) ([]line, error) {
 			parts = append(parts, physical)
 		default:
 			finish()
-			lines, parts = append(lines, line{number: i + 1}), []string{physical}
+			lines = append(lines, line{number: i + 1})
+			parts = []string{physical}
 		}
 	}
 	finish()
@@ -101,7 +102,8 @@ func cutAssignment(text string) (name, value string, ok bool) {
 func parseTime(text string, unit time.Duration) (time.Duration, bool) {
 	if i := len(text) - 1; i > 0 {
 		if u := strings.IndexByte("smhdw", text[i]); u >= 0 {
-			text, unit = text[:i], []time.Duration{time.Second, time.Minute, time.Hour, day, 7 * day}[u]
+			text = text[:i]
+			unit = []time.Duration{time.Second, time.Minute, time.Hour, day, 7 * day}[u]
 		}
 	}
 	n, err := strconv.ParseInt(text, 10, 64)

@@ -46,7 +46,8 @@ func parseTable(spec string, aliases bool, open func(path string) ([]byte, error
 	switch kind {
 	case "static":
 		all, _, _ := cutPattern("/.*/", false)
-		t.form, t.entries = patterns, []*entry{{where: t.name, pattern: all, value: strings.ReplaceAll(unbrace(name), "$", "$$")}}
+		t.form = patterns
+		t.entries = []*entry{{where: t.name, pattern: all, value: strings.ReplaceAll(unbrace(name), "$", "$$")}}
 		return t, nil
 	case "inline":
 		for i, item := range list(unbrace(name)) {
@@ -80,7 +81,8 @@ func parseTable(spec string, aliases bool, open func(path string) ([]byte, error
 		key, value := cutWord(l.text)
 		if aliases && kind != "texthash" { // only postalias knows the format of aliases
 			key, value, _ = strings.Cut(l.text, ":")
-			key, value = strings.Trim(key, blanks+`"`), strings.Trim(value, blanks)
+			key = strings.Trim(key, blanks+`"`)
+			value = strings.Trim(value, blanks)
 		}
 		t.add(&entry{where: t.at(l), key: key, value: value}, value != "")
 	}
@@ -118,10 +120,12 @@ func (t *table) parsePatterns(lines []line, posix bool) {
 		switch strings.ToLower(word) {
 		case "if":
 			p, _, err := cutPattern(strings.TrimLeft(l.text[2:], blanks), posix)
-			within, doubts = append(slices.Clip(within), p), append(doubts, err)
+			within = append(slices.Clip(within), p)
+			doubts = append(doubts, err)
 		case "endif":
 			n := max(len(within)-1, 0)
-			within, doubts = within[:n], doubts[:n]
+			within = within[:n]
+			doubts = doubts[:n]
 		default:
 			e := &entry{where: t.at(l), within: within}
 			e.pattern, e.value, e.err = cutPattern(l.text, posix)

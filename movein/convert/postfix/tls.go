@@ -24,11 +24,13 @@ const tlsVersions = "sslv2 sslv3 tlsv1 tlsv1.1 tlsv1.2 tlsv1.3"
 
 // allowsTLS says whether a list of protocols allows a version. A plain name excludes all versions that the list does not name.
 func allowsTLS(protocols, version string) bool {
-	versions, named := list(tlsVersions), []string(nil)
+	versions := list(tlsVersions)
+	named := []string(nil)
 	asked := slices.Index(versions, version)
 	for _, word := range split(strings.ToLower(protocols), ":,"+blanks) {
 		name := strings.TrimLeft(word, "!<>=")
-		operator, i := strings.TrimSuffix(word, name), slices.Index(versions, name)
+		operator := strings.TrimSuffix(word, name)
+		i := slices.Index(versions, name)
 		switch {
 		case i < 0:
 			return false
@@ -70,7 +72,9 @@ func (v *smtpClient) convertMTASTS(dane bool) {
 	const name = "smtp_tls_policy_maps"
 	overriding := v.policies
 	if i := slices.IndexFunc(v.list(name), mtaSTSResolver().MatchString); i >= 0 {
-		v.outbound().MtaSts, v.router.requiresTLS, overriding = true, true, overriding[:i]
+		v.outbound().MtaSts = true
+		v.router.requiresTLS = true
+		overriding = overriding[:i]
 		v.trustedAuthorities()
 		v.converted(name, "outbound.mtaSts in place of the MTA-STS resolver; it applies to all mail for MX hosts, and DANE takes precedence")
 	} else if !dane {
@@ -137,7 +141,8 @@ func (v view) tlsPolicy(setting, policy string) (_ directoryv1.TLSPolicy, names 
 		}
 		return tlsIfOffered, ""
 	case "verify", "secure":
-		names, v.router.verifies = v.certificateNames(setting, level, attributes), true
+		names = v.certificateNames(setting, level, attributes)
+		v.router.verifies = true
 		v.trustedAuthorities()
 	default:
 		v.NotPossible(setting, "Postroad has no level "+level+". The connector demands a valid certificate for the host's name, and mail waits without one.",

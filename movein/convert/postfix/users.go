@@ -131,17 +131,20 @@ func (r *recipients) included(e *entry) *entry {
 // localTargets reads an alias or a .forward file. A command takes the place of the name's own mailbox,
 // and goes into commands. If that is nil, the command is reported.
 func (r *recipients) localTargets(e *entry, addresses []string, commands map[string]string) (targets []string) {
-	rest, command := *e, ""
+	rest := *e
+	command := ""
 	if rest.value = nullTarget().ReplaceAllString(e.value, ","); len(list(rest.value)) == 0 && rest.value != e.value {
 		command = "cat >/dev/null"
 		if commands == nil {
 			commands = r.aliasCommands // it needs no rights
 		}
 	} else if m := commandTarget().FindStringSubmatch(rest.value); m != nil && commands != nil {
-		command, rest.value = m[1]+m[2]+m[3], strings.Replace(rest.value, m[0], ",", 1)
+		command = m[1] + m[2] + m[3]
+		rest.value = strings.Replace(rest.value, m[0], ",", 1)
 	} else if m := fileTarget().FindStringSubmatch(rest.value); m != nil && commands != nil && !r.main.changed("allow_mail_to_files") &&
 		!strings.HasSuffix(rest.value[:strings.Index(rest.value, m[0])], ":") { // ":include: /file" is a list that could not be read
-		command, rest.value = hostusers.AppendTo+" "+m[1], strings.Replace(rest.value, m[0], ",", 1)
+		command = hostusers.AppendTo + " " + m[1]
+		rest.value = strings.Replace(rest.value, m[0], ",", 1)
 		r.Step("If " + m[1] + " is an mbox file, it must belong to the user who delivers there. Otherwise its mail waits.")
 	}
 	name := localPart(addresses[0])
@@ -153,7 +156,8 @@ func (r *recipients) localTargets(e *entry, addresses []string, commands map[str
 		if slices.ContainsFunc(targets, func(to string) bool { return localPart(to) == name && r.isLocal(to) }) {
 			r.skip(e, "A name has a mailbox or a command, not both, so the command is left out.", "Let the command store the mail too.")
 		} else {
-			commands[name], targets = command, append(targets, addresses[0])
+			commands[name] = command
+			targets = append(targets, addresses[0])
 		}
 	}
 	for i, to := range targets {
@@ -178,7 +182,8 @@ func (r *recipients) pastVirtual(address string) string {
 // shadowed gives a local target an address of its own if virtual aliases send the mail for all its addresses elsewhere.
 func (r *recipients) shadowed(from *alias, target string) string {
 	const domain = "localhost.invalid"
-	name, v := localPart(target), r.find(target)
+	name := localPart(target)
+	v := r.find(target)
 	if v == nil || v == from || v.origin != "virtual_alias_maps" ||
 		!slices.ContainsFunc(v.targets, func(to string) bool { return localPart(to) != name || !r.isLocal(to) }) {
 		return target
@@ -198,7 +203,8 @@ func (r *recipients) shadowed(from *alias, target string) string {
 
 // readUsers makes recipients of the host's users, and reads their .forward files.
 func (r *recipients) readUsers() {
-	known, users := r.main.get("local_recipient_maps"), r.source.host.Users
+	known := r.main.get("local_recipient_maps")
+	users := r.source.host.Users
 	domains := slices.DeleteFunc(slices.Concat(r.classes.ownNames(), r.classes.adopted), func(d string) bool {
 		w, _ := r.wayFor(r.destinationOf(d), "*")
 		return r.classes.class[d] != local || w.fate != delivered && (w.fate != sent || known == "")
@@ -234,7 +240,8 @@ func (r *recipients) readUsers() {
 }
 
 func (r *recipients) readForward(u user) {
-	domains, file := r.localDomains(), path.Join(u.Home, ".forward")
+	domains := r.localDomains()
+	file := path.Join(u.Home, ".forward")
 	if len(domains) == 0 || !r.source.collected || r.main.peek("forward_path") != r.main.usual("forward_path") {
 		return
 	}
@@ -264,7 +271,8 @@ func (r *recipients) readForward(u user) {
 // throughLocal replaces the target at which an alias ends by what the local program makes of it: first its alias, then its .forward.
 func (r *recipients) throughLocal(a *alias) (targets []string) {
 	for _, to := range a.targets {
-		name, next := localPart(to), []string{to}
+		name := localPart(to)
+		next := []string{to}
 		redirected := r.aliases[name] != nil || r.forwards[name] != nil
 		if r.find(to) != a || !redirected || !r.isLocal(to) {
 			targets = append(targets, to)

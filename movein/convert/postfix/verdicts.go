@@ -63,7 +63,8 @@ type walk struct {
 func (w *walk) take(s step) {
 	switch s.effect {
 	case permitOwn:
-		s.when, s.key = and(s.when, w.classes.condition()), accessKey{}
+		s.when = and(s.when, w.classes.condition())
+		s.key = accessKey{}
 		w.permit(s)
 	case permit, permitSignedIn:
 		w.permit(s)
@@ -90,7 +91,8 @@ func (w *walk) needsCheck(s step) bool {
 
 func (w *walk) permit(s step) {
 	if !s.conditional() {
-		w.left, w.scoped = w.left.minus(w.left.meeting(s)), false
+		w.left = w.left.minus(w.left.meeting(s))
+		w.scoped = false
 		return
 	}
 	s.when = and(s.when, s.unless)
@@ -118,9 +120,11 @@ func (w *walk) describe(a audience) condition {
 // selection is the mail that a step applies to, without regard to earlier conditional permissions.
 func (w *walk) selection(s step) (guard condition, alternatives []condition) {
 	if !w.scoped {
-		w.scope, w.scoped = w.describe(w.left), true
+		w.scope = w.describe(w.left)
+		w.scoped = true
 	}
-	guard, alternatives = w.scope, []condition{s.when}
+	guard = w.scope
+	alternatives = []condition{s.when}
 	if s.clients != nil {
 		met := w.left.meeting(s)
 		guard = w.describe(met)

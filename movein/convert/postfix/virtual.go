@@ -21,7 +21,9 @@ func (v view) virtualAddress() string {
 		return ""
 	}
 	t := hostusers.Transport{Mailboxes: map[string]string{}, Owners: map[string]string{}}
-	boxes, uids, gids := v.lookupTables("virtual_mailbox_maps"), v.lookupTables("virtual_uid_maps"), v.lookupTables("virtual_gid_maps")
+	boxes := v.lookupTables("virtual_mailbox_maps")
+	uids := v.lookupTables("virtual_uid_maps")
+	gids := v.lookupTables("virtual_gid_maps")
 	for _, key := range v.mailboxKeys(boxes) {
 		keys := []string{example(key), "@" + domainOf(key)}
 		e, box := boxes.find(keys...)
@@ -61,7 +63,8 @@ func (c *converter) mailboxKeys(ts tables) []string {
 		for _, e := range t.entries {
 			key, literal := e.pattern.key()
 			if t.form == indexed {
-				key, literal = e.key, true
+				key = e.key
+				literal = true
 			}
 			if literal && strings.Contains(key, "@") {
 				keys[strings.ToLower(key)] = true

@@ -42,7 +42,8 @@ func TestRenewalsWaitForAMemberThatRestarts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				authority, began := new(x509.Certificate), time.Now()
+				authority := new(x509.Certificate)
+				began := time.Now()
 				conn := renewed{by: &directoryv1.Renewal{SignedBy: string(trust.KeyOf(authority))}, back: began.Add(c.away)}
 				r, err := AwaitRenewals(t.Context(), conn, authority, time.Minute)
 				if waited := time.Since(began).Truncate(time.Second); err != nil || len(r.Silent) != c.silent || waited != c.waits {

@@ -20,7 +20,8 @@ import (
 // down, they come from the node's catalog, and fromCatalog is true.
 func Layout(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInterface) (l layout.Layout, fromCatalog bool, err error) {
 	kinds := layout.Kinds()
-	answers, errs := make([]*directoryv1.GetResponse, len(kinds)), make(chan error, len(kinds))
+	answers := make([]*directoryv1.GetResponse, len(kinds))
+	errs := make(chan error, len(kinds))
 	// The calls run side by side, because each waits for an etcd that is down.
 	for i, kind := range kinds {
 		go func() {
@@ -38,7 +39,8 @@ func Layout(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInte
 		}
 	}
 	for _, a := range answers {
-		l, fromCatalog = append(l, a.GetObjects()...), fromCatalog || a.GetFromCatalog()
+		l = append(l, a.GetObjects()...)
+		fromCatalog = fromCatalog || a.GetFromCatalog()
 	}
 	return l, fromCatalog, err
 }
@@ -71,7 +73,8 @@ func Edit(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInterf
 		if err != nil {
 			return sum, err
 		}
-		sum.Changes, sum.Revision = append(sum.Changes, deleted.GetChange()), deleted.GetRevision()
+		sum.Changes = append(sum.Changes, deleted.GetChange())
+		sum.Revision = deleted.GetRevision()
 	}
 	return sum, nil
 }

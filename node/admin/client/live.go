@@ -62,7 +62,9 @@ func follow[R any, P progressing[R]](ctx context.Context, f Follower[R], once bo
 			if lost {
 				f.Back()
 			}
-			begun, lost, pause = true, false, rewatchFirst
+			begun = true
+			lost = false
+			pause = rewatchFirst
 			seen.note(P(m).GetProgress())
 			return f.Tell(m)
 		})

@@ -59,7 +59,9 @@ func TestFollowAcrossStreams(t *testing.T) {
 			Back: func() { got = append(got, "back") },
 		}, false, func(ctx context.Context, after map[string]uint64) (grpc.ServerStreamingClient[logv1.FollowLogResponse], error) {
 			s := streams[0]
-			s.ctx, streams, got = ctx, streams[1:], append(got, fmt.Sprint("after ", after["paris"]))
+			s.ctx = ctx
+			streams = streams[1:]
+			got = append(got, fmt.Sprint("after ", after["paris"]))
 			return s, nil
 		})
 		want := []string{"after 0", "NOTICE_KIND_SILENT", "after 5", "lost", "after 6", "after 6", "back", "NOTICE_KIND_BACK"}

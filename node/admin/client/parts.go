@@ -47,7 +47,8 @@ func Apply(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInter
 func applyInParts[Q, A any](ctx context.Context, timeout time.Duration, open func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[Q, A], error),
 	req *directoryv1.ApplyRequest, wrap func(*directoryv1.ApplyRequest) *Q, unwrap func(*A) *directoryv1.ApplyResponse,
 ) (*directoryv1.ApplyResponse, error) {
-	sum, files := &directoryv1.ApplyResponse{}, req.GetFiles()
+	sum := &directoryv1.ApplyResponse{}
+	files := req.GetFiles()
 	return sum, exchange(ctx, timeout, open, nil, req.GetObjects(), func(part []*directoryv1.Object) *Q {
 		next := &directoryv1.ApplyRequest{Objects: part, DryRun: req.GetDryRun(), Reason: req.GetReason(), FilesId: req.GetFilesId(),
 			Files: files, Overwrite: req.GetOverwrite(), SeenRevision: req.GetSeenRevision(), Edited: req.GetEdited(), Detach: req.GetDetach()}

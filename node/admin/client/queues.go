@@ -30,7 +30,8 @@ func Queues(ctx context.Context, conn grpc.ClientConnInterface, req *queuev1.Lis
 		out.Queues = append(out.Queues, m.GetQueues()...)
 		out.Freezes = append(out.Freezes, m.GetFreezes()...)
 		out.Accounts = append(out.Accounts, m.GetAccounts()...)
-		out.Stored, out.Entries = joined(out.Stored, m.GetStored()), joined(out.Entries, m.GetEntries())
+		out.Stored = joined(out.Stored, m.GetStored())
+		out.Entries = joined(out.Entries, m.GetEntries())
 		out.SecondCopies = joined(out.SecondCopies, m.GetSecondCopies())
 		out.WebhookEvents = joined(out.WebhookEvents, m.GetWebhookEvents())
 		out.Missing = joined(out.Missing, m.GetMissing())
@@ -64,7 +65,8 @@ func Messages(ctx context.Context, conn grpc.ClientConnInterface, req *queuev1.M
 		out.Messages = append(out.Messages, m.GetMessages()...)
 		out.Missing = joined(out.Missing, m.GetMissing())
 		out.LookedAt += m.GetLookedAt()
-		out.NextPageToken, out.LookedUntilUnixMs = m.GetNextPageToken(), m.GetLookedUntilUnixMs()
+		out.NextPageToken = m.GetNextPageToken()
+		out.LookedUntilUnixMs = m.GetLookedUntilUnixMs()
 		if ask.PageToken = out.NextPageToken; ask.PageToken == "" || int32(len(out.GetMessages())) >= limit {
 			return out, nil
 		}

@@ -23,7 +23,9 @@ func Import(ctx context.Context, timeout time.Duration, conn grpc.ClientConnInte
 		},
 		func(m *directoryv1.ImportResponse) {
 			addPart(sum.Part, m.GetPart())
-			sum.Notes, sum.Unchanged, sum.Hold = append(sum.Notes, m.GetNotes()...), m.GetUnchanged(), m.GetHold()
+			sum.Notes = append(sum.Notes, m.GetNotes()...)
+			sum.Unchanged = m.GetUnchanged()
+			sum.Hold = m.GetHold()
 		})
 }
 

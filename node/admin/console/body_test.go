@@ -26,7 +26,8 @@ func TestEveryRouteBoundsItsBody(t *testing.T) {
 	r := newRig(t, newFake())
 	cfg := rigConfig(t, newFake())
 	cfg.Sessions, _ = refusingProvider(t)
-	cfg.Guard, cfg.Logger = smtpd.NewAuthGuard().Try, zap.NewNop()
+	cfg.Guard = smtpd.NewAuthGuard().Try
+	cfg.Logger = zap.NewNop()
 	var err error
 	if r.console, err = New(cfg); err != nil {
 		t.Fatal(err)

@@ -69,7 +69,8 @@ func (p *configPager) show(rows int) int {
 		p.Previous = strconv.Itoa(p.number - 1)
 	}
 	if rows > configPageSize {
-		p.Next, rows = strconv.Itoa(p.number+1), configPageSize
+		p.Next = strconv.Itoa(p.number + 1)
+		rows = configPageSize
 	}
 	p.First, p.Last = p.offset()+1, p.offset()+rows
 	return rows
@@ -106,7 +107,8 @@ func objectsPage(r *request) (*content, error) {
 		list.Total += resp.GetTotals()[kind]
 	}
 	for _, o := range objs {
-		key, summary := directory.KeyOf(o), cmp.Or(view.ObjectSummary(o), o.GetRoutingGroup().GetDescription())
+		key := directory.KeyOf(o)
+		summary := cmp.Or(view.ObjectSummary(o), o.GetRoutingGroup().GetDescription())
 		if name := o.GetRecipient().GetDisplayName(); name != "" {
 			summary = name + ", " + summary
 		}
@@ -194,7 +196,8 @@ func readObject(r *request, key directory.Key) (*directoryv1.Object, *directoryv
 // editableYAML leaves out the GUID and the revision, which a person does not set.
 func editableYAML(o *directoryv1.Object) (string, error) {
 	o = proto.CloneOf(o)
-	o.Metadata.Guid, o.Metadata.Revision = "", 0
+	o.Metadata.Guid = ""
+	o.Metadata.Revision = 0
 	var text strings.Builder
 	err := document.EncodeYAML(&text, []*directoryv1.Object{o})
 	return text.String(), err

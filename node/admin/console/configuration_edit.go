@@ -46,7 +46,8 @@ func editPage(r *request) (*content, error) {
 	e := &objectEditor{review: review{Button: "Apply"}, Back: objectLink(key), Secret: holdsSecret(key.Kind), Fields: kind.Fields}
 	c := &content{title: "Edit " + key.Name, template: "configuration_edit", data: e}
 	if key.Name == "" {
-		c.title, e.Back = "New "+key.Kind, link("/configuration", "kind", key.Kind)
+		c.title = "New " + key.Kind
+		e.Back = link("/configuration", "kind", key.Kind)
 	}
 	switch {
 	case r.Method == http.MethodPost:
@@ -84,7 +85,8 @@ func comesFrom(r *request, key directory.Key) string {
 
 // submit reviews or applies the form's text. The page shows a refusal above that text.
 func (e *objectEditor) submit(r *request) (done string, err error) {
-	e.text, e.Reviewed = strings.ReplaceAll(r.PostForm.Get("yaml"), "\r\n", "\n"), true
+	e.text = strings.ReplaceAll(r.PostForm.Get("yaml"), "\r\n", "\n")
+	e.Reviewed = true
 	if err := r.expand(yamlWeight(e.text)); err != nil {
 		return "", err
 	}
@@ -112,7 +114,8 @@ func (e *objectEditor) submit(r *request) (done string, err error) {
 	if e.Theirs, err = newObjectDiffs([]*directoryv1.Change{theirs}); err != nil {
 		return "", err
 	}
-	e.original, e.review = theirs.GetAfter(), review{Button: "Apply anyway"}
+	e.original = theirs.GetAfter()
+	e.review = review{Button: "Apply anyway"}
 	r.PostForm.Del("seen")
 	return e.run(r, e.text, apply), nil
 }

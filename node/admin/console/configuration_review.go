@@ -50,7 +50,8 @@ func (v *review) run(r *request, typed string, change configChange) (done string
 	for _, ch := range planned.GetChanges() {
 		fmt.Fprintln(seen, view.ObjectChange(ch), ch.GetBefore().GetMetadata().GetRevision())
 	}
-	v.Seen, v.Warnings = fmt.Sprintf("%x", seen.Sum(nil)), planned.GetWarnings()
+	v.Seen = fmt.Sprintf("%x", seen.Sum(nil))
+	v.Warnings = planned.GetWarnings()
 
 	switch agreed := r.PostForm.Get("seen"); {
 	case agreed == "" || len(v.Diffs.Objects) == 0:
@@ -137,7 +138,8 @@ func newObjectDiffs(changes []*directoryv1.Change) (d objectDiffs, err error) {
 // foldDiff leaves out the unchanged lines that are far from every changed line.
 func foldDiff(lines []string) (shown []diffLine) {
 	const around, most = 4, 1000
-	near, changed := make([]bool, len(lines)), false
+	near := make([]bool, len(lines))
+	changed := false
 	for i, line := range lines {
 		if line[0] != ' ' {
 			changed = true

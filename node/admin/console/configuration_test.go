@@ -50,7 +50,8 @@ func newOneObject(t *testing.T, displayName string) *oneObject {
 			return nil, status.Error(codes.Aborted, err.Error())
 		}
 		if !req.GetPart().GetDryRun() {
-			c.stored, c.reason = ch.After, req.GetPart().GetReason()
+			c.stored = ch.After
+			c.reason = req.GetPart().GetReason()
 		}
 		return &directoryv1.ApplyAllResponse{Part: &directoryv1.ApplyResponse{Revision: 20, Warnings: []string{"a warning"},
 			Changes: []*directoryv1.Change{{Action: ch.Action, Before: ch.Before, After: ch.After}}}}, nil
@@ -221,7 +222,8 @@ func TestObjectFromAFile(t *testing.T) {
 
 func TestAVirtualServerShowsItsChecks(t *testing.T) {
 	c := newOneObject(t, "")
-	c.stored.Metadata.Kind, c.stored.Metadata.Name = directory.KindVirtualServer, "mx"
+	c.stored.Metadata.Kind = directory.KindVirtualServer
+	c.stored.Metadata.Name = "mx"
 	c.stored.Spec = &directoryv1.Object_VirtualServer{VirtualServer: &directoryv1.VirtualServer{Server: "paris-1", Checks: []*directoryv1.Check{
 		{Refuse: []directoryv1.Defect{directoryv1.Defect_DEFECT_NON_FQDN_HELO}}, {PolicyService: &directoryv1.PolicyService{Address: "inet:127.0.0.1:10023"}},
 		{Refuse: []directoryv1.Defect{directoryv1.Defect_DEFECT_UNVERIFIED_RECIPIENT}}, {Match: "body-line ~ pills", Action: "REJECT"},

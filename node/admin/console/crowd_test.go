@@ -27,7 +27,8 @@ func TestOneClientCannotTakeAllConnections(t *testing.T) {
 		c.changed(conn, http.StateIdle)
 		return conn
 	}
-	desk, greedy := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
+	desk := netip.MustParseAddr("192.0.2.1")
+	greedy := netip.MustParseAddr("2001:db8::1")
 	early := open(desk)
 	for range 2 * maxConnections {
 		c.changed(open(desk), http.StateClosed)

@@ -97,13 +97,15 @@ func loadDevices(r *request) (*content, error) {
 	if chosen == 0 && r.Form.Get("q") != "" { // a search opens the first list that has a hit
 		p.Tab = p.Tabs[max(slices.IndexFunc(p.Tabs, func(t deviceTab) bool { return t.Total > 0 }), 0)]
 	}
-	refused, whole := found.GetRefused(), len(all.GetMissing()) == 0
+	refused := found.GetRefused()
+	whole := len(all.GetMissing()) == 0
 	switch list := p.Tab.List; {
 	case list == "refused":
 		refused = pageOf(&p.Pager, refused)
 	case list == "allowed" && pager.number == 1:
 		if len(refused) > refusedOnTop {
-			p.MoreRefused, refused = len(refused), refused[:refusedOnTop]
+			p.MoreRefused = len(refused)
+			refused = refused[:refusedOnTop]
 		}
 		p.Table = deviceTable(r, list, pageOf(&p.Pager, found.GetDevices()), whole)
 		var networks []string
@@ -114,7 +116,8 @@ func loadDevices(r *request) (*content, error) {
 			p.Networks = someOf(networks)
 		}
 	default:
-		p.Table, refused = deviceTable(r, list, pageOf(&p.Pager, view.DevicesIn(found, list)), whole), nil
+		p.Table = deviceTable(r, list, pageOf(&p.Pager, view.DevicesIn(found, list)), whole)
+		refused = nil
 	}
 	hiding := slices.IndexFunc(refused, func(c *trackingv1.RefusedClient) bool { return strings.Contains(c.GetReply(), syntax.Hidden) })
 	for i, c := range refused {
@@ -145,7 +148,8 @@ func pageOf[T any](p *configPager, all []T) []T {
 
 // deviceTable says that a device has sent nothing only if the answer is whole, with the records of every node.
 func deviceTable(r *request, list string, entries []*trackingv1.Allowed, whole bool) table {
-	t, admin := plainTable(view.AllowedTable(list, entries, r.now)), r.who.Role.Includes(trust.RoleAdmin)
+	t := plainTable(view.AllowedTable(list, entries, r.now))
+	admin := r.who.Role.Includes(trust.RoleAdmin)
 	if admin {
 		t.Columns = append(t.Columns, column{Column: view.Column{Name: "ACTION"}})
 	}

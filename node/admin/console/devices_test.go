@@ -13,7 +13,8 @@ import (
 )
 
 func TestDevicesPage(t *testing.T) {
-	now, at := time.Now().Unix(), []string{"mx"}
+	now := time.Now().Unix()
+	at := []string{"mx"}
 	m := &trackingv1.ListDevicesResponse{
 		Networks: []*trackingv1.Allowed{{Addresses: []string{"10.9.0.0/16"}, VirtualServers: at, Activity: trackingv1.Activity_ACTIVITY_SILENT}},
 		Unnamed: []*trackingv1.Allowed{{Addresses: []string{"10.8.0.1"}, VirtualServers: at, Network: "10.8.0.0/16",

@@ -103,12 +103,14 @@ func findPage(r *request) (*content, error) {
 		return &content{redirect: to}, nil
 	}
 	if status.Code(err) == codes.InvalidArgument {
-		f.Problem, c.status = status.Convert(err).Message(), http.StatusBadRequest
+		f.Problem = status.Convert(err).Message()
+		c.status = http.StatusBadRequest
 		return c, nil
 	} else if err != nil {
 		return nil, err
 	}
-	c.missing, f.Count = searchGaps(m.GetMissing(), m.GetIncomplete()), syntax.Count(len(m.GetMessages()), "result")
+	c.missing = searchGaps(m.GetMissing(), m.GetIncomplete())
+	f.Count = syntax.Count(len(m.GetMessages()), "result")
 	if next := m.GetNextUntilUnixUs(); next != 0 {
 		f.Older, f.Reached = strconv.FormatInt(next, 10), time.UnixMicro(next).Format(zonedTime)
 	}

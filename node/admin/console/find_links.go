@@ -65,7 +65,8 @@ func isClientAddress(text string) bool {
 // Link leads from a finding to the mail or the object that it is about. It is empty for a thing
 // that has no page, on a host without a name.
 func (f doctorFinding) Link() string {
-	object, node := f.GetObject(), ""
+	object := f.GetObject()
+	node := ""
 	if len(f.GetNodes()) == 1 {
 		node = f.GetNodes()[0]
 	}

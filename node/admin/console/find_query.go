@@ -106,7 +106,8 @@ func searchedPeriod(get func(string) string, now time.Time) (from, to int64, err
 		}
 		return start.UnixMicro(), start.AddDate(0, 0, 1).UnixMicro(), nil
 	}
-	start, end := time.Time{}, now
+	start := time.Time{}
+	end := now
 	for name, t := range map[string]*time.Time{"from": &start, "until": &end} {
 		if text := get(name); text != "" {
 			if *t, err = syntax.ParseDate(text, now.Location()); err != nil || t.Unix() <= 0 {

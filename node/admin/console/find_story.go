@@ -146,7 +146,10 @@ func originIn(events []*trackingv1.Event, id string) string {
 
 // addSummary returns one event for each stay that has not ended.
 func (s *story) addSummary(m *trackingv1.MessageSummary, size int64) (waiting []*trackingv1.Event) {
-	s.MessageID, s.Sender, s.Subject, s.Client = m.GetMessageId(), view.Sender(m.GetSender()), m.GetSubject(), m.GetClient()
+	s.MessageID = m.GetMessageId()
+	s.Sender = view.Sender(m.GetSender())
+	s.Subject = m.GetSubject()
+	s.Client = m.GetClient()
 	s.Recipients, s.Accepted = view.Some(view.Recipients(m.GetOutcomes()), ", "), time.UnixMicro(m.GetTimeUnixUs()).Format(zonedTime)
 	if size > 0 {
 		s.Size = syntax.RoundSize(size)
@@ -227,10 +230,13 @@ func (s *story) addHops(events, waiting []*trackingv1.Event, ahead map[string]in
 	percent := func(us int64) string { return fmt.Sprintf("%.2f%%", 100*float64(us)/float64(max(end-start, 1))) }
 	for _, stay := range stays {
 		last := stay[len(stay)-1]
-		from, to := at(stay[0]), max(at(stay[0]), at(last))
+		from := at(stay[0])
+		to := max(at(stay[0]), at(last))
 		hop := storyHop{Node: last.GetNode(), Level: stepLevel(last), End: view.Step(last)}
 		if slices.ContainsFunc(waiting, sameStay(last)) {
-			to, hop.Level, hop.End = end, warning, "Still here"
+			to = end
+			hop.Level = warning
+			hop.End = "Still here"
 		}
 		hop.X = percent(from - start)
 		hop.Width = percent(to - from)

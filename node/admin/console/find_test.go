@@ -97,7 +97,8 @@ func TestFindNamesTheSettingOfARefusal(t *testing.T) {
 }
 
 func TestPagesSayWhyTheyShowNoSubjects(t *testing.T) {
-	f, organization := newFake(), &directoryv1.Organization{}
+	f := newFake()
+	organization := &directoryv1.Organization{}
 	answer := func() {
 		f.set(directoryv1.DirectoryService_Get_FullMethodName, &directoryv1.GetResponse{Objects: []*directoryv1.Object{
 			{Spec: &directoryv1.Object_Organization{Organization: organization}}}})

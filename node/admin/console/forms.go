@@ -92,7 +92,8 @@ func (t task) load(r *request) (*content, error) {
 		default:
 			c.redirect = done
 		}
-		f.Reviewed, f.Reason = len(f.Diffs.Objects) > 0, cmp.Or(f.Reason, fmt.Sprintf("%.100s", f.reason))
+		f.Reviewed = len(f.Diffs.Objects) > 0
+		f.Reason = cmp.Or(f.Reason, fmt.Sprintf("%.100s", f.reason))
 		f.Unchanged = !f.Reviewed && f.err == nil
 		f.blameFields()
 	}
@@ -161,7 +162,8 @@ func (f *form) open(at string, key directory.Key) (*directoryv1.Object, error) {
 // create plans a new object. The node never changes a GUID, so the fresh one keeps the object from
 // replacing another that has this name by then.
 func (f *form) create(o *directoryv1.Object) {
-	o.Metadata.Kind, o.Metadata.Guid = directory.KindOf(o), uuid.NewString()
+	o.Metadata.Kind = directory.KindOf(o)
+	o.Metadata.Guid = uuid.NewString()
 	f.edit.Put = append(f.edit.Put, o)
 }
 
@@ -188,7 +190,9 @@ func (f *form) blameFields() {
 			rest = append(rest, line)
 		}
 	}
-	f.Problem, f.Reviewed, f.Diffs = strings.Join(rest, "\n"), false, objectDiffs{}
+	f.Problem = strings.Join(rest, "\n")
+	f.Reviewed = false
+	f.Diffs = objectDiffs{}
 }
 
 // blame puts a line in the format of [directory.Problem] at its field, if it has one.
@@ -197,7 +201,8 @@ func (f *form) blame(key directory.Key, line string) bool {
 	path, rule, _ := strings.Cut(line, ": ")
 	path, _, _ = strings.Cut(path, "[")
 	if path == "guid" {
-		path, rule = "name", key.String()+" exists already; choose another name"
+		path = "name"
+		rule = key.String() + " exists already; choose another name"
 	}
 	for _, fd := range f.Fields {
 		if ok && fd.Path == path {

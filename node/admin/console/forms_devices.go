@@ -18,14 +18,17 @@ func allowDevice(f *form) error {
 		return err
 	}
 	f.Back = "/devices"
-	o, name, needed := &directoryv1.Object{Spec: &directoryv1.Object_Device{Device: &directoryv1.Device{}}}, f.r.URL.Query().Get("device"), ""
+	o := &directoryv1.Object{Spec: &directoryv1.Object_Device{Device: &directoryv1.Device{}}}
+	name := f.r.URL.Query().Get("device")
+	needed := ""
 	stored := name != ""
 	if stored {
 		if o, err = f.open("device", directory.Key{Kind: directory.KindDevice, Name: name}); o == nil {
 			f.Nothing = "The device cannot be changed here."
 			return err
 		}
-		f.title, needed = "Change the device "+name, strings.Join(o.GetDevice().GetVirtualServers(), ", ")
+		f.title = "Change the device " + name
+		needed = strings.Join(o.GetDevice().GetVirtualServers(), ", ")
 		f.link("Remove this device", link("/tasks/remove-device", "name", name))
 	} else {
 		if f.r.Method == http.MethodGet {
@@ -34,7 +37,8 @@ func allowDevice(f *form) error {
 		name = f.ask(field{Name: "name", Label: "Name", Path: "name", Required: true, Value: name, Example: "scanner-2",
 			Help: "Searches and reports show this name. It may have letters, digits, dots and hyphens, but no spaces."})
 	}
-	d, byDefault := o.GetDevice(), known.GetDefaultVirtualServers()
+	d := o.GetDevice()
+	byDefault := known.GetDefaultVirtualServers()
 	d.Addresses = entries(f.ask(field{Name: "address", Label: "IP address", Path: "addresses", Required: true, Example: "10.1.0.40",
 		Value: strings.Join(d.Addresses, ", "), Stored: stored, Lines: len(d.Addresses) > 3,
 		Help: "The address must be fixed. You can give several, separated by commas, or a network such as 10.1.0.32/28."}))
@@ -50,11 +54,13 @@ func allowDevice(f *form) error {
 	if !f.ready() {
 		return nil
 	}
-	f.reason, f.done = "Change the device "+name, link("/devices", "list", "allowed", "q", name)
+	f.reason = "Change the device " + name
+	f.done = link("/devices", "list", "allowed", "q", name)
 	if stored {
 		f.change(o)
 	} else if directory.ValidName(name) {
-		o.Metadata, f.reason = &directoryv1.Metadata{Name: name}, "Allow the device "+name
+		o.Metadata = &directoryv1.Metadata{Name: name}
+		f.reason = "Allow the device " + name
 		f.create(o)
 	} else {
 		f.fail("name", "“%s” cannot be a name. Use letters, digits, dots and hyphens, like scanner-2.", name)
@@ -84,7 +90,9 @@ func removeDevice(f *form) error {
 	found := view.SearchDevices(known, name).GetDevices()
 	for _, a := range found {
 		if strings.EqualFold(a.GetName(), name) || notAddress == nil && len(found) == 1 {
-			name, owner, about = a.GetName(), a.GetOwner(), view.DeviceRemoval(a, f.r.now)
+			name = a.GetName()
+			owner = a.GetOwner()
+			about = view.DeviceRemoval(a, f.r.now)
 		}
 	}
 	o, err := f.open("name", directory.Key{Kind: directory.KindDevice, Name: name})
@@ -94,6 +102,7 @@ func removeDevice(f *form) error {
 	f.remove(o)
 	f.say("%s (%s) loses its right to relay. Its owner is %s.", name, someOf(o.GetDevice().GetAddresses()), cmp.Or(owner, "not recorded"))
 	f.Outcome = append(f.Outcome, about...)
-	f.reason, f.done = "Remove the device "+name, "/devices"
+	f.reason = "Remove the device " + name
+	f.done = "/devices"
 	return nil
 }

@@ -77,7 +77,8 @@ func addDomain(f *form) error {
 		f.say("No server takes mail from the Internet, so no MX record can point to Postroad. The next page says what to do about DNS.")
 	}
 	f.say("DKIM signatures for the domain need a key, which only an administrator with a shell can create. The next page has the steps.")
-	f.reason, f.done = "Add the domain "+domain, link("/tasks/dns", "domain", domain)
+	f.reason = "Add the domain " + domain
+	f.done = link("/tasks/dns", "domain", domain)
 	return cmp.Or(err, unread)
 }
 
@@ -121,7 +122,8 @@ func dnsPage(r *request) (*content, error) {
 	for _, k := range keys.GetKeys() {
 		t.Add(k.GetRecordName(), "TXT", k.GetRecordValue(), "DKIM: the public key for your signatures.")
 	}
-	d.Table, d.NoDKIM = plainTable(t), len(keys.GetKeys()) == 0 && c.missing == nil
+	d.Table = plainTable(t)
+	d.NoDKIM = len(keys.GetKeys()) == 0 && c.missing == nil
 	return c, nil
 }
 

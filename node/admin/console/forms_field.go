@@ -95,7 +95,8 @@ func entries(list string) []string {
 func (f *form) fail(name, format string, args ...any) {
 	i := slices.IndexFunc(f.Fields, func(fd *field) bool { return fd.Name == name })
 	if i < 0 {
-		i, f.Fields = len(f.Fields), append(f.Fields, &field{Name: name, Value: f.r.Form.Get(name), Hidden: true})
+		i = len(f.Fields)
+		f.Fields = append(f.Fields, &field{Name: name, Value: f.r.Form.Get(name), Hidden: true})
 	}
 	f.Fields[i].Problem = strings.TrimSpace(f.Fields[i].Problem + "\n" + fmt.Sprintf(format, args...))
 	f.Fields[i].Folded = false
@@ -129,9 +130,12 @@ func (f *form) HasFolded() bool {
 // askPassword adds the field "password" and returns its value. The following pages carry the
 // password encrypted, with a key that never leaves this process, and only for this person and task.
 func (f *form) askPassword(fd field) string {
-	fd.Name, fd.Path, fd.Secret = "sealed", "password", true
+	fd.Name = "sealed"
+	fd.Path = "password"
+	fd.Secret = true
 	f.Fields = append(f.Fields, &fd)
-	password, bound := f.r.PostForm.Get("password"), []byte(f.r.who.String()+" "+f.r.URL.Path)
+	password := f.r.PostForm.Get("password")
+	bound := []byte(f.r.who.String() + " " + f.r.URL.Path)
 	switch sealed := f.r.PostForm.Get(fd.Name); {
 	case len(password) >= maxPasswordBytes || strings.ContainsFunc(password, unicode.IsControl):
 		f.fail(fd.Name, "A password has fewer than %d bytes and no control characters. Choose another.", maxPasswordBytes)
@@ -144,7 +148,8 @@ func (f *form) askPassword(fd field) string {
 		if padded, err := f.r.shared.seal.Open(nil, nil, box, bound); err != nil {
 			f.fail(fd.Name, "The node has restarted and no longer knows the password. Type it again.")
 		} else {
-			password, fd.Value = strings.TrimRight(string(padded), "\x00"), sealed
+			password = strings.TrimRight(string(padded), "\x00")
+			fd.Value = sealed
 		}
 	case f.sent && fd.Required:
 		f.fail(fd.Name, "This field is needed. Type a password.")

@@ -63,7 +63,8 @@ func addPerson(f *form) error {
 		f.create(newAccount(name, password))
 		f.say("The person signs in as %s with the password that you typed, to send mail.", name)
 	}
-	f.reason, f.done = "Add "+address, objectLink(directory.Key{Kind: directory.KindRecipient, Name: name})
+	f.reason = "Add " + address
+	f.done = objectLink(directory.Key{Kind: directory.KindRecipient, Name: name})
 	return nil
 }
 
@@ -105,7 +106,8 @@ func addAlias(f *form) error {
 	f.change(o)
 	f.say("Mail for %s goes to %s.", alias, cmp.Or(primary, o.GetMetadata().GetName()))
 	f.sayImported(o)
-	f.reason, f.done = "Add the alias "+alias, objectLink(directory.KeyOf(o))
+	f.reason = "Add the alias " + alias
+	f.done = objectLink(directory.KeyOf(o))
 	return f.checkOwnAddress("alias", alias)
 }
 
@@ -145,7 +147,8 @@ func changeGroup(f *form) error {
 		f.say("Everybody who matches the filter “%s” is a member too, even if you remove the name.", g.GetFilter())
 	}
 	f.sayImported(o)
-	f.reason, f.done = "Change the members of "+name, objectLink(directory.KeyOf(o))
+	f.reason = "Change the members of " + name
+	f.done = objectLink(directory.KeyOf(o))
 	if isNew {
 		f.reason = "Create the group " + name
 	}

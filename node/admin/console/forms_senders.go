@@ -31,9 +31,11 @@ func stopSender(f *form) error {
 		return nil
 	}
 	rule := &directoryv1.MailRule{Match: match, Action: directoryv1.MailRuleAction_MAIL_RULE_ACTION_REFUSE, Reason: note}
-	effect, until := "is refused", "you end the "+verb
+	effect := "is refused"
+	until := "you end the " + verb
 	if verb == "hold" {
-		rule.Action, effect = directoryv1.MailRuleAction_MAIL_RULE_ACTION_HOLD, "waits in the queues"
+		rule.Action = directoryv1.MailRuleAction_MAIL_RULE_ACTION_HOLD
+		effect = "waits in the queues"
 	}
 	if period > 0 {
 		rule.Expires, until = f.r.now.Add(period).UTC().Format(time.RFC3339), f.r.now.Add(period).Format("2 January, 15:04 MST")
@@ -44,7 +46,8 @@ func stopSender(f *form) error {
 	}
 	f.say("On all nodes, mail from %s %s until %s.", sender, effect, until)
 	f.link("See whether mail from "+sender+" is waiting", link("/queues/messages", "filter", match))
-	f.reason, f.done = heading(strings.ToUpper(verb))+" mail from "+sender, "/tasks"
+	f.reason = heading(strings.ToUpper(verb)) + " mail from " + sender
+	f.done = "/tasks"
 	key := directory.Key{Kind: directory.KindMailRule, Name: name}
 	o, _, err := f.find(key)
 	if o == nil {
@@ -109,6 +112,7 @@ func endRule(f *form) error {
 		f.say("The mail that this rule holds is delivered, which an undo cannot take back. Delete unwanted mail first.")
 		f.link("See or delete the held mail", link("/queues/messages", "filter", rule.GetMatch()))
 	}
-	f.reason, f.done = "End "+name, "/tasks"
+	f.reason = "End " + name
+	f.done = "/tasks"
 	return nil
 }

@@ -21,7 +21,9 @@ func changeSettings(f *form) error {
 	if !directory.IsKind(key.Kind) || holdsSecret(key.Kind) {
 		return status.Error(codes.InvalidArgument, "This kind of object has no form for its settings. Choose an object on the page Configuration.")
 	}
-	f.title, f.Back, f.reason = "Settings of "+key.Name, objectLink(key), "Change "+key.String()
+	f.title = "Settings of " + key.Name
+	f.Back = objectLink(key)
+	f.reason = "Change " + key.String()
 	o, err := f.open("object", key)
 	if o == nil {
 		return err

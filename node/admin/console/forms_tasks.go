@@ -68,7 +68,9 @@ func objectTasks(o *directoryv1.Object, file *directoryv1.File) (links []formLin
 			links = append(links, formLink{text, link(path, field, value)})
 		}
 	}
-	free, r, account := !file.GetMounted(), o.GetRecipient(), o.GetAccount()
+	free := !file.GetMounted()
+	r := o.GetRecipient()
+	account := o.GetAccount()
 	add(free && r != nil, "Add an alias", "/tasks/alias", "recipient", key.Name)
 	add(free && r.GetGroup() != nil, "Change the members", "/tasks/group", "group", key.Name)
 	add(free && account != nil || r.GetMailbox() != nil, "Set a password", "/tasks/password", "account", key.Name)

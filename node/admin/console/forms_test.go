@@ -59,7 +59,8 @@ func newFormsRig(t *testing.T) *formsRig {
 	f := newFake()
 	c := &formsRig{rig: newRig(t, f), stored: map[directory.Key]*directoryv1.Object{}, beforeSave: func() {}}
 	for _, o := range objs {
-		o.Metadata.Revision, o.Metadata.Guid = 1, "00000000-0000-4000-8000-000000000001"
+		o.Metadata.Revision = 1
+		o.Metadata.Guid = "00000000-0000-4000-8000-000000000001"
 		c.stored[directory.KeyOf(o)] = o
 	}
 	respond(f, directoryv1.DirectoryService_List_FullMethodName, func(req *directoryv1.ListRequest) (*directoryv1.ListResponse, error) {
@@ -217,7 +218,8 @@ func TestFormsCarryAPasswordUnseen(t *testing.T) {
 }
 
 func TestANewPersonReplacesNobody(t *testing.T) {
-	c, key := newFormsRig(t), directory.Key{Kind: "Recipient", Name: "bo"}
+	c := newFormsRig(t)
+	key := directory.Key{Kind: "Recipient", Name: "bo"}
 	p := c.send("/tasks/person", reply{}, "address", "bo@example.test", "server", "mail").is(http.StatusOK)
 	theirs := configRecipient("bo", "Another Bo", 9)
 	c.beforeSave = func() { c.stored[key] = theirs }
@@ -229,9 +231,11 @@ func TestANewPersonReplacesNobody(t *testing.T) {
 
 func TestSettingsKeepTheChangesOfOthers(t *testing.T) {
 	const target = "/tasks/settings?kind=RoutingGroupConnector&name=a-b"
-	c, key := newFormsRig(t), directory.Key{Kind: "RoutingGroupConnector", Name: "a-b"}
+	c := newFormsRig(t)
+	key := directory.Key{Kind: "RoutingGroupConnector", Name: "a-b"}
 	others := func(cost int32) {
-		c.stored[key].GetRoutingGroupConnector().Cost, c.stored[key].Metadata.Revision = cost, int64(cost)
+		c.stored[key].GetRoutingGroupConnector().Cost = cost
+		c.stored[key].Metadata.Revision = int64(cost)
 	}
 	opened := c.get(trust.RoleAdmin, target).is(http.StatusOK)
 	c.send(target, opened).has("Nothing would change")
@@ -258,7 +262,9 @@ func TestSettingsKeepTheFieldsThatStayUntouched(t *testing.T) {
 			}
 			return objs[0]
 		}
-		r, key, target := newFormsRig(t), directory.Key{Kind: c.kind, Name: "x"}, link("/tasks/settings", "kind", c.kind, "name", "x")
+		r := newFormsRig(t)
+		key := directory.Key{Kind: c.kind, Name: "x"}
+		target := link("/tasks/settings", "kind", c.kind, "name", "x")
 		r.stored[key] = object("")
 		reviewed := r.send(target, r.get(trust.RoleAdmin, target).is(http.StatusOK), "set."+c.field, "new.test").is(http.StatusOK)
 		r.send(target, reviewed).is(http.StatusSeeOther)

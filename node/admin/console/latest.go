@@ -52,7 +52,9 @@ func latest[T any](r *request, key string, age time.Duration, ask func(*request)
 	}
 	q.wanted = time.Now()
 	if q.done == nil && (q.outdated || time.Since(q.last.at) > age) {
-		q.began, q.done, q.outdated = time.Now(), make(chan struct{}), false
+		q.began = time.Now()
+		q.done = make(chan struct{})
+		q.outdated = false
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), time.Minute)
 		go func(r *request) {
 			defer cancel()
@@ -60,7 +62,8 @@ func latest[T any](r *request, key string, age time.Duration, ask func(*request)
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			close(q.done)
-			q.last, q.done = answer{value: value, err: err, at: time.Now()}, nil
+			q.last = answer{value: value, err: err, at: time.Now()}
+			q.done = nil
 		}(r.within(ctx))
 	}
 	done, until := q.done, q.began.Add(grace)

@@ -46,7 +46,8 @@ func loadMap(r *request) (*content, error) {
 	var err error
 	if at := r.Form.Get("at"); at != "" && len(out) == 0 {
 		if version, err = strconv.ParseUint(at, 10, 64); err != nil {
-			d.Problems, version = append(d.Problems, "The setting \"at\" must be the number of a routing table. The map shows the present."), 0
+			d.Problems = append(d.Problems, "The setting \"at\" must be the number of a routing table. The map shows the present.")
+			version = 0
 		}
 	}
 	if version != 0 {
@@ -63,7 +64,8 @@ func loadMap(r *request) (*content, error) {
 		d.Picture.markFailing(waiting.Failing)
 		d.Picture.Summary = withDeferred(d.Picture.Summary, waiting)
 	}
-	p, m := d.Picture, d.Picture.shown
+	p := d.Picture
+	m := d.Picture.shown
 	d.Node = m.GetNode()
 	d.ServerNames = serverNames(m)
 	d.LinkChoices = p.linkChoices()
@@ -82,7 +84,8 @@ func loadMap(r *request) (*content, error) {
 	if site := r.Form.Get("site"); site != "" {
 		d.Site = site
 		if !p.focus(site) {
-			d.Site, d.Problems = "", append(d.Problems, "The map has no site "+site+". The tables list all sites.")
+			d.Site = ""
+			d.Problems = append(d.Problems, "The map has no site "+site+". The tables list all sites.")
 		}
 	}
 	d.Connectors, d.Servers = connectorRows(r, p, d.Site), siteServerRows(r, m, d.Site)
@@ -104,7 +107,8 @@ func (p *picture) markFailing(lastErrors map[string]string) {
 	for l := range p.lanes {
 		active[l.Connector] = l.Active
 	}
-	p.Summary, p.Lines = p.summary(), nil
+	p.Summary = p.summary()
+	p.Lines = nil
 	p.addLines()
 	for l := range p.lanes {
 		l.Active = active[l.Connector]

@@ -24,15 +24,19 @@ func (a *activity) observe(m *topologyv1.ShowResponse, at time.Time) (active map
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if at.After(a.reported) {
-		messages, grew := map[string]int64{}, map[string]time.Time{}
+		messages := map[string]int64{}
+		grew := map[string]time.Time{}
 		for _, k := range m.GetConnectors() {
 			name := k.GetName()
-			messages[name], grew[name] = k.GetMessages(), a.grew[name]
+			messages[name] = k.GetMessages()
+			grew[name] = a.grew[name]
 			if at.Sub(a.reported) < activeFor && k.GetMessages() > a.messages[name] {
 				grew[name] = at
 			}
 		}
-		a.reported, a.messages, a.grew = at, messages, grew
+		a.reported = at
+		a.messages = messages
+		a.grew = grew
 	}
 	active = map[string]bool{}
 	for name, grew := range a.grew {

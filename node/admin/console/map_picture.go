@@ -96,7 +96,9 @@ func mapPicture(r *request) (*picture, error) {
 	}
 	for _, k := range m.GetConnectors() {
 		if sum := byName[k.GetName()]; sum != nil {
-			k.Queued, k.Messages, k.Bytes = sum.GetQueued(), sum.GetMessages(), sum.GetBytes()
+			k.Queued = sum.GetQueued()
+			k.Messages = sum.GetMessages()
+			k.Bytes = sum.GetBytes()
 		}
 	}
 	verify.CopyPartition(m, sums)
@@ -149,7 +151,8 @@ func newPicture(r *request, m *topologyv1.ShowResponse) (*picture, error) {
 // addLines gives each lane its state and its width. The width grows with the root of the load, so
 // that one busy connector does not make all others look idle.
 func (p *picture) addLines() {
-	connectors, busiest := map[[2]string]*topologyv1.Connector{}, 20.0
+	connectors := map[[2]string]*topologyv1.Connector{}
+	busiest := 20.0
 	for _, k := range p.shown.GetConnectors() {
 		connectors[[2]string{k.GetName(), k.GetTargetGroup()}], connectors[[2]string{k.GetName(), ""}] = k, k
 		busiest = max(busiest, float64(k.GetMessages()))
@@ -221,10 +224,13 @@ func (l *line) Tag() tag {
 		if gravity(way.State) > gravity(worst.State) {
 			worst = way
 		}
-		waiting, gain, t.Emphasis = waiting+way.facts.GetQueued(), gain+way.gain, stronger(t.Emphasis, way.Emphasis)
+		waiting = waiting + way.facts.GetQueued()
+		gain = gain + way.gain
+		t.Emphasis = stronger(t.Emphasis, way.Emphasis)
 	}
 	if worst.State.Level != good {
-		words, t.Level = append(words, worst.State.Word), worst.State.Level
+		words = append(words, worst.State.Word)
+		t.Level = worst.State.Level
 	}
 	if t.Level == "" && gain == 0 && waiting >= backlog {
 		t.Level = warning
@@ -235,9 +241,11 @@ func (l *line) Tag() tag {
 		words = append(words, roundCount(waiting)+" waiting")
 	}
 	if len(words) == 0 {
-		t.Text, t.Plain = strings.Join(slices.Compact(costs), " / "), true
+		t.Text = strings.Join(slices.Compact(costs), " / ")
+		t.Plain = true
 	} else {
-		t.Text, t.Below = words[0], strings.Join(words[1:], " ")
+		t.Text = words[0]
+		t.Below = strings.Join(words[1:], " ")
 	}
 	return t
 }

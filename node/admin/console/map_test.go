@@ -81,7 +81,10 @@ func TestMapShowsStatesAndKeepsItsPlaces(t *testing.T) {
 	slices.Reverse(m.Groups)
 	slices.Reverse(m.Connectors)
 	k := m.connector("paris-berlin")
-	k.Up, k.Queued, k.Cost, k.Reason = false, 1234, 99, "connection refused"
+	k.Up = false
+	k.Queued = 1234
+	k.Cost = 99
+	k.Reason = "connection refused"
 	m.Groups[1].Servers[0].State = "down"
 	ill := newRig(t, mapFake(m)).get(trust.RoleViewer, "/map").is(200).
 		has("1 server down, 1 connector down", laneOf("bad ", "paris-berlin"), laneOf("good ", "berlin-paris"), ">1234 waiting<", "berlin: 1 of 2 up", "connection refused")
@@ -94,7 +97,8 @@ func TestMapShowsAPartitionAsUnknown(t *testing.T) {
 	f := mapFake(threeSiteMap())
 	respond(f, topologyv1.TopologyService_Show_FullMethodName, func(req *topologyv1.ShowRequest) (*topologyv1.ShowResponse, error) {
 		m := threeSiteMap()
-		m.Groups[2].Servers[0].State, m.Groups[2].Servers[0].BeyondPartition = "down", req.GetAllNodes()
+		m.Groups[2].Servers[0].State = "down"
+		m.Groups[2].Servers[0].BeyondPartition = req.GetAllNodes()
 		return m.ShowResponse, nil
 	})
 	r := newRig(t, f)
@@ -113,7 +117,9 @@ func TestMapSummaryNamesDeferredMail(t *testing.T) {
 }
 
 func TestMapDoesNotWaitForANodeThatHangs(t *testing.T) {
-	m, f, release := threeSiteMap(), mapFake(threeSiteMap()), make(chan struct{})
+	m := threeSiteMap()
+	f := mapFake(threeSiteMap())
+	release := make(chan struct{})
 	defer close(release)
 	respond(f, topologyv1.TopologyService_Show_FullMethodName, func(req *topologyv1.ShowRequest) (*topologyv1.ShowResponse, error) {
 		if req.GetAllNodes() {
@@ -161,7 +167,8 @@ func TestMapGoesBackInTime(t *testing.T) {
 		if v := req.GetAtVersion(); v == 1 {
 			return nil, status.Error(codes.InvalidArgument, "the oldest table is 4")
 		} else if v != 0 {
-			m.TableVersion, m.connector("paris-oslo").Up = v, false
+			m.TableVersion = v
+			m.connector("paris-oslo").Up = false
 		}
 		return m.ShowResponse, nil
 	})
@@ -178,11 +185,13 @@ func TestMapGoesBackInTime(t *testing.T) {
 }
 
 func TestMapKeepsStrangersTextAsText(t *testing.T) {
-	m, text := threeSiteMap(), []string{hostile}
+	m := threeSiteMap()
+	text := []string{hostile}
 	m.site(hostile, 9)
 	m.link(hostile, "oslo", 1, 1)
 	m.exit(hostile, "oslo", hostile)
-	m.connector("paris-oslo").Reason, m.Groups[0].Servers[0].Refusal = hostile, hostile
+	m.connector("paris-oslo").Reason = hostile
+	m.Groups[0].Servers[0].Refusal = hostile
 	r := newRig(t, mapFake(m).
 		set(topologyv1.TopologyService_History_FullMethodName, &topologyv1.HistoryResponse{Changes: []*topologyv1.TableChange{{Triggers: text}}}).
 		fail(topologyv1.TopologyService_WhatIf_FullMethodName, status.Error(codes.InvalidArgument, hostile)).
@@ -211,7 +220,9 @@ func TestMapOfSixtySites(t *testing.T) {
 		m.link(fmt.Sprintf("%.3s-shop1", hub), hubs[(i+1)%len(hubs)], 40, 0)
 	}
 	m.exit("internet", "london", "SMTP:*;1")
-	m.connector("sydney-syd-shop4").Up, m.connector("sydney-syd-shop4").Queued, m.Groups[34].Servers[0].State = false, 1_000_000, "down"
+	m.connector("sydney-syd-shop4").Up = false
+	m.connector("sydney-syd-shop4").Queued = 1_000_000
+	m.Groups[34].Servers[0].State = "down"
 	r := newRig(t, mapFake(m))
 	r.get(trust.RoleViewer, "/map").is(200).has("map compact", "1–25 of 133", ">1.0M waiting<", `id="connector/sydney-syd-shop4/`)
 	r.get(trust.RoleViewer, "/map?connectors=99").has("126–133 of 133")
@@ -220,7 +231,8 @@ func TestMapOfSixtySites(t *testing.T) {
 
 func TestMapShowsMailMovingForAWhile(t *testing.T) {
 	var a activity
-	m, start := threeSiteMap(), time.Now()
+	m := threeSiteMap()
+	start := time.Now()
 	for _, step := range []struct {
 		second, more int64
 		want         bool

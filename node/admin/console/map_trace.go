@@ -94,7 +94,8 @@ func (t tracedRoute) Shares() (lines []string) {
 // traceAddress asks for the routes of an address, and lights them in the picture.
 func traceAddress(r *request, p *picture, h *routingHistory) (*addressTrace, error) {
 	req := &topologyv1.ExplainRequest{Address: syntax.BareAddress(strings.TrimSpace(r.Form.Get("address"))), From: r.Form.Get("from")}
-	req.Sender, req.Client = syntax.BareAddress(strings.TrimSpace(r.Form.Get("sender"))), strings.TrimSpace(r.Form.Get("client"))
+	req.Sender = syntax.BareAddress(strings.TrimSpace(r.Form.Get("sender")))
+	req.Client = strings.TrimSpace(r.Form.Get("client"))
 	req.Account = strings.TrimSpace(r.Form.Get("account"))
 	if req.From == p.shown.GetNode() {
 		req.From = ""

@@ -50,7 +50,8 @@ func patiently[T any](r *request, key string, age time.Duration, ask func(*reque
 func askWhatIf(r *request, p *picture, out []string) (*whatIf, error) {
 	slices.Sort(out)
 	out = slices.Compact(out)
-	w, req := &whatIf{}, &topologyv1.WhatIfRequest{}
+	w := &whatIf{}
+	req := &topologyv1.WhatIfRequest{}
 	for i, value := range out {
 		kind, name, _ := strings.Cut(value, "/")
 		switch kind {
@@ -85,8 +86,10 @@ func askWhatIf(r *request, p *picture, out []string) (*whatIf, error) {
 }
 
 func (w *whatIf) describe(r *request, m *topologyv1.WhatIfResponse) {
-	ways, moved := view.WhatIf(m).Ways.Rows, int(m.GetMovedWays()+m.GetMovedSpaces())
-	w.Ways, w.Unlisted = pageOfRows(r, "routes", ways), max(0, moved-len(ways))
+	ways := view.WhatIf(m).Ways.Rows
+	moved := int(m.GetMovedWays() + m.GetMovedSpaces())
+	w.Ways = pageOfRows(r, "routes", ways)
+	w.Unlisted = max(0, moved-len(ways))
 	w.Takeovers, w.missing = m.GetTakeovers(), m.GetMissing()
 	for _, c := range m.GetCutOff() {
 		w.CutOff = append(w.CutOff, c.GetGroup()+" "+view.CutWords(c)+".")
@@ -150,7 +153,8 @@ func (p *picture) takeOut(req *topologyv1.WhatIfRequest) {
 	p.Dimmed = true
 	for l := range p.lanes {
 		if slices.Contains(req.GetDown(), l.Connector) {
-			l.State, l.Width = outState, 2
+			l.State = outState
+			l.Width = 2
 			p.stress(l, kept)
 		}
 	}
@@ -163,14 +167,17 @@ func (p *picture) takeOut(req *topologyv1.WhatIfRequest) {
 		}
 		if len(out) > 0 {
 			s := p.site(g.GetName())
-			s.Servers, s.State, s.Emphasis = serverRows(g, out...), state{warning, fmt.Sprintf("%d out", len(out))}, kept
+			s.Servers = serverRows(g, out...)
+			s.State = state{warning, fmt.Sprintf("%d out", len(out))}
+			s.Emphasis = kept
 		}
 	}
 }
 
 // move lights the lanes that more routes would take, and marks those that fewer would take.
 func (p *picture) move(m *topologyv1.WhatIfResponse) {
-	routes, gains := map[string]int{}, map[string]int64{}
+	routes := map[string]int{}
+	gains := map[string]int64{}
 	count := func(by int, connectors ...string) {
 		for _, name := range connectors {
 			routes[name] += by

@@ -101,7 +101,8 @@ func copiesCell(n *nodev1.StatusResponse, _ time.Time) cell {
 	s := n.GetSecondCopy()
 	c := cell{Text: view.Dash(s.GetMode())}
 	if s.GetProblem() != "" {
-		c.Text, c.Level = c.Text+", no keeper", warning
+		c.Text = c.Text + ", no keeper"
+		c.Level = warning
 	} else if s.GetWithout() > 0 {
 		c.Text += ", " + view.Thousands(s.GetWithout()) + " without"
 	}
@@ -184,7 +185,8 @@ type nodeRow struct {
 }
 
 func loadNodes(r *request) (*content, error) {
-	facts, names := nodeColumns(), []string{"node", "group", "state"}
+	facts := nodeColumns()
+	names := []string{"node", "group", "state"}
 	for _, f := range facts {
 		names = append(names, strings.ToLower(f.name))
 	}
@@ -222,7 +224,8 @@ func loadNodes(r *request) (*content, error) {
 		}
 	}
 	slices.SortFunc(p.Rows, func(a, b nodeRow) int {
-		x, y := a.Cells[sort], b.Cells[sort]
+		x := a.Cells[sort]
+		y := b.Cells[sort]
 		order := cmp.Or(gravity(state{Level: y.Level})-gravity(state{Level: x.Level}), cmp.Compare(x.Text, y.Text))
 		if i := sort - (len(names) - len(facts)); i >= 0 && facts[i].rank != nil {
 			order = cmp.Compare(facts[i].rank(a.Status), facts[i].rank(b.Status))
@@ -239,19 +242,25 @@ func nodeFigures(m *nodev1.NodesResponse) []keyFigure {
 	var queued, copied, without int64
 	versions := map[string]bool{}
 	for _, n := range m.GetNodes() {
-		queued, copied, without = queued+n.GetQueued(), copied+n.GetSecondCopy().GetCopied(), without+n.GetSecondCopy().GetWithout()
+		queued = queued + n.GetQueued()
+		copied = copied + n.GetSecondCopy().GetCopied()
+		without = without + n.GetSecondCopy().GetWithout()
 		versions[n.GetVersion()] = true
 	}
 	copies := keyFigure{Name: "Second copies", Value: "off", Detail: "on all nodes that answer"}
 	if verify.AnyCopies(m.GetNodes()) {
-		copies.Value, copies.Detail = view.Thousands(copied), view.Thousands(without)+" without a copy"
+		copies.Value = view.Thousands(copied)
+		copies.Detail = view.Thousands(without) + " without a copy"
 	}
 	up := len(slices.DeleteFunc(slices.Clone(m.GetEtcd()), func(e *directoryv1.Member) bool { return e.GetRole() == "" }))
 	etcd := keyFigure{Name: "etcd members", Value: fmt.Sprintf("%d of %d", up, len(m.GetEtcd())), Level: good, Detail: "all up", Link: "#etcd"}
 	if len(m.GetEtcd()) == 0 {
-		etcd.Value, etcd.Level, etcd.Detail = "–", warning, "not known"
+		etcd.Value = "–"
+		etcd.Level = warning
+		etcd.Detail = "not known"
 	} else if up < len(m.GetEtcd()) {
-		etcd.Level, etcd.Detail = bad, fmt.Sprint(len(m.GetEtcd())-up, " down")
+		etcd.Level = bad
+		etcd.Detail = fmt.Sprint(len(m.GetEtcd())-up, " down")
 	}
 	return []keyFigure{etcd, {Name: "Queued", Value: view.Thousands(queued), Detail: "messages", Link: "/queues"}, copies,
 		{Name: "Versions", Value: fmt.Sprint(len(versions)), Detail: view.Some(slices.Sorted(maps.Keys(versions)), ", ")}}
@@ -262,7 +271,8 @@ func etcdTable(members []*directoryv1.Member) table {
 	t.Columns[0].Name = "MEMBER"
 	for i, m := range members {
 		c := &t.Rows[i].Cells[2]
-		c.Text, c.Level = strings.Replace(c.Text, "DOWN", "down", 1), good
+		c.Text = strings.Replace(c.Text, "DOWN", "down", 1)
+		c.Level = good
 		if m.GetRole() == "" || m.GetError() != "" || len(m.GetAlarms()) > 0 {
 			c.Level = bad
 		}

@@ -29,7 +29,8 @@ func loadDrain(r *request) (*content, error) {
 	if _, err := oneOf(r, "mode", []string{"hard", "soft", "none"}); err != nil {
 		return nil, err
 	}
-	name, posted := r.PathValue("name"), r.Method == http.MethodPost
+	name := r.PathValue("name")
+	posted := r.Method == http.MethodPost
 	req := &topologyv1.DrainRequest{Kind: "Server", Name: name, Mode: cmp.Or(r.Form.Get("mode"), "hard"), By: r.who.Name,
 		Reason: strings.TrimSpace(r.PostForm.Get("reason"))}
 	req.DryRun = req.GetReason() == ""
@@ -47,7 +48,8 @@ func loadDrain(r *request) (*content, error) {
 		p.Verb = "Undrain"
 	}
 	if e := m.GetEffects(); e != nil {
-		p.Effects, p.CutsOff = view.WhatIf(e), len(e.GetCutOff()) > 0
+		p.Effects = view.WhatIf(e)
+		p.CutsOff = len(e.GetCutOff()) > 0
 		p.Bridgeheads = view.NewTable("CONNECTOR", "END", "BRIDGEHEADS NOW", "THEN")
 		for _, k := range e.GetTakeovers() {
 			end := "sending"

@@ -59,7 +59,9 @@ func loadNode(r *request) (*content, error) {
 	for _, f := range nodeColumns() {
 		p.Facts = append(p.Facts, nodeFact{heading(f.name), f.cell(n, r.now)})
 	}
-	p.Pressure, p.Certificates, p.Copies = pressureTable(n), certificateTable(n, r.now), secondCopyTable(n.GetSecondCopy())
+	p.Pressure = pressureTable(n)
+	p.Certificates = certificateTable(n, r.now)
+	p.Copies = secondCopyTable(n.GetSecondCopy())
 	p.Webhooks = webhookTable(n.GetWebhooks())
 	if p.Drained {
 		p.Progress = drainProgress(r, name)

@@ -23,7 +23,9 @@ func nodesFake(sites int) *fake {
 			StartedUnixMs: time.Now().AddDate(0, 0, -12).UnixMilli(),
 			Certificates:  []*nodev1.CertificateInUse{{Use: "node", ExpiresUnixMs: time.Now().AddDate(1, 0, 0).UnixMilli()}}}
 		if i == 2 {
-			n.Version, n.BackPressure, n.Pressure = hostile, "high", []*nodev1.Pressure{{Resource: "memory", Level: "high", Value: 97}}
+			n.Version = hostile
+			n.BackPressure = "high"
+			n.Pressure = []*nodev1.Pressure{{Resource: "memory", Level: "high", Value: 97}}
 			n.Certificates[0].ExpiresUnixMs = time.Now().Add(9*24*time.Hour + time.Hour).UnixMilli()
 			n.Webhooks = []*nodev1.WebhookStatus{{Name: "shop", Backlog: 4711, LastError: hostile}}
 			n.SecondCopy = &nodev1.SecondCopyStatus{Mode: "require", Problem: hostile, Keepers: []*nodev1.Keeper{{Node: "site-01-1", Problem: hostile}}}
@@ -70,7 +72,8 @@ func TestDrainShowsItsEffectFirstAndNeedsAReason(t *testing.T) {
 	f := nodesFake(3).set(method, &topologyv1.DrainResponse{Kind: "Server", Name: "site-00-1", Before: "none", After: "hard", Warnings: []string{hostile},
 		Effects: &topologyv1.WhatIfResponse{MovedWays: 3, CutOff: []*topologyv1.CutOff{{Group: "site-00", Inbound: true}},
 			Ways: []*topologyv1.WayChange{{From: "site-02", To: "site-00", After: &topologyv1.Way{Cost: -1}}}}})
-	r, reason := newRig(t, f), url.Values{"reason": {"new disks"}}
+	r := newRig(t, f)
+	reason := url.Values{"reason": {"new disks"}}
 	r.get(trust.RoleAdmin, page+"?reason=by+GET").is(http.StatusOK).has("could no longer be reached", "no way", "2 more routes change.").isInert()
 	r.post(trust.RoleAdmin, page, url.Values{"reason": {"  "}}).is(http.StatusBadRequest).has("the reason is missing")
 	r.post(trust.RoleAdmin, page+"?mode=gentle", reason).is(http.StatusBadRequest)

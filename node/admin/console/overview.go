@@ -41,13 +41,16 @@ func loadOverview(r *request) (*content, error) {
 		return nil, err
 	}
 	readQueues := latestWaitingMail(r)
-	readHour, readDay := latestTotals(r, time.Hour), latestTotals(r, 24*time.Hour)
+	readHour := latestTotals(r, time.Hour)
+	readDay := latestTotals(r, 24*time.Hour)
 	readDoctor := latestDiagnosis(r, links)
 	var p overviewPage
 	if p.Map, err = mapPicture(r); err != nil {
 		return nil, err
 	}
-	queues, hour, day := readQueues(), readHour(), readDay()
+	queues := readQueues()
+	hour := readHour()
+	day := readDay()
 	verify.CopyPartition(links, p.Map.shown)
 	p.Map.markFailing(queues.Value.Failing)
 	p.Doctor = readDoctor()
@@ -58,7 +61,8 @@ func loadOverview(r *request) (*content, error) {
 		DoctorName: "the health checks"}
 	all.Complete = p.Doctor.Absence == "" && !p.Doctor.outdated && !queues.At.IsZero()
 	p.Verdict, p.Figures = all.Verdict(), all.Figures()
-	p.Hour, p.Day = newFlowChart("Last hour", hour), newFlowChart("Last 24 hours", day)
+	p.Hour = newFlowChart("Last hour", hour)
+	p.Day = newFlowChart("Last 24 hours", day)
 	return &content{title: "Overview", template: "overview", data: p, missing: silence(hour.Value.GetMissing(), queues.Value.Missing)}, nil
 }
 

@@ -40,7 +40,8 @@ func (r *rig) await(role trust.Role, target string, texts ...string) reply {
 
 // answeredSince waits until a question of [latest] has an answer that came after a time. It is false if none can come.
 func (r *rig) answeredSince(ctx context.Context, since time.Time) bool {
-	s, answered := r.console.shared, false
+	s := r.console.shared
+	answered := false
 	cases := []reflect.SelectCase{{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(ctx.Done())}}
 	s.mu.Lock()
 	for _, q := range s.inquiries {
@@ -61,7 +62,8 @@ func (r *rig) answeredSince(ctx context.Context, since time.Time) bool {
 func ringOfSites(n int) *topologyv1.ShowResponse {
 	m := &topologyv1.ShowResponse{Node: "site-00-1"}
 	for i := range n {
-		name, next := fmt.Sprintf("site-%02d", i), fmt.Sprintf("site-%02d", (i+1)%n)
+		name := fmt.Sprintf("site-%02d", i)
+		next := fmt.Sprintf("site-%02d", (i+1)%n)
 		m.Groups = append(m.Groups, &topologyv1.Group{Name: name, Servers: []*topologyv1.Server{{Name: name + "-1", State: "up"}}})
 		m.Connectors = append(m.Connectors, &topologyv1.Connector{Name: name + "-" + next, SourceGroup: name, TargetGroup: next, Cost: 10, Up: true,
 			Bridgeheads: []*topologyv1.Bridgehead{{Server: name + "-1", Up: true}}})
@@ -134,7 +136,8 @@ func TestOverviewFollowsLinkStateWhileOtherAnswersHang(t *testing.T) {
 }
 
 func TestOverviewDropsFindingsThatLinkStateHasOvertaken(t *testing.T) {
-	f, m := healthyFake(3), ringOfSites(3)
+	f := healthyFake(3)
+	m := ringOfSites(3)
 	m.Groups[1].Servers[0].State = "down"
 	f.set(topologyv1.TopologyService_Show_FullMethodName, m).set(doctorv1.DoctorService_Examine_FullMethodName, &doctorv1.ExamineResponse{Findings: []*doctorv1.Finding{
 		{Code: doctor.ServerDown, Result: doctor.Fail}, {Code: "mail-stalled", Result: doctor.Warn, CausedBy: doctor.ServerDown}, {Code: doctor.CertExpiring, Result: doctor.Warn}}})
@@ -161,13 +164,16 @@ func TestOverviewSentenceFollowsTheQueues(t *testing.T) {
 
 func TestADrainIsNoTrouble(t *testing.T) {
 	m := ringOfSites(3)
-	m.Groups[1].Servers[0].Drain, m.Connectors[1].Up = "hard", false
+	m.Groups[1].Servers[0].Drain = "hard"
+	m.Connectors[1].Up = false
 	newRig(t, healthyFake(3).set(topologyv1.TopologyService_Show_FullMethodName, m)).await(trust.RoleViewer, "/", "Nothing is broken, and node site-01-1 is drained.")
 }
 
 func TestOverviewOfALargeOrganisationInTrouble(t *testing.T) {
-	f, links := healthyFake(60), ringOfSites(60)
-	links.Groups[7].Servers[0].State, links.Connectors[6].Up = "down", false
+	f := healthyFake(60)
+	links := ringOfSites(60)
+	links.Groups[7].Servers[0].State = "down"
+	links.Connectors[6].Up = false
 	queues := &queuev1.ListResponse{Missing: map[string]string{"site-07-1": hostile}}
 	for i := range int64(5000) {
 		queues.Queues = append(queues.Queues, &queuev1.Queue{Node: "site-03-1", Destination: fmt.Sprintf("d%d.example", i), Messages: 200,

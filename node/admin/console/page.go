@@ -185,17 +185,23 @@ func problem(err error) *content {
 	c := &content{template: "problem", data: status.Convert(err).Message()}
 	switch code {
 	case codes.NotFound:
-		c.title, c.status = "Not found", http.StatusNotFound
+		c.title = "Not found"
+		c.status = http.StatusNotFound
 	case codes.PermissionDenied:
-		c.title, c.status = "You may not do this", http.StatusForbidden
+		c.title = "You may not do this"
+		c.status = http.StatusForbidden
 	case codes.InvalidArgument, codes.OutOfRange:
-		c.title, c.status = "Please correct your input", http.StatusBadRequest
+		c.title = "Please correct your input"
+		c.status = http.StatusBadRequest
 	case codes.FailedPrecondition, codes.Aborted, codes.AlreadyExists:
-		c.title, c.status = "This cannot be done now", http.StatusConflict
+		c.title = "This cannot be done now"
+		c.status = http.StatusConflict
 	case codes.Unavailable, codes.DeadlineExceeded:
-		c.title, c.status = "There is no answer", http.StatusServiceUnavailable
+		c.title = "There is no answer"
+		c.status = http.StatusServiceUnavailable
 	default:
-		c.title, c.status = "Something went wrong", http.StatusInternalServerError
+		c.title = "Something went wrong"
+		c.status = http.StatusInternalServerError
 	}
 	return c
 }

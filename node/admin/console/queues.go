@@ -145,7 +145,8 @@ func (l *queueList) count(m *queuev1.ListResponse) {
 	var size, oldest int64
 	queues := m.GetQueues()
 	for _, q := range queues {
-		size, oldest = size+q.GetBytes(), max(oldest, q.GetOldestAgeMs())
+		size = size + q.GetBytes()
+		oldest = max(oldest, q.GetOldestAgeMs())
 		switch state := view.QueueState(q); {
 		case state == "frozen":
 			l.Frozen++
@@ -153,7 +154,9 @@ func (l *queueList) count(m *queuev1.ListResponse) {
 			l.Troubled++
 		}
 	}
-	l.Queues, l.Size, l.Oldest = int64(len(queues)), syntax.RoundSize(size), "-"
+	l.Queues = int64(len(queues))
+	l.Size = syntax.RoundSize(size)
+	l.Oldest = "-"
 	n := verify.CountMessages(m, queues)
 	if n.Messages+n.Files > 0 {
 		l.Oldest = view.RoughSpan(time.Duration(oldest) * time.Millisecond)
@@ -198,7 +201,8 @@ func (l *queueList) sort(r *request, queues []*queuev1.Queue) []*queuev1.Queue {
 	queues = slices.Clone(queues)
 	key, descending := strings.CutPrefix(cmp.Or(r.FormValue("sort"), "-messages"), "-")
 	for _, o := range queueOrders() {
-		head, next := column{Column: view.Column{Name: o.column}}, o.key
+		head := column{Column: view.Column{Name: o.column}}
+		next := o.key
 		sortedAscending := o.key == key && !descending
 		unsortedNumbers := o.key != key && o.number != nil
 		if sortedAscending || unsortedNumbers {
@@ -209,7 +213,8 @@ func (l *queueList) sort(r *request, queues []*queuev1.Queue) []*queuev1.Queue {
 			sign := 1
 			head.Sorted = "ascending"
 			if descending {
-				head.Sorted, sign = "descending", -1
+				head.Sorted = "descending"
+				sign = -1
 			}
 			slices.SortStableFunc(queues, func(a, b *queuev1.Queue) int {
 				if o.number != nil {
@@ -228,7 +233,8 @@ func (l *queueList) page(r *request, queues []*queuev1.Queue) []*queuev1.Queue {
 	last := max(1, (len(queues)+queueRowsPerPage-1)/queueRowsPerPage)
 	n, _ := strconv.Atoi(r.FormValue("page")) // anything but a number means the first page
 	n = min(max(n, 1), last)
-	from, to := (n-1)*queueRowsPerPage, min(n*queueRowsPerPage, len(queues))
+	from := (n - 1) * queueRowsPerPage
+	to := min(n*queueRowsPerPage, len(queues))
 	if n > 1 {
 		l.Previous = strconv.Itoa(n - 1)
 	}

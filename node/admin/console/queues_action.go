@@ -118,7 +118,9 @@ func reviewQueueAction(r *request) (*content, error) {
 		for _, q := range m.GetQueues() {
 			targets = append(targets, queueTarget{node: q.GetNode(), queue: q.GetId()}.String())
 		}
-		a.Whole, a.Targets, c.missing = false, strings.Join(targets, " "), silence(m.GetMissing())
+		a.Whole = false
+		a.Targets = strings.Join(targets, " ")
+		c.missing = silence(m.GetMissing())
 	}
 	return a.run(r, c, true)
 }
@@ -162,7 +164,8 @@ func (a *queueAction) run(r *request, c *content, dry bool) (*content, error) {
 	code := status.Code(err)
 	refused := code == codes.InvalidArgument || code == codes.PermissionDenied
 	if dry && a.To != "" && refused {
-		a.Problem, c.status = status.Convert(err).Message(), problem(err).status
+		a.Problem = status.Convert(err).Message()
+		c.status = problem(err).status
 		return c, nil
 	} else if err != nil {
 		return nil, err
@@ -177,7 +180,9 @@ func (a *queueAction) run(r *request, c *content, dry bool) (*content, error) {
 	m.Results = slices.DeleteFunc(m.Results, func(n *queuev1.ActResult) bool {
 		return n.GetQueues()+n.GetMessages()+n.GetLater() == 0
 	})
-	a.Nodes, a.Counted, a.Done = m.GetResults(), true, !dry
+	a.Nodes = m.GetResults()
+	a.Counted = true
+	a.Done = !dry
 	switch {
 	case len(a.Nodes) == 0 && len(c.missing) > 0:
 		a.Summary = "There is nothing to " + a.Verb + " on the nodes that answered."
@@ -241,7 +246,8 @@ func (a *queueAction) requests(common *queuev1.ActRequest) ([]*queuev1.ActReques
 		if message == "" {
 			req.Queues = append(req.Queues, queue)
 		} else {
-			req.Queues, req.Messages = []string{queue}, append(req.Messages, message)
+			req.Queues = []string{queue}
+			req.Messages = append(req.Messages, message)
 		}
 	}
 	return slices.Collect(maps.Values(groups)), nil
@@ -250,7 +256,8 @@ func (a *queueAction) requests(common *queuev1.ActRequest) ([]*queuev1.ActReques
 // actOnAll sends the requests side by side, and adds up their results by node. It fails only if
 // all of them do, because the person must learn what the others have done.
 func actOnAll(r *request, requests []*queuev1.ActRequest) (*queuev1.ActResponse, error) {
-	answers, errs := make([]*queuev1.ActResponse, len(requests)), make([]error, len(requests))
+	answers := make([]*queuev1.ActResponse, len(requests))
+	errs := make([]error, len(requests))
 	var calls sync.WaitGroup
 	slots := make(chan struct{}, 16)
 	for i, req := range requests {
@@ -287,8 +294,13 @@ func actOnAll(r *request, requests []*queuev1.ActRequest) (*queuev1.ActResponse,
 func addActResult(a, b *queuev1.ActResult) *queuev1.ActResult {
 	sum := proto.CloneOf(a)
 	proto.Merge(sum, b) // this joins the lists, but overwrites the numbers
-	sum.Queues, sum.Messages, sum.Recipients = a.Queues+b.Queues, a.Messages+b.Messages, a.Recipients+b.Recipients
-	sum.Bytes, sum.Later, sum.Links, sum.Untold = a.Bytes+b.Bytes, a.Later+b.Later, a.Links+b.Links, a.Untold+b.Untold
+	sum.Queues = a.Queues + b.Queues
+	sum.Messages = a.Messages + b.Messages
+	sum.Recipients = a.Recipients + b.Recipients
+	sum.Bytes = a.Bytes + b.Bytes
+	sum.Later = a.Later + b.Later
+	sum.Links = a.Links + b.Links
+	sum.Untold = a.Untold + b.Untold
 	for why, n := range b.GetRefused() {
 		sum.Refused[why] = a.GetRefused()[why] + n
 	}

@@ -31,7 +31,8 @@ type namedMessage struct {
 func nameMessage(entries []*queuev1.Message) namedMessage {
 	var recipients, targets []string
 	for _, e := range entries {
-		recipients, targets = append(recipients, e.GetRecipients()...), append(targets, queueTarget{e.GetNode(), e.GetQueue(), e.GetQueueId()}.String())
+		recipients = append(recipients, e.GetRecipients()...)
+		targets = append(targets, queueTarget{e.GetNode(), e.GetQueue(), e.GetQueueId()}.String())
 	}
 	m := entries[0]
 	named := namedMessage{Sender: view.Sender(m.GetSender()), Recipients: view.Some(recipients, ", "), Size: syntax.RoundSize(m.GetSize()),

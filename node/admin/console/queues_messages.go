@@ -35,7 +35,8 @@ func queuedMessagesPage(r *request) (*content, error) {
 		Examples: []string{"sender ~ *@example.com", "age > 2h", "size > 5M", "state = frozen", "hold = quarantine"}}}
 	c := &content{title: "Waiting messages", template: "queues_messages", data: l}
 	if l.Failed = r.FormValue("queue") == mail.QueueFailed; l.Failed {
-		c.title, l.Examples = "Failed messages", []string{"sender ~ *@example.com", "error ~ *5.7.60*", "age < 2d"}
+		c.title = "Failed messages"
+		l.Examples = []string{"sender ~ *@example.com", "error ~ *5.7.60*", "age < 2d"}
 	}
 	answer := examineMessages(r, &queuev1.MessagesRequest{Filter: l.Filter, Queue: r.FormValue("queue"), Node: r.FormValue("node"),
 		AllNodes: r.FormValue("node") == "", PageToken: r.FormValue("page"), Limit: queueRowsPerPage})
@@ -46,7 +47,8 @@ func queuedMessagesPage(r *request) (*content, error) {
 	case err != nil:
 		return nil, err
 	}
-	c.missing, l.Next = silence(m.GetMissing()), m.GetNextPageToken()
+	c.missing = silence(m.GetMissing())
+	l.Next = m.GetNextPageToken()
 	if l.Next != "" && len(m.GetMessages()) < queueRowsPerPage {
 		l.Searched = "The nodes have examined " + syntax.Count(m.GetLookedAt(), "message") + ", accepted up to " +
 			time.UnixMilli(m.GetLookedUntilUnixMs()).Format(time.DateTime) + ". The next page continues the search."

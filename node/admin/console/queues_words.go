@@ -56,15 +56,18 @@ func rewordFinding(f *doctorv1.Finding, role trust.Role) {
 	}
 	switch admin := role.Includes(trust.RoleAdmin); {
 	case f.GetCode() == doctor.MailQuarantined && !admin:
-		f.Cure, f.Paste = "Ask an administrator to read the messages, and to release or delete them.", ""
+		f.Cure = "Ask an administrator to read the messages, and to release or delete them."
+		f.Paste = ""
 	case f.GetCode() != doctor.MailFrozen:
 		return
 	case admin:
 		f.Cure, f.Paste = "Read the messages, then thaw or delete them.", ""
 	case role.Includes(trust.RoleOperator):
-		f.Cure, f.Paste = "Thaw or delete the messages. You can see their senders and recipients, but only an administrator can read them.", ""
+		f.Cure = "Thaw or delete the messages. You can see their senders and recipients, but only an administrator can read them."
+		f.Paste = ""
 	default:
-		f.Cure, f.Paste = "Ask an operator or an administrator to thaw or delete the messages.", ""
+		f.Cure = "Ask an operator or an administrator to thaw or delete the messages."
+		f.Paste = ""
 	}
 	if waits, cause, ok := strings.Cut(f.GetText(), " for "); ok && whyItWaits(cause) != cause {
 		f.Text = waits + " because " + whyItWaits(cause)

@@ -48,7 +48,8 @@ func newPasses(kind string, life, idle time.Duration) *passes {
 // add stores p and returns it, unless the secret has a pass already; it then returns that one. A
 // person who has too many passes loses the one that was unused for longest.
 func (s *passes) add(secret string, p *pass) (*pass, error) {
-	key, now := sha256.Sum256([]byte(secret)), time.Now()
+	key := sha256.Sum256([]byte(secret))
+	now := time.Now()
 	s.mu.Lock()
 	defer s.unlock()
 	var own [][sha256.Size]byte
@@ -79,7 +80,8 @@ func (s *passes) add(secret string, p *pass) (*pass, error) {
 
 // find returns the valid pass with that secret, or nil.
 func (s *passes) find(secret string) *pass {
-	key, now := sha256.Sum256([]byte(secret)), time.Now()
+	key := sha256.Sum256([]byte(secret))
+	now := time.Now()
 	s.mu.Lock()
 	defer s.unlock()
 	p := s.all[key]

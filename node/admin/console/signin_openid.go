@@ -28,7 +28,8 @@ type visit struct {
 // visitCookie is lax, because the browser must send it when it comes back from another site.
 func (c *Console) visitCookie(r *http.Request, value string, maxAge int) *http.Cookie {
 	cookie := c.cookie(r, value, maxAge)
-	cookie.Name, cookie.SameSite = cookie.Name+"-visit", http.SameSiteLaxMode
+	cookie.Name = cookie.Name + "-visit"
+	cookie.SameSite = http.SameSiteLaxMode
 	return cookie
 }
 
@@ -65,7 +66,8 @@ func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
 		_ = json.Unmarshal(encoded, &v)
 	}
 	http.SetCookie(w, spent)
-	d, secret := door{Title: "Sign in", Next: v.Next}, rand.Text()
+	d := door{Title: "Sign in", Next: v.Next}
+	secret := rand.Text()
 	if code := r.FormValue("error"); code != "" {
 		// Anybody can make a link with these fields, so only the log repeats them.
 		c.turnAway(w, r, d, fmt.Errorf("%w: %.100s: %.300s", grants.Refusal("the provider has refused the sign-in"), code, r.FormValue("error_description")))

@@ -26,7 +26,8 @@ const (
 type Guard func(ctx context.Context, client netip.Addr, name, password string, check func() (tried, judged, right bool)) (limited error)
 
 func (c *Console) signInByPassword(w http.ResponseWriter, r *http.Request) {
-	name, password := strings.TrimSpace(r.PostFormValue("name")), r.PostFormValue("password")
+	name := strings.TrimSpace(r.PostFormValue("name"))
+	password := r.PostFormValue("password")
 	d := door{Title: "Sign in", Name: name, Next: r.PostFormValue("next")}
 	if offered, _ := c.offer(); !offered || name == "" || password == "" || len(name) > maxName {
 		d.Problem = "Type your name and your password."
@@ -76,7 +77,8 @@ func (c *Console) turnAway(w http.ResponseWriter, r *http.Request, d door, err e
 	status := http.StatusServiceUnavailable
 	d.Problem = "Your sign-in cannot be verified now. " + tryLater
 	if refusal, refused := errors.AsType[grants.Refusal](err); refused {
-		status, d.Problem = http.StatusUnauthorized, fmt.Sprintf("You are not signed in, because %s.", refusal)
+		status = http.StatusUnauthorized
+		d.Problem = fmt.Sprintf("You are not signed in, because %s.", refusal)
 	} else if errors.Is(err, grants.ErrNotServed) {
 		d.Problem = fmt.Sprintf("You are not signed in, because %v.", err)
 	} else if errors.Is(err, grants.ErrNoMember) {

@@ -60,7 +60,8 @@ func TestAStrangerCannotKeepTheProviderBusy(t *testing.T) {
 	var codes *atomic.Int32
 	var err error
 	cfg.Sessions, codes = refusingProvider(t)
-	cfg.Guard, cfg.Logger = smtpd.NewAuthGuard().Try, zap.NewNop()
+	cfg.Guard = smtpd.NewAuthGuard().Try
+	cfg.Logger = zap.NewNop()
 	if r.console, err = New(cfg); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +112,8 @@ func TestTheSignInPageNamesAStoppedEtcd(t *testing.T) {
 
 func TestNoRequestWaitsForTheDiskOfAnEndedSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, forgotten := newPasses("sessions", time.Hour, time.Hour), map[string]bool{}
+		s := newPasses("sessions", time.Hour, time.Hour)
+		forgotten := map[string]bool{}
 		for _, secret := range []string{"signed out", "expired"} {
 			_, _ = s.add(secret, &pass{forget: func() {
 				if forgotten[secret] = s.mu.TryLock(); !forgotten[secret] {

@@ -59,7 +59,8 @@ func TestSessionsEnd(t *testing.T) {
 
 func TestARefusedCertificateEndsItsSessionsAndLinks(t *testing.T) {
 	r := newRig(t, newFake())
-	link, verify := r.link(rigUser(trust.RoleAdmin)), r.console.cfg.Verify
+	link := r.link(rigUser(trust.RoleAdmin))
+	verify := r.console.cfg.Verify
 	r.console.cfg.Verify = func([]*x509.Certificate) (trust.Name, error) { return trust.Name{}, errors.New("<script>alert(2)") }
 	r.get(trust.RoleAdmin, anyPage).is(outside).has("not accepted").isInert()
 	r.post("", link, nil).is(outside)

@@ -74,7 +74,8 @@ func loadTraffic(r *request) (*content, error) {
 	period, _ := time.ParseDuration(p.Since) // it is one of the periods
 	req := &trackingv1.TopRequest{Seconds: int64(period.Seconds()), Sort: trackingv1.TopColumn(max(sort, 1)), Limit: topRowsOfAll}
 	if p.Alone = only > 0; p.Alone {
-		req.Tables, req.Limit = []trackingv1.TopTableKind{trackingv1.TopTableKind(only)}, topRowsOfOne
+		req.Tables = []trackingv1.TopTableKind{trackingv1.TopTableKind(only)}
+		req.Limit = topRowsOfOne
 	}
 	age := live
 	if period > time.Hour {
@@ -119,7 +120,8 @@ func newTopTable(r *request, m *trackingv1.TopTable, sort trackingv1.TopColumn) 
 	t.Columns[sort].Sorted = "descending"
 	title := heading(t.Columns[0].Name) + "s"
 	if m.GetKind() == trackingv1.TopTableKind_TOP_TABLE_KIND_DEVICES { // a new printer that is refused is listed too
-		title, t.Columns[0].Name = "Devices that were refused or needed an allowance", "CLIENT AND CAUSE"
+		title = "Devices that were refused or needed an allowance"
+		t.Columns[0].Name = "CLIENT AND CAUSE"
 	}
 	return topTable{Name: view.Word(m.GetKind().String(), "TOP_TABLE_KIND_"), Title: title, More: m.GetMore(), Table: t}
 }

@@ -60,19 +60,26 @@ func newFlowChart(title string, top reading[*trackingv1.TopResponse]) flowChart 
 				view.Thousands(t.GetRecipients()), view.Thousands(out(t)), view.Thousands(t.GetDeferred()), view.Thousands(t.GetFailed()))})
 	}
 	whole := max(len(points)-1, 1)
-	c.InBars, c.FailedBars = in.String(), failed.String()
-	c.OutLine, c.OutLast = "M"+strings.Join(points[:whole], "L"), "M"+strings.Join(points[whole-1:], "L")
-	c.Width, c.Top, c.Middle = 10*len(series), view.Thousands(scale), view.Thousands(scale/2)
+	c.InBars = in.String()
+	c.FailedBars = failed.String()
+	c.OutLine = "M" + strings.Join(points[:whole], "L")
+	c.OutLast = "M" + strings.Join(points[whole-1:], "L")
+	c.Width = 10 * len(series)
+	c.Top = view.Thousands(scale)
+	c.Middle = view.Thousands(scale / 2)
 	c.In, c.Out = view.Thousands(sum.GetRecipients()), view.Thousands(out(sum))
 	if sum.GetFailed() > 0 {
 		c.Failed = view.Thousands(sum.GetFailed())
 	}
-	steps, unit := len(series)-1, "min"
+	steps := len(series) - 1
+	unit := "min"
 	c.Unit = "recipients per minute"
 	if top.Value.GetStepSeconds() > 60 {
-		c.Unit, unit = "recipients per hour", "h"
+		c.Unit = "recipients per hour"
+		unit = "h"
 	}
-	c.Start, c.Half = fmt.Sprintf("%d %s ago", steps, unit), fmt.Sprintf("%d %s ago", steps/2, unit)
+	c.Start = fmt.Sprintf("%d %s ago", steps, unit)
+	c.Half = fmt.Sprintf("%d %s ago", steps/2, unit)
 	return c
 }
 

@@ -34,7 +34,8 @@ func TestTrafficWithoutMail(t *testing.T) {
 
 // probedRing has a site-02 that no probe reaches, and a slow way from site-00 to site-01.
 func probedRing(sites int) *probev1.MatrixResponse {
-	m, groups := &probev1.MatrixResponse{}, ringOfSites(sites).GetGroups()
+	m := &probev1.MatrixResponse{}
+	groups := ringOfSites(sites).GetGroups()
 	for i, from := range groups {
 		for j, to := range groups {
 			trip := &probev1.Trip{State: probev1.State_STATE_ARRIVED, TookUs: 12000, Path: []string{from.GetName(), to.GetName()}}
@@ -52,7 +53,8 @@ func probedRing(sites int) *probev1.MatrixResponse {
 func TestViewersSeeTheProbesThatAnOperatorSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const method, page = probev1.ProbeService_Matrix_FullMethodName, "/traffic/probes"
-		f, arrive := newFake(), make(chan struct{})
+		f := newFake()
+		arrive := make(chan struct{})
 		respond(f, method, func(*probev1.MatrixRequest) (*probev1.MatrixResponse, error) {
 			<-arrive
 			return probedRing(3), nil

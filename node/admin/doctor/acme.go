@@ -38,10 +38,13 @@ func Orders(orders []Order, now time.Time) (found []Finding) {
 		case o.Problem == "":
 			continue
 		default:
-			f.Result, f.Text = failIf(o.Ends.Sub(now) < failOfACME), fmt.Sprintf("The certificate expires on %s and cannot be renewed", date(o.Ends))
+			f.Result = failIf(o.Ends.Sub(now) < failOfACME)
+			f.Text = fmt.Sprintf("The certificate expires on %s and cannot be renewed", date(o.Ends))
 		}
 		if o.Problem == "" {
-			f.Result, f.Text, f.Cure = Warn, f.Text+"; an order is under way.", "Run this check again in a minute."
+			f.Result = Warn
+			f.Text = f.Text + "; an order is under way."
+			f.Cure = "Run this check again in a minute."
 			found = append(found, f)
 			continue
 		}
@@ -49,7 +52,8 @@ func Orders(orders []Order, now time.Time) (found []Finding) {
 		switch {
 		case !o.Next.After(now):
 		case o.Cause == "peer":
-			f.Result, f.Cure = Warn, fmt.Sprintf("%s Otherwise this node orders with a new key on %s.", f.Cure, date(o.Next))
+			f.Result = Warn
+			f.Cure = fmt.Sprintf("%s Otherwise this node orders with a new key on %s.", f.Cure, date(o.Next))
 		case o.Cause == "rateLimited":
 			f.Cure += fmt.Sprintf(" The next order is on %s.", date(o.Next))
 		default:

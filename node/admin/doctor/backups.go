@@ -61,7 +61,8 @@ func (c ClusterFacts) backups(now time.Time) (found []Finding) {
 			known++
 		}
 		if b.GetKey() != "" || b.GetFault() != "" {
-			making, found = append(making, m), append(found, backupsOf(m, now)...)
+			making = append(making, m)
+			found = append(found, backupsOf(m, now)...)
 		}
 		if b.GetCopiedUnixMs() != 0 || b.GetCopyFault() != "" {
 			copying++

@@ -70,7 +70,9 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 		what := strings.TrimSpace("The certificate " + c.File)
 		if c.Subject != "" {
 			// Only a warning, because the other side may have another path to a root, or not need this one.
-			what, f.Code, f.Result = fmt.Sprintf("The certificate of the authority %q in %s", c.Subject, c.File), CertExpiring, Warn
+			what = fmt.Sprintf("The certificate of the authority %q in %s", c.Subject, c.File)
+			f.Code = CertExpiring
+			f.Result = Warn
 		}
 		switch fault := phrase.FaultOf(c.Err); {
 		case fault == phrase.FaultOwnWithdrawn:
@@ -80,11 +82,14 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 				Text: "The certificate of the cluster's CA has expired, so new connections between nodes fail.",
 				Cure: instruction(verify.CertificateAdvice(fault))}
 		case fault.Expired() || fault == phrase.FaultNotYetValid:
-			f.Text, f.Cure = "The node cannot use its "+sentence(phrase.WithoutCure(c.Err)), "Check the host's clock. "+f.Cure
+			f.Text = "The node cannot use its " + sentence(phrase.WithoutCure(c.Err))
+			f.Cure = "Check the host's clock. " + f.Cure
 		case c.Err != "":
-			f.Code, f.Text = CertUnreadable, "The files cannot be used: "+sentence(c.Err)
-			f.Cure, f.Paste = "Put the certificate, its key and any CA file in place in PEM format, and let the node's user read them "+
-				"and enter their folders. The node reads changed files without a restart.", ""
+			f.Code = CertUnreadable
+			f.Text = "The files cannot be used: " + sentence(c.Err)
+			f.Cure = "Put the certificate, its key and any CA file in place in PEM format, and let the node's user read them " +
+				"and enter their folders. The node reads changed files without a restart."
+			f.Paste = ""
 			if before, denied := strings.CutSuffix(c.Err, ": "+string(phrase.PermissionDenied)); denied {
 				f.Paste = letRead(user, strings.TrimPrefix(lastClause(before), "open "))
 			}
@@ -93,9 +98,12 @@ func Certificates(certs []Certificate, user string, now time.Time) (found []Find
 		case now.After(c.Ends):
 			f.Text = fmt.Sprintf("%s expired on %s.", what, date(c.Ends))
 		case now.Before(c.Begins) && c.Subject == "":
-			f.Text, f.Cure = fmt.Sprintf("%s is not valid before %s.", what, date(c.Begins)), "Check the host's clock. "+f.Cure
+			f.Text = fmt.Sprintf("%s is not valid before %s.", what, date(c.Begins))
+			f.Cure = "Check the host's clock. " + f.Cure
 		case c.Ends.Sub(now) < c.Warning():
-			f.Code, f.Result, f.Text = CertExpiring, Warn, fmt.Sprintf("%s expires on %s.", what, date(c.Ends))
+			f.Code = CertExpiring
+			f.Result = Warn
+			f.Text = fmt.Sprintf("%s expires on %s.", what, date(c.Ends))
 			f.Ends = c.Ends
 		}
 		if f.Text != "" {
@@ -135,8 +143,8 @@ func (c Certificate) wrongName() Finding {
 		Text: fmt.Sprintf("The certificate %s is for %s, not for %s.", c.File, c.WrongName, c.WantedName),
 		Cure: "Correct name and organization in node.yaml, or issue this node's certificate on the host of the CA and copy it here."}
 	if c.Use == UsePublic {
-		f.Result, f.Cure = Warn,
-			fmt.Sprintf("Get a certificate that includes %s, or set fqdn of the virtual server to a name that the certificate has.", c.WantedName)
+		f.Result = Warn
+		f.Cure = fmt.Sprintf("Get a certificate that includes %s, or set fqdn of the virtual server to a name that the certificate has.", c.WantedName)
 	}
 	return f
 }

@@ -51,7 +51,8 @@ func (c ClusterFacts) Judge(now time.Time) []*doctorv1.Finding {
 	found := slices.Concat(Clocks(c.Asked, c.Clocks), c.network(), c.silent(), c.etcd(now), c.issuer(now), c.strict(), c.backups(now), c.validated(),
 		c.singlePoints(), c.renamed(), c.unknownSettings(), c.slowDisks())
 	for _, s := range c.Nodes {
-		names, found = append(names, s.GetName()), append(found, Status(s, c.VirtualServers[s.GetName()])...)
+		names = append(names, s.GetName())
+		found = append(found, Status(s, c.VirtualServers[s.GetName()])...)
 	}
 	codes := clusterCodes()
 	all := Complete(codes, WithGaps(codes, found, c.gaps()...))

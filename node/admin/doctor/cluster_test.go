@@ -34,20 +34,27 @@ func TestClusterFindings(t *testing.T) {
 		change func(*ClusterFacts)
 		want   string
 	}{
-		"healthy":                {func(*ClusterFacts) {}, ""},
-		"one host":               {func(c *ClusterFacts) { c.Members, c.Nodes = etcdOf("u"), c.Nodes[:1] }, ""},
+		"healthy": {func(*ClusterFacts) {}, ""},
+		"one host": {func(c *ClusterFacts) {
+			c.Members = etcdOf("u")
+			c.Nodes = c.Nodes[:1]
+		}, ""},
 		"one member, many hosts": {func(c *ClusterFacts) { c.Members = etcdOf("u") }, "WARN etcd-no-spare-vote etcd"},
 		"two of three":           {func(c *ClusterFacts) { c.Members = etcdOf("udu") }, "FAIL etcd-member-down etcd e1\n> WARN etcd-no-spare-vote etcd"},
 		"four of five":           {func(c *ClusterFacts) { c.Members = etcdOf("uduuu") }, "FAIL etcd-member-down etcd e1"},
-		"no majority":            {func(c *ClusterFacts) { c.Members, c.Majority = etcdOf("udd"), false }, "FAIL etcd-down etcd"},
-		"an old node":            {func(c *ClusterFacts) { c.Unchecked = map[string]string{"b": "too old"} }, "WARN node-unchecked Server/b b"},
-		"a ledger":               {func(c *ClusterFacts) { c.Nodes[1].LedgerImbalance = "1 is missing" }, "FAIL ledger-unbalanced Server/b b"},
+		"no majority": {func(c *ClusterFacts) {
+			c.Members = etcdOf("udd")
+			c.Majority = false
+		}, "FAIL etcd-down etcd"},
+		"an old node": {func(c *ClusterFacts) { c.Unchecked = map[string]string{"b": "too old"} }, "WARN node-unchecked Server/b b"},
+		"a ledger":    {func(c *ClusterFacts) { c.Nodes[1].LedgerImbalance = "1 is missing" }, "FAIL ledger-unbalanced Server/b b"},
 		"an expired peer": {func(c *ClusterFacts) {
 			c.Silent = map[string]string{"c": "server c: peer certificate expired 2026-01-01"}
 		},
 			"FAIL cert-expired Server/c c\n> FAIL node-silent Server/c c"},
 		"no keeper": {func(c *ClusterFacts) {
-			c.Nodes[0].Refusal, c.Nodes[0].SecondCopy = "no second copy can be stored", &nodev1.SecondCopyStatus{Mode: "require", Problem: "no keeper"}
+			c.Nodes[0].Refusal = "no second copy can be stored"
+			c.Nodes[0].SecondCopy = &nodev1.SecondCopyStatus{Mode: "require", Problem: "no keeper"}
 		}, "FAIL second-copy second copies of a a\n> FAIL node-refuses-mail Server/a a"},
 		"a check that validate gains": {func(c *ClusterFacts) { c.Validated = []verify.Check{verify.Hashed("a", false)} }, "FAIL validate-other"},
 	} {
@@ -144,12 +151,21 @@ func TestMayStop(t *testing.T) {
 		"a spare vote":       {func(*StopFacts) {}, ""},
 		"the deciding vote":  {func(s *StopFacts) { s.Members = etcdOf("uud") }, "FAIL stop-etcd etcd e0"},
 		"its member is down": {func(s *StopFacts) { s.Members, s.Beside = etcdOf("duu"), etcdOf("d") }, ""},
-		"etcd is unknown":    {func(s *StopFacts) { s.Members, s.Beside = []*directoryv1.Member{{Address: "10.0.0.1:2379"}}, nil }, "FAIL stop-etcd etcd"},
-		"a silent owner":     {func(s *StopFacts) { keeps(s, "require", true); s.Nodes[1].Name = "c" }, "WARN stop-copies Server/b"},
-		"the last node":      {func(s *StopFacts) { s.Nodes = s.Nodes[:1] }, "FAIL stop-routes Server/a"},
-		"mail":               {func(s *StopFacts) { s.Nodes[0].Queued = 1 }, "FAIL stop-mail Server/a"},
-		"mail with a copy":   {func(s *StopFacts) { s.Nodes[0].Queued, s.Nodes[0].SecondCopy = 1, &nodev1.SecondCopyStatus{Copied: 1} }, ""},
-		"mail after a drain": {func(s *StopFacts) { s.Nodes[0].Queued, s.Map.Groups[0].Servers[0].Drain = 1, "hard" }, "WARN stop-mail Server/a"},
+		"etcd is unknown": {func(s *StopFacts) {
+			s.Members = []*directoryv1.Member{{Address: "10.0.0.1:2379"}}
+			s.Beside = nil
+		}, "FAIL stop-etcd etcd"},
+		"a silent owner": {func(s *StopFacts) { keeps(s, "require", true); s.Nodes[1].Name = "c" }, "WARN stop-copies Server/b"},
+		"the last node":  {func(s *StopFacts) { s.Nodes = s.Nodes[:1] }, "FAIL stop-routes Server/a"},
+		"mail":           {func(s *StopFacts) { s.Nodes[0].Queued = 1 }, "FAIL stop-mail Server/a"},
+		"mail with a copy": {func(s *StopFacts) {
+			s.Nodes[0].Queued = 1
+			s.Nodes[0].SecondCopy = &nodev1.SecondCopyStatus{Copied: 1}
+		}, ""},
+		"mail after a drain": {func(s *StopFacts) {
+			s.Nodes[0].Queued = 1
+			s.Map.Groups[0].Servers[0].Drain = "hard"
+		}, "WARN stop-mail Server/a"},
 		"the only keeper":    {func(s *StopFacts) { keeps(s, "require", true) }, "FAIL stop-copies Server/b"},
 		"a preferred keeper": {func(s *StopFacts) { keeps(s, "prefer", true) }, "WARN stop-copies Server/b"},
 		"the only copies":    {func(s *StopFacts) { keeps(s, "prefer", false) }, "FAIL stop-copies Server/b"},

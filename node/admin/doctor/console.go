@@ -69,7 +69,8 @@ func JudgeConsoleEntry(e ConsoleEntry) (found []Finding) {
 
 // signInFault makes a finding of an error, whose last clause is usually the cure.
 func signInFault(object, text string, err error) Finding {
-	cause, cure := strings.ReplaceAll(err.Error(), "\n", "; "), "check that `postroad etcd` runs, and look at its log"
+	cause := strings.ReplaceAll(err.Error(), "\n", "; ")
+	cure := "check that `postroad etcd` runs, and look at its log"
 	if i := strings.LastIndex(cause, "; "); i >= 0 {
 		cause, cure = cause[:i], cause[i+2:]
 	}

@@ -30,7 +30,8 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 	silences := make(map[phrase.Fault]bool) // the ways in which those hosts are silent
 	stopped, ownFault := false, false
 	for _, m := range c.Members {
-		object, fault := memberObject(m), phrase.FaultOf(m.GetError())
+		object := memberObject(m)
+		fault := phrase.FaultOf(m.GetError())
 		if ends := m.GetCertificateExpiresUnixMs(); ends != 0 {
 			found = append(found, Certificates([]Certificate{{Object: object, Ends: time.UnixMilli(ends), Renewal: m.GetRenewal()}}, "", now)...)
 		} else if fault == phrase.FaultPeerExpired {
@@ -41,7 +42,9 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			continue
 		}
 		if m.GetForeign() {
-			found, reasons, causes = append(found, foreignMember(m)), append(reasons, m.GetAddress()+": "+m.GetError()), append(causes, object)
+			found = append(found, foreignMember(m))
+			reasons = append(reasons, m.GetAddress()+": "+m.GetError())
+			causes = append(causes, object)
 			continue
 		}
 		f := Finding{Code: EtcdMemberDown, Result: Fail, Object: object, DependsOn: causes[:2:2],
@@ -54,7 +57,9 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			// A member that answers has lost its leader, which may be on any host that is cut off.
 			leaderCutOff := m.GetRole() != "" && c.Paths[node].OfNetwork()
 			if silencedWithNode || leaderCutOff {
-				f.DependsOn, hosts, explained = append(f.DependsOn, server(node)), append(hosts, server(node)), true
+				f.DependsOn = append(f.DependsOn, server(node))
+				hosts = append(hosts, server(node))
+				explained = true
 				silences[c.Paths[node]] = true
 			}
 		}
@@ -65,11 +70,16 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			f.Cure = c.lateCure(m)
 			f.DependsOn = append(f.DependsOn, server(c.HostOf[m]))
 		case fault.OfCertificate():
-			f.Cure, f.Paste = instruction(verify.CertificateAdvice(fault)), ""
+			f.Cure = instruction(verify.CertificateAdvice(fault))
+			f.Paste = ""
 		case fault == phrase.FaultRefused || m.GetName() == "" && m.GetId() != "": // etcd has no name for a member that never ran
-			f.Cure, f.Paste, stopped = "Start it on its host, or open its ports. "+ifItStops+ifGone, startMember, true
+			f.Cure = "Start it on its host, or open its ports. " + ifItStops + ifGone
+			f.Paste = startMember
+			stopped = true
 		}
-		down, reasons, causes = append(down, f), append(reasons, m.GetAddress()+": "+m.GetError()), append(causes, object)
+		down = append(down, f)
+		reasons = append(reasons, m.GetAddress()+": "+m.GetError())
+		causes = append(causes, object)
 	}
 	if !c.Majority && c.mayHaveMajority() {
 		const why = "etcd did not confirm a read in time, although enough of its members may be running. Whether it takes changes is unknown."
@@ -88,7 +98,8 @@ func (c ClusterFacts) etcd(now time.Time) (found []Finding) {
 			Cure: "Start the members on their hosts, or open their ports. Do not move a member's data away while etcd has no majority. " +
 				"If most members are lost for good, run `postroad recover` on the host with the newest data.", Paste: startMember}
 		if !stopped {
-			f.Cure, f.Paste = "The cause is unknown, and the members may be running. Check their hosts, their disks, their certificates and the way to them.", ""
+			f.Cure = "The cause is unknown, and the members may be running. Check their hosts, their disks, their certificates and the way to them."
+			f.Paste = ""
 		}
 		return append(found, Undecided(EtcdMemberDown, why), Undecided(EtcdNoSpareVote, why), f)
 	}

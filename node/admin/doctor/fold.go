@@ -76,9 +76,11 @@ func merge(findings []*doctorv1.Finding) (all []*doctorv1.Finding) {
 		if m == nil {
 			m = &doctorv1.Finding{Code: k.code, Area: f.GetArea(), Result: k.result, Object: k.object, Text: k.text, Cure: k.cure, Paste: k.paste}
 			m.EndsUnixMs, m.Undecided = f.GetEndsUnixMs(), f.GetUndecided()
-			same[k], all = m, append(all, m)
+			same[k] = m
+			all = append(all, m)
 		}
-		m.Nodes, m.DependsOn = append(m.Nodes, f.GetNodes()...), append(m.DependsOn, f.GetDependsOn()...)
+		m.Nodes = append(m.Nodes, f.GetNodes()...)
+		m.DependsOn = append(m.DependsOn, f.GetDependsOn()...)
 	}
 	for _, m := range all {
 		m.Nodes, m.DependsOn = union(m.Nodes, nil), union(m.DependsOn, nil)
@@ -127,7 +129,8 @@ func related(cause, effect *doctorv1.Finding) bool {
 	if check, _ := Lookup(cause.GetCode()); !check.NodeWide {
 		return false
 	}
-	on, seen := cause.GetNodes(), effect.GetNodes()
+	on := cause.GetNodes()
+	seen := effect.GetNodes()
 	elsewhere := slices.ContainsFunc(seen, func(n string) bool { return !slices.Contains(on, n) })
 	return len(on) == 0 || len(seen) > 0 && !elsewhere || slices.ContainsFunc(on, func(n string) bool { return names(server(n)) })
 }

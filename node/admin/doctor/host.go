@@ -35,7 +35,8 @@ func Passwords(files []Password, owner string) (found []Finding) {
 		case p.Empty:
 			f.Text = fmt.Sprintf("The password file %s is empty.", p.File)
 		case p.Doubt != "":
-			f.Result, f.Text = Warn, fmt.Sprintf("The password file %s has %s.", p.File, p.Doubt)
+			f.Result = Warn
+			f.Text = fmt.Sprintf("The password file %s has %s.", p.File, p.Doubt)
 		default:
 			continue
 		}
@@ -63,7 +64,8 @@ func CannotListen(object, setting, address, reason string) Finding {
 // ConsoleCannotListen is only a warning, because mail does not depend on the web console.
 func ConsoleCannotListen(node, address, reason string) Finding {
 	f := CannotListen("console of "+node, "console.address in node.yaml", address, reason)
-	f.Result, f.Text = Warn, f.Text+" Mail flows, but the web console is off until the node restarts."
+	f.Result = Warn
+	f.Text = f.Text + " Mail flows, but the web console is off until the node restarts."
 	return f
 }
 
@@ -78,9 +80,13 @@ func lastClause(reason string) string {
 // CannotConnect judges a port of another node. Mail depends on the SMTP port at once, whereas link
 // state can go round a closed port.
 func CannotConnect(node, address string, smtp bool, reason string) Finding {
-	result, port, field := Warn, "link state", "gossipAddress"
+	result := Warn
+	port := "link state"
+	field := "gossipAddress"
 	if smtp {
-		result, port, field = Fail, "SMTP", "smtpAddress"
+		result = Fail
+		port = "SMTP"
+		field = "smtpAddress"
 	}
 	host, _, _ := strings.Cut(address, ":") // DNS may have a wrong address for this name.
 	f := Finding{Code: PortClosed, Result: result, Object: server(node), DependsOn: []string{host},
@@ -126,26 +132,36 @@ func NoGreeting(node, address string) Finding {
 // Resources judges back pressure. full says that the free space of the data folder is below minFree.
 func Resources(data string, pressures []*nodev1.Pressure, full bool) (found []Finding) {
 	for _, p := range pressures {
-		f, effect := Finding{Code: Overloaded, Result: Warn}, "slows mail down"
+		f := Finding{Code: Overloaded, Result: Warn}
+		effect := "slows mail down"
 		if p.GetLevel() == "high" || full && p.GetResource() == "disk" {
-			f.Result, effect = Fail, "refuses mail"
+			f.Result = Fail
+			effect = "refuses mail"
 		} else if p.GetLevel() != "medium" {
 			continue
 		}
 		switch p.GetResource() {
 		case "disk":
-			f.Code, f.Object, f.Text = DiskFull, data, fmt.Sprintf("The disk has only %s free", syntax.RoundSize(int64(p.GetValue())))
-			f.Cure, f.Paste = "Free some space or enlarge the disk. The limits are backPressure of the Server and minFree in node.yaml.",
-				"du -xh --max-depth=1 "+shellWord(data)
+			f.Code = DiskFull
+			f.Object = data
+			f.Text = fmt.Sprintf("The disk has only %s free", syntax.RoundSize(int64(p.GetValue())))
+			f.Cure = "Free some space or enlarge the disk. The limits are backPressure of the Server and minFree in node.yaml."
+			f.Paste = "du -xh --max-depth=1 " + shellWord(data)
 		case "inodes":
-			f.Code, f.Object, f.Text = DiskFull, data, fmt.Sprintf("Only %.1f %% of the disk's inodes are free", p.GetValue())
-			f.Cure, f.Paste = "Delete small files that are not needed, or enlarge the file system.", "du -x --inodes --max-depth=1 "+shellWord(data)
+			f.Code = DiskFull
+			f.Object = data
+			f.Text = fmt.Sprintf("Only %.1f %% of the disk's inodes are free", p.GetValue())
+			f.Cure = "Delete small files that are not needed, or enlarge the file system."
+			f.Paste = "du -x --inodes --max-depth=1 " + shellWord(data)
 		case "memory":
-			f.Object, f.Text = "memory", fmt.Sprintf("The process uses %.0f %% of its memory", p.GetValue())
+			f.Object = "memory"
+			f.Text = fmt.Sprintf("The process uses %.0f %% of its memory", p.GetValue())
 			f.Cure = "Give the node more memory, or lower its connection limits."
 		default:
-			f.Object, f.Text = "queues", "The spool holds "+syntax.Count(int64(p.GetValue()), "message")
-			f.Cure, f.Paste = "Find out what the mail waits for, or raise backPressure of the Server.", "postroadctl queue list"
+			f.Object = "queues"
+			f.Text = "The spool holds " + syntax.Count(int64(p.GetValue()), "message")
+			f.Cure = "Find out what the mail waits for, or raise backPressure of the Server."
+			f.Paste = "postroadctl queue list"
 		}
 		f.Text += ", so the node " + effect + "."
 		found = append(found, f)
@@ -204,7 +220,8 @@ func Clocks(asked string, offsets map[string]Offset) (found []Finding) {
 			}
 			continue
 		}
-		result, way := Warn, "ahead of"
+		result := Warn
+		way := "ahead of"
 		if off.Abs() >= failOfClock {
 			result = Fail
 		}
@@ -223,7 +240,8 @@ func BadConfig(path, user, reason string) Finding {
 	f := Finding{Code: ConfigInvalid, Result: Fail, Object: path, Cure: "Correct the file. The reference page node-yaml.md lists its settings.",
 		Text: "The node cannot start: " + sentence(strings.ReplaceAll(reason, "\n", "; "))}
 	if phrase.PermissionDenied.In(reason) {
-		f.Cure, f.Paste = "Let the node's user read the file and enter its folder.", letRead(user, path)
+		f.Cure = "Let the node's user read the file and enter its folder."
+		f.Paste = letRead(user, path)
 	}
 	return f
 }

@@ -26,7 +26,8 @@ func layoutOf(m *topologyv1.ShowResponse) layout {
 	l := layout{make(map[string]string), make(map[string][]string), m.GetConnectors()}
 	for _, g := range m.GetGroups() {
 		for _, name := range slices.Sorted(slices.Values(verify.ServerNames(g))) {
-			l.group[name], l.servers[g.GetName()] = g.GetName(), append(l.servers[g.GetName()], name)
+			l.group[name] = g.GetName()
+			l.servers[g.GetName()] = append(l.servers[g.GetName()], name)
 		}
 	}
 	return l
@@ -64,7 +65,8 @@ func (l layout) routes(lost string) map[way]bool {
 	for from := range l.servers {
 		for open := []string{from}; len(open) > 0; open = open[1:] {
 			if w := (way{from, open[0]}); !routes[w] {
-				routes[w], open = true, append(open, next[w.to]...)
+				routes[w] = true
+				open = append(open, next[w.to]...)
 			}
 		}
 	}
@@ -94,7 +96,8 @@ func (l layout) onlyExit(host string, whole map[way]bool) (groups []string, exit
 			inService := !k.GetDisabled() && len(k.GetBridgeheads()) > 0
 			takesAllMail := len(k.GetSenders()) == 0 && slices.ContainsFunc(k.GetAddressSpaces(), isAll)
 			if inScope && inService && takesAllMail {
-				senders, usable = union(senders, verify.BridgeheadNames(k)), cmp.Or(usable, connector(k))
+				senders = union(senders, verify.BridgeheadNames(k))
+				usable = cmp.Or(usable, connector(k))
 			}
 		}
 		if only(host, senders) && survives(host, l.servers[group]) {

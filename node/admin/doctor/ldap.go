@@ -24,7 +24,8 @@ func JudgeLDAPSignIns(all []LDAPSignIn) (found []Finding) {
 		return []Finding{Skipped(LDAPAuth, "The node checks no passwords against an LDAP directory.")}
 	}
 	for _, s := range all {
-		object, source := directory.KindVirtualServer+"/"+s.VirtualServer, directory.KindDirectorySource+"/"+s.Source.Name
+		object := directory.KindVirtualServer + "/" + s.VirtualServer
+		source := directory.KindDirectorySource + "/" + s.Source.Name
 		switch {
 		case s.Source.HiddenState != "":
 			f := s.Source.hiddenState(LDAPAuth, "A disabled user can go on sending with Kerberos or on an open connection, "+
@@ -38,7 +39,8 @@ func JudgeLDAPSignIns(all []LDAPSignIn) (found []Finding) {
 				Cure: "Correct authentication.ldap.filter of " + object + ", or the bases of the source, or let the source's account read the users."})
 		case len(s.Source.Faults) > 0:
 			f := s.Source.finding(LDAPAuth, "Users of the LDAP directory cannot sign in, and get the reply 454 (%s).")
-			f.Object, f.DependsOn = object, []string{source}
+			f.Object = object
+			f.DependsOn = []string{source}
 			found = append(found, f)
 		}
 	}

@@ -92,7 +92,8 @@ func (c ClusterFacts) silent() (found []Finding) {
 				Text: "The node's certificate is refused at " + sentence(why), Cure: instruction(verify.CertificateAdvice(fault))})
 			fallthrough
 		case fault.OfCertificate():
-			f.Cure, f.DependsOn = instruction(verify.CertificateAdvice(fault)), []string{server(c.Asked), ClusterCA}
+			f.Cure = instruction(verify.CertificateAdvice(fault))
+			f.DependsOn = []string{server(c.Asked), ClusterCA}
 		case c.Paths[name] == phrase.FaultOther:
 			f.Cure, f.Paste = silenceCure(fault)
 		default:

@@ -20,7 +20,9 @@ func Status(s *nodev1.StatusResponse, virtualServers []string) (found []Finding)
 	name := s.GetName()
 	fail := func(reason string, f Finding) {
 		if reason != "" {
-			f.Result, f.Nodes, f.Text = Fail, []string{name}, f.Text+sentence(reason)
+			f.Result = Fail
+			f.Nodes = []string{name}
+			f.Text = f.Text + sentence(reason)
 			found = append(found, f)
 		}
 	}
@@ -36,11 +38,13 @@ func Status(s *nodev1.StatusResponse, virtualServers []string) (found []Finding)
 		Cure: "The node's log has the details. It takes mail again by itself when the cause is gone."}
 	switch why := s.GetRefusal(); why {
 	case phrase.VirtualServerStopped, phrase.VirtualServerPaused, phrase.VirtualServerFailed:
-		refusal.DependsOn, refusal.Paste = virtualServers, "postroadctl virtualserver list"
+		refusal.DependsOn = virtualServers
+		refusal.Paste = "postroadctl virtualserver list"
 		refusal.Cure = "Find the virtual server, and run `postroadctl virtualserver start` with its name."
 		if len(virtualServers) == 1 && why != phrase.VirtualServerFailed {
 			_, only, _ := strings.Cut(virtualServers[0], "/")
-			refusal.Cure, refusal.Paste = "Start the virtual server.", "postroadctl virtualserver start "+shellWord(only)
+			refusal.Cure = "Start the virtual server."
+			refusal.Paste = "postroadctl virtualserver start " + shellWord(only)
 		}
 	case phrase.NoSecondCopy:
 		refusal.DependsOn = []string{copiesOf(name)}
@@ -92,7 +96,8 @@ func Objects(objects []*nodev1.ObjectStatus) (found []Finding) {
 		case "degraded":
 			f.Text = "A part of it does not work: " + sentence(o.GetReason())
 		case "failed":
-			f.Result, f.Text = Fail, "It does not run: "+sentence(o.GetReason())
+			f.Result = Fail
+			f.Text = "It does not run: " + sentence(o.GetReason())
 		default:
 			continue
 		}

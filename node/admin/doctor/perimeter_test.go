@@ -16,7 +16,8 @@ func TestAPerimeterNodeSpeaksOnlyForItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	facts := ClusterFacts{Servers: servers}
-	own, judged := Complete([]string{DiskFull, CertExpired}, nil, "a"), Complete([]string{NodeSilent, CertExpired}, nil)
+	own := Complete([]string{DiskFull, CertExpired}, nil, "a")
+	judged := Complete([]string{NodeSilent, CertExpired}, nil)
 	answer := []*doctorv1.Finding{
 		{Code: DiskFull, Result: Fail}, {Code: CertExpired, Result: Fail, Object: "x", Nodes: []string{"a"}},
 		{Code: NodeSilent, Result: Fail, Object: "Server/a", Nodes: []string{"a"}}, {Code: Milter, Result: Fail, Text: strings.Repeat("x", 5000)},

@@ -52,7 +52,8 @@ func Holds(node string, holds []Hold) (found []Finding) {
 		case h.HandedTo != "" && h.Messages == 0:
 			f.Text = fmt.Sprintf("The smart host refuses mail from %s, because %s. The mail was handed to %s. %s The last error was: %s",
 				node, h.Text, h.HandedTo, h.bounces(node), sentence(h.Reply))
-			f.Cure, f.Paste = instruction(h.Cure), "postroadctl queue list"
+			f.Cure = instruction(h.Cure)
+			f.Paste = "postroadctl queue list"
 		case h.All:
 			f.Result, f.Text = Fail, fmt.Sprintf("All mail is held, because %s. %s The last error was: %s", h.Text, h.bounces(node), sentence(h.Reply))
 		default:

@@ -61,14 +61,16 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 		switch {
 		case q.GetMessages() == 0:
 		case q.Quarantine:
-			f.Code, f.Cure = MailQuarantined, "Look at the messages, then release or delete them."
+			f.Code = MailQuarantined
+			f.Cure = "Look at the messages, then release or delete them."
 			aside = append(aside, f)
 		case q.GetState() != queuev1.State_STATE_FROZEN:
 			if f, ok := stall(q, f, names); ok {
 				stalled = append(stalled, f)
 			}
 		case !q.OutboundDisabled:
-			f.Code, f.Cure = MailFrozen, "Look at the messages, then thaw or delete them."
+			f.Code = MailFrozen
+			f.Cure = "Look at the messages, then thaw or delete them."
 			frozen = append(frozen, f)
 		}
 	}
@@ -77,7 +79,8 @@ func Queues(node string, queues []Queue, freezes []*queuev1.StandingFreeze, m *t
 
 // stall completes f if the mail of a queue has waited too long.
 func stall(q Queue, f Finding, names dependencies) (Finding, bool) {
-	reason, age := q.GetWaitingFor(), time.Duration(q.GetOldestAgeMs())*time.Millisecond
+	reason := q.GetWaitingFor()
+	age := time.Duration(q.GetOldestAgeMs()) * time.Millisecond
 	failing := q.Unrouted || q.GetState() == queuev1.State_STATE_RETRY || q.GetState() == queuev1.State_STATE_READY && q.GetLastError() != ""
 	if q.GetState() == queuev1.State_STATE_RETRY {
 		reason = cmp.Or(q.GetLastError(), reason) // without the time of the next attempt
@@ -86,13 +89,16 @@ func stall(q Queue, f Finding, names dependencies) (Finding, bool) {
 	f.Cure = cmp.Or(instruction(q.GetAdvice()), "Remove that cause. The mail is then sent at its next attempt, or at once with this command:")
 	f.Paste = "postroadctl queue retry " + shellWord(q.GetId()) + " --node " + shellWord(q.GetNode())
 	if q.Unrouted {
-		reason, f.Cure, f.Paste = "the queue needs "+reason, "Restore a route. The mail then leaves by itself.", "postroadctl topology show"
+		reason = "the queue needs " + reason
+		f.Cure = "Restore a route. The mail then leaves by itself."
+		f.Paste = "postroadctl topology show"
 	}
 	switch inside := failing && !q.Outside; {
 	case reason == "" || q.GetState() == queuev1.State_STATE_SCHEDULED || q.GetState() == queuev1.State_STATE_REMOTE:
 		return f, false
 	case phrase.PathMTU.In(reason):
-		f.Result, f.Paste = Fail, ""
+		f.Result = Fail
+		f.Paste = ""
 		f.Cure = `Let ICMP "fragmentation needed" pass the firewalls, or lower the MTU or clamp the MSS on the router.`
 	case inside && age >= failInside:
 		f.Result = Fail

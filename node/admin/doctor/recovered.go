@@ -46,8 +46,13 @@ func supersede(all []*doctorv1.Finding) {
 			text, repeats := outdated()[f.GetCode()]
 			depends := slices.Contains(f.GetDependsOn(), r.GetObject()) || f.GetCode() == LinkDown && f.GetObject() == r.GetObject()
 			if repeats && depends && f.GetResult() >= Warn {
-				r.Result, r.Cure, r.Paste = Warn, cure, "postroadctl queue retry"
-				f.Result, f.Text, f.Cure, f.Paste = Warn, text, r.GetCure(), r.GetPaste()
+				r.Result = Warn
+				r.Cure = cure
+				r.Paste = "postroadctl queue retry"
+				f.Result = Warn
+				f.Text = text
+				f.Cure = r.GetCure()
+				f.Paste = r.GetPaste()
 			}
 		}
 	}

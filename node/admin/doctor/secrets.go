@@ -28,7 +28,9 @@ func Secrets(secrets []Secret, now time.Time) (found []Finding) {
 		verb := "expires"
 		switch {
 		case !now.Before(s.LastDay.Add(day)):
-			f.Code, f.Result, verb = SecretExpired, Fail, "expired"
+			f.Code = SecretExpired
+			f.Result = Fail
+			verb = "expired"
 		case s.LastDay.Sub(now) > warnOfApplication:
 			continue
 		}

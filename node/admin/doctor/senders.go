@@ -93,7 +93,8 @@ func JudgeLocalSender(server, user, address string) []Finding {
 // JudgeClientLimits finds the public virtual servers that one client can fill.
 func JudgeClientLimits(conf *directory.Configuration, listeners []Listener) (found []Finding) {
 	for _, l := range listeners {
-		all, each := l.Spec.GetLimits().GetMaxConnections(), l.Spec.GetLimits().GetMaxConnectionsPerAddress()
+		all := l.Spec.GetLimits().GetMaxConnections()
+		each := l.Spec.GetLimits().GetMaxConnectionsPerAddress()
 		switch {
 		case !l.Strangers || !l.exposed():
 		case each == 0 && !conf.Strict(): // another check warns that it is not strict
@@ -157,7 +158,8 @@ func judgeRotations(conf *directory.Configuration, now time.Time) (found []Findi
 		switch state := k.Spec.GetState(); {
 		case state == directory.KeyNext:
 			f.Text = "The new key does not sign yet, because its record in DNS has not been confirmed."
-			f.Cure, f.Paste = "This command shows the record and the next step.", "postroadctl dkim list "+k.Spec.GetDomain()
+			f.Cure = "This command shows the record and the next step."
+			f.Paste = "postroadctl dkim list " + k.Spec.GetDomain()
 		case state == directory.KeySeen && directory.KeyIsDue(k.Spec, now.Add(-rotationOverdue)):
 			f.Text = "The new key should sign by now, but no node has taken that step."
 			f.Cure = "The log event dkim_rotation_waits says why. Take the step with an administrator's context."

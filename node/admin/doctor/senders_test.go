@@ -61,7 +61,8 @@ func TestJudgeDKIMKeys(t *testing.T) {
 }
 
 func TestJudgeClientLimits(t *testing.T) {
-	strict, old := strictWith(t), new(directory.Configuration)
+	strict := strictWith(t)
+	old := new(directory.Configuration)
 	for _, c := range []struct {
 		conf            *directory.Configuration
 		all, each, want int32

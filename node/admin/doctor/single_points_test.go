@@ -133,7 +133,8 @@ func TestSinglePointsAgreeWithAnOracleAndTheirCuresWork(t *testing.T) {
 			if f.Result != Warn {
 				continue
 			}
-			key, cured := f.Code+" "+f.Nodes[0], world()
+			key := f.Code + " " + f.Nodes[0]
+			cured := world()
 			got = append(got, key)
 			seen[f.Code+" "+strings.Fields(f.Paste)[2]]++
 			carryOut(t, cured, f.Paste)

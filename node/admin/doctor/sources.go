@@ -161,12 +161,14 @@ func CountUnknown(findings []*doctorv1.Finding) int {
 
 // Hides reports whether a fault that was found earlier may still be there, behind an undecided finding.
 func Hides(undecided, fault *doctorv1.Finding) bool {
-	here, there := undecided.GetNodes(), fault.GetNodes()
+	here := undecided.GetNodes()
+	there := fault.GetNodes()
 	sameNode := len(here) == 0 || len(there) == 0 || slices.ContainsFunc(there, func(n string) bool { return slices.Contains(here, n) })
 	if !undecided.GetUndecided() || undecided.GetCode() != fault.GetCode() || !sameNode {
 		return false
 	}
-	object, faulty := undecided.GetObject(), fault.GetObject()
+	object := undecided.GetObject()
+	faulty := fault.GetObject()
 	configured := func(object string) bool { return strings.Contains(object, "/") } // as in KIND/NAME
 	switch {
 	case object == "":

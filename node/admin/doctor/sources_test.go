@@ -24,13 +24,15 @@ func healthyCluster() ClusterFacts {
 }
 
 func loseNodeB(c *ClusterFacts) {
-	c.Nodes, c.Silent = c.Nodes[:1], map[string]string{"b": "connection refused"}
+	c.Nodes = c.Nodes[:1]
+	c.Silent = map[string]string{"b": "connection refused"}
 	delete(c.Clocks, "b")
 	c.Validated = nil
 }
 
 func loseEtcd(c *ClusterFacts) {
-	c.Members, c.Majority = []*directoryv1.Member{{Address: "10.0.0.1:2379", Error: "no answer"}}, false
+	c.Members = []*directoryv1.Member{{Address: "10.0.0.1:2379", Error: "no answer"}}
+	c.Majority = false
 	c.Validated = nil
 	for _, n := range c.Nodes {
 		n.DirectoryConnected = false
@@ -70,7 +72,10 @@ func TestNoFaultOfTheClusterEndsBecauseItsSourceIsGone(t *testing.T) {
 	closedToB := func(c *ClusterFacts) { // only b says so
 		c.Validated = []verify.Check{{Name: verify.MailPortsOpen, Failures: []verify.Detail{{Object: "a", Text: "takes no mail connections from b"}}}}
 	}
-	loseMember := func(c *ClusterFacts) { c.Members[1], c.Validated = etcdOf("ud")[1], nil }
+	loseMember := func(c *ClusterFacts) {
+		c.Members[1] = etcdOf("ud")[1]
+		c.Validated = nil
+	}
 	for code, c := range map[string]struct{ damage, lose func(*ClusterFacts) }{
 		ClockWrong:       {func(c *ClusterFacts) { c.Clocks["b"] = Offset{time.Hour, time.Hour} }, loseNodeB},
 		MailLost:         {func(c *ClusterFacts) { c.Nodes[1].MailLost = "has lost mail" }, loseNodeB},

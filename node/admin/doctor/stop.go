@@ -141,7 +141,8 @@ func (s StopFacts) copies() (found []Finding) {
 		switch {
 		case !o.GetConnected() && o.GetCopies() > 0:
 			f.Text = fmt.Sprintf("%s is away, and %s keeps %s of its mail.", o.GetNode(), s.Node, syntax.CountOf(o.GetCopies(), "second copy", "second copies"))
-			f.Cure, f.Paste = "Start that node, or have its mail sent from the copies.", "postroadctl node takeover "+shellWord(o.GetNode())
+			f.Cure = "Start that node, or have its mail sent from the copies."
+			f.Paste = "postroadctl node takeover " + shellWord(o.GetNode())
 		case o.GetConnected() && verify.Named(s.Nodes, o.GetNode()) == nil:
 			f.Result, f.Undecided = Warn, true
 			f.Text = o.GetNode() + " does not answer, so it is not known whether it has another keeper."
@@ -151,7 +152,8 @@ func (s StopFacts) copies() (found []Finding) {
 		case owner.GetMode() == "require":
 			f.Text = o.GetNode() + " requires second copies and has no other keeper, so it would refuse mail."
 		default:
-			f.Result, f.Text = Warn, o.GetNode()+" has no other keeper, so it would accept mail without a second copy."
+			f.Result = Warn
+			f.Text = o.GetNode() + " has no other keeper, so it would accept mail without a second copy."
 		}
 		found = append(found, f)
 	}
@@ -172,8 +174,9 @@ func (s StopFacts) mail() []Finding {
 		Text: syntax.CountOf(single, "message waits", "messages wait") + " on the node without a second copy, and would not move until it runs again.",
 		Cure: "Drain the node first.", Paste: "postroadctl node drain " + shellWord(s.Node) + " --wait"}
 	if self, _ := serverOf(s.Map, s.Node); isDrained(self.GetDrain()) {
-		f.Result, f.Cure, f.Paste = Warn, "The mail is safe on the disk. To see what it waits for, list the queues.",
-			"postroadctl queue list --node "+shellWord(s.Node)
+		f.Result = Warn
+		f.Cure = "The mail is safe on the disk. To see what it waits for, list the queues."
+		f.Paste = "postroadctl queue list --node " + shellWord(s.Node)
 	}
 	return []Finding{f}
 }

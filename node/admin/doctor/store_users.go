@@ -30,8 +30,8 @@ func JudgeStoreUsers(s StoreUsers) (found []Finding) {
 			Text: fmt.Sprintf("The mailbox store %s defers mail for this mailbox: %.200q.", s.Host, u.Reply),
 			Cure: "Read the log of the mailbox store, and check its user database."}
 		if u.Permanent {
-			f.Result, f.Text = Fail,
-				fmt.Sprintf("Mail for this mailbox is accepted and then bounces, because the mailbox store %s refuses it: %.200q.", s.Host, u.Reply)
+			f.Result = Fail
+			f.Text = fmt.Sprintf("Mail for this mailbox is accepted and then bounces, because the mailbox store %s refuses it: %.200q.", s.Host, u.Reply)
 			f.Cure = "Add the user to the mailbox store under this address, or delete the Recipient. This command shows whether Dovecot knows the user."
 			f.Paste = "doveadm user " + shellWord(u.Address)
 		}

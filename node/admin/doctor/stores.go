@@ -81,9 +81,11 @@ func JudgePolicyServices(all []PolicyAnswer) (found []Finding) {
 		return []Finding{Skipped(PolicyService, "The node asks no policy service.")}
 	}
 	for _, s := range all {
-		result, effect := Fail, "Mail is not accepted"
+		result := Fail
+		effect := "Mail is not accepted"
 		if s.Optional {
-			result, effect = Warn, "Mail passes unchecked"
+			result = Warn
+			effect = "Mail passes unchecked"
 		}
 		if s.Fault != "" {
 			found = append(found, Finding{Code: PolicyService, Result: result, Object: s.Object,

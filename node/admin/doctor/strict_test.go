@@ -36,7 +36,8 @@ func TestStrict(t *testing.T) {
 		cures := ""
 		for _, f := range facts.strict() {
 			if f.Result == Warn {
-				warned, cures = append(warned, f.Code+" "+f.Object), cures+f.Cure
+				warned = append(warned, f.Code+" "+f.Object)
+				cures = cures + f.Cure
 			}
 		}
 		if got := strings.Join(warned, ", "); got != c.want || !strings.HasPrefix(cures, c.cure) {

@@ -13,7 +13,8 @@ import (
 // Waiting counts the messages in the queues that do not move because of a cause, or because of the
 // objects of its effects. A warning counts only the queues that it or its effects name.
 func Waiting(cause *doctorv1.Finding, affects []string, queues []*queuev1.Queue, m *topologyv1.ShowResponse) (messages int64) {
-	names, objects := dependenciesOf(m), append([]string{cause.GetObject()}, affects...)
+	names := dependenciesOf(m)
+	objects := append([]string{cause.GetObject()}, affects...)
 	check, _ := Lookup(cause.GetCode())
 	for _, q := range queues {
 		here := slices.Contains(cause.GetNodes(), q.GetNode())

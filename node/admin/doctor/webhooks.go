@@ -51,11 +51,13 @@ func UnusableWebhook(name, problem, cure string) Finding {
 func Webhooks(all []*nodev1.WebhookStatus, now time.Time) (found []Finding) {
 	older := func(unixMs int64, d time.Duration) bool { return unixMs != 0 && now.Sub(time.UnixMilli(unixMs)) >= d }
 	for _, w := range all {
-		object, waiting := webhookObject(w.GetName()), syntax.CountOf(w.GetBacklog(), "event waits", "events wait")
+		object := webhookObject(w.GetName())
+		waiting := syntax.CountOf(w.GetBacklog(), "event waits", "events wait")
 		f := Finding{Code: WebhookFailing, Result: Warn, Object: object, DependsOn: []string{object}, Cure: instruction(w.GetCure())}
 		switch late := older(w.GetOldestUnixMs(), webhookLateAfter); {
 		case older(w.GetFailingSinceUnixMs(), webhookFailsAfter):
-			f.Result, f.Text = Fail, fmt.Sprintf("The receiver takes no events, and %s. The last error: %s", waiting, sentence(w.GetLastError()))
+			f.Result = Fail
+			f.Text = fmt.Sprintf("The receiver takes no events, and %s. The last error: %s", waiting, sentence(w.GetLastError()))
 		case late && w.GetLastError() != "":
 			f.Text = fmt.Sprintf("%s, some for more than 15 minutes. The last error: %s", waiting, sentence(w.GetLastError()))
 		case late:

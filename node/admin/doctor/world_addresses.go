@@ -98,7 +98,9 @@ func Shortened(found []Finding) (kept []Finding) {
 		code   string
 		result int32
 	}
-	count, summary, objects := map[kind]int{}, map[kind]int{}, map[kind][]string{}
+	count := map[kind]int{}
+	summary := map[kind]int{}
+	objects := map[kind][]string{}
 	for _, f := range found {
 		k := kind{f.Code, int32(f.Result)}
 		if count[k]++; count[k] <= mostOfOneCheck {
@@ -106,7 +108,8 @@ func Shortened(found []Finding) (kept []Finding) {
 			continue
 		}
 		if objects[k] = append(objects[k], f.Object); len(objects[k]) == 1 {
-			summary[k], kept = len(kept), append(kept, Finding{Code: f.Code, Result: f.Result, Object: "others", DependsOn: f.DependsOn,
+			summary[k] = len(kept)
+			kept = append(kept, Finding{Code: f.Code, Result: f.Result, Object: "others", DependsOn: f.DependsOn,
 				Undecided: f.Undecided || f.Result >= Warn})
 		}
 	}

@@ -203,7 +203,8 @@ func (d Domain) judgeMX(faces Faces) []Finding {
 	var names, dead []string
 	var ours, unknown bool
 	for _, h := range d.Hosts {
-		names, unknown = append(names, h.Name), unknown || h.Unknown
+		names = append(names, h.Name)
+		unknown = unknown || h.Unknown
 		if len(h.Addresses) == 0 && !h.Unknown {
 			dead = append(dead, h.Name)
 		} else {
@@ -213,17 +214,20 @@ func (d Domain) judgeMX(faces Faces) []Finding {
 	f := Finding{Code: MX, Result: failIf(faces.sure() && d.Main), Object: d.Name, Cure: "Publish this record.", Paste: mxRecord(d.Name, faces)}
 	switch {
 	case d.NullMX:
-		f.Result, f.Text = Warn, "The domain declares that it accepts no mail (null MX)."
+		f.Result = Warn
+		f.Text = "The domain declares that it accepts no mail (null MX)."
 		f.Cure = "If it should receive mail, replace that record with this one."
 	case len(names) == 0:
 		f.Text = "The domain has no MX record, so mail from the Internet does not arrive here."
 	case len(dead) > 0:
-		f.Text, f.DependsOn = fmt.Sprintf("The MX host %s has no address.", firstFew(dead)), dead
+		f.Text = fmt.Sprintf("The MX host %s has no address.", firstFew(dead))
+		f.DependsOn = dead
 		f.Cure = "Publish an address for that host, or replace its MX record with this one."
 		if slices.Equal(dead, []string{faces.Receivers()[0].Name}) {
 			f.Cure, f.Paste = "Publish the public address of that host.", addressRecords(dead[0], addressesWhere(faces.Receivers()[0].Local, Public))
 		} else if len(dead) < len(names) {
-			f.Cure, f.Paste = "Publish an address for that host, or remove its MX record.", ""
+			f.Cure = "Publish an address for that host, or remove its MX record."
+			f.Paste = ""
 		}
 		f.Result = failIf(f.Result == Fail && len(dead) == len(names))
 	case unknown:
@@ -234,7 +238,8 @@ func (d Domain) judgeMX(faces Faces) []Finding {
 		f = Finding{Code: MX, Result: Skip, Object: d.Name,
 			Text: fmt.Sprintf("The MX records lead to %s. The node cannot tell whether that is a gateway in front of it.", firstFew(names))}
 	default:
-		f.Result, f.Text = Warn, fmt.Sprintf("The MX records lead to %s, and to none of your servers.", firstFew(names))
+		f.Result = Warn
+		f.Text = fmt.Sprintf("The MX records lead to %s, and to none of your servers.", firstFew(names))
 		f.Cure = fmt.Sprintf("If that is a gateway in front of you, admit only its addresses and your own in connectionControl of %s, "+
 			"so that spammers cannot go around it. Otherwise replace the records with this one.", faces.Receivers()[0].Object)
 	}
@@ -274,9 +279,11 @@ func (d Domain) judgeSPF(faces Faces) []Finding {
 		f.Cure = "Replace them with this one."
 	case first.Result == "permerror":
 		f.Text = fmt.Sprintf("Receivers cannot evaluate the SPF record: %.200q.", first.Reason)
-		f.Cure, f.Paste = fmt.Sprintf("Correct the record, which is now %.500q.", strings.Join(d.SPFRecords, "")), ""
+		f.Cure = fmt.Sprintf("Correct the record, which is now %.500q.", strings.Join(d.SPFRecords, ""))
+		f.Paste = ""
 	default:
-		f.Code, f.DependsOn = SPFAddress, []string{first.Face.Name}
+		f.Code = SPFAddress
+		f.DependsOn = []string{first.Face.Name}
 		f.Text = fmt.Sprintf("The SPF record does not allow the sending address %s; receivers get the result %q.", addressList(refused), first.Result)
 		f.Cure = "Replace the SPF record with this one."
 		if !slices.Contains(first.Face.Local, first.Address) {
@@ -314,7 +321,8 @@ func (d Domain) spfNeedsMX() bool {
 // spfWith joins SPF records into one that allows more addresses. These come first, so that no
 // earlier term can refuse them.
 func spfWith(records []string, allow []netip.Addr) string {
-	terms, end := []string{"v=spf1"}, ""
+	terms := []string{"v=spf1"}
+	end := ""
 	for _, ip := range allow {
 		if ip.Is4() {
 			terms = append(terms, "ip4:"+ip.String())
@@ -367,11 +375,11 @@ func (d Domain) judgeDMARC() []Finding {
 	f := Finding{Code: DMARC, Result: Warn, Object: d.Name, Paste: txtRecord("_dmarc."+d.Name, FirstDMARC(d.Name))}
 	switch d.DMARC {
 	case "none":
-		f.Text, f.Cure = "The domain has no DMARC record. Large providers demand one of bulk senders.",
-			"Publish this record. It asks for reports, and refuses no mail."
+		f.Text = "The domain has no DMARC record. Large providers demand one of bulk senders."
+		f.Cure = "Publish this record. It asks for reports, and refuses no mail."
 	case "permerror":
-		f.Text, f.Cure = "Receivers ignore the domain's DMARC policy, because "+d.DMARCReason+".",
-			"Publish exactly one valid record, such as this one with your own policy in p=."
+		f.Text = "Receivers ignore the domain's DMARC policy, because " + d.DMARCReason + "."
+		f.Cure = "Publish exactly one valid record, such as this one with your own policy in p=."
 	case "temperror":
 		f = unanswered(DMARC, d.Name, "_dmarc."+d.Name+" could not be looked up")
 	default:

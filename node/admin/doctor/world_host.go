@@ -45,7 +45,8 @@ func JudgeNameServers(all []NameServers) (found []Finding) {
 			f.Cure = "Start the name server, open port 53 to it, or name a working one in /etc/resolv.conf."
 			f.DependsOn = []string{s.Object} // Where mail needs the same servers, that finding comes first.
 		case s.Vital:
-			f.Result, f.Text = Fail, fmt.Sprintf("No name server works, so mail that needs DNS has to wait: %s.", faults)
+			f.Result = Fail
+			f.Text = fmt.Sprintf("No name server works, so mail that needs DNS has to wait: %s.", faults)
 		default:
 			f.Text = fmt.Sprintf("No name server works, so mail for domains that have no connector would wait: %s.", faults)
 			f.Cure += " If this node sends no such mail, set connectorsOnly on its virtual server."
@@ -195,9 +196,10 @@ func (f Face) judgeAddress() []Finding {
 		Cure: "Publish this record, and remove those that lead to no host of yours."}
 	switch six := addressesWhere(f.Published, netip.Addr.Is6); {
 	case InternalName(f.Name) && f.Sends:
-		x.Result, x.Text = Warn,
-			fmt.Sprintf("The node says this internal name in EHLO when it delivers from %s. Many receivers refuse such mail.", addressList(own))
-		x.Cure, x.Paste = fmt.Sprintf("Set outbound.heloName of %s to a name that public DNS has for this address.", f.Object), ""
+		x.Result = Warn
+		x.Text = fmt.Sprintf("The node says this internal name in EHLO when it delivers from %s. Many receivers refuse such mail.", addressList(own))
+		x.Cure = fmt.Sprintf("Set outbound.heloName of %s to a name that public DNS has for this address.", f.Object)
+		x.Paste = ""
 	case InternalName(f.Name):
 		return nil
 	case f.Unknown != "":
@@ -237,14 +239,16 @@ func (f Face) judgeReverse(r Reverse) []Finding {
 	case slices.Contains(r.Confirmed, f.Name), named && (f.insideView() || f.Unknown != ""):
 		return nil
 	case named:
-		x.Text, x.DependsOn = fmt.Sprintf("The PTR record names %s, which does not lead back to the address.", f.Name), []string{f.Name}
-		x.Cure, x.Paste = "Publish this record.", addressRecords(f.Name, []netip.Addr{r.Address})
+		x.Text = fmt.Sprintf("The PTR record names %s, which does not lead back to the address.", f.Name)
+		x.DependsOn = []string{f.Name}
+		x.Cure = "Publish this record."
+		x.Paste = addressRecords(f.Name, []netip.Addr{r.Address})
 	case len(r.Confirmed) == 0:
 		x.Text = fmt.Sprintf("The PTR record names %s, which does not lead back to the address. Large providers refuse mail from such an address.",
 			firstFew(r.Names))
 	default:
-		x.Result, x.Text = Warn,
-			fmt.Sprintf("The PTR record names %s, but the node says %s in EHLO. Spam filters count that against the mail.", firstFew(r.Confirmed), f.Name)
+		x.Result = Warn
+		x.Text = fmt.Sprintf("The PTR record names %s, but the node says %s in EHLO. Spam filters count that against the mail.", firstFew(r.Confirmed), f.Name)
 	}
 	if !slices.Contains(f.Local, r.Address) {
 		x.Text += presumed(f.Name)

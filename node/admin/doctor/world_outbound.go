@@ -37,7 +37,9 @@ func JudgeOutboundPort(node string, exits []string, connected time.Time, failed 
 	hosts := map[netip.AddrPort]bool{}
 	for _, d := range failed {
 		if now.Sub(d.At) < dialsCount {
-			domains, hosts[d.Address], last = append(domains, d.Domain), true, d
+			domains = append(domains, d.Domain)
+			hosts[d.Address] = true
+			last = d
 		}
 	}
 	switch {
@@ -139,9 +141,11 @@ func (h NextHop) finding(code, reasons string, othersWork bool) Finding {
 		f.Cure = "Start the server (for Dovecot: `systemctl start dovecot`). If it runs, check its address in the configuration, " +
 			"and that the node's user may open the socket."
 	case SmartHostName:
-		f.Text, f.Cure = "DNS gives no address for the smart host", "Correct the name of the smart host, or publish its address."
+		f.Text = "DNS gives no address for the smart host"
+		f.Cure = "Correct the name of the smart host, or publish its address."
 	case SmartHost:
-		f.Text, f.Cure = "The smart host does not answer or refuses the session", "Start the smart host, open the firewall to it, or correct its name and port."
+		f.Text = "The smart host does not answer or refuses the session"
+		f.Cure = "Start the smart host, open the firewall to it, or correct its name and port."
 	case SmartHostTLS:
 		f.Text = "The smart host does not meet the TLS settings"
 		f.Cure = "Use the name that is in the smart host's certificate and the port on which it offers TLS. " +

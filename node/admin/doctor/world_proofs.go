@@ -74,7 +74,8 @@ func JudgeTLSA(hosts []TLSAHost) (found []Finding) {
 			f.Cure = "Offer STARTTLS, or remove the TLSA records."
 		case h.Mismatch != "":
 			f.Text = fmt.Sprintf("Senders that use DANE hold back their mail for %s: %s.", h.Object, h.Mismatch)
-			f.Cure, f.Paste = "Publish this record.", fmt.Sprintf("_25._tcp.%s. IN TLSA %s", h.Name, h.Record)
+			f.Cure = "Publish this record."
+			f.Paste = fmt.Sprintf("_25._tcp.%s. IN TLSA %s", h.Name, h.Record)
 		default:
 			continue
 		}

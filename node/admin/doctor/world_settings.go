@@ -49,9 +49,10 @@ func (l Listener) judgeRelay(conf *directory.Configuration) (found []Finding) {
 			Paste: "relay: {networks: [127.0.0.1]}"}
 		for _, c := range conf.SMTPConnectors() {
 			if c.Spec.GetAllowRelay() && !c.Spec.GetDisabled() && slices.ContainsFunc(c.Spec.GetAddressSpaces(), isWideSpace) {
-				f.Object, f.Text = directory.KindSMTPConnector+"/"+c.Name,
-					"The connector lets any client send mail to almost any domain. Spammers find an open relay within hours."
-				f.Cure, f.Paste = "Remove allowRelay and forceOpenRelay, or narrow addressSpaces to the domains that you relay for.", ""
+				f.Object = directory.KindSMTPConnector + "/" + c.Name
+				f.Text = "The connector lets any client send mail to almost any domain. Spammers find an open relay within hours."
+				f.Cure = "Remove allowRelay and forceOpenRelay, or narrow addressSpaces to the domains that you relay for."
+				f.Paste = ""
 			}
 		}
 		found = append(found, f)

@@ -65,11 +65,18 @@ func threeSites() *topologyv1.ShowResponse {
 	m.Connectors = append(m.Connectors, both("berlin", "oslo", 10)...)
 	m.Connectors = append(m.Connectors, both("paris", "oslo", 30)...)
 	down := m.Connectors[4]
-	down.Up, down.Reason, down.Queued = false, "down: paris-1: connection refused", 17
-	down.Bridgeheads[0].Up, down.Bridgeheads[0].Reason = false, "connection refused"
-	m.Connectors[2].Drain, m.Connectors[2].Messages, m.Connectors[2].Bytes = "soft", 1200, 12<<20
+	down.Up = false
+	down.Reason = "down: paris-1: connection refused"
+	down.Queued = 17
+	down.Bridgeheads[0].Up = false
+	down.Bridgeheads[0].Reason = "connection refused"
+	m.Connectors[2].Drain = "soft"
+	m.Connectors[2].Messages = 1200
+	m.Connectors[2].Bytes = 12 << 20
 	second := link("paris", "berlin", 20)
-	second.Name, second.Disabled, second.Up = "paris-berlin-2", true, false
+	second.Name = "paris-berlin-2"
+	second.Disabled = true
+	second.Up = false
 	m.Connectors = append(m.Connectors, second, exit("internet", "paris", "SMTP:*;1"),
 		exit("partners", "oslo", "SMTP:*.a.example;1", "SMTP:*.b.example;1", "SMTP:*.c.example;1", "SMTP:*.d.example;1", "X400:c=no;5"),
 		link("oslo", "nowhere", 1))
@@ -102,7 +109,8 @@ func thirtyGroups() *topologyv1.ShowResponse {
 		sites = append(sites, name)
 	}
 	for i := 0; i < len(m.Connectors); i += 11 {
-		m.Connectors[i].Up, m.Connectors[i].Queued = false, int64(i)
+		m.Connectors[i].Up = false
+		m.Connectors[i].Queued = int64(i)
 	}
 	return m
 }

@@ -31,20 +31,25 @@ func (c *chart) arrange() []point {
 	want := c.distances()
 	tries, rounds := starts, steps
 	if n > manyNodes {
-		tries, rounds = 1, fewSteps
+		tries = 1
+		rounds = fewSteps
 	}
 	var best []point
-	bestCrossings, bestStress := 0, 0.0
+	bestCrossings := 0
+	bestStress := 0.0
 	for try := range tries {
 		at := circle(n, try)
 		for range rounds {
 			majorize(at, want)
 		}
-		k, s := c.crossings(at), stress(at, want)
+		k := c.crossings(at)
+		s := stress(at, want)
 		// Mirror images are equally good: a later one must be better, not luckier.
 		winsByStress := k == bestCrossings && s < bestStress*0.999
 		if best == nil || k < bestCrossings || winsByStress {
-			best, bestCrossings, bestStress = at, k, s
+			best = at
+			bestCrossings = k
+			bestStress = s
 		}
 	}
 	return best

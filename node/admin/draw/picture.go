@@ -93,7 +93,8 @@ type serverLine struct{ text, state string }
 func (n *node) serverLines() []serverLine {
 	var out []serverLine
 	servers := n.group.GetServers()
-	down, worst := 0, "unknown"
+	down := 0
+	worst := "unknown"
 	for i, s := range servers {
 		if len(servers) > serversListed && i >= serversListed-1 {
 			if ServerState(s) != "up" {
@@ -109,7 +110,8 @@ func (n *node) serverLines() []serverLine {
 	if more := len(servers) - len(out); more > 0 {
 		l := serverLine{text: syntax.Count(more, "more server"), state: "up"}
 		if down > 0 {
-			l.text, l.state = l.text+", "+strconv.Itoa(down)+" not up", worst
+			l.text = l.text + ", " + strconv.Itoa(down) + " not up"
+			l.state = worst
 		}
 		out = append(out, l)
 	}
@@ -149,7 +151,8 @@ func (p *picture) connect() {
 		if p.pair[i] >= 0 {
 			if p.second(i) {
 				back := p.arrows[p.pair[i]]
-				p.arrows[i], p.drawn[i] = curve{back.c, back.b, back.a}, p.drawn[p.pair[i]]
+				p.arrows[i] = curve{back.c, back.b, back.a}
+				p.drawn[i] = p.drawn[p.pair[i]]
 				continue
 			}
 			tries = straight[:]
@@ -226,7 +229,8 @@ func (p *picture) spot(r rect, of int) rect {
 		r.mid = k.at(0.5)
 		return r
 	}
-	best, least := r, math.Inf(1)
+	best := r
+	least := math.Inf(1)
 	for step := range 2*labelSteps + 1 {
 		t := 0.5 + float64((step+1)/2)*(1-2*float64(step%2))*labelReach/labelSteps
 		ahead := k.at(t + 0.01).minus(k.at(t - 0.01))
@@ -268,10 +272,12 @@ func (p *picture) cover(r rect, of int) float64 {
 // fit moves everything into a frame that begins at zero.
 func (p *picture) fit() {
 	if len(p.boxes) == 0 {
-		p.width, p.height = math.Ceil(legendWidth()+2*border), header+footer+border
+		p.width = math.Ceil(legendWidth() + 2*border)
+		p.height = header + footer + border
 		return
 	}
-	low, high := point{math.Inf(1), math.Inf(1)}, point{math.Inf(-1), math.Inf(-1)}
+	low := point{math.Inf(1), math.Inf(1)}
+	high := point{math.Inf(-1), math.Inf(-1)}
 	include := func(q point) {
 		low = point{min(low.x, q.x), min(low.y, q.y)}
 		high = point{max(high.x, q.x), max(high.y, q.y)}

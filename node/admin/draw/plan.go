@@ -100,12 +100,14 @@ func NewPlan(m *topologyv1.ShowResponse) *Plan {
 		}
 	}
 	at = level(at)
-	unit, space := point{420, 265}, p.space()
+	unit := point{420, 265}
+	space := p.space()
 	if len(c.nodes) > 5 {
 		unit = point{320, 205}
 	}
 	if plan.Compact {
-		unit, space = stretch(at), func(int, int) (x, y float64) { return 26, 30 }
+		unit = stretch(at)
+		space = func(int, int) (x, y float64) { return 26, 30 }
 	}
 	for i := range c.nodes {
 		b := c.nodes[i].box(plan.Compact)
@@ -133,7 +135,8 @@ func (n *node) box(compact bool) Box {
 		b.W = width(b.Title, charWidth) + 46
 		if !compact {
 			b.Detail = Shorten(b.Connector)
-			b.W, b.H = max(width(b.Title, titleWidth), width(b.Detail, charWidth))+66, 52
+			b.W = max(width(b.Title, titleWidth), width(b.Detail, charWidth)) + 66
+			b.H = 52
 		}
 		return b
 	}
@@ -143,7 +146,8 @@ func (n *node) box(compact bool) Box {
 		return b
 	}
 	servers := n.group.GetServers()
-	b.W, b.H = max(172, width(b.Title, titleWidth)+90), BoxHead+min(max(len(servers), 1), BoxRows)*BoxRow+12
+	b.W = max(172, width(b.Title, titleWidth)+90)
+	b.H = BoxHead + min(max(len(servers), 1), BoxRows)*BoxRow + 12
 	for _, s := range servers {
 		b.W = max(b.W, width(Shorten(s.GetName()), charWidth)+110)
 	}
@@ -173,7 +177,9 @@ func level(at []point) []point {
 	var xx, yy, xy float64
 	for _, p := range at {
 		d := p.minus(mid)
-		xx, yy, xy = xx+d.x*d.x, yy+d.y*d.y, xy+d.x*d.y
+		xx = xx + d.x*d.x
+		yy = yy + d.y*d.y
+		xy = xy + d.x*d.y
 	}
 	sin, cos := math.Sincos(math.Atan2(2*xy, xx-yy) / 2)
 	for i, p := range at {
@@ -186,14 +192,16 @@ func level(at []point) []point {
 // stretch returns the length of an edge with which a large layout fills a screen.
 func stretch(at []point) point {
 	low, high := bounds(at)
-	size, room := high.minus(low), math.Sqrt(float64(len(at)))
+	size := high.minus(low)
+	room := math.Sqrt(float64(len(at)))
 	return point{min(178*room/max(size.x, 1), 300), min(98*room/max(size.y, 1), 200)}
 }
 
 func bounds(at []point) (low, high point) {
 	low, high = at[0], at[0]
 	for _, q := range at {
-		low, high = point{min(low.x, q.x), min(low.y, q.y)}, point{max(high.x, q.x), max(high.y, q.y)}
+		low = point{min(low.x, q.x), min(low.y, q.y)}
+		high = point{max(high.x, q.x), max(high.y, q.y)}
 	}
 	return low, high
 }
@@ -208,14 +216,16 @@ func (p *picture) links(compact bool) (links [][]int) {
 	} else if compact {
 		tries = tries[:7] // among many boxes, a wide bend confuses more than a line behind a box
 	}
-	single, parallel := map[[2]int][]int{}, map[[2]int]int{}
+	single := map[[2]int][]int{}
+	parallel := map[[2]int]int{}
 	for i, e := range p.edges {
 		if back := [2]int{e.to, e.from}; len(single[back]) > 0 {
 			links[single[back][0]] = append(links[single[back][0]], i)
 			single[back] = single[back][1:]
 			continue
 		}
-		forth, ends := [2]int{e.from, e.to}, [2]int{min(e.from, e.to), max(e.from, e.to)}
+		forth := [2]int{e.from, e.to}
+		ends := [2]int{min(e.from, e.to), max(e.from, e.to)}
 		single[forth] = append(single[forth], len(links))
 		links = append(links, []int{i})
 		p.arrows[i], p.drawn[i] = route(p.boxes, ends[0], ends[1], parallel[ends], tries)
@@ -251,13 +261,19 @@ func (p *picture) frame() point {
 
 // link draws the lanes of a link side by side, and puts its label where that hides the least.
 func (p *picture) link(edges []int, compact bool) Link {
-	k, label, apart, tip := p.arrows[edges[0]], rect{w: 36, h: 11}, 6.5, 12.0
+	k := p.arrows[edges[0]]
+	label := rect{w: 36, h: 11}
+	apart := 6.5
+	tip := 12.0
 	if compact {
-		label, apart, tip = rect{w: 12, h: 8}, 2.8, 6
+		label = rect{w: 12, h: 8}
+		apart = 2.8
+		tip = 6
 	}
 	label.mid = k.at(0.5)
 	if !p.crowded() {
-		least, try := math.Inf(1), label
+		least := math.Inf(1)
+		try := label
 		for _, t := range [...]float64{0.5, 0.42, 0.58, 0.33, 0.67} {
 			try.mid = k.at(t)
 			if hidden := p.cover(try, edges[0]); hidden < least {

@@ -82,7 +82,8 @@ func (p *picture) arrow(b *strings.Builder, i int) {
 	if !p.drawn[i] {
 		return
 	}
-	e, k := &p.edges[i], p.arrows[i]
+	e := &p.edges[i]
+	k := p.arrows[i]
 	if p.pair[i] >= 0 {
 		k = k.cut(0.5, 1) // the other half is the other direction's
 	}
@@ -100,7 +101,8 @@ func (p point) String() string { return pixels(p.x) + "," + pixels(p.y) }
 func pixels(f float64) string { return strconv.Itoa(int(math.Round(f))) }
 
 func (p *picture) box(b *strings.Builder, i int) {
-	n, r := &p.nodes[i], p.boxes[i]
+	n := &p.nodes[i]
+	r := p.boxes[i]
 	x, y := r.mid.x-r.w, r.mid.y-r.h
 	place := fmt.Sprintf(`x="%s" y="%s" width="%s" height="%s"`, pixels(x), pixels(y), pixels(2*r.w), pixels(2*r.h))
 	line := y + margin/2 + fontSize

@@ -147,7 +147,8 @@ func boxes(w io.Writer, groups []*topologyv1.Group) {
 		b := box(g)
 		if n := utf8.RuneCountInString(b[0]) + 2; width+n > columns && len(row) > 0 {
 			printRow(w, row)
-			row, width = nil, 0
+			row = nil
+			width = 0
 		}
 		row = append(row, b)
 		width += utf8.RuneCountInString(b[0]) + 2

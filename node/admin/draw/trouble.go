@@ -26,14 +26,17 @@ func troubles(m *topologyv1.ShowResponse) []string {
 			}
 		}
 	}
-	queued, waited, seen := int64(0), 0, make(map[string]bool)
+	queued := int64(0)
+	waited := 0
+	seen := make(map[string]bool)
 	for _, k := range m.GetConnectors() {
 		if seen[k.GetName()] {
 			continue // one that leads to several groups
 		}
 		seen[k.GetName()] = true
 		if n := k.GetQueued(); n > 0 {
-			queued, waited = queued+n, waited+1
+			queued = queued + n
+			waited = waited + 1
 		}
 		e := edge{connector: k}
 		if words := e.stateWords(); words != "" {

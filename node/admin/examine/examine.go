@@ -34,7 +34,8 @@ func Run(ctx context.Context, node string, exams []Exam, wanted func(doctor.Chec
 		var limit time.Duration
 		for _, code := range e.Codes {
 			if check, _ := doctor.Lookup(code); wanted(check) {
-				codes, limit = append(codes, code), max(limit, check.Limit)
+				codes = append(codes, code)
+				limit = max(limit, check.Limit)
 			}
 		}
 		if len(codes) > 0 {

@@ -12,9 +12,11 @@ func (n *Node) refusedSender(a schedule.Alarm) (found *doctor.RefusedSender) {
 		return nil
 	}
 	for _, h := range n.Stages.HeldSenders(a) {
-		s, source := &doctor.RefusedSender{Rule: h.Rule, Sender: h.Sender.String()}, h.Envelope.Source()
+		s := &doctor.RefusedSender{Rule: h.Rule, Sender: h.Sender.String()}
+		source := h.Envelope.Source()
 		if v, known := n.Stages.Catalog.Config().VirtualServerByGUID(source.VirtualServer); h.Untrusted && known {
-			s.Client, s.VirtualServer = source.Client, v.Name
+			s.Client = source.Client
+			s.VirtualServer = v.Name
 			return s
 		}
 		if !h.Untrusted && a.Cause == "sender" {

@@ -118,7 +118,8 @@ func (h Host) folders(ctx context.Context) (found []doctor.Finding) {
 		return []doctor.Finding{doctor.Unwritable(h.Data, h.Data, h.Data, UserName(), err.Error())}
 	}
 	for _, name := range []string{"spool", "catalog", "tracking"} {
-		folder, seen := filepath.Join(h.Data, name), 0
+		folder := filepath.Join(h.Data, name)
+		seen := 0
 		_ = filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
 			if path == filepath.Join(folder, "lost+found") { // of a volume, and for root alone
 				return fs.SkipDir
@@ -156,7 +157,8 @@ func (h Host) identity(conf *directory.Configuration) []doctor.Certificate {
 		c.Err = h.Record.State().Withdrawn // the disk may not have taken the note
 	}
 	if want := (trust.Name{Organization: h.Organization, Role: trust.RoleServer, Name: h.Name}); id.Name != want {
-		c.WrongName, c.WantedName = id.Name.String(), want.String()
+		c.WrongName = id.Name.String()
+		c.WantedName = want.String()
 	}
 	c.File = id.InUse().Files.Cert
 	c.Ends = id.NotAfter()
@@ -197,12 +199,14 @@ func (h Host) Running(conf *directory.Configuration) []directory.VirtualServer {
 func (h Host) publicCertificates(conf *directory.Configuration) (all []doctor.Certificate) {
 	for _, v := range h.Running(conf) {
 		self, _ := conf.Server(h.Name)
-		t, fqdn := v.Spec.GetTls(), cmp.Or(v.Spec.GetFqdn(), self.Spec.GetFqdn())
+		t := v.Spec.GetTls()
+		fqdn := cmp.Or(v.Spec.GetFqdn(), self.Spec.GetFqdn())
 		pairs := t.GetCertificates()
 		if t.GetCertificateFile() != "" {
 			pairs = slices.Concat([]*directoryv1.CertificateFiles{{CertificateFile: t.GetCertificateFile(), KeyFile: t.GetKeyFile()}}, pairs)
 		}
-		first, covered := len(all), (&x509.Certificate{DNSNames: conf.ACMENames(v.Spec)}).VerifyHostname(fqdn) == nil
+		first := len(all)
+		covered := (&x509.Certificate{DNSNames: conf.ACMENames(v.Spec)}).VerifyHostname(fqdn) == nil
 		var names []string
 		for _, p := range pairs {
 			c := doctor.Certificate{Object: "VirtualServer/" + v.Name, Use: doctor.UsePublic, File: p.GetCertificateFile()}
@@ -210,12 +214,14 @@ func (h Host) publicCertificates(conf *directory.Configuration) (all []doctor.Ce
 				c.Err, covered = fmt.Sprintf("certificate %s with key %s: %v", c.File, p.GetKeyFile(), err), true // its names are not known
 				all = append(all, c)
 			} else {
-				covered, names = covered || pair.Leaf.VerifyHostname(fqdn) == nil, append(names, pair.Leaf.DNSNames...)
+				covered = covered || pair.Leaf.VerifyHostname(fqdn) == nil
+				names = append(names, pair.Leaf.DNSNames...)
 				all = append(all, withChain(c, &pair)...)
 			}
 		}
 		if len(pairs) > 0 && !covered {
-			all[first].WrongName, all[first].WantedName = cmp.Or(strings.Join(names, ", "), "no host name"), fqdn
+			all[first].WrongName = cmp.Or(strings.Join(names, ", "), "no host name")
+			all[first].WantedName = fqdn
 		}
 	}
 	return all
@@ -233,7 +239,8 @@ func (h Host) passwords(conf *directory.Configuration) (all []doctor.Password) {
 			p.Err = err.Error()
 		}
 		password, doubt := textfile.Password(text)
-		p.Empty, p.Doubt = password == "", doubt
+		p.Empty = password == ""
+		p.Doubt = doubt
 		all = append(all, p)
 	}
 	h.eachCredentials(conf, read)

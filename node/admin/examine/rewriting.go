@@ -75,7 +75,8 @@ func (w *world) refusesReports(mailbox mail.Address) string {
 			continue
 		}
 		m := vserver.Rewritable(w.conf, "", &mail.Envelope{System: true}, nil, nil)
-		m.Connector, m.Unknown = c.Name, []filter.Field{filter.Node}
+		m.Connector = c.Name
+		m.Unknown = []filter.Field{filter.Node}
 		if res := w.conf.Rewrites().Apply(rewrite.Departure, m); res.Sender.IsZero() && !slices.ContainsFunc(res.Open, (*rewrite.Rule).ChangesSender) {
 			return c.Name
 		}

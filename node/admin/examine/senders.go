@@ -30,7 +30,8 @@ func (w *world) accountSenders(context.Context) []doctor.Finding {
 	var free, limited bool
 	for _, v := range w.conf.VirtualServers() {
 		anyAddress := v.Spec.GetSenderPolicy().GetAnyAddress() && !v.Spec.GetSenderPolicy().GetOwnAddressesOnly()
-		free, limited = free || anyAddress, limited || !anyAddress && !v.Spec.GetAuthentication().GetNoBasic()
+		free = free || anyAddress
+		limited = limited || !anyAddress && !v.Spec.GetAuthentication().GetNoBasic()
 	}
 	if free && !limited {
 		return []doctor.Finding{doctor.Skipped(doctor.AccountSenders, "With senderPolicy.anyAddress, an account needs no address of its own.")}
@@ -85,7 +86,9 @@ func (w *world) rateLimits(context.Context) []doctor.Finding {
 }
 
 func (w *world) passwords(ctx context.Context) []doctor.Finding {
-	accounts, until, guessed := w.conf.Accounts(), time.Now().Add(guessFor), false
+	accounts := w.conf.Accounts()
+	until := time.Now().Add(guessFor)
+	guessed := false
 	for _, i := range rand.Perm(len(accounts)) {
 		a := accounts[i]
 		keys := a.Spec.GetKeys().String()

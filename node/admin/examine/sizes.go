@@ -19,7 +19,9 @@ func (w *world) sizeLimits(context.Context) []doctor.Finding {
 		if c, ok := w.conf.SMTPConnectorByGUID(e.Hop.Connector); ok {
 			l.Configured = c.Spec.GetRestrictions().GetMaxMessageSize()
 			if r, refused := w.Stages.Sizes.Refused(e.Hop.Connector); refused {
-				l.Refused, l.Reply, l.At = r.Size, r.Reply, r.At
+				l.Refused = r.Size
+				l.Reply = r.Reply
+				l.At = r.At
 			} else if l.Configured == 0 {
 				forgotten = append(forgotten, w.forgotten(doctor.SmartHostSize, l.Object, sizes.RefusalLasts)...)
 			}

@@ -80,7 +80,8 @@ func (w *Watcher) report(findings []*doctorv1.Finding) {
 		code   string
 		result doctor.Result
 	}
-	counts, faults := make(map[series]int), make(map[subject]doctor.Result)
+	counts := make(map[series]int)
+	faults := make(map[subject]doctor.Result)
 	findings = doctor.Fold(append(w.hidden(findings), findings...))
 	w.found = slices.DeleteFunc(slices.Clone(findings), func(f *doctorv1.Finding) bool { return f.GetResult() < doctor.Warn || f.GetUndecided() })
 	if w.Found != nil {

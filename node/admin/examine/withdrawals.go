@@ -17,7 +17,8 @@ func (n *Node) withdrawals() Exam {
 			w.Unsaved, w.Unshared = s.Unsaved, s.Unshared
 		}
 		var roots []trust.KeyID
-		succeeded, hostAuthorities := false, 0
+		succeeded := false
+		hostAuthorities := 0
 		for _, c := range n.Stages.Identity.Anchors() {
 			name, _ := trust.NameOf(c)
 			if name.Role == trust.RoleIssuer {
@@ -30,7 +31,8 @@ func (n *Node) withdrawals() Exam {
 			}
 		}
 		// Several roots in a CA file, none of which succeeds another, may be meant to stay.
-		w.OldRoot, w.OldHostAuthority = succeeded && len(roots) > 1, hostAuthorities > 1
+		w.OldRoot = succeeded && len(roots) > 1
+		w.OldHostAuthority = hostAuthorities > 1
 		return w.Judge()
 	}}
 }

@@ -42,10 +42,13 @@ func (n *Node) worldExams() []Exam { return n.newWorld().exams() }
 func (n *Node) newWorld() *world {
 	w := &world{Node: n, conf: n.Stages.Catalog.Config(), lookUp: net.DefaultResolver.LookupHost}
 	w.self, _ = w.conf.Server(n.Stages.Self.Name)
-	w.exits, w.addresses = sync.OnceValue(n.Stages.Table.Exits), sync.OnceValue(resolve.OwnAddresses)
+	w.exits = sync.OnceValue(n.Stages.Table.Exits)
+	w.addresses = sync.OnceValue(resolve.OwnAddresses)
 	w.routed = sync.OnceValue(func() []netip.Addr { return defaultSources(w.addresses()) })
 	w.gateways = sync.OnceValue(container.Gateways)
-	w.listeners, w.dns, w.faces = sync.OnceValue(w.findListeners), sync.OnceValue(w.askNameServers), sync.OnceValue(w.findFaces)
+	w.listeners = sync.OnceValue(w.findListeners)
+	w.dns = sync.OnceValue(w.askNameServers)
+	w.faces = sync.OnceValue(w.findFaces)
 	return w
 }
 
@@ -150,7 +153,8 @@ func (w *world) running() []directory.VirtualServer {
 
 func (w *world) findListeners() (all []doctor.Listener) {
 	for _, v := range w.running() {
-		l, rules := doctor.Listener{VirtualServer: v}, vserver.StrangersAt(v, w.conf)
+		l := doctor.Listener{VirtualServer: v}
+		rules := vserver.StrangersAt(v, w.conf)
 		for _, binding := range directory.Bindings(v.Spec) {
 			host, port, _ := net.SplitHostPort(binding) // validated when it was written
 			list := w.addresses()

@@ -26,7 +26,8 @@ func (w *world) blockLists(ctx context.Context) []doctor.Finding {
 			}
 		}
 		for _, l := range lists {
-			all, specs = append(all, doctor.BlockListAnswer{Object: directory.KindVirtualServer + "/" + v.Name, Zone: l.GetZone()}), append(specs, l)
+			all = append(all, doctor.BlockListAnswer{Object: directory.KindVirtualServer + "/" + v.Name, Zone: l.GetZone()})
+			specs = append(specs, l)
 		}
 	}
 	if len(all) == 0 {
@@ -40,7 +41,8 @@ func (w *world) blockLists(ctx context.Context) []doctor.Finding {
 	r = r.Fresh(r.Servers(), dnsPatience)
 	each(specs, func(i int, l *directoryv1.BlockList) {
 		err := vserver.CheckBlockList(ctx, r.Listed, l)
-		all[i].Fault, all[i].Everybody = plainDNS(err), errors.Is(err, vserver.ErrListsEverybody)
+		all[i].Fault = plainDNS(err)
+		all[i].Everybody = errors.Is(err, vserver.ErrListsEverybody)
 	})
 	return doctor.JudgeBlockLists(all)
 }

@@ -152,10 +152,12 @@ func (w *world) serverSets() (sets []*serverSet) {
 			if err != nil {
 				s.Faults = []string{err.Error()}
 			}
-			at, sets = len(sets), append(sets, s)
+			at = len(sets)
+			sets = append(sets, s)
 		}
 		s := sets[at]
-		s.needed, s.Vital = s.needed || i < needed, s.Vital || use.vital || own
+		s.needed = s.needed || i < needed
+		s.Vital = s.Vital || use.vital || own
 		if use.name != "" && len(s.names) == 2 {
 			s.names = append(s.names, use.name)
 		}
@@ -269,7 +271,8 @@ func (w *world) findFaces() (faces doctor.Faces) {
 	ctx, cancel := context.WithTimeout(context.Background(), facesWithin)
 	defer cancel()
 	each(faces, func(i int, f doctor.Face) {
-		f.Host, f.Proxied = w.addresses(), proxied
+		f.Host = w.addresses()
+		f.Proxied = proxied
 		faces[i] = lookUpFace(ctx, w.dns().fresh, f)
 	})
 	return faces

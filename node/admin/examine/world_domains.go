@@ -150,7 +150,8 @@ func (s *survey) ownDomains() (list []doctor.Domain) {
 
 func (s *survey) lookUp(ctx context.Context, d *doctor.Domain) {
 	hosts, exists, err := s.resolver.Records(ctx, d.Name, dns.TypeMX)
-	d.Exists, d.Unknown = exists, plainDNS(err)
+	d.Exists = exists
+	d.Unknown = plainDNS(err)
 	if !exists {
 		return
 	}
@@ -170,7 +171,8 @@ func (s *survey) lookUp(ctx context.Context, d *doctor.Domain) {
 		s.spf(ctx, d)
 	}
 	dmarc := authenticate.DMARCOf(ctx, s.resolver, d.Name)
-	d.DMARC, d.DMARCReason = string(dmarc.Result), dmarc.Reason
+	d.DMARC = string(dmarc.Result)
+	d.DMARCReason = dmarc.Reason
 	d.Policy = s.policy(ctx, d)
 }
 
@@ -227,7 +229,9 @@ func (s *survey) key(ctx context.Context, k directory.DKIMKey) doctor.PublishedK
 	p := doctor.PublishedKey{Object: directory.KindDKIMKey + "/" + k.Name, RecordName: directory.RecordName(k.Spec), RecordValue: keyring.RecordValue(k.Spec)}
 	records, _, err := s.resolver.TXT(ctx, p.RecordName)
 	state, problem := keyring.Compare(k.Spec, records)
-	p.Unknown, p.Problem, p.Broken = plainDNS(err), problem, state != directoryv1.RecordState_RECORD_STATE_OK
+	p.Unknown = plainDNS(err)
+	p.Problem = problem
+	p.Broken = state != directoryv1.RecordState_RECORD_STATE_OK
 	return p
 }
 

@@ -79,7 +79,8 @@ func (w *world) askSource(ctx context.Context, name string, spec *directoryv1.Di
 			}
 			refused = slices.ContainsFunc(errs, ldap.RefusesAccount)
 			if j := slices.Index(errs, nil); j >= 0 && !refused {
-				a.Works, a.URL = true, spec.GetUrls()[j]
+				a.Works = true
+				a.URL = spec.GetUrls()[j]
 			}
 			return a, refused
 		})
@@ -91,7 +92,8 @@ func (w *world) ldapSignIns(ctx context.Context) []doctor.Finding {
 	servers := slices.DeleteFunc(w.running(), func(v directory.VirtualServer) bool { return v.Spec.GetAuthentication().GetLdap() == nil })
 	all := make([]doctor.LDAPSignIn, len(servers))
 	each(servers, func(i int, v directory.VirtualServer) {
-		auth, s := v.Spec.GetAuthentication().GetLdap(), &all[i]
+		auth := v.Spec.GetAuthentication().GetLdap()
+		s := &all[i]
 		realm := ldap.Realm{Source: w.conf.PasswordSource(v.Spec), Filter: directory.UserFilter(auth)}
 		s.VirtualServer = v.Name
 		if realm.Source == nil {

@@ -60,7 +60,9 @@ func (w *world) nextHops(ctx context.Context, kind mail.HopKind) (all []doctor.N
 		h, opening := e.Hop, w.conf.Opening(e.Hop.Connector)
 		spare := h.Kind == mail.HopMX && !h.ByHand && len(h.Options.Smart) > 0
 		if spare {
-			h.Kind, h.Hosts, h.Options.Smart = mail.HopSmartHost, h.Options.Smart, nil
+			h.Kind = mail.HopSmartHost
+			h.Hosts = h.Options.Smart
+			h.Options.Smart = nil
 		}
 		if h.Kind != kind || opening.Remote || opening.Week != nil {
 			continue
@@ -71,10 +73,13 @@ func (w *world) nextHops(ctx context.Context, kind mail.HopKind) (all []doctor.N
 			demo := kind == mail.HopSmartHost && w.trial() && !slices.ContainsFunc(h.Hosts, func(host string) bool {
 				return !directory.IsLoopback(strings.NewReplacer("[127.", "127.", "]:", ":").Replace(host))
 			})
-			i, index[h.Key()], hops = len(all), len(all), append(hops, h)
+			i = len(all)
+			index[h.Key()] = len(all)
+			hops = append(hops, h)
 			all = append(all, doctor.NextHop{Spare: true, Demo: demo, Account: h.Options.Account, PasswordFile: h.Options.PasswordFile})
 		}
-		all[i].Objects, all[i].Spare = append(all[i].Objects, e.Object.String()), all[i].Spare && spare
+		all[i].Objects = append(all[i].Objects, e.Object.String())
+		all[i].Spare = all[i].Spare && spare
 	}
 	each(hops, func(i int, h mail.Hop) {
 		slices.Sort(all[i].Objects)
@@ -129,7 +134,9 @@ func (w *world) milters(ctx context.Context) []doctor.Finding {
 				return m.Spec.GetAddress() == f.Spec().GetAddress() && m.Spec.GetOnFailure() == f.Spec().GetOnFailure()
 			})
 			if i < 0 {
-				i, all, filters = len(all), append(all, doctor.MilterAnswer{Spec: f.Spec()}), append(filters, nil)
+				i = len(all)
+				all = append(all, doctor.MilterAnswer{Spec: f.Spec()})
+				filters = append(filters, nil)
 			}
 			filters[i] = append(filters[i], f)
 			for _, object := range objects {
@@ -192,7 +199,8 @@ func (w *world) authSockets(ctx context.Context) []doctor.Finding {
 		}
 		i := slices.IndexFunc(all, func(s doctor.AuthSocket) bool { return s.Path == auth.GetDovecotSocket() })
 		if i < 0 {
-			i, all = len(all), append(all, doctor.AuthSocket{Path: auth.GetDovecotSocket()})
+			i = len(all)
+			all = append(all, doctor.AuthSocket{Path: auth.GetDovecotSocket()})
 		}
 		all[i].Objects = append(all[i].Objects, directory.KindVirtualServer+"/"+v.Name)
 	}
@@ -218,7 +226,9 @@ func (w *world) mailFolders(context.Context) []doctor.Finding {
 		}
 		s := doctor.MailFolderState{Object: e.Object.String(), Path: path}
 		if err := takesFiles(path); err != nil {
-			s.Fault, s.ReadOnly, s.User = err.Error(), errors.Is(err, syscall.EROFS), UserName()
+			s.Fault = err.Error()
+			s.ReadOnly = errors.Is(err, syscall.EROFS)
+			s.User = UserName()
 		}
 		all = append(all, s)
 	}

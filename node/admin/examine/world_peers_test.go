@@ -84,7 +84,8 @@ func connectorTo(name, more string, hosts ...string) string {
 }
 
 func TestRepeatedRunsDoNotLockTheAccount(t *testing.T) {
-	p, file := startProvider(t), filepath.Join(t.TempDir(), "password")
+	p := startProvider(t)
+	file := filepath.Join(t.TempDir(), "password")
 	write := func(password string) {
 		if err := os.WriteFile(file, []byte(password), 0o600); err != nil {
 			t.Fatal(err)
@@ -128,7 +129,9 @@ func TestRefusalIsForgotten(t *testing.T) {
 }
 
 func TestPeersThatDoNotAnswer(t *testing.T) {
-	dead, live, file := closedPort(t), startProvider(t).address, filepath.Join(t.TempDir(), "file")
+	dead := closedPort(t)
+	live := startProvider(t).address
+	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,8 @@ func (s *survey) policy(ctx context.Context, d *doctor.Domain) *doctor.STSPolicy
 		if !policy.Lists(h.Name) {
 			p.Unlisted = append(p.Unlisted, h.Name)
 		} else if why := untrusted(s.chainFor(s.receiverOf(h), h.Name), h.Name); why != "" {
-			p.Object, p.Untrusted = s.receiverOf(h), why
+			p.Object = s.receiverOf(h)
+			p.Untrusted = why
 		}
 	}
 	return p
@@ -85,7 +86,8 @@ func (s *survey) tlsaHosts(ctx context.Context, domains []doctor.Domain) []docto
 	for _, d := range domains {
 		for _, h := range d.Hosts {
 			if h.Here && len(hosts) < mostTLSAHosts && !slices.ContainsFunc(hosts, func(t doctor.TLSAHost) bool { return t.Name == h.Name }) {
-				hosts, names = append(hosts, doctor.TLSAHost{Name: h.Name, Object: s.receiverOf(h)}), append(names, []string{h.Name, d.Name})
+				hosts = append(hosts, doctor.TLSAHost{Name: h.Name, Object: s.receiverOf(h)})
+				names = append(names, []string{h.Name, d.Name})
 			}
 		}
 	}

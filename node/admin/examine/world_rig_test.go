@@ -115,7 +115,8 @@ func (r *worldRig) ServeDNS(w dns.ResponseWriter, ask *dns.Msg) {
 	r.questions.Add(1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m, q := new(dns.Msg).SetRcode(ask, r.rcode), ask.Question[0]
+	m := new(dns.Msg).SetRcode(ask, r.rcode)
+	q := ask.Question[0]
 	r.asked[q] = true
 	if q == r.failing {
 		_ = w.WriteMsg(m.SetRcode(ask, dns.RcodeServerFailure))
@@ -162,7 +163,8 @@ func (r *worldRig) expect(want string, codes ...string) (faults []*doctorv1.Find
 		if f.GetCausedBy() != "" {
 			word = "effect"
 		}
-		got, faults = append(got, word+" "+f.GetCode()), append(faults, f)
+		got = append(got, word+" "+f.GetCode())
+		faults = append(faults, f)
 		if f.GetCure() == "" || f.GetObject() == "" {
 			r.t.Errorf("a fault lacks its object or its cure: %v", f)
 		}

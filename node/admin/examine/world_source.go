@@ -28,7 +28,8 @@ func sourceFor(to netip.Addr) (_ netip.Addr, ok bool) {
 		return netip.Addr{}, false
 	}
 	defer syscall.Close(fd)
-	family, address := uint8(syscall.AF_INET6), to.AsSlice()
+	family := uint8(syscall.AF_INET6)
+	address := to.AsSlice()
 	if to.Is4() {
 		family = syscall.AF_INET
 	}

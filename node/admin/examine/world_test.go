@@ -225,7 +225,8 @@ func TestTLSAIsComparedWithTheRunningCertificate(t *testing.T) {
 
 // Doctor ends `postroad init`, so it must advise the same SPF record, and no second DKIM key.
 func TestAdviceForANewHost(t *testing.T) {
-	host, zone := strings.Replace(internetHost, "state: signing", "state: created", 1), without(internetZone, "MX", "spf1", "DKIM1")
+	host := strings.Replace(internetHost, "state: signing", "state: created", 1)
+	zone := without(internetZone, "MX", "spf1", "DKIM1")
 	for more, spf := range map[string]string{"": doctor.FirstSPF, "example.com. MX 10 gate.example.net.": "v=spf1 ip4:192.0.2.1 ~all"} {
 		pastes := map[string]string{}
 		for _, f := range newWorldRig(t, host, zone+"\n"+more, "192.0.2.1").examine(doctor.SPFRecord, doctor.DKIM) {

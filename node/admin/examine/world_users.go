@@ -21,7 +21,8 @@ const (
 
 // storeUsers asks the node's mailbox store for the mailboxes that have their home here.
 func (w *world) storeUsers(ctx context.Context) []doctor.Finding {
-	codes, store := []string{doctor.LMTPUser}, w.exits()[0]
+	codes := []string{doctor.LMTPUser}
+	store := w.exits()[0]
 	if store.Hop.Kind != mail.HopLMTP {
 		return skipAll(codes, "The node keeps no mailboxes in an LMTP server.")
 	}
@@ -42,7 +43,8 @@ func (w *world) storeUsers(ctx context.Context) []doctor.Finding {
 	if total > 0 && s.Unasked == total {
 		return undecided(codes, "The mailbox store has not answered.")
 	}
-	found, again := doctor.JudgeStoreUsers(s), map[string]bool{}
+	found := doctor.JudgeStoreUsers(s)
+	again := map[string]bool{}
 	for _, u := range s.Refused[:min(len(s.Refused), mostAskedAgain)] { // in the order of the findings
 		again[u.Address] = true
 	}

@@ -12,7 +12,8 @@ import (
 
 func TestContentOfQuarantinedMail(t *testing.T) {
 	const text = "Subject: x\r\n\r\nbody\r\n"
-	op, id := newOperator(t), mail.ID{1}
+	op := newOperator(t)
+	id := mail.ID{1}
 	if _, err := op.Content(id); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("a message that is not here: %v", err)
 	}

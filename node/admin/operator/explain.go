@@ -86,7 +86,8 @@ func (tp *topology) senderMatters(category categorize.Explanation) bool {
 }
 
 func question(req *topologyv1.ExplainRequest) (q categorize.Question, err error) {
-	now, sender := time.Now(), senderOf(req.GetSender(), req.GetSystem())
+	now := time.Now()
+	sender := senderOf(req.GetSender(), req.GetSystem())
 	q.Anybody = sender == ""
 	q.Envelope = mail.Envelope{
 		Received: now, Created: now, Size: req.GetSize(), SentSize: req.GetSize(), Local: req.GetAuthenticated(), System: req.GetSystem(),
@@ -140,7 +141,8 @@ func (x *explainer) message(m categorize.Message, out *topologyv1.ExplainRespons
 		journals = x.rules.later(m.Envelope, m.Targets[0], nil, true)
 	}
 	effects, lines := x.rules.describe(journals)
-	out.Journals, out.Category = append(out.Journals, effects...), append(out.Category, lines...)
+	out.Journals = append(out.Journals, effects...)
+	out.Category = append(out.Category, lines...)
 	if !x.past {
 		out.Category = append(out.Category, x.rules.webhooks(m)...)
 	}

@@ -128,7 +128,8 @@ func (d dialogue) tellRefusal(out *topologyv1.ExplainResponse) {
 	if !routeSaysWhy {
 		out.Category, out.Rewritings = nil, nil
 	}
-	out.Journals, out.Routes = nil, []*topologyv1.Route{r}
+	out.Journals = nil
+	out.Routes = []*topologyv1.Route{r}
 }
 
 // refusedAt is the line for a virtual server that accepts the message in no case.

@@ -20,7 +20,8 @@ import (
 // answer to a question that gives all facts, and with answers to questions that leave some open.
 func explainTellsDialogues(t *testing.T) {
 	around := gateSurroundings{dns: startDNS(t), sink: startSink(t, 2), nowhere: filepath.Join(t.TempDir(), "none")}
-	seen, ran := map[string]int{}, 0
+	seen := map[string]int{}
+	ran := 0
 	for seed := range *organizations + *organizations/3 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &world{Rand: rand.New(rand.NewPCG(uint64(seed), 1))}

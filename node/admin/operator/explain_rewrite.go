@@ -38,7 +38,8 @@ type entrance struct {
 
 // newEntrance puts the client, account and virtual server of a request into the envelope of its question.
 func newEntrance(conf *directory.Configuration, server string, req *topologyv1.ExplainRequest, q *categorize.Question) (*entrance, error) {
-	e, env := &entrance{conf: conf, server: server, anybody: q.Anybody}, &q.Envelope
+	e := &entrance{conf: conf, server: server, anybody: q.Anybody}
+	env := &q.Envelope
 	if req.GetAt() == nil { // the history does not keep rules
 		e.rules = conf.Rewrites()
 	}
@@ -67,15 +68,19 @@ func newEntrance(conf *directory.Configuration, server string, req *topologyv1.E
 			return nil, fmt.Errorf("client: is %q, must be one IP address, such as 10.20.4.11", text)
 		}
 		e.client = ip.Unmap()
-		env.ClientHost, e.given = e.client.String(), append(e.given, filter.Client)
+		env.ClientHost = e.client.String()
+		e.given = append(e.given, filter.Client)
 		if trusted, known := trusts(conf, servers, ip); known && !env.Local {
 			env.Trusted = trusted
-			e.submitter, e.given = env.Submitter(), append(e.given, filter.Account)
+			e.submitter = env.Submitter()
+			e.given = append(e.given, filter.Account)
 		}
 	}
 	if req.GetAccount() != "" {
-		env.Account, env.Local = req.GetAccount(), false
-		e.submitter, e.given = env.Submitter(), append(e.given, filter.Account)
+		env.Account = req.GetAccount()
+		env.Local = false
+		e.submitter = env.Submitter()
+		e.given = append(e.given, filter.Account)
 	}
 	if req.GetHelo() != "" {
 		e.given = append(e.given, filter.Helo)
@@ -130,7 +135,8 @@ func (e *entrance) message(env *mail.Envelope, to mail.Address) rewrite.Message 
 // has done in the form of the API and in words.
 func (e *entrance) arrive(env *mail.Envelope, address string) (string, []*topologyv1.Rewriting, []string) {
 	to, _ := mail.ParseAddress(address) // zero for other types of address, which no rule replaces
-	e.from, e.to = env.From, to
+	e.from = env.From
+	e.to = to
 	if author, _ := categorize.Postmaster(e.conf); env.System && !author.IsZero() {
 		e.header = header.Fields{header.RawField("From: <" + author.String() + ">\r\n")}
 	} else if !env.Null() {
@@ -145,7 +151,9 @@ func (e *entrance) arrive(env *mail.Envelope, address string) (string, []*topolo
 	m := e.message(env, to)
 	res := e.rules.Apply(rewrite.Arrival, m)
 	list, lines := e.describe(res, m, "at arrival, ")
-	env.From, env.ReportsTo, e.header = res.Sender, res.ReportsTo, res.Header
+	env.From = res.Sender
+	env.ReportsTo = res.ReportsTo
+	e.header = res.Header
 	if a := res.Recipients[0]; a != to {
 		address = a.String()
 	}
@@ -175,11 +183,13 @@ func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *to
 	if !e.rules.Has(rewrite.Departure) {
 		return
 	}
-	m, when := e.message(env, t.Address), "at departure, "
+	m := e.message(env, t.Address)
+	when := "at departure, "
 	var lines []string
 	switch {
 	case leavesLater:
-		m.Unknown, when = append(m.Unknown, filter.Node), "at departure from a later server, "
+		m.Unknown = append(m.Unknown, filter.Node)
+		when = "at departure from a later server, "
 		if i := slices.IndexFunc(r.GetCandidates(), (*topologyv1.Candidate).GetChosen); i >= 0 {
 			m.Connector = r.GetCandidates()[i].GetConnector()
 		}
@@ -196,7 +206,8 @@ func (e *entrance) depart(env *mail.Envelope, t mail.Target, hop mail.Hop, r *to
 		}
 	}
 	list, more := e.describe(e.rules.Apply(rewrite.Departure, m), m, when)
-	r.Rewritings, r.Reasons = list, slices.Concat(r.Reasons, lines, more)
+	r.Rewritings = list
+	r.Reasons = slices.Concat(r.Reasons, lines, more)
 }
 
 func (e *entrance) leadsToScanner(hop mail.Hop) bool {

@@ -108,7 +108,8 @@ func startSink(t *testing.T, n int) string {
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = s.Serve(l) })
 	t.Cleanup(func() {
-		_, _ = s.Close(), l.Close()
+		_ = s.Close()
+		_ = l.Close()
 		serving.Wait()
 	})
 	return l.Addr().String()

@@ -20,7 +20,8 @@ func TestExplainSenderSpecifiedRouting(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, fails := view.Route(m), m.GetRoutes()[0].GetResult() == "failed"
+		text := view.Route(m)
+		fails := m.GetRoutes()[0].GetResult() == "failed"
 		if c.client == "" && !strings.Contains(text, "relay (depends on client") {
 			t.Errorf("without a client:\n%s", text)
 		}

@@ -43,9 +43,11 @@ func newRuleWatch(stages *pipeline.Pipeline, q categorize.Question) *ruleWatch {
 	case env.System:
 		w.submitters = []string{"system"}
 	case env.Local:
-		w.submitters, w.open = []string{"user", "local"}, append(w.open, filter.Account)
+		w.submitters = []string{"user", "local"}
+		w.open = append(w.open, filter.Account)
 	case q.Anybody:
-		w.submitters, w.open = []string{"user", "local", "stranger", "relay"}, append(w.open, filter.Account)
+		w.submitters = []string{"user", "local", "stranger", "relay"}
+		w.open = append(w.open, filter.Account)
 	default:
 		w.submitters = []string{"stranger", "relay"}
 	}
@@ -163,7 +165,8 @@ const maxEffects = 10
 // describe gives the rules that were met in the form of the API and in words. A rule that is named for this
 // node is not named again for later ones, unless it was passed over here.
 func (w *ruleWatch) describe(met []mailrule.Met) (list []*topologyv1.RuleEffect, lines []string) {
-	named, left := map[string]bool{}, 0
+	named := map[string]bool{}
+	left := 0
 	for _, e := range met {
 		if named[e.Rule.Name] || e.State == mailrule.Depends && e.Obstacle != nil { // the latter could not apply anyway
 			continue

@@ -29,8 +29,10 @@ func TestExplainTellsWhatHappens(t *testing.T) {
 
 // explainTellsWays follows real messages, the copies of their lists, and the reports about them.
 func explainTellsWays(t *testing.T) {
-	hosts, peer := []string{startSink(t, 2), startSink(t, 3), startSink(t, 4), startSink(t, 5)}, startSink(t, 6)
-	seen, ran := map[string]int{}, 0
+	hosts := []string{startSink(t, 2), startSink(t, 3), startSink(t, 4), startSink(t, 5)}
+	peer := startSink(t, 6)
+	seen := map[string]int{}
+	ran := 0
 	for seed := range *organizations {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &world{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), hosts: hosts, peer: peer}

@@ -38,7 +38,10 @@ func (fm failedMail) page(s queue.Search) (*queuev1.MessagesResponse, error) {
 	if err != nil {
 		return nil, err
 	}
-	resp, began, recipients, last := &queuev1.MessagesResponse{}, time.Now(), 0, s.After
+	resp := &queuev1.MessagesResponse{}
+	began := time.Now()
+	recipients := 0
+	last := s.After
 	for id := range ids {
 		at := queue.Cursor{ID: id, Queue: mail.QueueFailed}
 		if at.Compare(s.After) <= 0 {
@@ -50,7 +53,8 @@ func (fm failedMail) page(s queue.Search) (*queuev1.MessagesResponse, error) {
 			resp.NextPageToken = last.String()
 			break
 		}
-		last, resp.LookedAt = at, resp.LookedAt+1
+		last = at
+		resp.LookedAt = resp.LookedAt + 1
 		m, err := fm.Failed.Load(id)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
@@ -58,7 +62,8 @@ func (fm failedMail) page(s queue.Search) (*queuev1.MessagesResponse, error) {
 			resp.Messages = append(resp.Messages, &queuev1.Message{Node: fm.Self.Name, QueueId: id.String(), Queue: mail.QueueFailed, LastError: err.Error()})
 		default:
 			if m = fm.matching(s.Filter, m); len(m.Targets) > 0 {
-				resp.Messages, recipients = append(resp.Messages, fm.describe(m)), recipients+len(m.Targets)
+				resp.Messages = append(resp.Messages, fm.describe(m))
+				recipients = recipients + len(m.Targets)
 			}
 		}
 	}
@@ -66,7 +71,8 @@ func (fm failedMail) page(s queue.Search) (*queuev1.MessagesResponse, error) {
 }
 
 func (fm failedMail) describe(m *kept.Message) *queuev1.Message {
-	e, last := m.Envelope, len(m.Targets)-1
+	e := m.Envelope
+	last := len(m.Targets) - 1
 	return &queuev1.Message{
 		Node: fm.Self.Name, QueueId: e.ID.String(), OriginId: e.Origin.String(), MessageId: e.MessageID, Sender: e.From.String(),
 		Recipients: m.Recipients(), Size: e.Size, ReceivedUnixMs: mail.Millis(e.Received), CreatedUnixMs: mail.Millis(e.Created),
@@ -125,7 +131,8 @@ func (fm failedMail) act(ctx context.Context, req *queuev1.ActRequest, who strin
 			meant := len(found) == 0
 			for _, key := range []string{messageKey(id.String()), messageKey(m.Envelope.MessageID)} {
 				if _, wanted := found[key]; wanted {
-					found[key], meant = true, true
+					found[key] = true
+					meant = true
 				}
 			}
 			if !meant {
@@ -178,7 +185,8 @@ func (qs *mailQueues) resend(ctx context.Context, req *queuev1.ActRequest, who s
 // delete carries out ACTION_DELETE. It reaches failed mail only by the name of its queue or by IDs,
 // so a filter for waiting mail leaves it alone.
 func (qs *mailQueues) delete(ctx context.Context, req *queuev1.ActRequest, o queue.Action, who string, res *queuev1.ActResult) error {
-	named, byID := slices.Contains(req.GetQueues(), mail.QueueFailed), len(req.GetQueues()) == 0 && len(req.GetMessages()) > 0
+	named := slices.Contains(req.GetQueues(), mail.QueueFailed)
+	byID := len(req.GetQueues()) == 0 && len(req.GetMessages()) > 0
 	if named && len(req.GetQueues()) > 1 {
 		return fmt.Errorf("queues: the mail of %q no longer waits; delete it with a command of its own", mail.QueueFailed)
 	}

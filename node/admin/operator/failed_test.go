@@ -76,7 +76,8 @@ func TestFailedMailIsListed(t *testing.T) {
 
 func TestActOnFailedMail(t *testing.T) {
 	const resend, remove, all = queuev1.Action_ACTION_RESEND, queuev1.Action_ACTION_DELETE, "0:ab 1:ab 2:ab"
-	failed, id := []string{mail.QueueFailed}, mail.ID{1, 1}.String()
+	failed := []string{mail.QueueFailed}
+	id := mail.ID{1, 1}.String()
 	for name, c := range map[string]struct {
 		req             *queuev1.ActRequest
 		counted, queued int64
@@ -94,7 +95,8 @@ func TestActOnFailedMail(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, _ := withFailedMail(t)
-			c.req.OnMessages, c.req.Reason = true, "why"
+			c.req.OnMessages = true
+			c.req.Reason = "why"
 			res, err := p.Act(context.Background(), c.req, "ada")
 			if err != nil || res.GetError() != "" || res.GetMessages() != c.counted || !slices.Equal(res.GetUnknown(), c.unknown) {
 				t.Errorf("%v, %v", res, err)

@@ -77,7 +77,8 @@ func (qs *mailQueues) orderOf(req *queuev1.ActRequest, who string) (queue.Action
 	o := queue.Action{Note: queue.NoteOf(who, req.GetReason(), time.Now())}
 	switch req.GetAction() {
 	case queuev1.Action_ACTION_FREEZE:
-		o.Verb, o.Hold = queue.VerbFreeze, schedule.HoldByHand
+		o.Verb = queue.VerbFreeze
+		o.Hold = schedule.HoldByHand
 	case queuev1.Action_ACTION_THAW:
 		o.Verb = queue.VerbThaw
 	case queuev1.Action_ACTION_DELETE:
@@ -248,7 +249,8 @@ func (qs *mailQueues) standing(like schedule.QueuePattern) (as schedule.QueuePat
 	as = like
 	for _, s := range qs.runner.FreezePatterns() {
 		if s.Pattern == like || !stands && strings.EqualFold(s.Pattern.Flags(), like.Flags()) {
-			as, stands = s.Pattern, true
+			as = s.Pattern
+			stands = true
 		}
 	}
 	return as, stands
@@ -307,7 +309,11 @@ func (qs *mailQueues) actOnMessages(ctx context.Context, req *queuev1.ActRequest
 		}
 	}
 	t, err := qs.runner.Act(ctx, sel, o, req.GetDryRun())
-	res.Messages, res.Recipients, res.Bytes, res.Later, res.Untold = int64(t.Messages), int64(t.Recipients), t.Octets, int64(t.InFlight), int64(t.Unreported)
+	res.Messages = int64(t.Messages)
+	res.Recipients = int64(t.Recipients)
+	res.Bytes = t.Octets
+	res.Later = int64(t.InFlight)
+	res.Untold = int64(t.Unreported)
 	for why, n := range t.Refused {
 		if res.Refused == nil {
 			res.Refused = map[string]int64{}
@@ -409,7 +415,9 @@ func (qs *mailQueues) force(req *queuev1.ActRequest, like schedule.QueuePattern,
 	case !namesMail(req):
 		f := qs.runner.Retry(nil, req.GetDryRun())
 		probed := qs.probeDown(func(string) bool { return true }, req.GetDryRun())
-		res.Links, res.Queues, res.Messages = int64(f.Links+len(probed)), int64(f.Queues), f.Messages
+		res.Links = int64(f.Links + len(probed))
+		res.Queues = int64(f.Queues)
+		res.Messages = f.Messages
 		return nil
 	default:
 		if meant, err = qs.namedQueues(req); err != nil {
@@ -437,7 +445,9 @@ func (qs *mailQueues) force(req *queuev1.ActRequest, like schedule.QueuePattern,
 		}
 	}
 	f := qs.runner.Retry(ids, req.GetDryRun())
-	res.Links, res.Queues, res.Messages = int64(f.Links+len(probed)), int64(f.Queues), f.Messages
+	res.Links = int64(f.Links + len(probed))
+	res.Queues = int64(f.Queues)
+	res.Messages = f.Messages
 	return nil
 }
 

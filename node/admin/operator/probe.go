@@ -66,9 +66,12 @@ func (tp *topology) Dialogue(ctx context.Context, req *probev1.DialogueRequest) 
 	default:
 		return concluded(resp, mail.Fail(mail.StatusBadAddress, "the address leads to no recipient")), nil
 	}
-	target, x := m.Targets[0], tp.newExplainer(now, q, &entrance{})
+	target := m.Targets[0]
+	x := tp.newExplainer(now, q, &entrance{})
 	place := x.rehearsal.Place(m.Envelope, m.Sender, target, 0)
-	resp.Recipient, resp.NextHop, resp.Connector = cmp.Or(target.Foreign, target.Address.String()), place.Hop.Name, place.Hop.ConnectorName
+	resp.Recipient = cmp.Or(target.Foreign, target.Address.String())
+	resp.NextHop = place.Hop.Name
+	resp.Connector = place.Hop.ConnectorName
 	if place.Failed != nil {
 		return concluded(resp, *place.Failed), nil
 	}
@@ -82,7 +85,8 @@ func (tp *topology) Dialogue(ctx context.Context, req *probev1.DialogueRequest) 
 			resp.Handover.Visited = append(resp.Handover.Visited, g[:])
 		}
 	case hop.Kind == mail.HopLocal || hop.Kind == mail.HopDrop:
-		resp.Verdict, resp.Step = probev1.Verdict_VERDICT_STORED, ""
+		resp.Verdict = probev1.Verdict_VERDICT_STORED
+		resp.Step = ""
 	case hop.Kind == mail.HopFail:
 		return concluded(resp, mail.Fail(hop.Status, hop.Reason)), nil
 	case hop.Kind == mail.HopUnreachable:
@@ -95,7 +99,8 @@ func (tp *topology) Dialogue(ctx context.Context, req *probev1.DialogueRequest) 
 
 // dialogueQuestion describes mail that a program on the first node has submitted.
 func (tp *topology) dialogueQuestion(req *probev1.DialogueRequest, group mail.GUID) (q categorize.Question, err error) {
-	now, h := time.Now(), req.GetHandover()
+	now := time.Now()
+	h := req.GetHandover()
 	q.Envelope = mail.Envelope{Received: now, Created: now, Local: true, Resolved: h.GetResolved()}
 	e := &q.Envelope
 	if req.GetSender() == "" {
@@ -129,7 +134,11 @@ func (tp *topology) converse(ctx context.Context, hop mail.Hop, t *mail.Transact
 	c := tp.stages.Agent.Check(deliver.WithListener(ctx, func(l dialog.Line) {
 		add(l.Time, cmp.Or(map[dialog.Kind]string{dialog.Command: ">", dialog.Reply: "<"}[l.Kind], "*"), l.Text)
 	}), hop, t)
-	resp.Step, resp.Tls, resp.CertificateVerified, resp.Proof, resp.ProofFailure = string(c.Failed), c.TLS, c.Verified, c.Proof, c.Tolerated
+	resp.Step = string(c.Failed)
+	resp.Tls = c.TLS
+	resp.CertificateVerified = c.Verified
+	resp.Proof = c.Proof
+	resp.ProofFailure = c.Tolerated
 	concluded(resp, c.Outcome)
 }
 
@@ -137,7 +146,8 @@ func concluded(resp *probev1.DialogueResponse, o mail.Outcome) *probev1.Dialogue
 	resp.Verdict = map[mail.Result]probev1.Verdict{
 		mail.Delivered: probev1.Verdict_VERDICT_ACCEPTED, mail.Deferred: probev1.Verdict_VERDICT_DEFERRED, mail.Failed: probev1.Verdict_VERDICT_REFUSED,
 	}[o.Result]
-	resp.Reason, resp.Remote = strings.ToValidUTF8(o.Text, "?"), strings.ToValidUTF8(o.Remote, "?")
+	resp.Reason = strings.ToValidUTF8(o.Text, "?")
+	resp.Remote = strings.ToValidUTF8(o.Remote, "?")
 	if !o.Status.IsZero() {
 		resp.Status = o.Status.String()
 	}

@@ -64,9 +64,11 @@ func (sc *secondCopies) SecondCopyMode(server string) string {
 
 // noKeeper says what follows from having none, why there is none, and what to do.
 func (sc *secondCopies) noKeeper(s *nodev1.SecondCopyStatus) string {
-	effect, cure := "accepts mail without a second copy", "bring one of them back or add a server"
+	effect := "accepts mail without a second copy"
+	cure := "bring one of them back or add a server"
 	if s.GetMode() == "require" {
-		effect, cure = "refuses mail (451) for want of a second copy", cure+", or set secondCopy.mode to prefer"
+		effect = "refuses mail (451) for want of a second copy"
+		cure = cure + ", or set secondCopy.mode to prefer"
 	}
 	if why := sc.stages.Catalog.Config().NoKeeper(sc.stages.Self); why != "" {
 		return effect + ": " + why
@@ -115,7 +117,9 @@ func (sc *secondCopies) KeptCopies(message string) (list []*queuev1.KeptCopy) {
 	for _, o := range found {
 		c := &queuev1.KeptCopy{QueueId: o.ID.String(), Owner: sc.serverName(o.Owner), Keeper: sc.stages.Self.Name, TakenOver: o.Envelope == nil}
 		if e := o.Envelope; e != nil {
-			c.MessageId, c.Sender, c.Size = e.MessageID, e.From.String(), e.Size
+			c.MessageId = e.MessageID
+			c.Sender = e.From.String()
+			c.Size = e.Size
 			c.SilentMs, c.TakeOverAfterMs = o.Silent.Milliseconds(), sc.nextTakeover(o.Owner, o.Silent).Milliseconds()
 		}
 		list = append(list, c)

@@ -29,7 +29,8 @@ func reservedIn(confs ...*directory.Configuration) reservedSenders {
 	r := reservedSenders{names: map[routing.SenderSet]string{}}
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		set := route.Plain(mail.Class{Sender: covered("", entries[name], confs...)}).Sender
-		r.sets, r.names[set] = append(r.sets, set), name
+		r.sets = append(r.sets, set)
+		r.names[set] = name
 	}
 	return r
 }

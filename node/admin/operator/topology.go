@@ -35,7 +35,8 @@ func (tp *topology) TopologyAt(version uint64) (*topologyv1.ShowResponse, error)
 		return nil, err
 	}
 	out := then.Routes.Map(func(server mail.GUID) string { return topo.ServerState(then.Links, server) })
-	out.Node, out.DirectoryRevision = tp.node, then.Revision
+	out.Node = tp.node
+	out.DirectoryRevision = then.Revision
 	return out, nil
 }
 

@@ -339,7 +339,8 @@ func sendingChanges(before, after *routing.Topology, was, would *directory.Confi
 		if !ok {
 			continue
 		}
-		have, wouldHave := a.By(s), b.By(next)
+		have := a.By(s)
+		wouldHave := b.By(next)
 		general := settingChanges(have(mail.GUID{}), wouldHave(mail.GUID{}), nil)
 		list = addSending(list, s.Name, "", general)
 		for _, c := range over[routing.GUID(s.GUID)] {

@@ -87,7 +87,8 @@ func newOrganization(stored Stored, changes []directory.Change, side func(direct
 	var objects []*directory.Object
 	changed := map[directory.Key]bool{}
 	for _, ch := range changes {
-		key, o := ch.Key(), side(ch)
+		key := ch.Key()
+		o := side(ch)
 		if key.Kind == directory.KindRecipient {
 			org.add(key.Name, o)
 			continue

@@ -53,7 +53,8 @@ func Certificates(nodes []*nodev1.StatusResponse, missing map[string]string, mem
 		e.ofSilent(name, missing[name], cureOf(adopted, renewCure))
 	}
 	for _, m := range members {
-		name, ends := memberName(m), m.GetCertificateExpiresUnixMs()
+		name := memberName(m)
+		ends := m.GetCertificateExpiresUnixMs()
 		e.ofSilent(name, m.GetError(), cureOf(adopted, memberCure))
 		e.ofDate(name, "its certificate", ends, WarnAhead(m.GetRenewal(), time.UnixMilli(ends)), cureOf(m.GetRenewal().GetIssuer() != "", memberCure), now)
 	}
@@ -64,16 +65,24 @@ func Certificates(nodes []*nodev1.StatusResponse, missing map[string]string, mem
 type expiries struct{ expired, soon findings }
 
 func (e *expiries) ofNode(node string, c *nodev1.CertificateInUse, r *directoryv1.Renewal, now time.Time) {
-	what, ahead, cure := "its certificate", WarnOfCertificate, renewCure
+	what := "its certificate"
+	ahead := WarnOfCertificate
+	cure := renewCure
 	switch c.GetUse() {
 	case UseNode:
-		ahead, cure = WarnAhead(r, time.UnixMilli(c.GetExpiresUnixMs())), cureOf(r.GetIssuer() != "", cure)
+		ahead = WarnAhead(r, time.UnixMilli(c.GetExpiresUnixMs()))
+		cure = cureOf(r.GetIssuer() != "", cure)
 	case UseAuthority:
-		what, ahead, cure = "the certificate of the cluster's authority", WarnOfAuthority, authorityCure
+		what = "the certificate of the cluster's authority"
+		ahead = WarnOfAuthority
+		cure = authorityCure
 	case UseEtcdClient:
-		what, cure = "its certificate for etcd", etcdFilesCure
+		what = "its certificate for etcd"
+		cure = etcdFilesCure
 	case UseEtcdAuthority:
-		what, ahead, cure = "the certificate of etcd's authority", WarnOfAuthority, etcdFilesCure
+		what = "the certificate of etcd's authority"
+		ahead = WarnOfAuthority
+		cure = etcdFilesCure
 	}
 	e.ofDate(node, what+" ("+c.GetFile()+")", c.GetExpiresUnixMs(), ahead, cure, now)
 	if why := c.GetFault(); why != "" {
@@ -110,7 +119,8 @@ type finding struct {
 func (f *findings) add(holder, text string) {
 	i := slices.IndexFunc(*f, func(o finding) bool { return o.text == text })
 	if i < 0 {
-		i, *f = len(*f), append(*f, finding{text: text})
+		i = len(*f)
+		*f = append(*f, finding{text: text})
 	}
 	(*f)[i].holders = append((*f)[i].holders, holder)
 }

@@ -55,7 +55,8 @@ func facts(l *linkstatev1.ListResponse) map[subject]fact {
 		}
 		state := fact{value: word(r.GetStatus().String(), "STATUS_")}
 		if by := Accuser(l, r); by != "" {
-			state.reason, state.bad = "says "+by, true
+			state.reason = "says " + by
+			state.bad = true
 		}
 		put("", "state", state)
 		put("", "incarnation", fact{value: strconv.FormatUint(r.GetIncarnation(), 10)})
@@ -67,7 +68,8 @@ func facts(l *linkstatev1.ListResponse) map[subject]fact {
 		for _, c := range e.GetConnectors() {
 			link := fact{value: "up", reason: c.GetReason()}
 			if !c.GetUp() {
-				link.value, link.bad = "down", true
+				link.value = "down"
+				link.bad = true
 			}
 			put(c.GetConnector(), "state", link)
 			if until := c.GetSuppressedUntilUnixMs(); until != 0 {

@@ -32,14 +32,20 @@ func TestChanges(t *testing.T) {
 		return e
 	}
 	b := &linkstatev1.TableEntry{Server: "b-1", Group: "b", Record: &linkstatev1.Record{Server: []byte{2}, Status: linkstatev1.Status_STATUS_ALIVE, Incarnation: 1}}
-	down := func(e *linkstatev1.TableEntry) { e.Connectors[0].Up, e.Connectors[0].Reason = false, "refused" }
+	down := func(e *linkstatev1.TableEntry) {
+		e.Connectors[0].Up = false
+		e.Connectors[0].Reason = "refused"
+	}
 	for _, k := range []struct {
 		name          string
 		before, after *linkstatev1.ListResponse
 		want          []string
 	}{
 		{"nothing", list(a(nil), b), list(a(nil), b), nil},
-		{"age and sequence are no change", list(a(nil)), list(a(func(e *linkstatev1.TableEntry) { e.AgeMs, e.Record.Sequence = 7, 9 })), nil},
+		{"age and sequence are no change", list(a(nil)), list(a(func(e *linkstatev1.TableEntry) {
+			e.AgeMs = 7
+			e.Record.Sequence = 9
+		})), nil},
 		{"all", nil, list(a(nil)), []string{"a/a-1  incarnation:  -> 5 ()", "a/a-1  state:  -> alive ()", "a/a-1 k state:  -> up ()"}},
 		{"down", list(a(nil)), list(a(down)), []string{"a/a-1 k state: up -> down (refused)"}},
 		{"another reason", list(a(down)), list(a(func(e *linkstatev1.TableEntry) { down(e); e.Connectors[0].Reason = "timeout" })),
@@ -47,7 +53,9 @@ func TestChanges(t *testing.T) {
 		{"suppressed", list(a(down)), list(a(func(e *linkstatev1.TableEntry) { down(e); e.Connectors[0].SuppressedUntilUnixMs = 1000 })),
 			[]string{"a/a-1 k damping:  -> until 1970-01-01T00:00:01Z ()"}},
 		{"accused and drained", list(a(nil), b), list(a(func(e *linkstatev1.TableEntry) {
-			e.Record.Status, e.Record.Accuser, e.Record.Drain = linkstatev1.Status_STATUS_SUSPECT, []byte{2}, linkstatev1.Drain_DRAIN_HARD
+			e.Record.Status = linkstatev1.Status_STATUS_SUSPECT
+			e.Record.Accuser = []byte{2}
+			e.Record.Drain = linkstatev1.Drain_DRAIN_HARD
 		}), b), []string{"a/a-1  drain:  -> hard ()", "a/a-1  state: alive -> suspect (says b-1)"}},
 		{"gone", list(a(nil), b), list(a(nil)), []string{"b/b-1  incarnation: 1 ->  ()", "b/b-1  state: alive ->  ()"}},
 	} {

@@ -83,7 +83,8 @@ func (c Check) Lines() (lines []string) {
 func (c Check) Message() *linkstatev1.Check {
 	m := &linkstatev1.Check{Name: string(c.Name), Result: linkstatev1.CheckResult_CHECK_RESULT_FAIL, Details: append(c.Lines(), c.Remarks...)}
 	if len(c.Failures) == 0 {
-		m.Result, m.Warning = linkstatev1.CheckResult_CHECK_RESULT_PASS, len(c.Warnings) > 0
+		m.Result = linkstatev1.CheckResult_CHECK_RESULT_PASS
+		m.Warning = len(c.Warnings) > 0
 	}
 	return m
 }

@@ -44,7 +44,8 @@ func addTaken(n *nodev1.StatusResponse, keeper string, taken []*nodev1.Taken) {
 			if settled || !t.GetReplaced() || len(t.GetSpool()) != 16 {
 				continue
 			}
-			i, n.LostSpools = len(n.LostSpools), append(n.LostSpools, &nodev1.LostSpool{Spool: t.GetSpool()})
+			i = len(n.LostSpools)
+			n.LostSpools = append(n.LostSpools, &nodev1.LostSpool{Spool: t.GetSpool()})
 		}
 		if n.LostSpools[i].TakenOver == nil {
 			n.LostSpools[i].TakenOver = map[string]int64{}
@@ -65,7 +66,8 @@ type Loss struct {
 
 // LossOf sums them up.
 func LossOf(spools []*nodev1.LostSpool) Loss {
-	loss, heard := Loss{By: map[string]int64{}}, int64(0)
+	loss := Loss{By: map[string]int64{}}
+	heard := int64(0)
 	for _, l := range spools {
 		var taken int64
 		for keeper, n := range l.GetTakenOver() {
@@ -115,7 +117,8 @@ func rolledBack(node string, l *nodev1.LostSpool) string {
 }
 
 func otherSpool(n *nodev1.StatusResponse, loss Loss) string {
-	text, cure := "has another spool than the one in which mail waited", "if the mail is gone, `postroadctl node accept-loss "
+	text := "has another spool than the one in which mail waited"
+	cure := "if the mail is gone, `postroadctl node accept-loss "
 	if loss.Waited > 0 {
 		text += fmt.Sprintf(" at %s (messages: %d)", loss.Heard.Format(time.RFC3339), loss.Waited)
 	}
@@ -156,7 +159,8 @@ func LedgerTotals(nodes []*nodev1.NodeLedger) (total []*nodev1.LedgerLine) {
 		for _, l := range n.GetLines() {
 			i := slices.IndexFunc(total, func(t *nodev1.LedgerLine) bool { return t.GetName() == l.GetName() })
 			if i < 0 {
-				i, total = len(total), append(total, &nodev1.LedgerLine{Name: l.GetName()})
+				i = len(total)
+				total = append(total, &nodev1.LedgerLine{Name: l.GetName()})
 			}
 			total[i].Messages += l.GetMessages()
 		}

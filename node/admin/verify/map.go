@@ -99,7 +99,8 @@ func (m *orgMap) distances(usable func(*routing.Connector) bool) [][]int {
 			better = false
 			for _, e := range edges {
 				if d[e.from] < unreachable && d[e.from]+e.cost < d[e.to] {
-					d[e.to], better = d[e.from]+e.cost, true
+					d[e.to] = d[e.from] + e.cost
+					better = true
 				}
 			}
 		}

@@ -38,7 +38,8 @@ func CountMessages(m *queuev1.ListResponse, queues []*queuev1.Queue) (c MessageC
 		if strings.HasPrefix(q.GetKind(), FolderKind) {
 			c.Files += q.GetMessages()
 		} else {
-			sums[node], longest[node] = sums[node]+q.GetMessages(), max(longest[node], q.GetMessages())
+			sums[node] = sums[node] + q.GetMessages()
+			longest[node] = max(longest[node], q.GetMessages())
 		}
 	}
 	for node, sum := range sums {
@@ -53,7 +54,8 @@ func CountMessages(m *queuev1.ListResponse, queues []*queuev1.Queue) (c MessageC
 		if elsewhere == 0 && sum > 0 {
 			most = max(most, stored)
 		}
-		c.Messages, c.AtMost = c.Messages+most, c.AtMost || max(longest[node], stored-elsewhere) < most
+		c.Messages = c.Messages + most
+		c.AtMost = c.AtMost || max(longest[node], stored-elsewhere) < most
 	}
 	return c
 }

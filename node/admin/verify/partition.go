@@ -56,7 +56,8 @@ func neighboursOf(m *topologyv1.ShowResponse, name string) (neighbours []string)
 		}
 	}
 	for _, k := range m.GetConnectors() {
-		local, remote := BridgeheadNames(k), k.GetRemoteBridgeheads()
+		local := BridgeheadNames(k)
+		remote := k.GetRemoteBridgeheads()
 		if slices.Contains(local, name) {
 			neighbours = append(neighbours, remote...)
 		} else if slices.Contains(remote, name) {
@@ -75,7 +76,8 @@ func mark(m *topologyv1.ShowResponse, beyond map[string]bool) {
 	for _, k := range m.GetConnectors() {
 		sends, maySend := false, false
 		for _, b := range k.GetBridgeheads() {
-			sends, maySend = sends || b.GetUp() && !beyond[b.GetServer()], maySend || beyond[b.GetServer()]
+			sends = sends || b.GetUp() && !beyond[b.GetServer()]
+			maySend = maySend || beyond[b.GetServer()]
 		}
 		remote := k.GetRemoteBridgeheads()
 		leadsBeyond := len(remote) > 0 && !slices.ContainsFunc(remote, func(name string) bool { return !beyond[name] })

@@ -104,7 +104,8 @@ func awaits(v *nodev1.ObjectStatus, host string) bool {
 
 // add adds a TLSA record for each certificate that a virtual server may show to a sender asking for host.
 func (p *Publication) add(host string, v *nodev1.ObjectStatus) {
-	all, shown := v.GetCertificates(), certificatesFor(v, host)
+	all := v.GetCertificates()
+	shown := certificatesFor(v, host)
 	switch {
 	case awaits(v, host):
 		p.warn("%s still waits for its ACME certificate for %s; publish no TLSA record for that host until it has arrived", v.GetName(), host)

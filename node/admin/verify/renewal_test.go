@@ -38,7 +38,8 @@ func TestAgainstIssuer(t *testing.T) {
 
 func TestShortCertificateIsHealthyUntilItsLastThird(t *testing.T) {
 	issued := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
-	r, ends := &directoryv1.Renewal{Issuer: "a", SignedBy: "key", IssuedUnixMs: issued.UnixMilli()}, issued.Add(9*day).UnixMilli()
+	r := &directoryv1.Renewal{Issuer: "a", SignedBy: "key", IssuedUnixMs: issued.UnixMilli()}
+	ends := issued.Add(9 * day).UnixMilli()
 	nodes := []*nodev1.StatusResponse{{Name: "a", Renewal: r, Certificates: []*nodev1.CertificateInUse{{Use: UseNode, ExpiresUnixMs: ends}}}}
 	members := []*directoryv1.Member{{Name: "e", Renewal: r, CertificateExpiresUnixMs: ends}}
 	if k := Certificates(nodes, nil, members, issued.Add(5*day)); len(k.Lines()) > 0 {

@@ -64,9 +64,11 @@ func CopyFaults(nodes []*nodev1.StatusResponse) (faults []string) {
 
 func orphans(keeper string, o *nodev1.Owner, runs bool) string {
 	span := func(ms int64) time.Duration { return (time.Duration(max(ms, 0)) * time.Millisecond).Round(time.Second) }
-	state, cure := "is silent", "start it, or if it is gone, `postroadctl node takeover "+o.GetNode()+"`"
+	state := "is silent"
+	cure := "start it, or if it is gone, `postroadctl node takeover " + o.GetNode() + "`"
 	if runs {
-		state, cure = "runs, but is not connected to its keeper", "open the gossip port between the two"
+		state = "runs, but is not connected to its keeper"
+		cure = "open the gossip port between the two"
 	}
 	when := fmt.Sprintf("once it has been down for %v", span(o.GetTakeOverAfterMs()))
 	if o.GetSilentMs() > 0 {
@@ -82,7 +84,8 @@ func Copies(before, between, after []*nodev1.StatusResponse) Check {
 	against := CopyFaults(after)
 	for _, n := range after {
 		name := n.GetName()
-		was, is := Named(before, name).GetSecondCopy(), n.GetSecondCopy()
+		was := Named(before, name).GetSecondCopy()
+		is := n.GetSecondCopy()
 		moved := is.GetTurnover() - was.GetTurnover()
 		if was == nil || moved < 0 {
 			continue // it has just started
@@ -96,8 +99,10 @@ func Copies(before, between, after []*nodev1.StatusResponse) Check {
 			if i < 0 || !k.GetConnected() || keeper == nil {
 				continue
 			}
-			o, earlier := KeptFor(keeper, name), was.GetKeepers()[i].GetCopies()
-			least, most := min(earlier, k.GetCopies())-moved, max(earlier, k.GetCopies())+moved+is.GetWithout()
+			o := KeptFor(keeper, name)
+			earlier := was.GetKeepers()[i].GetCopies()
+			least := min(earlier, k.GetCopies()) - moved
+			most := max(earlier, k.GetCopies()) + moved + is.GetWithout()
 			// A keeper may be behind with deleting: then its number moves.
 			still := o.GetCopies() == KeptFor(Named(after, k.GetNode()), name).GetCopies()
 			if has := o.GetCopies() - o.GetDue(); has < least || has > most && still {

@@ -50,7 +50,8 @@ func TestTooOldToCopy(t *testing.T) {
 func TestLosses(t *testing.T) {
 	spool := func(n byte) []byte { return append(make([]byte, 15), n) }
 	nodes := look{}.nodes()
-	a, o := nodes[0], KeptFor(nodes[1], "a")
+	a := nodes[0]
+	o := KeptFor(nodes[1], "a")
 	// 0 was given up long ago and 1 lately, of 2 others remember more, of 3 nothing, and 4 is in use.
 	a.SpoolsGivenUp, a.LostSpools = [][]byte{spool(1)}, []*nodev1.LostSpool{{Spool: spool(2), Messages: 7}}
 	for i := range byte(5) {

@@ -81,7 +81,8 @@ func TestMap(t *testing.T) {
 			connector(top, "paris-berlin").Bridgeheads[0] = routing.Bridgehead{Server: guid("paris-1"), Reason: "refused"}
 		}, []string{links + "paris-berlin from paris-1: refused"}},
 		"server dead": {func(top *routing.Topology) {
-			top.Servers[2].Up, top.Servers[2].Reason = false, "server is down"
+			top.Servers[2].Up = false
+			top.Servers[2].Reason = "server is down"
 		}, []string{lives + "oslo-1: server is down", island + "oslo does not reach paris, berlin", wayOut + "oslo reaches no connector for * that is up"}},
 		"server refuses mail": {func(top *routing.Topology) { top.Servers[1].Refusal = "disk space is low" },
 			[]string{"no node refuses mail: berlin-1: " + Refusal("disk space is low")}},
@@ -110,7 +111,8 @@ func TestMap(t *testing.T) {
 			connector(top, "internet").Disabled = true
 		}, []string{used + "internet is disabled" + spare}},
 		"neither connector nor right to send": {func(top *routing.Topology) {
-			connector(top, "internet").AddressSpaces[0].Pattern, top.Direct = "*.net", false
+			connector(top, "internet").AddressSpaces[0].Pattern = "*.net"
+			top.Direct = false
 		}, []string{wayOut + "paris reaches no connector for * that is up; berlin reaches no connector for * that is up; oslo reaches no connector for * that is up"}},
 		"one way": {func(top *routing.Topology) {
 			top.Connectors = slices.DeleteFunc(top.Connectors, func(c routing.Connector) bool { return c.Name == "oslo-berlin" })

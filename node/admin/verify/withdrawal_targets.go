@@ -23,7 +23,8 @@ func Targets(list *trustv1.ListResponse, text string) ([]*trustv1.Withdrawal, er
 	role, name, qualified := strings.Cut(text, "/")
 	role = strings.ToLower(role)
 	if !qualified {
-		role, name = "", text
+		role = ""
+		name = text
 	}
 	var holders, keys, hostAuthorities []*trustv1.Withdrawal
 	add := func(to *[]*trustv1.Withdrawal, w *trustv1.Withdrawal) {

@@ -12,7 +12,8 @@ import (
 func TestWithdrawalThatLocksOutIsRefused(t *testing.T) {
 	type certs = []*trustv1.Certificate
 	byRoot := &trustv1.Withdrawal{Key: "old"}
-	oldRoot, newRoot := &trustv1.Certificate{Role: RoleRoot, Key: "old", Withdrawal: byRoot}, &trustv1.Certificate{Role: RoleRoot, Key: "new"}
+	oldRoot := &trustv1.Certificate{Role: RoleRoot, Key: "old", Withdrawal: byRoot}
+	newRoot := &trustv1.Certificate{Role: RoleRoot, Key: "new"}
 	node := &trustv1.Certificate{Role: "server", Name: "oslo-1", Key: "o", InUse: true, Withdrawal: byRoot}
 	unused := &trustv1.Certificate{Role: "server", Name: "oslo-1", Key: "u", Withdrawal: byRoot}
 	ada := &trustv1.Certificate{Role: "admin", Name: "ada", Key: "a", Withdrawal: byRoot}

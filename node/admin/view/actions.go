@@ -101,7 +101,8 @@ func actionVerb(req *queuev1.ActRequest) string { return Word(req.GetAction().St
 
 // actionCounts counts queues for an action on whole queues, and otherwise messages and recipients.
 func actionCounts(req *queuev1.ActRequest, m *queuev1.ActResponse) string {
-	sum, on := actionTotal(m), " on "+syntax.Count(len(m.GetResults()), "node")
+	sum := actionTotal(m)
+	on := " on " + syntax.Count(len(m.GetResults()), "node")
 	if a := req.GetAction(); !req.GetOnMessages() && a != queuev1.Action_ACTION_DELETE && a != queuev1.Action_ACTION_REDIRECT {
 		return queuesWithMessages(sum) + on
 	}

@@ -51,7 +51,8 @@ func readdressed(ch *directoryv1.Change) string {
 			words = append(words, "-"+a)
 		}
 	}
-	was, is := directory.PrimaryKey(before.GetRecipient()), directory.PrimaryKey(after.GetRecipient())
+	was := directory.PrimaryKey(before.GetRecipient())
+	is := directory.PrimaryKey(after.GetRecipient())
 	if before != nil && was != is && len(words)+len(after.GetMetadata().GetGenerated()) > 0 {
 		words = append(words, "primary "+is)
 	}

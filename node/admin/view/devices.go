@@ -107,7 +107,9 @@ func AllowedTable(list string, entries []*trackingv1.Allowed, now time.Time) Tab
 	head := cmp.Or(heads[list], [3]string{"DEVICE", "ADDRESSES", "OWNER"})
 	t := NewTable(head[0], "STATE", head[1], head[2], "LAST MAIL", "IN 30 DAYS", "NEEDS").Wide("LAST SENDER", "RELAYS AT", "NOTE")
 	for _, a := range entries {
-		sent, addresses, at := a.GetSent(), Few(a.GetAddresses()), Few(a.GetVirtualServers())
+		sent := a.GetSent()
+		addresses := Few(a.GetAddresses())
+		at := Few(a.GetVirtualServers())
 		about := [2]string{addresses, a.GetOwner()}
 		switch list {
 		case "unnamed":
@@ -141,9 +143,11 @@ func ProposeDevice(m *trackingv1.ListDevicesResponse, address string) (name, vir
 	}
 	var hello string
 	if i := slices.IndexFunc(m.GetRefused(), func(c *trackingv1.RefusedClient) bool { return c.GetAddress() == ip.String() }); i >= 0 {
-		hello, virtualServer = m.GetRefused()[i].GetHello(), m.GetRefused()[i].GetVirtualServer()
+		hello = m.GetRefused()[i].GetHello()
+		virtualServer = m.GetRefused()[i].GetVirtualServer()
 	} else if i := slices.IndexFunc(m.GetUnnamed(), func(a *trackingv1.Allowed) bool { return slices.Contains(a.GetAddresses(), ip.String()) }); i >= 0 {
-		hello, virtualServer = m.GetUnnamed()[i].GetSent().GetHello(), m.GetUnnamed()[i].GetSent().GetVirtualServer()
+		hello = m.GetUnnamed()[i].GetSent().GetHello()
+		virtualServer = m.GetUnnamed()[i].GetSent().GetVirtualServer()
 	}
 	if !slices.Contains(m.GetOtherVirtualServers(), virtualServer) {
 		virtualServer = ""

@@ -77,7 +77,8 @@ func queueObstacle(q *queuev1.Queue) string {
 
 // drainRate gives the speed of a drain since its start, and the time that the rest will take.
 func drainRate(first, b *verify.Backlog) string {
-	gone, took := first.Left-b.Left, b.At.Sub(first.At)
+	gone := first.Left - b.Left
+	took := b.At.Sub(first.At)
 	if gone <= 0 || took < time.Second/2 {
 		return ""
 	}

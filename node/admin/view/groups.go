@@ -16,7 +16,8 @@ func Groups(l layout.Layout) (groups, connectors Table) {
 	neighbours, others := map[string][]string{}, map[string][]string{}
 	bridgeheads := func(names []string) string { return cmp.Or(strings.Join(names, ", "), "all") }
 	for _, o := range l.Of(directory.KindRoutingGroupConnector) {
-		r, note := o.GetRoutingGroupConnector(), ""
+		r := o.GetRoutingGroupConnector()
+		note := ""
 		mode := directory.DrainWord(r.GetDrain())
 		if r.GetDisabled() {
 			note = "disabled"

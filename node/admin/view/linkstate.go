@@ -44,7 +44,8 @@ func Digests(m *linkstatev1.ListResponse, whole bool) Table {
 			t.Add(n.GetNode(), "-", "-", "-", "no answer")
 			continue
 		}
-		verdict, digest := "same", n.GetDigest()
+		verdict := "same"
+		digest := n.GetDigest()
 		if digest != m.GetDigest() {
 			verdict = "DIFFERS from " + m.GetNode()
 		}
@@ -63,9 +64,11 @@ func Neighbours(m *linkstatev1.ListResponse, now time.Time) Table {
 		state, reason := "connected", "-"
 		switch {
 		case !n.GetConnected():
-			state, reason = "NONE", Dash(n.GetLastError())
+			state = "NONE"
+			reason = Dash(n.GetLastError())
 		case n.GetDivergedSinceUnixMs() != 0:
-			state, reason = "DIVERGED", "has kept another table, since "+When(n.GetDivergedSinceUnixMs(), now)
+			state = "DIVERGED"
+			reason = "has kept another table, since " + When(n.GetDivergedSinceUnixMs(), now)
 		}
 		t.Add(n.GetServer(), state, Dash(n.GetCarrier()), When(n.GetSinceUnixMs(), now), reason)
 	}
@@ -74,7 +77,8 @@ func Neighbours(m *linkstatev1.ListResponse, now time.Time) Table {
 
 // ServerLinkState lists what a node knows of one server, and of that server's connectors.
 func ServerLinkState(m *linkstatev1.GetResponse, now time.Time) (server, connectors Table) {
-	e, r := m.GetEntry(), m.GetEntry().GetRecord()
+	e := m.GetEntry()
+	r := m.GetEntry().GetRecord()
 	server = NewTable("FIELD", "VALUE")
 	server.Rows = [][]string{
 		{"server", e.GetServer()}, {"group", e.GetGroup()},

@@ -92,7 +92,8 @@ func LiveNotice(n *logv1.Notice) string {
 func LogLevels(levels []*logv1.PartLevel, parts []string, now time.Time) Table {
 	type state struct{ part, level, ends, about string }
 	var states []state
-	nodes, everyNode := map[state][]string{}, map[string]bool{}
+	nodes := map[state][]string{}
+	everyNode := map[string]bool{}
 	named := func(part string) bool {
 		return slices.ContainsFunc(parts, func(p string) bool { return strings.EqualFold(strings.TrimSpace(p), part) })
 	}

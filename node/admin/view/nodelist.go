@@ -70,7 +70,9 @@ func Pressure(n *nodev1.StatusResponse) string {
 func EtcdMembers(members []*directoryv1.Member) Table {
 	t := NewTable("ETCD", "ADDRESS", "STATE", "SIZE", "QUOTA", "VERSION", "PROBLEM")
 	for _, m := range members {
-		state, full, quota := cmp.Or(m.GetRole(), "DOWN"), "-", "-"
+		state := cmp.Or(m.GetRole(), "DOWN")
+		full := "-"
+		quota := "-"
 		if m.GetCertificateRefused() {
 			state = "TLS FAILS"
 		}

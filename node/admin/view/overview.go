@@ -87,10 +87,12 @@ func WaitingOf(m *queuev1.ListResponse) Waiting {
 	}
 	for number, queues := range byState {
 		c := verify.CountMessages(m, queues)
-		*number, w.AtMost = c.Messages, w.AtMost || c.AtMost
+		*number = c.Messages
+		w.AtMost = w.AtMost || c.AtMost
 	}
 	all := verify.CountMessages(m, m.GetQueues())
-	w.Messages, w.Files = all.Messages+all.Files, all.Files
+	w.Messages = all.Messages + all.Files
+	w.Files = all.Files
 	return w
 }
 
@@ -112,9 +114,12 @@ func (o Overview) Figures() []Figure {
 	unknown := func(name, link string) Figure {
 		return Figure{Name: name, Value: "–", Detail: "not known", Link: link}
 	}
-	waiting, in, out := unknown("Waiting", "/queues"), unknown("In, last hour", "/traffic"), unknown("Out, last hour", "/traffic")
+	waiting := unknown("Waiting", "/queues")
+	in := unknown("In, last hour", "/traffic")
+	out := unknown("Out, last hour", "/traffic")
 	if w := o.Waiting; w.Known {
-		waiting.Value, waiting.Detail = Thousands(w.Messages-w.Files), "messages"
+		waiting.Value = Thousands(w.Messages - w.Files)
+		waiting.Detail = "messages"
 		if w.Messages-w.Files == 1 {
 			waiting.Detail = "message"
 		}
@@ -127,8 +132,10 @@ func (o Overview) Figures() []Figure {
 	}
 	t := o.Hour.GetTotals()
 	if o.Hour != nil {
-		in.Value, in.Detail = Thousands(t.GetRecipients()), "recipients, "+syntax.RoundSize(t.GetBytes())
-		out.Value, out.Detail = Thousands(t.GetDelivered()+t.GetSent()), fmt.Sprintf("recipients, %s failed", Thousands(t.GetFailed()))
+		in.Value = Thousands(t.GetRecipients())
+		in.Detail = "recipients, " + syntax.RoundSize(t.GetBytes())
+		out.Value = Thousands(t.GetDelivered() + t.GetSent())
+		out.Detail = fmt.Sprintf("recipients, %s failed", Thousands(t.GetFailed()))
 	}
 	if len(o.Hour.GetMissing()) > 0 {
 		in.Detail += partly

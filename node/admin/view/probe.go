@@ -27,7 +27,8 @@ func Probes(m *probev1.MatrixResponse, everyPath bool) (matrix, paths Table, fai
 	if len(rows) == 0 || len(rows[0]) > maxMatrixColumns {
 		matrix = probeSummary(rows)
 	} else {
-		matrix, everyPath = probeMatrix(rows), true
+		matrix = probeMatrix(rows)
+		everyPath = true
 	}
 	paths = NewTable("FROM", "TO", "PATH").Wide("SMALL", "LARGE", "MESSAGE-ID")
 	for _, c := range m.GetCells() {
@@ -61,7 +62,9 @@ func probeMatrix(rows [][]*probev1.Cell) Table {
 func probeSummary(rows [][]*probev1.Cell) Table {
 	t := NewTable("FROM", "WAYS THAT WORK", "SLOWEST")
 	for _, row := range rows {
-		working, slowest, to := 0, int64(-1), "-"
+		working := 0
+		slowest := int64(-1)
+		to := "-"
 		for _, c := range row {
 			if verify.LastTrip(c).GetState() != probev1.State_STATE_ARRIVED {
 				continue
@@ -69,7 +72,8 @@ func probeSummary(rows [][]*probev1.Cell) Table {
 			working++
 			for _, trip := range c.GetTrips() {
 				if trip.GetTookUs() > slowest {
-					slowest, to = trip.GetTookUs(), transit(trip.GetTookUs())+" to "+c.GetTo()
+					slowest = trip.GetTookUs()
+					to = transit(trip.GetTookUs()) + " to " + c.GetTo()
 				}
 			}
 		}
@@ -136,7 +140,8 @@ func ProbeFailures(cells []*probev1.Cell) (failures []ProbeFailure) {
 		}
 		i, known := place[cause]
 		if !known {
-			i, failures = len(failures), append(failures, ProbeFailure{Cause: cause})
+			i = len(failures)
+			failures = append(failures, ProbeFailure{Cause: cause})
 			place[cause] = i
 		}
 		failures[i].Ways = append(failures[i].Ways, c.GetFrom()+" to "+c.GetTo())
@@ -146,7 +151,9 @@ func ProbeFailures(cells []*probev1.Cell) (failures []ProbeFailure) {
 
 func tripFailure(c *probev1.Cell) string {
 	t := verify.LastTrip(c)
-	probe, at, reason := "The probe", "", strings.TrimSuffix(t.GetReason(), ".")
+	probe := "The probe"
+	at := ""
+	reason := strings.TrimSuffix(t.GetReason(), ".")
 	if t.GetLarge() {
 		probe = "The small probe has arrived, but the large probe"
 	}
@@ -176,7 +183,8 @@ func tripFailure(c *probev1.Cell) string {
 // Dialogue writes the route of an address, the SMTP session with its times, and the verdict.
 func Dialogue(m *probev1.DialogueResponse) string {
 	var text strings.Builder
-	path, node := m.GetPath(), ""
+	path := m.GetPath()
+	node := ""
 	if len(path) > 0 {
 		node = path[len(path)-1]
 	}

@@ -21,7 +21,8 @@ func AddCopyColumns(t *Table, nodes []*nodev1.StatusResponse) {
 	t.Columns = append(t.Columns, NewTable("SECOND COPY", "WITHOUT", "KEPT").Columns...)
 	for i, n := range nodes {
 		s := n.GetSecondCopy()
-		mode, without := Dash(s.GetMode()), "-"
+		mode := Dash(s.GetMode())
+		without := "-"
 		if s.GetProblem() != "" {
 			mode += " (NO KEEPER)"
 		}

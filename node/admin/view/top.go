@@ -25,7 +25,8 @@ func TopColumns() []string {
 // TopSummary says which period the counts cover, and how much mail came in and went out.
 func TopSummary(m *trackingv1.TopResponse, place *time.Location) string {
 	t := m.GetTotals()
-	since, until := time.UnixMilli(m.GetSinceUnixMs()).In(place), time.UnixMilli(m.GetUntilUnixMs()).In(place)
+	since := time.UnixMilli(m.GetSinceUnixMs()).In(place)
+	until := time.UnixMilli(m.GetUntilUnixMs()).In(place)
 	return fmt.Sprintf("From %s to %s\n", since.Format("2006-01-02 15:04"), until.Format("2006-01-02 15:04:05 MST")) +
 		fmt.Sprintf("In:   %s for %s, %s; %s\n", syntax.Count(t.GetMessages(), "message"), syntax.Count(t.GetRecipients(), "recipient"),
 			syntax.RoundSize(t.GetBytes()), syntax.Count(t.GetRefused(), "refusal")) +
@@ -55,9 +56,11 @@ func TopTable(m *trackingv1.TopTable, sort trackingv1.TopColumn) Table {
 	}
 	var margin int64
 	for _, r := range m.GetRows() {
-		c, mark := r.GetCounts(), ""
+		c := r.GetCounts()
+		mark := ""
 		if r.GetApproximate() {
-			mark, margin = "+", max(margin, r.GetMargin())
+			mark = "+"
+			margin = max(margin, r.GetMargin())
 		}
 		number := func(n int64) string { return strconv.FormatInt(n, 10) + mark }
 		cells := []string{r.GetName(), number(c.GetMessages()), number(c.GetRecipients()), syntax.RoundSize(c.GetBytes()) + mark,

@@ -27,9 +27,11 @@ func Trace(events []*trackingv1.Event, ahead map[string]int64) Table {
 // ClocksApart has a line for each node whose clock Trace corrects.
 func ClocksApart(ahead map[string]int64) (text string) {
 	for _, node := range sortedKeys(ahead) {
-		by, way := time.Duration(ahead[node])*time.Microsecond, "ahead"
+		by := time.Duration(ahead[node]) * time.Microsecond
+		way := "ahead"
 		if by < 0 {
-			by, way = -by, "behind"
+			by = -by
+			way = "behind"
 		}
 		text += fmt.Sprintf("the clock of %s is %s %s: order and LATER are without that, TIME is its own\n", node, by.Round(time.Second), way)
 	}
@@ -91,7 +93,9 @@ func Summaries(messages []*trackingv1.MessageSummary) Table {
 		}
 		worst := first.GetEvent()
 		recipients := Recipients(m.GetOutcomes())
-		sender, reply, id := "<"+m.GetSender()+">", Dash(outcomeDetail(first)), "-"
+		sender := "<" + m.GetSender() + ">"
+		reply := Dash(outcomeDetail(first))
+		id := "-"
 		if worst.GetCommand() != "" {
 			sender = refusedSender(worst)
 		}
@@ -120,7 +124,8 @@ func Recipients(outcomes []*trackingv1.Outcome) (all []string) {
 	for _, o := range outcomes {
 		for _, r := range o.GetEvent().GetRecipients() {
 			if !seen[r] {
-				seen[r], all = true, append(all, r)
+				seen[r] = true
+				all = append(all, r)
 			}
 		}
 	}
@@ -164,7 +169,8 @@ func states(outcomes []*trackingv1.Outcome) string {
 	for i, o := range outcomes {
 		word = Word(o.GetState().String(), "STATE_")
 		if i == len(outcomes)-1 || outcomes[i+1].GetState() != o.GetState() {
-			counted, first = append(counted, fmt.Sprint(len(Recipients(outcomes[first:i+1])), " ", word)), i+1
+			counted = append(counted, fmt.Sprint(len(Recipients(outcomes[first:i+1])), " ", word))
+			first = i + 1
 		}
 	}
 	if len(counted) == 1 {

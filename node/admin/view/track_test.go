@@ -72,7 +72,8 @@ func TestAnUnknownStateShowsItsReasonAndNoReply(t *testing.T) {
 	messages := []*trackingv1.MessageSummary{{
 		Outcomes: []*trackingv1.Outcome{o}, Gap: &trackingv1.Gap{Reason: trackingv1.GapReason_GAP_REASON_NODE_SILENT, Node: "rome-1"},
 	}}
-	table, file := fmt.Sprint(Summaries(messages).Rows), string(SummariesCSV(messages, nil))
+	table := fmt.Sprint(Summaries(messages).Rows)
+	file := string(SummariesCSV(messages, nil))
 	for _, text := range []string{table, file, fmt.Sprint(WhereIs(o))} {
 		if !strings.Contains(text, "oslo-1 has been removed") || strings.Contains(text, "250 queued") {
 			t.Error(text)

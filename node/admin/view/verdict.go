@@ -125,15 +125,20 @@ func (h LinkHealth) NodeFigure(missing map[string]string) Figure {
 	f := Figure{Name: "Nodes", Value: fmt.Sprintf("%d of %d", h.nodes-away, h.nodes), Level: Good, Detail: "all up", Link: "/nodes"}
 	switch {
 	case len(h.down) > 0:
-		f.Level, f.Detail = Bad, fmt.Sprint(len(h.down), " down")
+		f.Level = Bad
+		f.Detail = fmt.Sprint(len(h.down), " down")
 	case len(h.refusing) > 0:
-		f.Level, f.Detail = Bad, fmt.Sprint(len(h.refusing), " refusing mail")
+		f.Level = Bad
+		f.Detail = fmt.Sprint(len(h.refusing), " refusing mail")
 	case len(h.slow) > 0:
-		f.Level, f.Detail = Bad, fmt.Sprint(len(h.slow), " with a slow disk")
+		f.Level = Bad
+		f.Detail = fmt.Sprint(len(h.slow), " with a slow disk")
 	case away > 0:
-		f.Level, f.Detail = Warning, fmt.Sprint(away, " silent")
+		f.Level = Warning
+		f.Detail = fmt.Sprint(away, " silent")
 	case len(h.drained) > 0:
-		f.Level, f.Detail = Idle, fmt.Sprint(len(h.drained), " drained")
+		f.Level = Idle
+		f.Detail = fmt.Sprint(len(h.drained), " drained")
 	}
 	return f
 }
@@ -151,15 +156,21 @@ func (h LinkHealth) connectorFigure(w Waiting) Figure {
 	f := Figure{Name: "Connectors", Value: fmt.Sprintf("%d of %d", len(h.up)-failing, h.connectors), Level: Good, Detail: "all up", Link: "/map"}
 	switch {
 	case h.connectors == 0:
-		f.Value, f.Level, f.Detail = "0", "", "none configured"
+		f.Value = "0"
+		f.Level = ""
+		f.Detail = "none configured"
 	case len(h.broken) > 0:
-		f.Level, f.Detail = Bad, fmt.Sprint(len(h.broken), " down")
+		f.Level = Bad
+		f.Detail = fmt.Sprint(len(h.broken), " down")
 	case failing > 0:
-		f.Level, f.Detail = Warning, fmt.Sprint(failing, " failing, mail waits")
+		f.Level = Warning
+		f.Detail = fmt.Sprint(failing, " failing, mail waits")
 	case len(h.beyond) > 0:
-		f.Level, f.Detail = Warning, fmt.Sprint(len(h.beyond), " unknown")
+		f.Level = Warning
+		f.Detail = fmt.Sprint(len(h.beyond), " unknown")
 	case len(h.resting) > 0:
-		f.Level, f.Detail = Idle, fmt.Sprint(len(h.resting), " drained")
+		f.Level = Idle
+		f.Detail = fmt.Sprint(len(h.resting), " drained")
 	}
 	return f
 }
@@ -271,7 +282,8 @@ func warningHeadline(f *doctorv1.Finding) string {
 // failedChecks says what has failed, because a bare number tells nobody how bad it is. It quotes the first
 // failure if no other trouble leads the verdict, and it always names a lost majority of etcd.
 func (o Overview) failedChecks(faults []doctor.Group, leads bool) (all []Remark) {
-	rest, check := o.Failures, "check"
+	rest := o.Failures
+	check := "check"
 	say := func(f *doctorv1.Finding, text string) {
 		all = append(all, Remark{Bad, text, "#doctor"})
 		if f.GetCausedBy() == "" {

@@ -27,7 +27,8 @@ type Effects struct {
 
 // WhatIf puts the effects of a supposed change into words.
 func WhatIf(m *topologyv1.WhatIfResponse) Effects {
-	now, later := effectsOf(m), effectsOf(m.GetAsConfigured())
+	now := effectsOf(m)
+	later := effectsOf(m.GetAsConfigured())
 	later.Ways.Rows = slices.DeleteFunc(later.Ways.Rows, func(row []string) bool {
 		return slices.ContainsFunc(now.Ways.Rows, func(shown []string) bool { return slices.Equal(row, shown) })
 	})

@@ -21,9 +21,13 @@ type Whereabouts struct {
 // WhereIs puts the last state of some recipients into plain words.
 func WhereIs(o *trackingv1.Outcome) Whereabouts {
 	e := o.GetEvent()
-	node, at := e.GetNode(), time.UnixMicro(e.GetTimeUnixUs()).Format("2 January at 15:04 MST")
+	node := e.GetNode()
+	at := time.UnixMicro(e.GetTimeUnixUs()).Format("2 January at 15:04 MST")
 	w := Whereabouts{Reply: eventDetail(e)}
-	say := func(word, format string, args ...any) { w.Word, w.Sentence = word, fmt.Sprintf(format, args...) }
+	say := func(word, format string, args ...any) {
+		w.Word = word
+		w.Sentence = fmt.Sprintf(format, args...)
+	}
 	switch o.GetState() {
 	case trackingv1.State_STATE_DELIVERED:
 		say("Delivered", "On %s, the message was put into the mailbox on %s.", at, node)

@@ -59,7 +59,10 @@ func (c Client) propose(ctx context.Context, op judge.Operation, p *changev1.Pro
 		return nil, errDirect
 	}
 	author, _ := ctx.Value(directory.AuthorKey{}).(directory.Author)
-	p.Operation, p.Who, p.Reason, p.Command = string(op), author.Who, author.Reason, author.Command
+	p.Operation = string(op)
+	p.Who = author.Who
+	p.Reason = author.Reason
+	p.Command = author.Command
 	p.Follows, _ = c.Follows()
 	o := new(changev1.Outcome)
 	served, err := c.Call(ctx, func(ctx context.Context, conn grpc.ClientConnInterface, answered func()) error {
@@ -112,9 +115,11 @@ func exchange(ctx context.Context, conn grpc.ClientConnInterface, p *changev1.Pr
 
 // Apply sends the objects along unless they are those of the signed request.
 func (c Client) Apply(ctx context.Context, objs []*directory.Object, dryRun bool) ([]directory.Change, int64, []directory.Problem, error) {
-	op, p := judge.Apply, &changev1.Proposal{Objects: objs, DryRun: dryRun}
+	op := judge.Apply
+	p := &changev1.Proposal{Objects: objs, DryRun: dryRun}
 	if call := signedCall(ctx); call != nil && strings.HasPrefix(call.Method, directoryv1.DirectoryService_Apply_FullMethodName) {
-		op, p = judge.Requested, &changev1.Proposal{}
+		op = judge.Requested
+		p = &changev1.Proposal{}
 	}
 	if o, err := c.propose(ctx, op, p); !errors.Is(err, errDirect) {
 		return result(o, err)

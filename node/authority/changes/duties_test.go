@@ -159,7 +159,8 @@ func TestDutyOfImporting(t *testing.T) {
 
 	// The stored source decides about adopt and maxRemoval, whatever the node says.
 	greedy := mailboxesOf("corp", "a b c boss")
-	greedy.Adopt, greedy.Entries[0].Recipient.Addresses = true, []string{"a@x.test", "boss@x.test"}
+	greedy.Adopt = true
+	greedy.Entries[0].Recipient.Addresses = []string{"a@x.test", "boss@x.test"}
 	if res, err := reader.ImportSource(t.Context(), greedy); err != nil || len(res.Changes) > 0 || len(res.Notes) != 2 {
 		t.Errorf("another recipient's address: %+v, %v", res, err)
 	}
@@ -216,7 +217,8 @@ func TestDutyOfRotatingKeys(t *testing.T) {
 	r.refuses("hashed", step("hashed", seen))
 	r.refuses("not its next one", step("reader", switches))
 	r.refuses("another key", step("reader", func(old, next *directoryv1.DKIMKey) keys {
-		next.PrivateKey, next.PublicKey = made["old"].GetPrivateKey(), old.GetPublicKey()
+		next.PrivateKey = made["old"].GetPrivateKey()
+		next.PublicKey = old.GetPublicKey()
 		return seen(old, next)
 	}))
 	r.refuses("another key", step("reader", func(_, _ *directoryv1.DKIMKey) keys {

@@ -90,7 +90,9 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 	asks.Confirm = p.GetSource().GetConfirm()
 	judged := false
 	commission := etcd.Commission{Follows: p.GetFollows(), Judge: func(config map[directory.Key]*directory.Object, changes []directory.Change) error {
-		asks.Config, asks.Changes, judged = config, changes, true
+		asks.Config = config
+		asks.Changes = changes
+		judged = true
 		return judge.Judge(asks)
 	}}
 	defer func() {
@@ -143,9 +145,11 @@ func (s *Service) serve(ctx context.Context, asks judge.Case, p *changev1.Propos
 }
 
 func (s *Service) logChange(asks judge.Case, err error) {
-	method, signer := changev1.ChangeService_Change_FullMethodName, ""
+	method := changev1.ChangeService_Change_FullMethodName
+	signer := ""
 	if asks.Permit != nil {
-		method, signer = asks.Permit.Method, asks.Permit.By.Name
+		method = asks.Permit.Method
+		signer = asks.Permit.By.Name
 	}
 	s.Log.Info("admin_change", zap.String("method", method), zap.String("who", asks.Node), zap.String("signer", signer), zap.Error(err))
 }
@@ -213,16 +217,19 @@ func setKeys(ctx context.Context, d *etcd.Directory, p *changev1.Proposal) error
 	if err != nil {
 		return err
 	}
-	stored, same := map[string]string{}, len(conf.DKIMKeys()) == len(p.GetSeenKeys())
+	stored := map[string]string{}
+	same := len(conf.DKIMKeys()) == len(p.GetSeenKeys())
 	for _, k := range conf.DKIMKeys() {
-		stored[k.Name], same = k.Spec.GetPrivateKey(), same && k.Revision == p.GetSeenKeys()[k.Name]
+		stored[k.Name] = k.Spec.GetPrivateKey()
+		same = same && k.Revision == p.GetSeenKeys()[k.Name]
 	}
 	if !same {
 		return fmt.Errorf("a DKIMKey was %w", directory.ErrConflict)
 	}
 	keys := map[string]*directoryv1.DKIMKey{}
 	for _, o := range p.GetObjects() {
-		name, key := o.GetMetadata().GetName(), o.GetDkimKey()
+		name := o.GetMetadata().GetName()
+		key := o.GetDkimKey()
 		if _, exists := stored[name]; key == nil && !exists {
 			return fmt.Errorf("%s/%s: %w", directory.KindDKIMKey, name, directory.ErrNotFound)
 		}

@@ -39,7 +39,8 @@ func (p *choosyProvider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.requests.Add(1)
 	status, code := p.status, p.code
 	if _, _, isBasic := r.BasicAuth(); isBasic != (p.takes == basic) {
-		status, code = http.StatusUnauthorized, "invalid_client"
+		status = http.StatusUnauthorized
+		code = "invalid_client"
 	}
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(map[string]string{"error": code, "error_description": r.Header.Get("Authorization") + r.FormValue("client_secret")})

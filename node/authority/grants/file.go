@@ -26,7 +26,8 @@ type sessionFile struct {
 }
 
 func (all *Sessions) fileOf(secret string) *sessionFile {
-	name, key := sha256.Sum256([]byte("name "+secret)), sha256.Sum256([]byte("key "+secret))
+	name := sha256.Sum256([]byte("name " + secret))
+	key := sha256.Sum256([]byte("key " + secret))
 	block, _ := aes.NewCipher(key[:]) // neither call fails with a key of this size
 	aead, _ := cipher.NewGCMWithRandomNonce(block)
 	return &sessionFile{path: filepath.Join(all.Folder, fmt.Sprintf("%x", name)), cipher: aead}

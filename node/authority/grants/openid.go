@@ -114,7 +114,8 @@ func (s *Session) refresh(ctx context.Context) error {
 	case err != nil:
 		return err
 	default:
-		s.kept.Tokens, s.kept.Refreshed = tokens, time.Now()
+		s.kept.Tokens = tokens
+		s.kept.Refreshed = time.Now()
 	}
 	return nil
 }

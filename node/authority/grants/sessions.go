@@ -174,7 +174,8 @@ func (s *Session) obtain(ctx context.Context, req *changev1.GrantRequest) error 
 	if err = cmp.Or(err, json.Unmarshal(grounds, &s.kept.Admission)); err != nil {
 		return fmt.Errorf("the ticket from the member of etcd cannot be read: %w", err)
 	}
-	s.kept.Ticket, s.kept.Confirmed = answer.GetTicket(), time.Now()
+	s.kept.Ticket = answer.GetTicket()
+	s.kept.Confirmed = time.Now()
 	s.latest.Store(&granted{answer.GetDelegations(), time.Now().Add(grantLife)})
 	return nil
 }
@@ -190,12 +191,14 @@ func (s *Session) Check(ctx context.Context) error {
 	if time.Now().After(a.Until) {
 		return Refusal("the session has reached its time limit")
 	}
-	revision, tokenEnds := a.revisionIn(s.of.Configuration()), s.kept.Tokens.Until
+	revision := a.revisionIn(s.of.Configuration())
+	tokenEnds := s.kept.Tokens.Until
 	tokenRanOut := s.asked.Before(tokenEnds) && time.Now().After(tokenEnds)
 	if revision != s.seen || tokenRanOut || time.Since(s.asked) >= renewEvery {
 		// The other requests of the session use this answer, so a browser that leaves must not cancel it.
 		s.unproven = s.renew(context.WithoutCancel(ctx))
-		s.asked, s.seen = time.Now(), revision
+		s.asked = time.Now()
+		s.seen = revision
 		_ = s.file.write(s.kept) // the session then only fails to outlive a restart
 	}
 	if _, refused := errors.AsType[Refusal](s.unproven); refused || revision != a.Revision {

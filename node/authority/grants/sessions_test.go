@@ -55,7 +55,8 @@ func newWorld(t *testing.T) *world {
 	for name, o := range w.objects {
 		o.Metadata = &directoryv1.Metadata{Name: name, Guid: uuid.NewString(), Revision: 1}
 	}
-	member, paris := w.ca.Identity(trust.RoleMember, "paris"), w.ca.Identity(trust.RoleServer, "paris").Certificate().Leaf
+	member := w.ca.Identity(trust.RoleMember, "paris")
+	paris := w.ca.Identity(trust.RoleServer, "paris").Certificate().Leaf
 	w.service = &Service{Identity: member, Methods: []string{act, apply}, SessionLife: 8 * time.Hour, Log: zap.NewNop(),
 		Permit: func(_ context.Context, written []byte) (trust.Permit, error) {
 			return member.PermitOrGrant(written, paris, time.Now(), func(trust.Name, []*x509.Certificate, string) error { return nil })
@@ -206,7 +207,9 @@ func touch(t *testing.T, s *Session) {
 
 func TestAVisitIsBoundToItsBrowserNodeAndTime(t *testing.T) {
 	w := newWorld(t)
-	paris, v, old := w.node("paris"), NewVisit("corp"), NewVisit("corp")
+	paris := w.node("paris")
+	v := NewVisit("corp")
+	old := NewVisit("corp")
 	old.Began -= int64(2 * VisitLife.Seconds())
 	for _, c := range []struct {
 		visit Visit
@@ -220,7 +223,8 @@ func TestAVisitIsBoundToItsBrowserNodeAndTime(t *testing.T) {
 }
 
 func TestACodeGoesOnlyToTheProviderThatHasIssuedIt(t *testing.T) {
-	w, v := newWorld(t), NewVisit("partner")
+	w := newWorld(t)
+	v := NewVisit("partner")
 	w.objects["partner"] = &directory.Object{Metadata: &directoryv1.Metadata{Name: "partner", Guid: uuid.NewString()},
 		Spec: &directoryv1.Object_SignIn{SignIn: &directoryv1.SignIn{Oidc: &directoryv1.OpenIDProvider{Issuer: "https://partner.test"}}}}
 	_, err := w.node("paris").ByCode(t.Context(), "secret", v, "", url.Values{"state": {v.derive("state", "paris")}, "iss": {"https://corp.test"}})

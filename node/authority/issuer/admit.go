@@ -58,7 +58,8 @@ func (i *Issuer) CreateToken(ctx context.Context, req *issuerv1.CreateTokenReque
 		Expires: i.now().Add(cmp.Or(time.Duration(req.GetLifetimeMs())*time.Millisecond, defaultTokenLife))}
 	if m := req.GetMember(); m != nil {
 		host := hostOf(directory.AdminAddress(server.Spec))
-		g.MemberClient, g.MemberPeer = cmp.Or(m.GetClientAddress(), net.JoinHostPort(host, "2379")), cmp.Or(m.GetPeerAddress(), net.JoinHostPort(host, "2380"))
+		g.MemberClient = cmp.Or(m.GetClientAddress(), net.JoinHostPort(host, "2379"))
+		g.MemberPeer = cmp.Or(m.GetPeerAddress(), net.JoinHostPort(host, "2380"))
 		if err := cmp.Or(checkAddress(g.MemberClient), checkAddress(g.MemberPeer)); err != nil {
 			return nil, err
 		}
@@ -141,7 +142,8 @@ const newToken = "make a new one with `postroadctl node add %s`"
 // The caller holds mu.
 func (i *Issuer) redeemable(req *issuerv1.JoinRequest) (grant, directory.Server, error) {
 	name := req.GetServer()
-	g, sum := i.book.Tokens[name], sha256.Sum256(req.GetSecret())
+	g := i.book.Tokens[name]
+	sum := sha256.Sum256(req.GetSecret())
 	server, exists := i.cfg.Configuration().Server(name)
 	switch {
 	case subtle.ConstantTimeCompare(g.SecretHash, sum[:]) != 1:
@@ -191,7 +193,8 @@ func (i *Issuer) admit(ctx context.Context, req *issuerv1.JoinRequest) (*issuerv
 		if err != nil {
 			return nil, err
 		}
-		leaves, keys = append(leaves, chain[0]), append(keys, trust.KeyOf(chain[0]))
+		leaves = append(leaves, chain[0])
+		keys = append(keys, trust.KeyOf(chain[0]))
 		return trust.EncodeCertificates(chain...), nil
 	}
 	if j.NodeChain, err = sign(trust.RoleServer, req.GetNodeRequest(), server.Spec.GetFqdn()); err != nil {

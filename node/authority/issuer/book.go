@@ -63,7 +63,8 @@ func newBook() book {
 
 // readBook returns an empty book beside an error.
 func readBook(folder string) (book, error) {
-	path, b := filepath.Join(folder, bookFile), newBook()
+	path := filepath.Join(folder, bookFile)
+	b := newBook()
 	text, err := os.ReadFile(path)
 	if err == nil {
 		err = json.Unmarshal(text, &b)

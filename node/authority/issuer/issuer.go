@@ -106,7 +106,8 @@ func (i *Issuer) resign() {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	i.book, i.authority = newBook(), nil
+	i.book = newBook()
+	i.authority = nil
 	i.cfg.Logger.Info("issuer_resigned", zap.String("issuer", successor), zap.Error(errors.Join(err, i.book.save(i.folder, i.now()))))
 }
 
@@ -124,7 +125,8 @@ func (i *Issuer) signer() (*trust.Authority, error) {
 	case i.authority != nil && i.authority.Certificate().Equal(cert):
 		return i.authority, nil
 	}
-	current, next := filepath.Join(i.folder, keyFile), filepath.Join(i.folder, nextKeyFile)
+	current := filepath.Join(i.folder, keyFile)
+	next := filepath.Join(i.folder, nextKeyFile)
 	if key, err := readKey(next); err == nil && key.PublicKey.Equal(cert.PublicKey) {
 		if err := cmp.Or(os.Rename(next, current), safefile.SyncFolder(i.folder)); err != nil {
 			return nil, err

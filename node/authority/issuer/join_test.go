@@ -21,7 +21,8 @@ func TestJoinGivesAHostAllThatItNeeds(t *testing.T) {
 		!slices.Equal(j.GetEtcdEndpoints(), []string{"https://paris.example.com:2379"}) {
 		t.Errorf("the answer is %v", j)
 	}
-	node, member := must(trust.Open(at.Node, trust.Folder(at.NodeData))), must(trust.Open(at.Member, trust.Folder(at.MemberData)))
+	node := must(trust.Open(at.Node, trust.Folder(at.NodeData)))
+	member := must(trust.Open(at.Member, trust.Folder(at.MemberData)))
 	for want, id := range map[string]*trust.Identity{"postroad://example/server/oslo": node, "postroad://example/member/oslo": member} {
 		if name, err := w.paris.id.Verify(id.Chain()); err != nil || name.String() != want {
 			t.Errorf("the issuer sees %s (%v), want %s", name, err, want)
@@ -54,7 +55,8 @@ func TestInterruptedJoinOutlivesItsToken(t *testing.T) {
 func TestTokenWorksOnce(t *testing.T) {
 	w := newWorld(t)
 	w.apply("oslo", "127.0.0.2:6910")
-	token, at := w.token("oslo", nil), w.place()
+	token := w.token("oslo", nil)
+	at := w.place()
 	must(Join(t.Context(), token, at))
 	w.refused(errorOf(Join(t.Context(), token, w.place())), "the token was used", "postroadctl node add oslo")
 
@@ -95,7 +97,8 @@ func TestVoidTokens(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.apply("oslo", "127.0.0.2:6910")
-			token, at := w.token("oslo", nil), w.place()
+			token := w.token("oslo", nil)
+			at := w.place()
 			c.spoil(w, token)
 			w.refused(errorOf(Join(t.Context(), token, at)), c.want)
 			if _, err := os.Stat(at.Node.Cert); err == nil {

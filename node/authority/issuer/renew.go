@@ -24,7 +24,8 @@ func (i *Issuer) Renew(ctx context.Context, chain []*x509.Certificate) ([]*x509.
 	if !name.Role.IsHost() {
 		return nil, fmt.Errorf("%s %s: only nodes and etcd members renew their certificates", name.Role, name.Name)
 	}
-	old, conf := chain[0], i.cfg.Configuration()
+	old := chain[0]
+	conf := i.cfg.Configuration()
 	if _, exists := conf.Server(name.Name); !exists {
 		if name.Role != trust.RoleServer || !slices.ContainsFunc(i.members(ctx), func(m Member) bool { return m.holds(old) }) {
 			return nil, fmt.Errorf("%s is neither a Server nor a member of etcd; apply the Server again if this host is to go on", name.Name)

@@ -17,7 +17,8 @@ func TestRenewalKeepsKeyRoleAndNames(t *testing.T) {
 	for _, role := range []trust.Role{trust.RoleServer, trust.RoleMember} {
 		for _, age := range []time.Duration{day, 450 * day} { // the second has expired
 			id := w.byHand(role, "oslo", age, "old.example.com", "10.0.2.1")
-			old, files := id.Chain()[0], id.InUse().Files
+			old := id.Chain()[0]
+			files := id.InUse().Files
 			w.renews(w.renewer(id, nil))
 			restarted := must(trust.Open(files, filepath.Dir(id.InUse().Files.Cert)))
 			c := restarted.Chain()[0]
@@ -41,7 +42,8 @@ func TestCertificateIssuedByHandTakesOver(t *testing.T) {
 
 func TestWhenRenewalIsDue(t *testing.T) {
 	w := newWorld(t)
-	r, now := w.renewer(w.paris.id, nil), time.Now()
+	r := w.renewer(w.paris.id, nil)
+	now := time.Now()
 	if r.due(now.Add(29*day)) || !r.due(now.Add(31*day)) {
 		t.Error("a certificate of 90 days must be due after 30")
 	}
@@ -67,7 +69,8 @@ func TestWhoMayNotRenew(t *testing.T) {
 	w.refused(errorOf(w.paris.Renew(t.Context(), newWorld(t).paris.id.Chain())), "not signed by the cluster CA")
 	w.refused(errorOf(w.paris.Renew(t.Context(), nil)), "no certificate")
 
-	lost, member := w.byHand(trust.RoleServer, "oslo", 450*day), w.byHand(trust.RoleMember, "oslo", day)
+	lost := w.byHand(trust.RoleServer, "oslo", 450*day)
+	member := w.byHand(trust.RoleMember, "oslo", day)
 	w.join("oslo")
 	w.refused(renew(lost), "has taken the place of this certificate")
 	w.renews(w.renewer(member, nil)) // the token was for the node alone
@@ -108,7 +111,8 @@ func TestMembersInstalledByHandRenew(t *testing.T) {
 	w.change(func() {
 		w.members = []Member{{ID: 1, PeerURLs: []string{"https://127.0.0.1:2380"}, Holder: "etcd"}, {ID: 2, PeerURLs: []string{"https://10.0.2.1:2380"}}}
 	})
-	heard, silent := w.renewer(w.byHand(trust.RoleServer, "etcd", 450*day), nil), w.renewer(w.byHand(trust.RoleServer, "etcd-oslo", day, "10.0.2.1"), nil)
+	heard := w.renewer(w.byHand(trust.RoleServer, "etcd", 450*day), nil)
+	silent := w.renewer(w.byHand(trust.RoleServer, "etcd-oslo", day, "10.0.2.1"), nil)
 	w.renews(heard)
 	w.renews(silent)
 	w.change(func() { w.members = nil })
@@ -133,7 +137,9 @@ func (w *world) move(to *host, root *trust.Authority, with []*x509.Certificate, 
 
 func TestHostFindsAnIssuerThatHasMoved(t *testing.T) {
 	w := newWorld(t)
-	berlin, oslo, rome := w.join("berlin"), w.join("oslo"), w.join("rome")
+	berlin := w.join("berlin")
+	oslo := w.join("oslo")
+	rome := w.join("rome")
 	w.move(berlin, w.root, nil, w.paris, berlin, rome)
 	w.paris.resign()
 	if _, err := os.Stat(filepath.Join(w.paris.folder, keyFile)); err == nil {
@@ -173,7 +179,8 @@ func TestClientWithTheOldRootVerifiesARenewal(t *testing.T) {
 
 func TestKeyMustComeFromTheNamedNode(t *testing.T) {
 	w := newWorld(t)
-	own, other := must(w.paris.PrepareKey()), must(w.join("oslo").PrepareKey())
+	own := must(w.paris.PrepareKey())
+	other := must(w.join("oslo").PrepareKey())
 	w.refused(errorOf(w.paris.id.Attested("paris", other.GetPublicKey(), other.GetSignature(), other.GetChain())), "does not come from paris")
 	w.refused(errorOf(w.paris.id.Attested("paris", other.GetPublicKey(), own.GetSignature(), own.GetChain())), "does not come from paris")
 }

@@ -61,7 +61,9 @@ func (r *Renewer) Run(ctx context.Context) error {
 		now := time.Now()
 		authority, _ := r.Identity.Issuer()
 		if !authority.Equal(known) {
-			known, retry, pause = authority, now, 0
+			known = authority
+			retry = now
+			pause = 0
 		}
 		switch {
 		case !r.due(now):
@@ -201,7 +203,8 @@ func (r *Renewer) addresses() []string {
 func Standing(id *trust.Identity) *directoryv1.Renewal {
 	s := &directoryv1.Renewal{IssuedUnixMs: trust.IssuedAt(id.Certificate().Leaf).UnixMilli()}
 	if authority, server := id.Issuer(); authority != nil {
-		s.Issuer, s.IssuerExpiresUnixMs = server, authority.NotAfter.UnixMilli()
+		s.Issuer = server
+		s.IssuerExpiresUnixMs = authority.NotAfter.UnixMilli()
 	}
 	if signer := id.SignedBy(); signer != nil {
 		s.SignedBy = string(trust.KeyOf(signer))

@@ -35,7 +35,8 @@ func ParseToken(text string) (*issuerv1.Token, error) {
 		return nil, errors.New("this is not a join token, which begins with " + tokenPrefix + " and is printed by `postroadctl node add`")
 	}
 	b, err := base64.RawURLEncoding.DecodeString(text)
-	t, end := new(issuerv1.Token), len(b)-crc32.Size
+	t := new(issuerv1.Token)
+	end := len(b) - crc32.Size
 	if err != nil || end <= 0 || binary.BigEndian.Uint32(b[end:]) != crc32.ChecksumIEEE(b[:end]) || proto.Unmarshal(b[:end], t) != nil {
 		return nil, errors.New("the token is incomplete or mistyped; copy the whole line that `postroadctl node add` printed")
 	}

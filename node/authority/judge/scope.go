@@ -182,7 +182,8 @@ func believable(c Case, offered []trust.Withdrawal) (kept []trust.Withdrawal) {
 			spared = append(spared, trust.KeyOf(root))
 		}
 	}
-	by, issued := c.Permit.By, trust.FirstIssuedAt(c.Signer)
+	by := c.Permit.By
+	issued := trust.FirstIssuedAt(c.Signer)
 	for _, w := range offered {
 		if w.At.After(c.Now) {
 			w.At = c.Now.UTC()

@@ -67,7 +67,8 @@ func (a *admission) options() []grpc.ServerOption {
 // start serves the peer port, and keeps both ports in line with the directory until etcd stops.
 func (a *admission) start(dir string, p *ports) {
 	s := a.etcd.Load()
-	a.roster, a.departures = newRoster(a.identity, s), openDepartures(dir, a.keys, s)
+	a.roster = newRoster(a.identity, s)
+	a.departures = openDepartures(dir, a.keys, s)
 	ctx, stop := context.WithCancel(context.Background())
 	var record recordFollower
 	record.look(ctx, a)

@@ -68,7 +68,8 @@ func (d *departures) look(ctx context.Context) {
 	}
 	if !slices.Equal(members, d.members) {
 		_, removed := schema.NewMembershipBackend(d.etcd.Logger(), d.etcd.Backend()).MustReadMembersFromBackend()
-		d.members, now.Members = members, len(removed)
+		d.members = members
+		now.Members = len(removed)
 	}
 	marks := d.keys.Deleted("")
 	if r, err := d.etcd.KV().Range(ctx, []byte(marks), []byte(clientv3.GetPrefixRangeEnd(marks)), mvcc.RangeOptions{CountOnly: true}); err == nil {

@@ -13,7 +13,8 @@ func TestMemberReportsThatItHasNoLeader(t *testing.T) {
 	running, start := three(t)
 	var last atomic.Value
 	last.Store("nothing yet")
-	a, said := running["a"], func() string { return "<" + last.Load().(string) + ">" }
+	a := running["a"]
+	said := func() string { return "<" + last.Load().(string) + ">" }
 	a.withStore(t.Context(), func(ctx context.Context) { a.reportFailures(ctx, func(text string) { last.Store(text) }) })
 	for _, name := range []string{"b", "c"} {
 		running[name].Stop()

@@ -43,7 +43,8 @@ func TestForceIsTakenBack(t *testing.T) {
 // Two dropped members that return while the survivor is away form a majority with the same cluster ID.
 func TestClientAvoidsDroppedMembers(t *testing.T) {
 	t.Parallel()
-	base, dir := harness.Ports(t, 6), t.TempDir()
+	base := harness.Ports(t, 6)
+	dir := t.TempDir()
 	at := func(name string, i int) string { return fmt.Sprintf("127.0.0.1:%d", base+2*int(name[0]-'a')+i) }
 	var mu sync.Mutex
 	running := map[string]*Member{}

@@ -20,7 +20,8 @@ func (a *admission) viewOf(ctx context.Context) (*hashedView, error) {
 	if server == "" {
 		return nil, nil
 	}
-	keys, s := protocol.KeysOf(organization), a.etcd.Load()
+	keys := protocol.KeysOf(organization)
+	s := a.etcd.Load()
 	v := &hashedView{store: s.KV(), keys: keys, server: server}
 	kv, err := v.stored(ctx, keys.Object(directory.Key{Kind: directory.KindServer, Name: server}), 0)
 	if err != nil || kv == nil {
@@ -30,7 +31,8 @@ func (a *admission) viewOf(ctx context.Context) (*hashedView, error) {
 	if err != nil {
 		return nil, err
 	}
-	mark, wanted := keys.Hashed(server), o.GetServer().GetHashedRecipients()
+	mark := keys.Hashed(server)
+	wanted := o.GetServer().GetHashedRecipients()
 	marked, err := a.has(ctx, mark)
 	if err != nil {
 		return nil, err

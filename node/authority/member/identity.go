@@ -57,7 +57,8 @@ func (p *presented) verify(id *trust.Identity) (holder, error) {
 	}
 	p.stale = id.Changed()
 	name, err := id.VerifyAt(p.chain, p.at)
-	p.holder, p.err = (holder{}), err
+	p.holder = (holder{})
+	p.err = err
 	if err == nil {
 		p.holder = holder{name.Role, name.Name, trust.FirstIssuedAt(p.chain[0])}
 	}
@@ -124,7 +125,8 @@ func (d *dialFiles) follow(ctx context.Context, log *zap.Logger, anchorsChanged 
 		if changed {
 			anchorsChanged()
 		}
-		fault, err := "", errors.Join(unusable, unwritten)
+		fault := ""
+		err := errors.Join(unusable, unwritten)
 		if err != nil {
 			fault = err.Error()
 		}

@@ -78,7 +78,8 @@ func (c Config) join(ctx context.Context, cfg *embed.Config) error {
 			if versionUndecided(ctx, ask, others) && pace.Sleep(ctx, joinPause) {
 				continue
 			}
-			cfg.InitialCluster, cfg.ClusterState = p.cluster, embed.ClusterStateFlagExisting
+			cfg.InitialCluster = p.cluster
+			cfg.ClusterState = embed.ClusterStateFlagExisting
 			return ctx.Err()
 		}
 		if err = c.takePlace(ctx, cfg, p, own.String()); err == nil {
@@ -158,7 +159,8 @@ func place(members []*membership.Member, name, peerURL string) memberPlace {
 		called := cmp.Or(m.Name, m.ID.String())
 		switch here := slices.Contains(m.PeerURLs, peerURL); {
 		case here && len(m.ClientURLs) == 0:
-			p.free, called = true, name
+			p.free = true
+			called = name
 		case here || m.Name == name:
 			p.lost = append(p.lost, uint64(m.ID))
 		default:

@@ -101,7 +101,8 @@ func (c Config) joinAsLearner(ctx context.Context, cfg *embed.Config, ask http.R
 		if !current || versionUndecided(ctx, ask, others) {
 			return errSoon
 		}
-		cfg.InitialCluster, cfg.ClusterState = p.cluster, embed.ClusterStateFlagExisting
+		cfg.InitialCluster = p.cluster
+		cfg.ClusterState = embed.ClusterStateFlagExisting
 		return nil
 	})
 }

@@ -18,7 +18,8 @@ import (
 // the first goes on with the second.
 func TestMemberJoinsAndClientsFollow(t *testing.T) {
 	t.Parallel()
-	base, dir := harness.Ports(t, 4), t.TempDir()
+	base := harness.Ports(t, 4)
+	dir := t.TempDir()
 	at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", base+i) }
 	first, second := "http://"+at(0), "http://"+at(2)
 	startEtcd(t, Config{Dir: filepath.Join(dir, "a"), ClientAddress: at(0)}).Stop()
@@ -26,7 +27,8 @@ func TestMemberJoinsAndClientsFollow(t *testing.T) {
 	stopA := sync.OnceFunc(a.Stop)
 	defer stopA()
 	configured := []string{first}
-	d, raw := openDirectory(t, configured), openRaw(t, configured, nil)
+	d := openDirectory(t, configured)
+	raw := openRaw(t, configured, nil)
 	following, stop := context.WithCancel(t.Context())
 	var follower sync.WaitGroup
 	follower.Go(func() { d.FollowMembers(following, dir, configured) })

@@ -43,7 +43,8 @@ func (a *admission) local() Local {
 func (a *admission) holdingStore(srv any, stream grpc.ServerStream, next grpc.StreamHandler) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	s, done := a.etcd.Load(), make(chan struct{})
+	s := a.etcd.Load()
+	done := make(chan struct{})
 	defer close(done)
 	s.GoAttach(func() {
 		select {

@@ -163,7 +163,8 @@ func Start(ctx context.Context, c Config) (*Member, error) {
 		makesChanges: c.Changes != nil, backups: c.Backups,
 	}
 	if c.Identity != nil {
-		admitted.restart, admitted.started = c.Restart, time.Now()
+		admitted.restart = c.Restart
+		admitted.started = time.Now()
 		admitted.keys = protocol.KeysOf(c.Identity.Name.Organization)
 		if started.ports, err = listen(admitted, cfg.ListenClientUrls[0], cfg.ListenPeerUrls[0]); err != nil {
 			return nil, fmt.Errorf("embedded etcd in %s: %w", c.Dir, err)
@@ -268,8 +269,10 @@ func (c Config) server() (*embed.Config, string, error) {
 	cfg := embed.NewConfig()
 	cfg.Dir, cfg.ForceNewCluster = c.Dir, c.alone
 	cfg.Name = cmp.Or(c.Name, "postroad")
-	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{binding(client)}, []url.URL{client}
-	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{binding(peer)}, []url.URL{peer}
+	cfg.ListenClientUrls = []url.URL{binding(client)}
+	cfg.AdvertiseClientUrls = []url.URL{client}
+	cfg.ListenPeerUrls = []url.URL{binding(peer)}
+	cfg.AdvertisePeerUrls = []url.URL{peer}
 	if cfg.InitialCluster, err = c.cluster(scheme); err != nil {
 		return nil, "", err
 	}
@@ -295,7 +298,8 @@ func (c Config) server() (*embed.Config, string, error) {
 	}
 	cfg.MaxTxnOps = protocol.MaxTxnOps
 	cfg.MaxRequestBytes = maxRequest
-	cfg.SnapshotCatchUpEntries, cfg.WarningApplyDuration = entriesInMemory, slowRequest
+	cfg.SnapshotCatchUpEntries = entriesInMemory
+	cfg.WarningApplyDuration = slowRequest
 	// A node that was away for a day follows from where it was.
 	cfg.AutoCompactionMode = embed.CompactorModePeriodic
 	cfg.AutoCompactionRetention = "24h"

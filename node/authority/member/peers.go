@@ -60,7 +60,8 @@ func (c Config) currentMembers() map[string]string {
 // for a single host is often one that no other member could reach, and for a renamed host is its old
 // name. One of several members announces only an address at which the others would accept its certificate.
 func (c Config) announcePeerAddress(ctx context.Context, cfg *embed.Config, s *etcdserver.EtcdServer) {
-	stored, own := s.Cluster().Member(s.MemberID()), []string{cfg.AdvertisePeerUrls[0].String()}
+	stored := s.Cluster().Member(s.MemberID())
+	own := []string{cfg.AdvertisePeerUrls[0].String()}
 	certified := c.Identity != nil && isForAll(c.Identity.Chain()[0], own) && !protocol.IsLoopback(protocol.HostOf(own[0]))
 	if stored == nil {
 		return

@@ -192,7 +192,8 @@ func (a *admission) refuseRemoval(ctx context.Context, c caller, asks judge.Case
 			return err
 		}
 	}
-	s, names := a.etcd.Load(), []string{id.String()}
+	s := a.etcd.Load()
+	names := []string{id.String()}
 	if m := s.Cluster().Member(id); m != nil {
 		names = append(names, m.Name)
 	}

@@ -22,11 +22,14 @@ func newEscrow(t *testing.T, dir string) []byte {
 
 // A node that may otherwise only read, or only follow, can do its part for the backups and no more.
 func TestNodeCannotSwapTheRecoveryKey(t *testing.T) {
-	o, ctx := newOrganization(t, Config{NodesReadOnly: true}), t.Context()
+	o := newOrganization(t, Config{NodesReadOnly: true})
+	ctx := t.Context()
 	apply(t, o.admin, decodeAll(t, "{kind: Server, name: mx, spec: {routingGroup: paris, fqdn: mx.example.test, hashedRecipients: true}}")...)
 	folder := filepath.Dir(o.Files(trust.RoleAdmin, "ada").CA)
 	for _, name := range []string{"paris-1", "mx"} {
-		node, earlier, present := o.node(name), newEscrow(t, folder), newEscrow(t, folder)
+		node := o.node(name)
+		earlier := newEscrow(t, folder)
+		present := newEscrow(t, folder)
 		succeeds(t, node.PutEscrow(ctx, present))
 		for what, stored := range map[string][]byte{"an earlier key": earlier, "a key of its own": newEscrow(t, t.TempDir()), "nothing": nil} {
 			if node.PutEscrow(ctx, stored) == nil {

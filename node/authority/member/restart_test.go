@@ -13,7 +13,8 @@ func TestPermitAllowsOneRestart(t *testing.T) {
 	succeeds(t, err)
 	succeeds(t, refuseRestart(&permit, signed))
 	otherMethod, noDigest := permit, permit
-	otherMethod.Method, noDigest.Digest = directoryv1.DirectoryService_RemoveMember_FullMethodName, nil
+	otherMethod.Method = directoryv1.DirectoryService_RemoveMember_FullMethodName
+	noDigest.Digest = nil
 	for name, err := range map[string]error{
 		"another member":            refuseRestart(&permit, &directoryv1.RestartMemberRequest{Id: "b", StartedUnixMs: 1}),
 		"a later start":             refuseRestart(&permit, &directoryv1.RestartMemberRequest{Id: "a", StartedUnixMs: 2}),

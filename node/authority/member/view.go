@@ -95,7 +95,9 @@ func (v *hashedView) txn(ctx context.Context, r *pb.TxnRequest, identity *pb.Ran
 
 // read heeds the bounds, the revision, the limit and KeysOnly.
 func (v *hashedView) read(ctx context.Context, r *pb.RangeRequest, h *pb.ResponseHeader) (*pb.RangeResponse, error) {
-	from, to, revision := string(r.GetKey()), string(r.GetRangeEnd()), r.GetRevision()
+	from := string(r.GetKey())
+	to := string(r.GetRangeEnd())
+	revision := r.GetRevision()
 	to = cmp.Or(to, from+"\x00")
 	if revision <= 0 {
 		revision = h.GetRevision()
@@ -116,7 +118,8 @@ func (v *hashedView) read(ctx context.Context, r *pb.RangeRequest, h *pb.Respons
 		return nil, err
 	}
 	if limit := r.GetLimit(); limit > 0 && int64(len(resp.Kvs)) > limit {
-		resp.Kvs, resp.More = resp.Kvs[:limit], true
+		resp.Kvs = resp.Kvs[:limit]
+		resp.More = true
 	}
 	resp.Count = int64(len(resp.Kvs))
 	return resp, nil

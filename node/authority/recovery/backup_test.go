@@ -83,7 +83,8 @@ func (m memory) PutDeposit(_ context.Context, s string, b []byte) error {
 }
 
 func TestBackupHoldsAllThatRecoveryNeeds(t *testing.T) {
-	ca, key := newAuthority(t), must(NewKey())(t)
+	ca := newAuthority(t)
+	key := must(NewKey())(t)
 	ca.holder(t, trust.RoleAdmin, "ada")
 	first := ca.escrow(t, key)
 	ca.holder(t, trust.RoleViewer, "bob")
@@ -91,7 +92,9 @@ func TestBackupHoldsAllThatRecoveryNeeds(t *testing.T) {
 	if !bytes.Equal(e.SealedRoot, first.SealedRoot) || !e.Follows(first) || must(e.Update(ca.Authority, ca.dir, time.Now()))(t) != e {
 		t.Error("an update must follow its predecessor, keep the sealed root, and happen only if something is new")
 	}
-	store, acme, node := memory{"": e.Encode()}, t.TempDir(), ca.holder(t, trust.RoleServer, "paris")
+	store := memory{"": e.Encode()}
+	acme := t.TempDir()
+	node := ca.holder(t, trust.RoleServer, "paris")
 	check(t, writeMissing(acme, map[string][]byte{"account.key": []byte("a"), "names/mx/certificate.pem": []byte("c"), "names/mx/attempt.json": nil}))
 	check(t, makeDeposit(t.Context(), store, node, acme))
 	deposited := store["paris"]
@@ -145,7 +148,9 @@ func repack(t *testing.T, file []byte, key Key, name, old, changed string) []byt
 }
 
 func TestOpenRefuses(t *testing.T) {
-	ca, other, key := newAuthority(t), newAuthority(t), must(NewKey())(t)
+	ca := newAuthority(t)
+	other := newAuthority(t)
+	key := must(NewKey())(t)
 	e := ca.escrow(t, key)
 	good := must(write(t, ca.holder(t, trust.RoleMember, "paris"), e, nil))(t)
 	// Another CA can copy the public key and the voucher, and is consistent in itself.
@@ -178,7 +183,9 @@ func TestOpenRefuses(t *testing.T) {
 }
 
 func TestWithdrawnAnchors(t *testing.T) {
-	old, next, key := newAuthority(t), newAuthority(t), must(NewKey())(t)
+	old := newAuthority(t)
+	next := newAuthority(t)
+	key := must(NewKey())(t)
 	root := trust.KeyOf(old.Certificate())
 	b := Backup{Escrow: old.escrow(t, key), Record: trust.Record{Withdrawn: []trust.Withdrawal{{Role: trust.RoleAdmin, Name: "eve"}}}}
 	if got := b.WithdrawnAnchors(); got != nil {
@@ -197,7 +204,8 @@ func TestWithdrawnAnchors(t *testing.T) {
 
 func TestMemberKeepsTheLatestKeyOfItsRoot(t *testing.T) {
 	ca := newAuthority(t)
-	earlier, present := ca.escrow(t, must(NewKey())(t)), ca.escrow(t, must(NewKey())(t))
+	earlier := ca.escrow(t, must(NewKey())(t))
+	present := ca.escrow(t, must(NewKey())(t))
 	m := NewMaker(ca.holder(t, trust.RoleMember, "paris"), t.TempDir(), Offsite{}, zap.NewNop())
 	if e, err := m.escrow(t.Context(), memory{}); e != nil || err != nil {
 		t.Fatalf("without a key: %v, %v", e, err)

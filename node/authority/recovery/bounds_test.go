@@ -11,7 +11,8 @@ import (
 )
 
 func TestManifestThatWouldExplodeIsNotParsed(t *testing.T) {
-	ca, key := newAuthority(t), must(NewKey())(t)
+	ca := newAuthority(t)
+	key := must(NewKey())(t)
 	good := must(write(t, ca.holder(t, trust.RoleMember, "paris"), ca.escrow(t, key), nil))(t)
 	for _, name := range []string{manifestFile, signatureFile} {
 		_, err := Open(bytes.NewReader(repack(t, good, key, name, "{", "{"+strings.Repeat(" ", smallManifest))), key)

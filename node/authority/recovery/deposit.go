@@ -88,7 +88,8 @@ func makeDeposit(ctx context.Context, s Store, node *trust.Identity, folder stri
 
 // keysIn reads the keys and certificates below a folder, and leaves out the records of attempts.
 func keysIn(folder string) (map[string][]byte, error) {
-	files, root := map[string][]byte{}, os.DirFS(folder)
+	files := map[string][]byte{}
+	root := os.DirFS(folder)
 	err := fs.WalkDir(root, ".", func(path string, entry fs.DirEntry, err error) error {
 		ext := filepath.Ext(path)
 		keyOrCertificate := ext == ".key" || ext == ".pem"

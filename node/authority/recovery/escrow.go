@@ -74,7 +74,8 @@ func (e *Escrow) Update(ca *trust.Authority, dir string, now time.Time, members 
 		return nil, err
 	}
 	next := *e
-	next.Serial, next.Roots = e.Serial+1, string(roots)
+	next.Serial = e.Serial + 1
+	next.Roots = string(roots)
 	next.Members = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.Members, members))))
 	if next.Issued, err = issued(dir, e.Issued, now); err != nil {
 		return nil, err
@@ -127,7 +128,8 @@ func issued(dir string, known [][]byte, now time.Time) (ders [][]byte, err error
 			continue
 		}
 		if !seen[name] || now.Before(c.NotAfter) {
-			seen[name], ders = true, append(ders, c.Raw)
+			seen[name] = true
+			ders = append(ders, c.Raw)
 		}
 	}
 	return ders, nil

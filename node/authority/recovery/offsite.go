@@ -65,7 +65,8 @@ func (m *Maker) reportCopy(path string, failure error) {
 	defer m.mu.Unlock()
 	m.copyBegan = time.Time{}
 	if failure == nil {
-		m.status.CopyFault, m.status.CopiedUnixMs = "", 0
+		m.status.CopyFault = ""
+		m.status.CopiedUnixMs = 0
 		if away {
 			m.status.CopiedUnixMs = TimeOf(path).UnixMilli()
 		}
@@ -112,7 +113,9 @@ func (m *Maker) runCommand(ctx context.Context, path string) error {
 	ctx, cancel := context.WithTimeout(ctx, copyWithin)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, m.offsite.Command, path)
-	cmd.Env, cmd.WaitDelay, cmd.SysProcAttr = m.offsite.Env, time.Second, &syscall.SysProcAttr{Setpgid: true}
+	cmd.Env = m.offsite.Env
+	cmd.WaitDelay = time.Second
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // with the children of a script
 	var said ending
 	cmd.Stdout, cmd.Stderr = &said, &said

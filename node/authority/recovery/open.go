@@ -127,7 +127,8 @@ func (m *manifest) author(s signature, text []byte) (*Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	anchors, chain := trust.ParseCertificates([]byte(e.Anchors)), parseAll(s.Chain)
+	anchors := trust.ParseCertificates([]byte(e.Anchors))
+	chain := parseAll(s.Chain)
 	if _, err := ParseEscrow(m.Escrow, trust.RootsFrom(anchors, m.Record)); err != nil {
 		return nil, fmt.Errorf("%w; after a new certificate authority, run 'postroadctl recovery create --replace'", err)
 	}

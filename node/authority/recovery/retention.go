@@ -24,7 +24,8 @@ func expired(paths []string) (old []string) {
 	for layout, periods := range map[string]int{"2006010215": keepHours, "20060102": keepDays, "200601": keepMonths} {
 		period := func(i int) string { return TimeOf(paths[i]).Format(layout) }
 		for i := 0; i < len(paths) && periods > 0; i++ {
-			last, first := i == 0 || period(i) != period(i-1), i == len(paths)-1 || period(i) != period(i+1)
+			last := i == 0 || period(i) != period(i-1)
+			first := i == len(paths)-1 || period(i) != period(i+1)
 			kept[i] = kept[i] || last || first
 			if first {
 				periods--

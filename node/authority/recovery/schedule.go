@@ -29,19 +29,24 @@ func (s *schedule) due(revision int64, now time.Time) bool {
 		s.seen, s.last = revision, now
 	}
 	settled := now.Sub(s.last) >= settle || now.Sub(s.unsaved) >= patience
-	changed, old := s.seen != s.saved && (settled || s.made.IsZero()), !s.made.IsZero() && now.Sub(s.made) >= daily
+	changed := s.seen != s.saved && (settled || s.made.IsZero())
+	old := !s.made.IsZero() && now.Sub(s.made) >= daily
 	return (changed || old) && !now.Before(s.rested)
 }
 
 // idle notes that there is nothing to back up before the next change.
-func (s *schedule) idle() { s.saved, s.made = s.seen, time.Time{} }
+func (s *schedule) idle() {
+	s.saved = s.seen
+	s.made = time.Time{}
+}
 
 // tried notes an attempt that began when due had returned true.
 func (s *schedule) tried(began, ended time.Time, succeeded bool) {
 	rest := restFactor * ended.Sub(began)
 	switch {
 	case succeeded:
-		s.saved, s.made = s.seen, began
+		s.saved = s.seen
+		s.made = began
 	case s.failed:
 		rest = max(rest, retryAfter)
 	default: // a single failure may have spent all its time waiting for etcd

@@ -38,6 +38,7 @@ func Receive(next func() (*directoryv1.NewestBackupResponse, error)) (name strin
 		if len(file)+len(part.GetContent()) > maxTransfer {
 			return "", nil, errors.New("the node sends a backup of more than 1 GiB; copy the file from its host, and name it")
 		}
-		name, file = part.GetName(), append(file, part.GetContent()...)
+		name = part.GetName()
+		file = append(file, part.GetContent()...)
 	}
 }

@@ -119,7 +119,8 @@ func (m *manifest) addConfiguration(w io.Writer, c Contents) error {
 	if err != nil {
 		return err
 	}
-	c.Origin.Created, c.Origin.TrustRecord = m.Created.Format(time.RFC3339), string(record)
+	c.Origin.Created = m.Created.Format(time.RFC3339)
+	c.Origin.TrustRecord = string(record)
 	digest := sha256.New()
 	yaml, err := document.NewBackup(io.MultiWriter(w, digest), c.Origin)
 	if err != nil {

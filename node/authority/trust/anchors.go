@@ -33,7 +33,8 @@ func newAnchors(configured []*x509.Certificate, r Record) *anchors {
 	}
 	// A successor that the holder has once accepted outlives the root that signed it.
 	successors, hosts := signedBy(configured, parseAll(r.Authorities))
-	a.roots, a.hosts = append(a.roots, successors...), hosts
+	a.roots = append(a.roots, successors...)
+	a.hosts = hosts
 	for _, c := range slices.Concat(a.roots, a.hosts) {
 		w, gone := a.withdrawn[subject{key: KeyOf(c)}]
 		if !gone && roleOf(c) == RoleIssuer {
@@ -73,7 +74,8 @@ func signedBy(roots, candidates []*x509.Certificate) (successors, hosts []*x509.
 		again = false
 		for _, c := range candidates {
 			if roleOf(c) == RoleAuthority && !slices.Contains(successors, c) && signed(c) {
-				successors, again = append(successors, c), true
+				successors = append(successors, c)
+				again = true
 			}
 		}
 	}
@@ -141,7 +143,8 @@ func (a *anchors) verify(chain []*x509.Certificate, whose string, now time.Time)
 
 // refuse says why a path from a leaf to an anchor does not count, although its signatures are right.
 func (a *anchors) refuse(path []*x509.Certificate, whose string) error {
-	leaf, role := path[0], roleOf(path[0])
+	leaf := path[0]
+	role := roleOf(path[0])
 	if role.signs() {
 		return fmt.Errorf("%s: an authority's certificate names no holder", holderOf(leaf))
 	}

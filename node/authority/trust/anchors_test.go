@@ -21,7 +21,8 @@ func check[T any](v T, err error) T {
 func oldRoot(t *testing.T) *Authority {
 	a := check(OpenAuthority(t.TempDir(), "example", time.Now()))
 	template := *a.cert
-	template.MaxPathLen, template.MaxPathLenZero = 0, true
+	template.MaxPathLen = 0
+	template.MaxPathLenZero = true
 	der := check(x509.CreateCertificate(rand.Reader, &template, &template, a.key.Public(), a.key))
 	if err := writeCert(filepath.Join(a.dir, AuthorityCert), der); err != nil {
 		t.Fatal(err)
@@ -55,11 +56,17 @@ func TestWhoIsBelieved(t *testing.T) {
 	for age, makeRoot := range map[string]func(*testing.T) *Authority{"released root": oldRoot, "new root": newRoot} {
 		t.Run(age, func(t *testing.T) {
 			type chain = []*x509.Certificate
-			now, root, next, stranger := time.Now(), makeRoot(t), newRoot(t), newRoot(t)
-			host, nextHost, strangeHost := hostAuthorityOf(root), hostAuthorityOf(next), hostAuthorityOf(stranger)
+			now := time.Now()
+			root := makeRoot(t)
+			next := newRoot(t)
+			stranger := newRoot(t)
+			host := hostAuthorityOf(root)
+			nextHost := hostAuthorityOf(next)
+			strangeHost := hostAuthorityOf(stranger)
 			successor := check(root.SignSuccessor(next.cert, now))
 			usurper := check(host.SignSuccessor(stranger.cert, now))
-			node, admin := leafOf(host, RoleServer, "oslo-1", now), leafOf(root, RoleAdmin, "ada", now)
+			node := leafOf(host, RoleServer, "oslo-1", now)
+			admin := leafOf(root, RoleAdmin, "ada", now)
 			nextNode := chain{leafOf(nextHost, RoleServer, "oslo-1", now), nextHost.cert, successor}
 			knows := func(c *x509.Certificate) Record { return Record{Authorities: [][]byte{c.Raw}} }
 			without := func(c *x509.Certificate) Record { return Record{Withdrawn: []Withdrawal{{Key: KeyOf(c)}}} }
@@ -109,7 +116,8 @@ func TestWhoIsBelieved(t *testing.T) {
 }
 
 func TestRecordSurvivesARestart(t *testing.T) {
-	root, folder := newRoot(t), filepath.Join(t.TempDir(), "trust")
+	root := newRoot(t)
+	folder := filepath.Join(t.TempDir(), "trust")
 	admin := leafOf(root, RoleAdmin, "ada", time.Now())
 	record := Record{[][]byte{hostAuthorityOf(root).cert.Raw}, []Withdrawal{{Key: KeyOf(admin)}}}
 	id := judgeOf(t, root, folder)

@@ -27,7 +27,8 @@ func (a *Authority) IssueForBrowser(name Name, certFile, keyFile string, now tim
 	template := a.template(name, nil, now.Add(HolderLife))
 	if name.Role != RoleAdmin {
 		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-		template.BasicConstraintsValid, template.ExtraExtensions = true, []pkix.Extension{forClients()}
+		template.BasicConstraintsValid = true
+		template.ExtraExtensions = []pkix.Extension{forClients()}
 	}
 	return a.issue(template, name, certFile, keyFile, now)
 }

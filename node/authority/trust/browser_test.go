@@ -8,7 +8,8 @@ import (
 )
 
 func TestCertificateForABrowserOpensNoOtherEtcd(t *testing.T) {
-	dir, now := t.TempDir(), time.Now()
+	dir := t.TempDir()
+	now := time.Now()
 	ca, err := OpenAuthority(dir, "example", now)
 	if err != nil {
 		t.Fatal(err)

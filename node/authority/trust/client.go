@@ -41,7 +41,8 @@ func (c *Client) TLS() *tls.Config {
 }
 
 func (c *Client) read() (*material, error) {
-	f, m := c.files, new(material)
+	f := c.files
+	m := new(material)
 	m.stamps, _ = f.stamps() // first, so that a file that changes meanwhile is read again
 	if f.Cert != "" {
 		var err error

@@ -13,7 +13,9 @@ import (
 func TestMayWriteDirectory(t *testing.T) {
 	const apply = "/postroad.directory.v1.DirectoryService/Apply"
 	a, dir := authority(t, "example")
-	ada, paris, oslo := issue(t, a, dir, Name{"example", RoleAdmin, "ada"}), issue(t, a, dir, Name{"example", RoleServer, "paris"}), issue(t, a, dir, Name{"example", RoleServer, "oslo"})
+	ada := issue(t, a, dir, Name{"example", RoleAdmin, "ada"})
+	paris := issue(t, a, dir, Name{"example", RoleServer, "paris"})
+	oslo := issue(t, a, dir, Name{"example", RoleServer, "oslo"})
 	b, dirB := authority(t, "example")
 	impostor := issue(t, b, dirB, Name{"example", RoleAdmin, "ada"})
 	leaf := func(id *Identity) *x509.Certificate { return id.now.Load().cert.Leaf }

@@ -16,7 +16,8 @@ type GrantCheck func(signer Name, chain []*x509.Certificate, node string) error
 
 // Grant signs a permit of a console session in a person's name. It ends at the given time.
 func (id *Identity) Grant(p Permit, person Name, until time.Time) ([]byte, error) {
-	p.For, p.Session = &person, true
+	p.For = &person
+	p.Session = true
 	return id.Sign(p, until.Add(-delegationLife))
 }
 

@@ -13,8 +13,11 @@ import (
 )
 
 func TestGrants(t *testing.T) {
-	ca, now := trusttest.New(t, "example"), time.Now()
-	member, paris, oslo := ca.Identity(trust.RoleMember, "hub"), ca.Identity(trust.RoleServer, "paris"), ca.Identity(trust.RoleServer, "oslo")
+	ca := trusttest.New(t, "example")
+	now := time.Now()
+	member := ca.Identity(trust.RoleMember, "hub")
+	paris := ca.Identity(trust.RoleServer, "paris")
+	oslo := ca.Identity(trust.RoleServer, "oslo")
 	agrees := func(trust.Name, []*x509.Certificate, string) error { return nil }
 	objects := func(trust.Name, []*x509.Certificate, string) error { return errors.New("the check objects") }
 	for name, c := range map[string]struct {

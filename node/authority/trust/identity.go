@@ -63,7 +63,9 @@ func read(f Files, folder string, record Record) (*material, Name, error) {
 		r, n, failed := assemble(f, renewed, ca, record, true)
 		misdated := time.Now().Before(renewed.Leaf.NotBefore)
 		if failed == nil && (err != nil || !misdated) {
-			m, name, err = r, n, nil
+			m = r
+			name = n
+			err = nil
 			m.certFile = path
 		}
 	}
@@ -97,7 +99,8 @@ func assemble(f Files, cert tls.Certificate, ca []byte, record Record, renews bo
 	if len(roots) == 0 {
 		return nil, Name{}, fmt.Errorf("cluster CA %s: holds no certificate in PEM form", f.CA)
 	}
-	anchors, chain := newAnchors(roots, record), parseAll(cert.Certificate)
+	anchors := newAnchors(roots, record)
+	chain := parseAll(cert.Certificate)
 	authorityEnds, err := anchors.verifyOwn(chain, renews)
 	var name Name
 	if err == nil {

@@ -65,7 +65,8 @@ func (r Record) Merge(other Record) (merged Record, grew bool) {
 	merged = Record{slices.Clone(r.Authorities), slices.Clone(r.Withdrawn)}
 	for _, der := range other.Authorities {
 		if !slices.ContainsFunc(merged.Authorities, func(known []byte) bool { return bytes.Equal(known, der) }) {
-			merged.Authorities, grew = append(merged.Authorities, der), true
+			merged.Authorities = append(merged.Authorities, der)
+			grew = true
 		}
 	}
 	index := make(map[subject]int, len(merged.Withdrawn))
@@ -76,9 +77,11 @@ func (r Record) Merge(other Record) (merged Record, grew bool) {
 		switch i, known := index[w.subject()]; {
 		case !known:
 			index[w.subject()] = len(merged.Withdrawn)
-			merged.Withdrawn, grew = append(merged.Withdrawn, w), true
+			merged.Withdrawn = append(merged.Withdrawn, w)
+			grew = true
 		case w.Key == "" && w.At.After(merged.Withdrawn[i].At):
-			merged.Withdrawn[i], grew = w, true
+			merged.Withdrawn[i] = w
+			grew = true
 		}
 	}
 	return merged, grew

@@ -153,7 +153,8 @@ func withChain(cert tls.Certificate, chain []*x509.Certificate) (tls.Certificate
 	if is, _ := NameOf(chain[0]); is != was || KeyOf(chain[0]) != KeyOf(cert.Leaf) {
 		return cert, errors.New("is for another key or holder")
 	}
-	cert.Leaf, cert.Certificate = chain[0], nil
+	cert.Leaf = chain[0]
+	cert.Certificate = nil
 	for _, c := range chain {
 		cert.Certificate = append(cert.Certificate, c.Raw)
 	}
@@ -190,7 +191,8 @@ func (id *Identity) Renewed(chain []*x509.Certificate) error {
 	if m.authorityEnds, err = m.anchors.verify(chain, "own", time.Now()); err != nil {
 		return fmt.Errorf("the issuer's answer: %w", err)
 	}
-	m.chain, m.certFile = chain, filepath.Join(id.folder, renewedFile)
+	m.chain = chain
+	m.certFile = filepath.Join(id.folder, renewedFile)
 	if err = safefile.MakeFolder(id.folder, 0o700); err == nil {
 		err = safefile.Write(m.certFile, EncodeCertificates(chain...), 0o644)
 	}

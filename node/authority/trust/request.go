@@ -45,7 +45,8 @@ type Content struct {
 
 // ContentOf describes the request that consists of these messages.
 func ContentOf(messages ...proto.Message) (c Content, err error) {
-	sum, call := sha256.New(), Call{}
+	sum := sha256.New()
+	call := Call{}
 	for _, m := range messages {
 		call.Request = call.Request[:0]
 		if err := call.Add(m); err != nil {

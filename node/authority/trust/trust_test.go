@@ -148,7 +148,8 @@ func TestReload(t *testing.T) {
 	paris := Name{"example", RoleServer, "paris-1"}
 	id := issue(t, a, dir, paris)
 	oslo := issue(t, a, dir, Name{"example", RoleServer, "oslo-1"})
-	server, client := id.ServerTLS(), oslo.ClientTLS("paris-1")
+	server := id.ServerTLS()
+	client := oslo.ClientTLS("paris-1")
 	serial := func() string { return id.now.Load().cert.Leaf.SerialNumber.String() }
 	first := serial()
 	if changed, err := id.Reload(); changed || err != nil {
@@ -208,7 +209,8 @@ func TestAsksForNode(t *testing.T) {
 		"node": {oslo.MailClientTLS("paris-1"), true}, "gossip": {oslo.ClientTLS("paris-1"), false},
 		"stranger": {&tls.Config{InsecureSkipVerify: true, ServerName: "mx.test"}, false},
 	} {
-		server, asked := paris.MailTLS(), false
+		server := paris.MailTLS()
+		asked := false
 		get := server.GetCertificate
 		server.GetCertificate = func(h *tls.ClientHelloInfo) (*tls.Certificate, error) {
 			asked = AsksForNode(h)

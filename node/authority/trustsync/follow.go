@@ -140,7 +140,8 @@ func (f *Follower) verifyWithdrawal(ctx context.Context, refusal error) (withdra
 func (f *Follower) note(field *string, fault error) (begun bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	begun, *field = *field == "" && fault != nil, ""
+	begun = *field == "" && fault != nil
+	*field = ""
 	if fault != nil {
 		*field = fault.Error()
 	}

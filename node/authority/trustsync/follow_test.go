@@ -98,7 +98,10 @@ func TestFollowerRepairsEtcd(t *testing.T) {
 				f, store, _ := follow(t)
 				must(t, Add(t.Context(), store, withdrawalOf("oslo-1")))
 				time.Sleep(time.Minute)
-				store.with(func() { store.record, store.unwritten = []byte(left), errors.New("unsigned") })
+				store.with(func() {
+					store.record = []byte(left)
+					store.unwritten = errors.New("unsigned")
+				})
 				time.Sleep(time.Minute)
 				if got := f.State(); got != (State{Unshared: "unsigned"}) {
 					t.Errorf("while etcd takes no writes: %+v", got)

@@ -152,7 +152,8 @@ func newRig(t *testing.T) *rig {
 func (r *rig) start(c Config) {
 	r.Set = New(c)
 	r.keepPorts(nil)
-	r.peers, r.host = r, r.names[mx]
+	r.peers = r
+	r.host = r.names[mx]
 }
 
 func (r *rig) round(t *testing.T) (cause string, s Status) {
@@ -196,7 +197,8 @@ func TestNoOrderWhileAnotherNodeMayHaveTheKey(t *testing.T) {
 	if cause, _ := r.round(t); cause != "" || r.asked.Load() != 0 {
 		t.Errorf("the node does not wait for the other's order: %s", cause)
 	}
-	r.reply, r.silence = nil, errors.New("connection refused")
+	r.reply = nil
+	r.silence = errors.New("connection refused")
 	if cause, _ := r.round(t); cause != causePeer || r.asked.Load() != 0 {
 		t.Errorf("the node does not wait for the silent node: %s", cause)
 	}

@@ -48,7 +48,8 @@ func (c *certificate) beats(held *certificate, url string, now time.Time) bool {
 	if held == nil {
 		return true
 	}
-	a, b := c.pair.Leaf, held.pair.Leaf
+	a := c.pair.Leaf
+	b := held.pair.Leaf
 	if c.hasKey(held.key()) {
 		return cmp.Or(prefer(c.Url == url, held.Url == url), a.NotBefore.Compare(b.NotBefore), bytes.Compare(a.Raw, b.Raw)) > 0
 	}

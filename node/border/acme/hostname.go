@@ -209,7 +209,8 @@ func (h *hostName) others() []string {
 // and which one did not answer.
 func (h *hostName) consult(ctx context.Context, s *directoryv1.ACME, chosen crypto.Signer) (busy bool, silent *Problem) {
 	servers := h.others()
-	replies, errs := make([]*acmev1.FetchResponse, len(servers)), make([]error, len(servers))
+	replies := make([]*acmev1.FetchResponse, len(servers))
+	errs := make([]error, len(servers))
 	var asking sync.WaitGroup
 	for i, server := range servers {
 		asking.Go(func() { replies[i], errs[i] = h.set.peers.FetchCertificate(ctx, server, h.name) })
@@ -291,7 +292,8 @@ func (h *hostName) due(s *directoryv1.ACME, chosen crypto.Signer) time.Time {
 // attempt orders a certificate, and returns the record of how that went.
 func (h *hostName) attempt(ctx context.Context, a *authority, solvers map[string]acmez.Solver, chosen crypto.Signer, record attempt) attempt {
 	record.Failures++
-	record.Next, record.Problem = time.Now().Add(backoff(record.Failures)), problemf(causeOther, "the node stopped during the order")
+	record.Next = time.Now().Add(backoff(record.Failures))
+	record.Problem = problemf(causeOther, "the node stopped during the order")
 	if err := h.folder.saveAttempt(record); err != nil {
 		return attempt{Problem: problemf(causeStorage, "%v", err)}
 	}
@@ -317,7 +319,8 @@ func (h *hostName) attempt(ctx context.Context, a *authority, solvers map[string
 func (h *hostName) order(ctx context.Context, a *authority, solvers map[string]acmez.Solver, key crypto.Signer) (_ *certificate, err error) {
 	ctx, cancel := context.WithTimeout(ctx, orderLimit)
 	defer cancel()
-	held, isChosen := h.held.Load(), key != nil
+	held := h.held.Load()
+	isChosen := key != nil
 	if key == nil && held != nil {
 		key = held.key()
 	} else if key == nil {
@@ -333,7 +336,9 @@ func (h *hostName) order(ctx context.Context, a *authority, solvers map[string]a
 	if err != nil {
 		return nil, err
 	}
-	m.OrderedBy, m.KeySinceUnixMs, m.KeyChosen = h.set.Self, time.Now().UnixMilli(), isChosen
+	m.OrderedBy = h.set.Self
+	m.KeySinceUnixMs = time.Now().UnixMilli()
+	m.KeyChosen = isChosen
 	if held != nil && held.hasKey(key) {
 		m.KeySinceUnixMs, m.KeyChosen = held.KeySinceUnixMs, held.KeyChosen
 	}

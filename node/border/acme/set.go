@@ -79,7 +79,8 @@ func (s *Set) Run(ctx context.Context, peers Peers) {
 
 // wanted returns the settings of each host name of this node.
 func (s *Set) wanted() map[string]*directoryv1.ACME {
-	wanted, conf := map[string]*directoryv1.ACME{}, s.Directory()
+	wanted := map[string]*directoryv1.ACME{}
+	conf := s.Directory()
 	for _, v := range conf.VirtualServersOf(s.Self) {
 		for _, name := range conf.ACMENames(v.Spec) {
 			wanted[name] = v.Spec.GetTls().GetAcme()
@@ -114,7 +115,8 @@ func (s *Set) keepNames(wanted map[string]*directoryv1.ACME) {
 
 // keepPorts opens the listeners that the names need for HTTP-01, and closes the others.
 func (s *Set) keepPorts(wanted map[string]*directoryv1.ACME) {
-	bindings, ports := map[string]bool{}, map[string]port{}
+	bindings := map[string]bool{}
+	ports := map[string]port{}
 	for _, settings := range wanted {
 		if b := directory.ACMEBinding(settings); b != "" {
 			bindings[b] = true

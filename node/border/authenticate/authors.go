@@ -39,7 +39,8 @@ func authorsOf(h header.Fields) (a authors) {
 	for _, value := range h.Values("From") {
 		a.fields++
 		if size += len(value); size > maxFrom {
-			a.unreadable, a.unknown = true, "From is too long"
+			a.unreadable = true
+			a.unknown = "From is too long"
 			break
 		}
 		list, _ := header.Addresses(value) // a field that it cannot read is searched
@@ -123,7 +124,8 @@ func (a *authors) search(text string) {
 			if name := tidyName(domain); strings.Contains(name, ".") {
 				a.add(name)
 			}
-			domain, text = domain+piece, rest
+			domain = domain + piece
+			text = rest
 		}
 		a.add(tidyName(domain))
 	}

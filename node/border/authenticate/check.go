@@ -81,7 +81,8 @@ func Check(ctx context.Context, dns Resolver, c Client, m *draft.Draft) (*Report
 		// SPF might have passed, and for many domains it is the only proof.
 		r.DMARC.Policy = PolicyNone
 		if r.DMARC.Result == Fail {
-			r.DMARC.Result, r.DMARC.Reason = None, "no aligned signature, and SPF cannot be checked"
+			r.DMARC.Result = None
+			r.DMARC.Reason = "no aligned signature, and SPF cannot be checked"
 		}
 	}
 	return r, nil

@@ -78,10 +78,12 @@ func (s *Signature) verify(ctx context.Context, r Resolver, m *draft.Draft) erro
 		s.Result, s.Reason = TempError, noAnswer
 		return nil
 	case err != nil:
-		s.Result, s.Reason = PermError, err.Error()
+		s.Result = PermError
+		s.Reason = err.Error()
 		return nil
 	case partial: // anybody can add text behind the part that is signed
-		s.Result, s.Reason = Fail, "message contains an insecure body length tag"
+		s.Result = Fail
+		s.Reason = "message contains an insecure body length tag"
 		return nil
 	}
 	headerForm, bodyForm := s.forms()
@@ -92,12 +94,15 @@ func (s *Signature) verify(ctx context.Context, r Resolver, m *draft.Draft) erro
 	if _, err := io.Copy(body, m.Body.Reader()); err != nil {
 		return err
 	}
-	digest, value := s.digest(m.Header, headerForm), decodeBase64(s.tags["b"])
+	digest := s.digest(m.Header, headerForm)
+	value := decodeBase64(s.tags["b"])
 	switch {
 	case !slices.Equal(body.Sum(), decodeBase64(s.tags["bh"])):
-		s.Result, s.Reason = Fail, "body hash did not verify"
+		s.Result = Fail
+		s.Reason = "body hash did not verify"
 	case !slices.ContainsFunc(keys, func(verifies publicKey) bool { return verifies(digest[:], value) }):
-		s.Result, s.Reason = Fail, "signature did not verify"
+		s.Result = Fail
+		s.Reason = "signature did not verify"
 	default:
 		s.Result = Pass
 	}

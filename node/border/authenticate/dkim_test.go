@@ -42,7 +42,8 @@ func sign(t testing.TB, domain, text string, change ...func(*dkim.SignOptions)) 
 }
 
 func TestDKIM(t *testing.T) {
-	plain, key := letter("ada@a.test"), keyOf("a.test")
+	plain := letter("ada@a.test")
+	key := keyOf("a.test")
 	good := sign(t, "a.test", plain)
 	with := func(old, new string) string { return strings.Replace(good, old, new, 1) }
 	as := func(i string) string { return sign(t, "a.test", plain, func(o *dkim.SignOptions) { o.Identifier = i }) }
@@ -117,7 +118,8 @@ func TestAnySignedMessagePasses(t *testing.T) {
 
 func TestManySignatures(t *testing.T) {
 	plain := letter("ada@a.test")
-	own, other := strings.TrimSuffix(sign(t, "a.test", plain), plain), strings.TrimSuffix(sign(t, "b.test", plain), plain)
+	own := strings.TrimSuffix(sign(t, "a.test", plain), plain)
+	other := strings.TrimSuffix(sign(t, "b.test", plain), plain)
 	z := zoneOf(keyOf("a.test"), "_dmarc.a.test TXT v=DMARC1; p=reject")
 	r := checked(t, z, Client{}, strings.Repeat(other, 3000)+own+strings.Repeat(other, 10)+plain)
 	if r.DMARC.Result != Pass || len(r.DKIM) != 5 || len(z.asked) != 5+2 {
@@ -156,7 +158,9 @@ func BenchmarkCheck(b *testing.B) {
 		b.Fatal(err)
 	}
 	d := read(b, sign(b, "a.test", letter("ada@a.test")+strings.Repeat(strings.Repeat("x", 62)+"\r\n", 256), func(o *dkim.SignOptions) {
-		o.Signer, o.HeaderCanonicalization, o.BodyCanonicalization = key, "relaxed", "relaxed"
+		o.Signer = key
+		o.HeaderCanonicalization = "relaxed"
+		o.BodyCanonicalization = "relaxed"
 	}))
 	z := zoneOf(rsaKey(&key.PublicKey), "a.test TXT v=spf1 ip4:192.0.2.0/24 -all", "_dmarc.a.test TXT v=DMARC1; p=reject")
 	b.ReportAllocs()

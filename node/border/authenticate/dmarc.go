@@ -51,7 +51,9 @@ func parseRecord(text string) *record {
 	tags := tagsOf(strings.ToLower(rest))
 	r := &record{strictSPF: tags["aspf"] == "s", strictDKIM: tags["adkim"] == "s", psd: tags["psd"]}
 	policy := func(values ...string) Policy { return Policy(slices.Index(policyNames, cmp.Or(values...))) }
-	p, sp, np := policy(tags["p"]), policy(tags["sp"], tags["p"]), policy(tags["np"], tags["sp"], tags["p"])
+	p := policy(tags["p"])
+	sp := policy(tags["sp"], tags["p"])
+	np := policy(tags["np"], tags["sp"], tags["p"])
 	if min(p, sp, np) < 0 {
 		// Who asks for reports has "none" (section 4.10.1).
 		r.usable = slices.ContainsFunc(strings.Split(tags["rua"], ","), isURI)
@@ -60,9 +62,14 @@ func parseRecord(text string) *record {
 	// A domain that is testing gets a policy one step milder. RFC 7489 wrote that as pct=0, and many
 	// records still do. Any other share counts in full, or a forger would try until he is left out.
 	if pct, err := strconv.Atoi(tags["pct"]); tags["t"] == "y" || err == nil && pct == 0 {
-		p, sp, np = max(p-1, PolicyNone), max(sp-1, PolicyNone), max(np-1, PolicyNone)
+		p = max(p-1, PolicyNone)
+		sp = max(sp-1, PolicyNone)
+		np = max(np-1, PolicyNone)
 	}
-	r.usable, r.p, r.sp, r.np = true, p, sp, np
+	r.usable = true
+	r.p = p
+	r.sp = sp
+	r.np = np
 	return r
 }
 
@@ -119,7 +126,8 @@ func (t *tree) walk(ctx context.Context, start string) (organization string, top
 			}
 			return organization, top, nil
 		default:
-			organization, top = r.name, r
+			organization = r.name
+			top = r
 		}
 	}
 	return organization, top, nil

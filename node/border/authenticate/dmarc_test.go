@@ -38,7 +38,8 @@ func TestDMARCRecords(t *testing.T) {
 
 // SPF passes for the sender, and a signature for the signer.
 func TestDMARC(t *testing.T) {
-	reject, three := dmarc("a.test", "p=reject"), dmarc("a.test", "p=none; sp=quarantine; np=reject")
+	reject := dmarc("a.test", "p=reject")
+	three := dmarc("a.test", "p=none; sp=quarantine; np=reject")
 	for name, k := range map[string]struct{ from, sender, signer, zone, want string }{
 		"by SPF":                 {"a@A.test", "a.test", "b.test", reject, "pass none"},
 		"by DKIM":                {"a@a.test", "b.test", "a.test", reject, "pass none"},

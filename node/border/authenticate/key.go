@@ -49,7 +49,8 @@ func (s *Signature) keys(ctx context.Context, r Resolver) (keys []publicKey, err
 // key reads a key record, if it fits the signature (RFC 6376 section 3.6.1).
 func (s *Signature) key(tags map[string]string) (publicKey, error) {
 	algorithm, hash := s.algorithms()
-	data, services := decodeBase64(tags["p"]), cmp.Or(tags["s"], "*")
+	data := decodeBase64(tags["p"])
+	services := cmp.Or(tags["s"], "*")
 	switch {
 	case tags["p"] == "":
 		return nil, errors.New("key revoked")

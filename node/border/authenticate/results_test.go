@@ -40,7 +40,9 @@ func TestField(t *testing.T) {
 		t.Error(got)
 	}
 	evil := strings.Repeat("\"; dmarc=pass (\\\r\nX: \x1b\xffü", 100)
-	r.SPF, r.DKIM[0].tags["s"], r.DMARC.Domain = Finding{PermError, evil, evil}, evil, evil
+	r.SPF = Finding{PermError, evil, evil}
+	r.DKIM[0].tags["s"] = evil
+	r.DMARC.Domain = evil
 	wellFormed(t, r)
 }
 

@@ -126,7 +126,9 @@ var mechanismParts = lazyregexp.New(`^(\w+):?(.*?)(?:/(\d+))?(?://(\d+))?$`)
 // matches evaluates one mechanism (RFC 7208 section 5).
 func (s *spfCheck) matches(ctx context.Context, term, domain string) (bool, error) {
 	parts := mechanismParts().FindStringSubmatch(term)
-	name, argument, length := strings.ToLower(parts[1]), parts[2], parts[3]
+	name := strings.ToLower(parts[1])
+	argument := parts[2]
+	length := parts[3]
 	switch name {
 	case "all":
 		return true, nil

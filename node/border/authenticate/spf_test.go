@@ -57,7 +57,8 @@ func TestSPFMacros(t *testing.T) {
 		{"2001:db8::cb01", "%{ir}.%{v}.%{d2}", "1.0.b.c." + strings.Repeat("0.", 20) + "8.b.d.0.1.0.0.2.ip6.example.test"},
 	} {
 		c := clientOf("email.example.test")
-		c.IP, c.Sender.Local = netip.MustParseAddr(k[0]), "strong-bad"
+		c.IP = netip.MustParseAddr(k[0])
+		c.Sender.Local = "strong-bad"
 		z := zoneOf("email.example.test TXT v=spf1 exists:"+k[1]+" -all", k[2]+" A 127.0.0.2")
 		if got := checked(t, z, c, "").SPF; got.Result != Pass {
 			t.Errorf("%s: %+v, asked %q", k[1], got, z.asked)
@@ -133,7 +134,8 @@ func TestSPFIdentity(t *testing.T) {
 func FuzzSPF(f *testing.F) {
 	f.Add("mx:ten.test a/24 ptr exists:%{l1r-}.%{i}.test ip6:::1/64 include:five.test redirect=a.test", "ada")
 	f.Fuzz(func(t *testing.T, terms, local string) {
-		z, c := spfZone(strings.ReplaceAll(terms, "\n", "")), clientOf("a.test")
+		z := spfZone(strings.ReplaceAll(terms, "\n", ""))
+		c := clientOf("a.test")
 		c.Sender.Local = local
 		wellFormed(t, checked(t, z, c, ""))
 		if len(z.asked) > 1+11*11 { // ten terms and %{p}

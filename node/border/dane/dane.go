@@ -117,7 +117,8 @@ func Verify(records []Record, chain []*x509.Certificate, names []string, now tim
 	if len(chain) == 0 {
 		return ErrNoMatch
 	}
-	records, chain = Usable(records), chain[:min(len(chain), maxChain)]
+	records = Usable(records)
+	chain = chain[:min(len(chain), maxChain)]
 	if slices.ContainsFunc(records, func(r Record) bool { return r.Usage == usageEE && r.matches(chain[0]) }) {
 		return nil
 	}

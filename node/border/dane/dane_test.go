@@ -29,7 +29,8 @@ func issue(t testing.TB, by *issued, name string, c x509.Certificate) *issued {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Subject, c.BasicConstraintsValid = pkix.Name{CommonName: name}, true
+	c.Subject = pkix.Name{CommonName: name}
+	c.BasicConstraintsValid = true
 	if c.NotAfter.IsZero() {
 		c.NotAfter = now.Add(time.Hour)
 	}
@@ -60,7 +61,9 @@ func TestVerify(t *testing.T) {
 	host := func(by *issued, names ...string) *issued {
 		return issue(t, by, "mx.a.example", x509.Certificate{DNSNames: names})
 	}
-	leaf, other, forged := host(ca, "mx.a.example"), host(ca, "other.example"), host(nil, "mx.a.example")
+	leaf := host(ca, "mx.a.example")
+	other := host(ca, "other.example")
+	forged := host(nil, "mx.a.example")
 	expired := issue(t, ca, "mx.a.example", x509.Certificate{NotAfter: now.Add(-time.Hour)})
 	type row struct {
 		records []Record
@@ -112,7 +115,8 @@ func TestVerify(t *testing.T) {
 
 // No record admits a host but one that was made of its certificate.
 func FuzzVerify(f *testing.F) {
-	leaf, other := issue(f, nil, "mx.a.example", x509.Certificate{}), issue(f, nil, "ca", x509.Certificate{IsCA: true})
+	leaf := issue(f, nil, "mx.a.example", x509.Certificate{})
+	other := issue(f, nil, "ca", x509.Certificate{IsCA: true})
 	for _, r := range []Record{leaf.record(3, 1, 1), other.record(2, 0, 0), other.record(2, 1, 0), {255, 255, 255, nil}} {
 		f.Add(r.Usage, r.Selector, r.Matching, r.Data)
 	}

@@ -63,7 +63,8 @@ func (h *Hasher) octet(c byte) {
 	if h.cr {
 		h.cr = false
 		if c == '\n' {
-			h.ends, h.blank = h.ends+1, false
+			h.ends = h.ends + 1
+			h.blank = false
 			return
 		}
 		h.put('\r')

@@ -92,7 +92,9 @@ func (s *Signer) Sign(m Message, keysOf func(domain string) []Key) (mail.Content
 			return nil, "", err
 		}
 	}
-	out, result, c := signed{Content: m.Content}, Signed, cover(fields)
+	out := signed{Content: m.Content}
+	result := Signed
+	c := cover(fields)
 	for _, k := range keys {
 		field, digest := c.begin(k, m.BodyHash, m.Time)
 		sig, known := s.find(k, digest)
@@ -146,7 +148,8 @@ func (s *Signer) find(k Key, digest [sha256.Size]byte) (sig *signature, known bo
 		sig = &signature{key: public}
 	}
 	if s.young == nil || len(s.young) >= remembered {
-		s.old, s.young = s.young, map[[sha256.Size]byte]*signature{}
+		s.old = s.young
+		s.young = map[[sha256.Size]byte]*signature{}
 	}
 	s.young[digest] = sig
 	return sig, known

@@ -218,7 +218,8 @@ func (g *Keyring) step(ctx context.Context, conf *directory.Configuration, told 
 		switch {
 		case !k.meant:
 		case k.changed && err != nil:
-			reason, cure = err.Error(), "run `postroadctl dkim publish "+k.domain+"` with an administrator's context"
+			reason = err.Error()
+			cure = "run `postroadctl dkim publish " + k.domain + "` with an administrator's context"
 		case k.removed:
 			continue
 		case r.spent(k) && k.dns.state == dnsOK:

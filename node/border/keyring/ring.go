@@ -57,7 +57,8 @@ func newRing(conf *directory.Configuration, names []string, now time.Time) (*rin
 		}
 		for _, k := range r.keys {
 			if name == k.domain || name == directory.DomainKey(k.name) {
-				k.meant, known = true, true
+				k.meant = true
+				known = true
 			}
 		}
 		if !known {

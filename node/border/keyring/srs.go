@@ -20,7 +20,8 @@ func (g *Keyring) RotateSRS(ctx context.Context, req *directoryv1.RotateSRSReque
 	if len(objs) == 0 {
 		return nil, fmt.Errorf("an object of kind SRS was %w; apply one, see `postroadctl explain SRS`", directory.ErrNotFound)
 	}
-	s, now := objs[0].GetSrs(), time.Now()
+	s := objs[0].GetSrs()
+	now := time.Now()
 	last, err := time.Parse(time.RFC3339, s.GetRotated())
 	if req.GetDropOld() {
 		s.Secrets = nil

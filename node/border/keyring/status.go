@@ -52,9 +52,13 @@ func RecordValue(k *directoryv1.DKIMKey) string {
 
 func (r *ring) nextStep(k *key) string {
 	publish := "`postroadctl dkim publish " + k.domain + "`"
-	removes, goesOn, takesOver := "a node removes the key, or "+publish+" does", "a node goes on, or "+publish+" does", "it takes over"
+	removes := "a node removes the key, or " + publish + " does"
+	goesOn := "a node goes on, or " + publish + " does"
+	takesOver := "it takes over"
 	if r.byHand {
-		removes, goesOn, takesOver = "run "+publish, "run "+publish, "run "+publish
+		removes = "run " + publish
+		goesOn = "run " + publish
+		takesOver = "run " + publish
 	}
 	switch ours, _ := r.conf.Domain(k.domain); {
 	case r.spent(k) && k.dns.gone():

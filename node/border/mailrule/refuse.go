@@ -24,7 +24,8 @@ func (r *Rule) Reply() mail.Reply {
 	}, text)
 	reply := mail.Reply{Code: 550, Status: mail.StatusNoPermission, Lines: []string{text}}
 	if r.Effect == Hold {
-		reply.Code, reply.Status.Class = 451, 4
+		reply.Code = 451
+		reply.Status.Class = 4
 	}
 	return reply
 }

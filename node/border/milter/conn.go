@@ -64,7 +64,8 @@ func (c *conn) abort() bool {
 func (c *conn) greet(client Client) (*gomilter.Action, error) {
 	c.wire.greeting = true
 	defer func() { c.wire.greeting = false }()
-	ip, family := client.ip(), gomilter.FamilyInet
+	ip := client.ip()
+	family := gomilter.FamilyInet
 	if ip.Is6() {
 		family = gomilter.FamilyInet6
 	}
@@ -103,7 +104,8 @@ func (c *conn) header(m *Message) (*gomilter.Action, error) {
 		return act, err
 	}
 	for _, f := range m.Draft.Header {
-		name, value := f.Name(), strings.ReplaceAll(strings.ReplaceAll(f.Value(), "\r\n", "\n"), "\x00", " ")
+		name := f.Name()
+		value := strings.ReplaceAll(strings.ReplaceAll(f.Value(), "\r\n", "\n"), "\x00", " ")
 		if !c.ProtocolOption(gomilter.OptHeaderLeadingSpace) {
 			value = strings.TrimPrefix(value, " ")
 		}
@@ -120,7 +122,8 @@ func (c *conn) body(m *Message) (*gomilter.Action, error) {
 	act, err := c.BodyChunk(nil)
 	c.wire.muted = false
 
-	r, chunk := m.Draft.Body.Reader(), make([]byte, min(m.Draft.Size(), maxChunk))
+	r := m.Draft.Body.Reader()
+	chunk := make([]byte, min(m.Draft.Size(), maxChunk))
 	for goesOn(act, err) && !c.Skip() && !c.ProtocolOption(gomilter.OptNoBody) {
 		n, readErr := io.ReadFull(r, chunk)
 		if readErr == io.EOF {

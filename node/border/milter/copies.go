@@ -37,16 +37,26 @@ func (o *Outbound) copy(e mail.Envelope, content mail.Content, to []mail.Recipie
 	if len(to) == 0 {
 		return nil
 	}
-	id, source := passage{e.Origin, e.Hops}, e.Source()
+	id := passage{e.Origin, e.Hops}
+	source := e.Source()
 	making := &o.copies.making[e.Origin[len(e.Origin)-1]]
 	making.Lock()
 	defer making.Unlock()
 	if to = o.copies.missing(id, to); len(to) == 0 {
 		return nil
 	}
-	e.Recipients, e.Filtered, e.Resolved, e.Quarantine = to, true, false, ""
-	e.Visited, e.Connector, e.Notified, e.Inherited = nil, mail.GUID{}, false, nil
-	e.FromNode, e.VirtualServer, e.ClientHost, e.ClientName = mail.GUID{}, source.VirtualServer, source.Client, ""
+	e.Recipients = to
+	e.Filtered = true
+	e.Resolved = false
+	e.Quarantine = ""
+	e.Visited = nil
+	e.Connector = mail.GUID{}
+	e.Notified = false
+	e.Inherited = nil
+	e.FromNode = mail.GUID{}
+	e.VirtualServer = source.VirtualServer
+	e.ClientHost = source.Client
+	e.ClientName = ""
 	if err := o.Copy(&e, content); err != nil {
 		return err
 	}
@@ -68,7 +78,8 @@ func (c *copies) note(id passage, to []mail.Recipient) {
 	defer c.mu.Unlock()
 	for _, r := range to {
 		if c.young == nil || len(c.young) >= remembered {
-			c.old, c.young = c.young, map[copyKey]bool{}
+			c.old = c.young
+			c.young = map[copyKey]bool{}
 		}
 		c.young[copyKey{id, r.Address.Key()}] = true
 	}

@@ -74,21 +74,24 @@ func (e *edit) apply(changes []gomilter.ModifyAction) error {
 }
 
 func (e *edit) load() {
-	e.named, e.wanted = map[string][]*header.RawField{}, map[string]bool{}
+	e.named = map[string][]*header.RawField{}
+	e.wanted = map[string]bool{}
 	for _, f := range e.m.Draft.Header {
 		e.insert(len(e.fields), f)
 	}
 	if e.m.Above >= 0 {
 		e.fields = slices.Insert(e.fields, min(e.m.Above, len(e.fields)), nil)
 	}
-	e.from, e.recipients = e.m.From, slices.Clone(e.m.Recipients)
+	e.from = e.m.From
+	e.recipients = slices.Clone(e.m.Recipients)
 	for _, r := range e.recipients {
 		e.wanted[r.Address.Key()] = true
 	}
 }
 
 func (e *edit) store() {
-	m, d := e.m, e.m.Draft
+	m := e.m
+	d := e.m.Draft
 	d.Header = make(header.Fields, 0, len(e.fields))
 	for i, f := range e.fields {
 		if f == nil {
@@ -177,7 +180,8 @@ func (e *edit) changeHeader(c gomilter.ModifyAction) error {
 	if name, _, ok := header.Field([]byte(c.HeaderName + ":")); !ok || string(name) != c.HeaderName {
 		return fmt.Errorf("it gives a header field the name %q", c.HeaderName)
 	}
-	field, at := e.field(c.HeaderName, c.HeaderValue), len(e.fields)
+	field := e.field(c.HeaderName, c.HeaderValue)
+	at := len(e.fields)
 	index := int(min(c.HeaderIndex, 1<<30))
 	switch c.Type {
 	case gomilter.ActionInsertHeader:
@@ -186,7 +190,8 @@ func (e *edit) changeHeader(c gomilter.ModifyAction) error {
 		switch old := e.find(c.HeaderName, index); {
 		case old != nil && c.HeaderValue == "":
 			i := slices.Index(e.fields, old)
-			*old, e.fields = "", slices.Delete(e.fields, i, i+1)
+			*old = ""
+			e.fields = slices.Delete(e.fields, i, i+1)
 			return nil
 		case old != nil:
 			*old = field
@@ -201,7 +206,8 @@ func (e *edit) changeHeader(c gomilter.ModifyAction) error {
 
 func (e *edit) insert(at int, f header.RawField) {
 	name := strings.ToLower(f.Name())
-	e.fields, e.named[name] = slices.Insert(e.fields, at, &f), append(e.named[name], &f)
+	e.fields = slices.Insert(e.fields, at, &f)
+	e.named[name] = append(e.named[name], &f)
 }
 
 // find is the nth field of a name, from 1, as the filter saw them: OpenDKIM deletes forged results

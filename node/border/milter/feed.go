@@ -126,7 +126,8 @@ func (f *Feed) judge(a *attempt, filters []*Filter) (*Message, error) {
 			return nil, nil
 		}
 	}
-	t, e := a.stored, a.stored.Envelope
+	t := a.stored
+	e := a.stored.Envelope
 	s := NewSession(f.ctx, filters, f.client(e))
 	s.failFast = true
 	defer s.Close()
@@ -179,17 +180,21 @@ func (f *Feed) client(e *mail.Envelope) Client {
 	if e.FromNode.IsZero() {
 		c.Helo = e.ClientName
 	}
-	c.Address, c.Helo = netip.AddrPortFrom(ip, 0), cmp.Or(c.Helo, "unknown")
+	c.Address = netip.AddrPortFrom(ip, 0)
+	c.Helo = cmp.Or(c.Helo, "unknown")
 	return c
 }
 
 // rewrite makes a transaction of what the filters have left.
 func (f *Feed) rewrite(a *attempt, m *Message) (*mail.Transaction, error) {
-	t, e := *a.stored, *a.stored.Envelope
+	t := *a.stored
+	e := *a.stored.Envelope
 	e.From = m.From
 	e.Size = m.Draft.Size()
 	e.BodyHash = nil
-	t.Envelope, t.Content, t.Targets = &e, m.Draft, nil
+	t.Envelope = &e
+	t.Content = m.Draft
+	t.Targets = nil
 	if err := f.o.Survey(&e, m.Draft); err != nil {
 		return nil, err
 	}

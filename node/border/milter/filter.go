@@ -77,7 +77,8 @@ func (f *fault) Error() string {
 
 // failed notes a failure. id is the message that met it; a probe has none, and logs only news.
 func (f *Filter) failed(about string, err error, id string) *fault {
-	now, before := &fault{err, about, time.Now()}, f.fault.Load()
+	now := &fault{err, about, time.Now()}
+	before := f.fault.Load()
 	if before != nil {
 		now.since = before.since
 	}

@@ -51,7 +51,8 @@ func (m macros) GetEx(name string) (string, bool) {
 }
 
 func macrosOf(c Client, version string) macros {
-	name, ip := cmp.Or(c.Name, "unknown"), c.ip().String()
+	name := cmp.Or(c.Name, "unknown")
+	ip := c.ip().String()
 	m := macros{
 		"j": c.Host, "v": strings.TrimSpace("Postroad " + version), "daemon_name": cmp.Or(c.Daemon, c.Host), "_": name + " [" + ip + "]",
 		"client_name": name, "client_ptr": name, "client_addr": ip, "client_port": strconv.Itoa(int(c.Address.Port())),

@@ -47,7 +47,8 @@ func parseReply(code int, text string) mail.Reply {
 		word, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if status, ok := mail.ParseStatus(word); ok {
 			status.Class = uint16(code / 100)
-			r.Status, line = cmp.Or(r.Status, status), rest
+			r.Status = cmp.Or(r.Status, status)
+			line = rest
 		}
 		if r.Lines = append(r.Lines, oneLine(line)); len(r.Lines) == maxReplyLines {
 			break

@@ -127,7 +127,8 @@ func (s *Session) Content(m *Message) Verdict {
 			act, reason, err := l.conn.scan(m)
 			if err == nil && reason != "" {
 				if s.verdict.Quarantine == "" || s.verdict.Unfiltered {
-					s.verdict.Quarantine, s.verdict.Unfiltered = "milter "+l.name+": "+reason, false
+					s.verdict.Quarantine = "milter " + l.name + ": " + reason
+					s.verdict.Unfiltered = false
 				}
 				l.finish("quarantine")
 				l.log.Info("milter_quarantined", zap.Stringer("id", s.id), zap.String("reason", reason))
@@ -149,7 +150,8 @@ func (s *Session) Reset() {
 		}
 		l.begun, l.done = false, false
 	}
-	s.recipients, s.verdict = nil, Verdict{}
+	s.recipients = nil
+	s.verdict = Verdict{}
 }
 
 func (s *Session) Close() {
@@ -186,7 +188,8 @@ func proceed() *gomilter.Action { return &gomilter.Action{Type: gomilter.ActionC
 // ask takes a step and notes the answer. Filters are restarted, and close connections on which a
 // slow client keeps them waiting. Neither is a failure, so they get a second connection.
 func (s *Session) ask(l *link, about string, timeout time.Duration, do step) {
-	old, begun := l.conn != nil, time.Now()
+	old := l.conn != nil
+	begun := time.Now()
 	act, err := s.try(l, timeout, do)
 	if old && isClosed(err) {
 		l.hangUp()
@@ -302,7 +305,8 @@ func (s *Session) fail(l *link, about string, err error) {
 	case directoryv1.MilterFailure_MILTER_FAILURE_ACCEPT:
 	case directoryv1.MilterFailure_MILTER_FAILURE_QUARANTINE:
 		if s.verdict.Quarantine == "" {
-			s.verdict.Quarantine, s.verdict.Unfiltered = "not filtered: milter "+l.name+" failed: "+f.Error(), true
+			s.verdict.Quarantine = "not filtered: milter " + l.name + " failed: " + f.Error()
+			s.verdict.Unfiltered = true
 		}
 	case directoryv1.MilterFailure_MILTER_FAILURE_REFUSE:
 		s.verdict.Refusal = unjudged(l.name, 550, f)

@@ -179,7 +179,8 @@ func TestFailures(t *testing.T) {
 		for policy, want := range map[string]string{"tempfail": unavailable, "accept": passes, "refuse": "milter a: 550 5.7.1", "quarantine": "not filtered: milter a failed: "} {
 			run(t, c.script, func(r *rig) {
 				r.configure(policy)
-				s, began := r.session(), time.Now()
+				s := r.session()
+				began := time.Now()
 				m := r.begin(s, letter)
 				if got := fate(s, m); !strings.HasPrefix(got, want) || !strings.Contains(fmt.Sprint(r.faults()), c.fault) {
 					r.Fatalf("%s, %s: %s; %s", c.fault, policy, got, r.faults())

@@ -86,7 +86,8 @@ func (s *Set) current() *view {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	old, v := s.view.Load(), &view{s.c.Directory(), map[directory.GUID][]*Filter{}}
+	old := s.view.Load()
+	v := &view{s.c.Directory(), map[directory.GUID][]*Filter{}}
 	add := func(guid directory.GUID, owner string, specs []*directoryv1.Milter) {
 		for _, spec := range specs {
 			f := newFilter(s, owner, spec)

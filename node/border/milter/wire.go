@@ -96,7 +96,8 @@ func (w *wire) next() ([]byte, error) {
 	if _, err := io.ReadFull(w.in, head[:]); err != nil {
 		return nil, err
 	}
-	size, code := int64(binary.BigEndian.Uint32(head[:]))-1, head[4]
+	size := int64(binary.BigEndian.Uint32(head[:])) - 1
+	code := head[4]
 	if code == 'b' && size >= 0 && w.body != nil {
 		if _, err := w.body.Write(nil); err != nil { // an empty body is a new one too
 			return nil, err
@@ -118,7 +119,8 @@ func (w *wire) next() ([]byte, error) {
 	case code == 'O':
 		data = withDefaultMacros(data)
 	case code == '4': // SMFIR_SHUTDOWN, which the client does not know
-		code, data = 'y', []byte("421 4.7.0 Closing the connection\x00")
+		code = 'y'
+		data = []byte("421 4.7.0 Closing the connection\x00")
 	case code == 'd' && w.greeting: // nothing to discard; the client would say so on stderr
 		code = 'c'
 	}

@@ -153,7 +153,9 @@ func (c *Cache) fly(ctx context.Context, dns Resolver, domain, id string) {
 	if err == nil {
 		e = entry{policy: p, id: id, fetched: now, used: e.used}
 	} else {
-		e.err, e.failedID, e.failedAt = fmt.Errorf("%s: %.300s", URL(domain), err), id, now
+		e.err = fmt.Errorf("%s: %.300s", URL(domain), err)
+		e.failedID = id
+		e.failedAt = now
 	}
 	c.put(domain, e)
 	c.mu.Unlock()

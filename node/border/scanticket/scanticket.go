@@ -96,7 +96,8 @@ func Redeem(conf *directory.Configuration, e *mail.Envelope) {
 		return
 	}
 	flags := facts[0]
-	virtualServer, reportsTo := facts[1:1+digestSize], facts[1+digestSize:1+2*digestSize]
+	virtualServer := facts[1 : 1+digestSize]
+	reportsTo := facts[1+digestSize : 1+2*digestSize]
 	e.ReportsTo = addressWith(conf, reportsTo)
 	// A rule for the client or its virtual server must not give a stranger one of our sender addresses.
 	if flags&ours == 0 && e.Ours() {

@@ -54,7 +54,8 @@ func TestServersWithAWayOutGetTheKeys(t *testing.T) {
 		{"ab", []string{onlyB, "{kind: MailRule, name: r, spec: {match: size > 1, action: redirect, to: scan.test, servers: [a]}}"}},
 		{"b", []string{onlyB, `{kind: MailRule, name: r, spec: {match: size > 1, action: redirect, to: "connector:out"}}`}},
 	} {
-		conf, got := withoutPrivateKey(t, c.objects...), ""
+		conf := withoutPrivateKey(t, c.objects...)
+		got := ""
 		for _, s := range conf.Servers() {
 			r := route.New()
 			r.Update(topo.Build(conf, nil, s.GUID, 1), conf)

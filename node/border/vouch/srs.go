@@ -14,7 +14,8 @@ const maxMailbox = 254
 
 // srsPath is the sender that SRS makes for mail that is forwarded; ok is false for other mail.
 func srsPath(conf *directory.Configuration, hop mail.Hop, t *mail.Transaction) (_ mail.Address, ok bool) {
-	s, env := conf.SRS(), t.Envelope
+	s := conf.SRS()
+	env := t.Envelope
 	if len(s.GetSecrets()) == 0 || s.GetDisabled() || !ownDomain(conf, s.GetDomain()) {
 		return env.From, false
 	}

@@ -72,8 +72,10 @@ func TestForWhomWeVouch(t *testing.T) {
 		"forged, by a program":     {sender: ann, fields: adaFailed, from: ada, env: mail.Envelope{Local: true}, out: ann},
 		"failed, by a scanner":     {sender: ann, fields: annFailed, from: ann, env: mail.Envelope{Scanned: true}, out: ann},
 	} {
-		conf, content := cmp.Or(k.conf, checking), testnode.Content(k.fields+"From: "+k.from+"\r\n\r\ntext\r\n")
-		k.env.From, k.env.Received = address(k.sender), time.Now()
+		conf := cmp.Or(k.conf, checking)
+		content := testnode.Content(k.fields + "From: " + k.from + "\r\n\r\ntext\r\n")
+		k.env.From = address(k.sender)
+		k.env.Received = time.Now()
 		to := mail.Target{Address: address(cmp.Or(k.to, "bo@home.test")), Original: address("bo@mail.example.co.uk").Original()}
 		out, _ := reversePath(conf, mail.Hop{}, "mx.hosts.test", &mail.Transaction{Envelope: &k.env, Content: content, Targets: []mail.Target{to}})
 		signed, err := maySign(conf, &k.env, content)

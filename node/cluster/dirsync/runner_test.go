@@ -69,7 +69,11 @@ func (r *rig) ImportSource(ctx context.Context, _ *directoryv1.ImportRequest) (r
 func (r *rig) Read(ctx context.Context, full bool) (res ldap.Result, err error) {
 	r.note(map[bool]string{true: "full", false: "read"}[full])
 	var hangs bool
-	r.with(func() { res.Version, err, hangs = r.now.entries, r.readErr, r.hangs })
+	r.with(func() {
+		res.Version = r.now.entries
+		err = r.readErr
+		hangs = r.hangs
+	})
 	if hangs {
 		<-ctx.Done()
 		err = ctx.Err()
@@ -147,8 +151,15 @@ func TestTroubleIsLoggedOnce(t *testing.T) {
 		if st := r.status(""); st.State != stateFailed || st.Error != "silent" || st.LastSuccessUnixMs == st.LastRunUnixMs || r.gauge("failed") != 1 {
 			t.Errorf("failed: %v", st)
 		}
-		r.after(2*interval, func() { r.readErr, r.importErr, r.now.entries = nil, errors.New("away"), 1 }, "read import source_failed read import")
-		r.after(2*interval, func() { r.importErr, r.imported.Hold = nil, &directoryv1.ImportHold{Token: "1"} }, "read import source_held full import")
+		r.after(2*interval, func() {
+			r.readErr = nil
+			r.importErr = errors.New("away")
+			r.now.entries = 1
+		}, "read import source_failed read import")
+		r.after(2*interval, func() {
+			r.importErr = nil
+			r.imported.Hold = &directoryv1.ImportHold{Token: "1"}
+		}, "read import source_held full import")
 		if st := r.status(""); st.State != stateHeld || st.Error != "" || r.gauge("held") != 1 {
 			t.Errorf("held: %v", st)
 		}
@@ -184,7 +195,10 @@ func TestOneNodeReads(t *testing.T) {
 			t.Errorf("nobody's turn: %v", st)
 		}
 		r.after(lookEvery, func() { r.turn = "paris" }, "open full import")
-		r.after(0, func() { r.spec, r.listErr = &directoryv1.DirectorySource{}, directory.ErrUnavailable }, "")
+		r.after(0, func() {
+			r.spec = &directoryv1.DirectorySource{}
+			r.listErr = directory.ErrUnavailable
+		}, "")
 		r.with(func() { r.listErr = nil })
 		time.Sleep(time.Minute)
 		r.after(time.Hour, func() { r.spec = nil }, "open full import")
@@ -203,7 +217,10 @@ func TestSync(t *testing.T) {
 		ask(&directoryv1.SyncSourceRequest{Name: "corp", DryRun: true, Full: true}, nil)
 		r.after(interval, func() {}, "full import read import") // what a dry run saw is still to be imported
 
-		r.after(time.Hour, func() { r.spec, r.hangs = &directoryv1.DirectorySource{Paused: true}, true }, "")
+		r.after(time.Hour, func() {
+			r.spec = &directoryv1.DirectorySource{Paused: true}
+			r.hangs = true
+		}, "")
 		go ask(&directoryv1.SyncSourceRequest{Name: "corp"}, directory.ErrConflict)
 		r.after(0, func() {}, "open full")
 		r.after(0, func() { r.spec = nil }, "")

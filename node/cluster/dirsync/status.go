@@ -34,7 +34,8 @@ type outcome struct {
 func (s *source) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.memory, s.notes = memory{}, nil
+	s.memory = memory{}
+	s.notes = nil
 	s.status = &directoryv1.SourceStatus{Name: s.name, State: stateNew, Paused: s.spec.GetPaused()}
 }
 
@@ -51,7 +52,8 @@ func (s *source) snapshot() (*directoryv1.SourceStatus, []*directoryv1.ImportNot
 	st := proto.CloneOf(s.status)
 	st.Reader = reader
 	if reader == "" {
-		st.State, st.Error = stateFailed, "none of its servers is up; start one, or name another in servers"
+		st.State = stateFailed
+		st.Error = "none of its servers is up; start one, or name another in servers"
 	}
 	return st, s.notes
 }
@@ -60,7 +62,8 @@ func (s *source) snapshot() (*directoryv1.SourceStatus, []*directoryv1.ImportNot
 func (s *source) record(o outcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	st, before := s.status, proto.CloneOf(s.status)
+	st := s.status
+	before := proto.CloneOf(s.status)
 	st.LastRunUnixMs = time.Now().UnixMilli()
 	st.TookMs = time.Since(o.began).Milliseconds()
 	st.Error = ""
@@ -69,7 +72,8 @@ func (s *source) record(o outcome) {
 		st.NextRunUnixMs = s.next.UnixMilli()
 	}
 	if o.read.URL != "" {
-		st.Url, st.Entries = o.read.URL, int32(len(o.read.Entries))
+		st.Url = o.read.URL
+		st.Entries = int32(len(o.read.Entries))
 		if o.full {
 			st.LastFullUnixMs = st.LastRunUnixMs
 		}
@@ -80,18 +84,23 @@ func (s *source) record(o outcome) {
 	result := "ok"
 	switch {
 	case o.err != nil:
-		result, st.State, st.Error = "failed", stateFailed, strings.ToValidUTF8(o.err.Error(), "?")
+		result = "failed"
+		st.State = stateFailed
+		st.Error = strings.ToValidUTF8(o.err.Error(), "?")
 		if st.Error != before.Error {
 			s.Logger.Warn("source_failed", zap.String("source", s.name), zap.Error(o.err))
 		}
 	case o.imported.Hold != nil:
-		result, st.State, st.Hold = "held", stateHeld, o.imported.Hold
+		result = "held"
+		st.State = stateHeld
+		st.Hold = o.imported.Hold
 		if st.Hold.GetToken() != before.Hold.GetToken() {
 			s.Logger.Warn("source_held", zap.String("source", s.name), zap.String("reason", st.Hold.GetReason()),
 				zap.String("cure", "repair the directory, or if this is meant: postroadctl source confirm "+s.name))
 		}
 	default:
-		st.State, st.LastSuccessUnixMs = stateOK, st.LastRunUnixMs
+		st.State = stateOK
+		st.LastSuccessUnixMs = st.LastRunUnixMs
 		if before.State == stateFailed || before.State == stateHeld {
 			s.Logger.Info("source_recovered", zap.String("source", s.name))
 		}
@@ -113,7 +122,9 @@ func (s *source) recordNotes(notes []*directoryv1.ImportNote) {
 		s.Logger.Warn("source_entries_skipped", zap.String("source", s.name), zap.Int("skipped", len(skipped)),
 			zap.String("cure", "see why: postroadctl source show "+s.name))
 	}
-	s.notes, s.status.Skipped, s.status.Noted = append(skipped, others...), int32(len(skipped)), int32(len(notes))
+	s.notes = append(skipped, others...)
+	s.status.Skipped = int32(len(skipped))
+	s.status.Noted = int32(len(notes))
 }
 
 func (s *source) recordChanges(changes []directory.Change) {
@@ -121,7 +132,10 @@ func (s *source) recordChanges(changes []directory.Change) {
 		return
 	}
 	st := s.status
-	st.LastChangeUnixMs, st.Created, st.Changed, st.Deleted = st.LastRunUnixMs, 0, 0, 0
+	st.LastChangeUnixMs = st.LastRunUnixMs
+	st.Created = 0
+	st.Changed = 0
+	st.Deleted = 0
 	for _, c := range changes {
 		switch {
 		case c.Before == nil:

@@ -11,7 +11,9 @@ func TestOnlyAProcessThatReturnsIsAClone(t *testing.T) {
 		return Process{time.Unix(started, 0), netip.MustParseAddr(address)}
 	}
 	original, moved := process(100, "192.0.2.1"), process(100, "192.0.2.9")
-	restarted, earlierClock, copied := process(200, "192.0.2.1"), process(50, "192.0.2.1"), process(300, "192.0.2.2")
+	restarted := process(200, "192.0.2.1")
+	earlierClock := process(50, "192.0.2.1")
+	copied := process(300, "192.0.2.2")
 	for name, c := range map[string]struct {
 		streams []Process
 		want    [2]Process

@@ -56,7 +56,9 @@ func members() linkstate.Members {
 		}
 		return out
 	}
-	paris, london, tokyo := linkstate.GUID{1}, linkstate.GUID{2}, linkstate.GUID{3}
+	paris := linkstate.GUID{1}
+	london := linkstate.GUID{2}
+	tokyo := linkstate.GUID{3}
 	detection := linkstate.Detection{GlitchRetries: 1, GlitchInterval: 100 * time.Millisecond, ProbeInterval: time.Second}
 	return linkstate.Members{
 		Servers: []linkstate.Member{
@@ -394,7 +396,8 @@ func TestLatestReasonIsNotFlooded(t *testing.T) {
 		conf.ProbeTimeout = time.Hour
 	})
 	c.start(serverA)
-	a, name := c.nodes[serverA], mail.GUID.String
+	a := c.nodes[serverA]
+	name := mail.GUID.String
 	own := func() (*linkstatev1.Record, *linkstatev1.ConnectorEntry) {
 		for _, e := range a.List(Names{name, name, name}).GetEntries() {
 			for _, k := range e.GetConnectors() {

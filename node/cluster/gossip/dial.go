@@ -61,7 +61,8 @@ func (r *Runner) turn(ctx context.Context, n *neighbour) bool {
 	for ctx.Err() == nil {
 		_, most := r.patience()
 		r.mu.Lock()
-		connected, wait := n.session != nil, n.since.Add(2*most).Sub(r.conf.Now())
+		connected := n.session != nil
+		wait := n.since.Add(2 * most).Sub(r.conf.Now())
 		callBack := n.callBack
 		n.callBack = false
 		r.mu.Unlock()

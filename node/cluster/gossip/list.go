@@ -20,7 +20,8 @@ type Names struct {
 // List is the table and the neighbours as LinkStateService shows them; Node and
 // Nodes are left to the caller.
 func (r *Runner) List(n Names) *linkstatev1.ListResponse {
-	table, now := r.Table(), r.conf.Now()
+	table := r.Table()
+	now := r.conf.Now()
 	out := &linkstatev1.ListResponse{Digest: table.Digest().String(), Version: table.Version()}
 	for _, record := range table.All() {
 		e := entry(record, table.Changed(record.Server), now, n)

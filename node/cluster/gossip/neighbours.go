@@ -48,7 +48,9 @@ func (n *neighbour) drop(cause error, now time.Time) {
 		return
 	}
 	n.session.end(cause)
-	n.session, n.since, n.lastErr = nil, now, cause.Error()
+	n.session = nil
+	n.since = now
+	n.lastErr = cause.Error()
 	pace.Wake(n.lost)
 }
 
@@ -161,7 +163,8 @@ func (r *Runner) Neighbours() []Neighbour {
 			LastError: n.lastErr, DivergedSince: n.diverged,
 		}
 		if n.session != nil {
-			x.Protocol, x.Carrier = min(n.session.protocol, r.protocol), n.session.carrier
+			x.Protocol = min(n.session.protocol, r.protocol)
+			x.Carrier = n.session.carrier
 		}
 		all = append(all, x)
 	}

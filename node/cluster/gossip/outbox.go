@@ -112,7 +112,9 @@ func (o *outbox) take() []linkstate.Frame {
 	}
 	clear(o.updates)
 	clear(o.want)
-	o.full, o.bare, o.keepalive = nil, nil, nil
+	o.full = nil
+	o.bare = nil
+	o.keepalive = nil
 	return frames
 }
 

@@ -114,7 +114,8 @@ func TestOutboxJoinsPatches(t *testing.T) {
 				next.Connectors[c].Connector = linkstate.GUID{byte(c)}
 			}
 			c := &next.Connectors[rapid.IntRange(0, 2).Draw(t, "connector")]
-			c.Down, c.Since = !c.Down, int64(i)
+			c.Down = !c.Down
+			c.Since = int64(i)
 			newest[g] = next
 			f := &linkstate.Records{Records: []*linkstate.Record{next}}
 			if was != nil && rapid.IntRange(0, 3).Draw(t, "whole") > 0 {

@@ -90,7 +90,9 @@ func (p *pipe) Recv() (*linkstatev1.Frame, error) {
 // count holds the other end to its minute.
 func (p *pipe) count(octets int) error {
 	if now := p.now(); now.Sub(p.began) >= time.Minute {
-		p.began, p.frames, p.octets = now, 0, 0
+		p.began = now
+		p.frames = 0
+		p.octets = 0
 	}
 	p.frames++
 	p.octets += octets

@@ -147,7 +147,8 @@ func FuzzPipe(f *testing.F) {
 	f.Add([]byte("X-LINK2STATE LAST CHUNK=AAAA\r\n"))
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, octets []byte) {
-		p, read := pipeOf(octets), 0
+		p := pipeOf(octets)
+		read := 0
 		for {
 			frame, err := p.Recv()
 			if err != nil {

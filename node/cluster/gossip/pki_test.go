@@ -28,7 +28,8 @@ type pki struct {
 func newPKI(t *testing.T) *pki {
 	p := &pki{t: t, pool: x509.NewCertPool(), certs: make(map[mail.GUID]tls.Certificate)}
 	ca := p.issue("authority", true)
-	p.cert, p.key = ca.Leaf, ca.PrivateKey.(*ecdsa.PrivateKey)
+	p.cert = ca.Leaf
+	p.key = ca.PrivateKey.(*ecdsa.PrivateKey)
 	p.pool.AddCert(p.cert)
 	for _, s := range everyone {
 		p.certs[s] = p.issue(s.String(), false)

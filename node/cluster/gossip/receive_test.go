@@ -43,7 +43,8 @@ func FuzzReceive(f *testing.F) {
 			return
 		}
 		m := linkstate.New(linkstate.Config{Self: linkstate.GUID(serverA), Incarnation: 1})
-		all, now := members(), time.Unix(1000, 0)
+		all := members()
+		now := time.Unix(1000, 0)
 		all.Self = linkstate.GUID(serverA)
 		m.Configure(all, demoTimings, now)
 		from := linkstate.GUID(serverD)

@@ -42,7 +42,10 @@ func BenchmarkLinkChange(b *testing.B) {
 	}
 	perNode := float64(heap()-before) / float64(w.Servers())
 	var slowest time.Duration
-	hops, total, most, rounds := 0, 0, 0, 0
+	hops := 0
+	total := 0
+	most := 0
+	rounds := 0
 	for b.Loop() {
 		clear(bytes)
 		far := w.Fail()
@@ -50,7 +53,8 @@ func BenchmarkLinkChange(b *testing.B) {
 			slowest, hops = took, far
 		}
 		for _, n := range bytes {
-			total, most = total+n, max(most, n)
+			total = total + n
+			most = max(most, n)
 		}
 		rounds++
 		if err := w.Run(time.Second); err != nil { // quiet before the next round

@@ -23,7 +23,9 @@ func TestChangeIsSmall(t *testing.T) {
 		after.Connectors = append([]linkstate.ConnectorState(nil), before.Connectors...)
 		after.Sequence++
 		c := &after.Connectors[connectors-1]
-		c.Down, c.Reason, c.SuppressedUntil = true, strings.Repeat("x", linkstate.MaxReason), 1_800_000_000_000
+		c.Down = true
+		c.Reason = strings.Repeat("x", linkstate.MaxReason)
+		c.SuppressedUntil = 1_800_000_000_000
 		p, ok := linkstate.Diff(before, &after)
 		if !ok {
 			t.Fatal("no patch")
@@ -34,7 +36,8 @@ func TestChangeIsSmall(t *testing.T) {
 			t.Errorf("a change of one of %d connectors costs %d octets, want at most 150", connectors, n)
 		}
 		accused := *before
-		accused.Status, accused.Accuser = linkstate.Down, linkstate.GUID{9}
+		accused.Status = linkstate.Down
+		accused.Accuser = linkstate.GUID{9}
 		if p, ok = linkstate.Diff(before, &accused); !ok {
 			t.Fatal("no patch")
 		}

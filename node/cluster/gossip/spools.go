@@ -76,7 +76,8 @@ func (s *spools) hear(peer linkstate.GUID, k *linkstatev1.Keepalive, now time.Ti
 		case i >= 0 && s.lost[i].GetHeardUnixMs() < w.GetHeardUnixMs():
 			s.lost[i] = w // who heard of it last knows best
 		case i < 0 && len(s.lost) < maxRemembered:
-			s.lost, lost = append(s.lost, w), append(lost, w)
+			s.lost = append(s.lost, w)
+			lost = append(lost, w)
 		}
 	}
 	return lost

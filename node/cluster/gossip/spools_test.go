@@ -85,7 +85,8 @@ func TestLostSpoolIsRemembered(t *testing.T) {
 	a.start()
 	want("after a restart", 0)
 
-	a.spool, a.queued = [16]byte{3}, 0
+	a.spool = [16]byte{3}
+	a.queued = 0
 	a.start()
 	want("with an empty spool", 5)
 	if err := b.save(); err != nil {
@@ -95,10 +96,12 @@ func TestLostSpoolIsRemembered(t *testing.T) {
 	b.start()
 	want("after a restart of both", 5)
 
-	a.spool, a.queued = [16]byte{2}, 4
+	a.spool = [16]byte{2}
+	a.queued = 4
 	a.start()
 	want("when the disk is mounted again", 0)
-	a.spool, a.queued = [16]byte{4}, 1
+	a.spool = [16]byte{4}
+	a.queued = 1
 	a.start()
 	want("when it is lost for good, and there is new mail", 4)
 	a.accepted = [][16]byte{[16]byte(a.LostSpools()[0].GetSpool())}

@@ -73,7 +73,8 @@ func TestStandsBy(t *testing.T) {
 		<-time.After(1400 * time.Millisecond)
 		s := newSession(ctx, greeting{server: linkstate.GUID(serverD), protocol: linkstate.Protocol}, &stuck{})
 		r.mu.Lock()
-		n.session, n.since = s, time.Now()
+		n.session = s
+		n.since = time.Now()
 		r.mu.Unlock()
 		<-time.After(time.Minute)
 		r.mu.Lock()

@@ -198,7 +198,10 @@ func (l *Log) rewrite() error {
 	if l.file != nil {
 		_ = l.file.Close() // nothing more is written to it
 	}
-	l.file, l.appended, l.whole, l.torn = f, int64(len(all)), whole, false
+	l.file = f
+	l.appended = int64(len(all))
+	l.whole = whole
+	l.torn = false
 	return nil
 }
 

@@ -126,7 +126,8 @@ func (l *Log) Note(change *topologyv1.TableChange, made Made) error {
 // push takes a step in and lets the oldest go.
 func (l *Log) push(t *step) {
 	l.taken = max(l.taken, t.change.GetTableVersion())
-	l.steps, l.size = append(l.steps, t), l.size+t.size
+	l.steps = append(l.steps, t)
+	l.size = l.size + t.size
 	l.last.apply(t)
 	for len(l.steps) > MaxVersions || l.size > MaxBytes && len(l.steps) > 1 {
 		first := l.steps[0]

@@ -272,7 +272,8 @@ func TestNumbersAreNeverGivenTwice(t *testing.T) {
 		}
 		return v
 	}
-	l, last := open(t, path), uint64(0)
+	l := open(t, path)
+	last := uint64(0)
 	for i := range 2*ahead + 10 {
 		if last = next(l); last != uint64(i)+1 {
 			t.Fatalf("number %d after %d", last, i)

@@ -70,7 +70,8 @@ func hourOf(t time.Time) int64 { return t.Unix() / 3600 }
 func (c *Counter) Sent(p Purpose, octets int64, entered bool, now time.Time) {
 	n := Count{Messages: 1, Bytes: octets}
 	if entered {
-		n.Entered, n.EnteredBytes = 1, octets
+		n.Entered = 1
+		n.EnteredBytes = octets
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +111,8 @@ func (s *series) put(hour int64, n Count) {
 		if s.hour[i] > hour { // the clock was set back: the newer hour stays
 			return
 		}
-		s.hour[i], s.count[i] = hour, Count{}
+		s.hour[i] = hour
+		s.count[i] = Count{}
 	}
 	s.count[i].add(n)
 }

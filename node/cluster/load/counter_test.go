@@ -14,7 +14,8 @@ var noon = time.Date(2026, 5, 4, 12, 30, 0, 0, time.UTC)
 
 func TestFlows(t *testing.T) {
 	c := New(noon)
-	berlin, net := Purpose{Connector: "paris-berlin", Group: "berlin"}, Purpose{Connector: "internet", Space: "SMTP:*.net"}
+	berlin := Purpose{Connector: "paris-berlin", Group: "berlin"}
+	net := Purpose{Connector: "internet", Space: "SMTP:*.net"}
 	c.Sent(berlin, 100, true, noon)
 	c.Sent(berlin, 50, false, noon.Add(time.Hour))
 	c.Sent(net, 7, true, noon.Add(23*time.Hour))
@@ -51,15 +52,18 @@ func TestCountsLikeAList(t *testing.T) {
 			n    Count
 		}
 		var list []sent
-		c, now := New(noon), noon
+		c := New(noon)
+		now := noon
 		for range rapid.IntRange(1, 60).Draw(t, "messages") {
 			now = now.Add(time.Duration(rapid.IntRange(0, 300).Draw(t, "minutes")) * time.Minute)
 			p := Purpose{Connector: rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "connector"), Group: rapid.SampledFrom([]string{"", "x", "y"}).Draw(t, "group")}
-			octets, entered := int64(rapid.IntRange(0, 1000).Draw(t, "octets")), rapid.Bool().Draw(t, "entered")
+			octets := int64(rapid.IntRange(0, 1000).Draw(t, "octets"))
+			entered := rapid.Bool().Draw(t, "entered")
 			c.Sent(p, octets, entered, now)
 			n := Count{Messages: 1, Bytes: octets}
 			if entered {
-				n.Entered, n.EnteredBytes = 1, octets
+				n.Entered = 1
+				n.EnteredBytes = octets
 			}
 			list = append(list, sent{hourOf(now), p, n})
 			if rapid.IntRange(0, 9).Draw(t, "restart") == 0 {

@@ -92,10 +92,12 @@ func (w *Watcher) set(node mail.GUID, ok, wanted bool, reason string) {
 	news := p.closed == ok
 	if news {
 		p.begin(time.Now())
-		p.closed, p.closedSince = !ok, time.Time{}
+		p.closed = !ok
+		p.closedSince = time.Time{}
 	}
 	if !ok {
-		p.failed, p.reason = time.Now(), reason
+		p.failed = time.Now()
+		p.reason = reason
 	}
 	w.mu.Unlock()
 	if news {
@@ -193,10 +195,12 @@ func (w *Watcher) Mark(top routing.Topology) routing.Topology {
 			continue
 		}
 		if shared {
-			top.Servers, shared = slices.Clone(top.Servers), false
+			top.Servers = slices.Clone(top.Servers)
+			shared = false
 			s = &top.Servers[i]
 		}
-		s.Unheard, s.Reason = true, "takes no mail connections from here"
+		s.Unheard = true
+		s.Reason = "takes no mail connections from here"
 	}
 	return top
 }

@@ -88,7 +88,8 @@ func (p *port) notes() (probes []time.Duration, told []string) {
 	synctest.Wait()
 	p.noting.Lock()
 	defer p.noting.Unlock()
-	told, p.told = p.told, nil
+	told = p.told
+	p.told = nil
 	return slices.Clone(p.probes), told
 }
 

@@ -126,7 +126,8 @@ const headStart = 250 * time.Millisecond
 func (d *Dialer) first(ctx context.Context, addrs []netip.Addr, port string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	conns, errs := make([]net.Conn, len(addrs)), make([]error, len(addrs))
+	conns := make([]net.Conn, len(addrs))
+	errs := make([]error, len(addrs))
 	var attempts sync.WaitGroup
 	for i, a := range addrs {
 		over := make(chan struct{})

@@ -98,7 +98,8 @@ func (d *Dialer) ask(h *host) {
 	if h.pending != nil || d.ctx.Err() != nil {
 		return
 	}
-	h.pending, h.asked = make(chan struct{}), time.Now()
+	h.pending = make(chan struct{})
+	h.asked = time.Now()
 	d.working.Go(func() {
 		ctx, cancel := context.WithTimeout(d.ctx, lookupLimit)
 		defer cancel()
@@ -106,7 +107,8 @@ func (d *Dialer) ask(h *host) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		close(h.pending)
-		h.pending, h.slow = nil, time.Since(h.asked) > prompt
+		h.pending = nil
+		h.slow = time.Since(h.asked) > prompt
 		switch {
 		case d.ctx.Err() != nil:
 		case err != nil:

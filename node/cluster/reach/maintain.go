@@ -135,7 +135,8 @@ func (d *Dialer) changes() (known map[string][]netip.Addr, changed bool) {
 	if !d.unsaved {
 		return nil, false
 	}
-	known, d.unsaved = make(map[string][]netip.Addr), false
+	known = make(map[string][]netip.Addr)
+	d.unsaved = false
 	for name, h := range d.hosts {
 		if len(h.addrs) > 0 {
 			known[name] = h.addrs

@@ -52,7 +52,8 @@ func (n *network) start() *Dialer {
 func (n *network) set(addresses string, delay time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.records["a.test"], n.delay = addresses, delay
+	n.records["a.test"] = addresses
+	n.delay = delay
 }
 
 func (n *network) asked() int {
@@ -64,7 +65,8 @@ func (n *network) asked() int {
 
 func (n *network) lookUp(ctx context.Context, _, name string) (addrs []netip.Addr, err error) {
 	n.mu.Lock()
-	record, delay := n.records[name], n.delay
+	record := n.records[name]
+	delay := n.delay
 	n.lookups++
 	n.mu.Unlock()
 	select {

@@ -26,7 +26,8 @@ func (d *Dialer) Resolver() *net.Resolver {
 }
 
 func (d *Dialer) answer(ctx context.Context, question *dns.Msg) *dns.Msg {
-	m, q := new(dns.Msg).SetReply(question), question.Question[0]
+	m := new(dns.Msg).SetReply(question)
+	q := question.Question[0]
 	m.RecursionAvailable = true
 	if q.Qtype != dns.TypeA && q.Qtype != dns.TypeAAAA {
 		return m

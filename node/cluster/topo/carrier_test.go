@@ -15,7 +15,9 @@ func TestCarriers(t *testing.T) {
 		grpc = directoryv1.LinkStateCarrier_LINK_STATE_CARRIER_GRPC
 		smtp = directoryv1.LinkStateCarrier_LINK_STATE_CARRIER_SMTP
 	)
-	p1, p2, o1 := mail.GUID(guid("paris-1")), mail.GUID(guid("paris-2")), mail.GUID(guid("oslo-1"))
+	p1 := mail.GUID(guid("paris-1"))
+	p2 := mail.GUID(guid("paris-2"))
+	o1 := mail.GUID(guid("oslo-1"))
 	for name, k := range map[string]struct {
 		there, back string // fields of paris-oslo and of oslo-paris
 		self        mail.GUID

@@ -49,7 +49,8 @@ func (b *builder) groupConnector(c directory.RoutingGroupConnector) routing.Conn
 func (b *builder) smtpConnector(c directory.SMTPConnector) routing.Connector {
 	s := c.Spec
 	out := b.connector(routing.SMTPConnector, c.GUID, c.Name, s.GetRoutingGroup(), s)
-	out.AddressSpaces, out.Scope = addressSpaces(s.GetAddressSpaces()), scope(s.GetScope())
+	out.AddressSpaces = addressSpaces(s.GetAddressSpaces())
+	out.Scope = scope(s.GetScope())
 	out.Fallback = s.GetFallback() == directoryv1.Fallback_FALLBACK_LESS_SPECIFIC
 	for _, e := range directory.Reservations(s) {
 		out.Senders = append(out.Senders, routing.Reservation{Sender: routing.SenderID(e.ID()), Rank: e.Rank(), Name: e.String()})
@@ -66,7 +67,8 @@ func (b *builder) smtpConnector(c directory.SMTPConnector) routing.Connector {
 func (b *builder) foreignConnector(c directory.ForeignConnector) routing.Connector {
 	s := c.Spec
 	out := b.connector(routing.ForeignConnector, c.GUID, c.Name, s.GetRoutingGroup(), s)
-	out.AddressSpaces, out.Scope = addressSpaces(s.GetAddressSpaces()), scope(s.GetScope())
+	out.AddressSpaces = addressSpaces(s.GetAddressSpaces())
+	out.Scope = scope(s.GetScope())
 	out.Fallback = s.GetFallback() == directoryv1.Fallback_FALLBACK_LESS_SPECIFIC
 	return out
 }
@@ -143,7 +145,8 @@ func addressSpaces(list []*directoryv1.AddressSpace) []routing.AddressSpace {
 		typ := strings.ToUpper(as.GetType())
 		pattern := as.GetPattern()
 		if typ == "" || typ == directory.TypeSMTP {
-			typ, pattern = directory.TypeSMTP, domainPattern(pattern)
+			typ = directory.TypeSMTP
+			pattern = domainPattern(pattern)
 		}
 		out = append(out, routing.AddressSpace{Type: typ, Pattern: pattern, Cost: directory.Cost(as.GetCost())})
 	}

@@ -57,7 +57,8 @@ func (f *Follower) follow(table *linkstate.Table, version uint64) routing.Topolo
 		for j := range c.Bridgeheads {
 			if server := c.Bridgeheads[j].Server; changed[server] {
 				if !own {
-					c.Bridgeheads, own = slices.Clone(c.Bridgeheads), true
+					c.Bridgeheads = slices.Clone(c.Bridgeheads)
+					own = true
 				}
 				c.Bridgeheads[j] = b.bridgehead(directory.GUID(c.GUID), directory.GUID(server))
 			}

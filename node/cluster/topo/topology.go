@@ -144,7 +144,9 @@ func (b *builder) bridgehead(connector, server directory.GUID) routing.Bridgehea
 	h := routing.Bridgehead{Server: routing.GUID(server), Up: true}
 	if r := b.table.Get(linkstate.GUID(server)); r != nil {
 		if st, ok := r.Connector(linkstate.GUID(connector)); ok {
-			h.Up, h.Reason, h.SinceMS = !st.Down, LinkReason(st.Reason, st.SuppressedUntil), st.Since
+			h.Up = !st.Down
+			h.Reason = LinkReason(st.Reason, st.SuppressedUntil)
+			h.SinceMS = st.Since
 			h.Damped = st.Down && st.SuppressedUntil != 0
 		}
 	}

@@ -123,7 +123,10 @@ func TestByTheClock(t *testing.T) {
 		time.Sleep(4*time.Hour + time.Second)
 		synctest.Wait()
 		d.expect(t, "a 1h0m0s", "a 3h0m0s")
-		d.set(func() { d.takes, d.err = 0, errors.New("silent") })
+		d.set(func() {
+			d.takes = 0
+			d.err = errors.New("silent")
+		})
 		time.Sleep(2 * time.Hour) // 6:00:01
 		synctest.Wait()
 		d.expect(t, "a 5h0m0s", "a 5h5m0s", "a 5h10m0s", "a 5h15m0s", "a 6h0m0s")

@@ -160,7 +160,8 @@ func (m *message) build(req *submissionv1.SendRequest, now time.Time) error {
 			h.AddRaw(addressField(f.name, list))
 		}
 	}
-	m.from, m.to = append(lists["envelopeFrom"], lists["from"]...)[0], slices.Concat(lists["to"], lists["cc"], lists["bcc"])
+	m.from = append(lists["envelopeFrom"], lists["from"]...)[0]
+	m.to = slices.Concat(lists["to"], lists["cc"], lists["bcc"])
 	if err := oneLine("subject", req.GetSubject(), maxValue); err != nil {
 		return err
 	}
@@ -184,7 +185,8 @@ func (m *message) mailboxes(field string, texts []string) ([]header.Mailbox, err
 		if err != nil {
 			return nil, fmt.Errorf("%s: %.300q is not one address (%w); write it like ada@example.com or \"Lovelace, Ada\" <ada@example.com>", field, text, err)
 		}
-		list, m.utf8 = append(list, b), m.utf8 || !b.Address.IsASCII()
+		list = append(list, b)
+		m.utf8 = m.utf8 || !b.Address.IsASCII()
 	}
 	return list, nil
 }

@@ -72,7 +72,8 @@ func tooManyItems() *failure {
 
 // refused translates an SMTP reply by its codes.
 func refused(r *mail.Reply) *failure {
-	status, reason := http.StatusUnprocessableEntity, reasonRefused
+	status := http.StatusUnprocessableEntity
+	reason := reasonRefused
 	policy := r.Status.Subject == 7
 	switch {
 	case r.Status == mail.Status{Class: 4, Subject: 5, Detail: 3}:
@@ -80,11 +81,14 @@ func refused(r *mail.Reply) *failure {
 	case r.Code < 500 && policy:
 		status = http.StatusTooManyRequests
 	case r.Code < 500:
-		status, reason = http.StatusServiceUnavailable, reasonUnavailable
+		status = http.StatusServiceUnavailable
+		reason = reasonUnavailable
 	case r.Code == 535:
-		status, reason = http.StatusUnauthorized, reasonUnauthenticated
+		status = http.StatusUnauthorized
+		reason = reasonUnauthenticated
 	case r.Status == mail.StatusTooLarge || r.Status == mail.StatusTooBigForHost:
-		status, reason = http.StatusRequestEntityTooLarge, reasonTooLarge
+		status = http.StatusRequestEntityTooLarge
+		reason = reasonTooLarge
 	case policy:
 		status = http.StatusForbidden
 	}

@@ -107,7 +107,8 @@ func attachment(a *submissionv1.Attachment) (p part, err error) {
 		encoding = "8bit"
 		p.write = func(w io.Writer) error { return writeLines(w, a.GetContent()) }
 	}
-	disposition, names := "attachment", map[string]string{}
+	disposition := "attachment"
+	names := map[string]string{}
 	if id := a.GetContentId(); id != "" {
 		if len(id) > maxName || strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' || r == '<' || r == '>' }) {
 			return p, fmt.Errorf("contentId: is %.300q, must be ASCII without blanks and angle brackets; write it like logo", id)

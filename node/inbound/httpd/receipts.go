@@ -75,7 +75,8 @@ func (r *receipts) expired(now time.Time) (removals []mail.SpoolNote) {
 	}
 	for _, key := range keys {
 		if key < oldest {
-			removals, r.swept = append(removals, mail.SpoolNote{Key: key}), key
+			removals = append(removals, mail.SpoolNote{Key: key})
+			r.swept = key
 		}
 	}
 	if len(removals) < sweepEach {

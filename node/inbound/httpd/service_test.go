@@ -291,7 +291,8 @@ func TestStateIsTheAccountsOwn(t *testing.T) {
 // An application that hears 404 sends its message again.
 func TestOwnMailIsFoundWithoutItsFirstNode(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
-		marked, ofOlderNode := idOf(r.post("ada", "", "team@x.test")), mail.ID{1}.String()
+		marked := idOf(r.post("ada", "", "team@x.test"))
+		ofOlderNode := mail.ID{1}.String()
 		clear(r.notes) // as on any other node
 		const unknown = `"recipients":[{"address":"","state":"unknown","status":"","smtpReply":"",`
 		r.want(r.ask("ada", "/"+marked, "", nil), "200 ", unknown, `"reason":"no_record"`)

@@ -98,7 +98,8 @@ func (p *Policy) Forbidden(login, uid string, a mail.Address) (mail.Address, err
 // hostUserMay allows a user's own address with its aliases, the addresses in localSenders, and the
 // domains of others, for which the organisation neither signs nor passes SPF.
 func (p *Policy) hostUserMay(login, uid string, a mail.Address) (bool, error) {
-	conf, own := p.Catalog.Config(), p.hostAddress(login, uid)
+	conf := p.Catalog.Config()
+	own := p.hostAddress(login, uid)
 	if a.Key() == own.Key() || !vouch.NearOurs(conf, a.Domain) {
 		return true, nil
 	}

@@ -61,7 +61,8 @@ func Compose(w io.Writer, e *mail.Envelope, notify mail.Notify, name string, fro
 	fields = withoutBcc(fields)
 	author := slices.IndexFunc(fields, named("from"))
 	if author < 0 {
-		author, fields = len(fields), append(fields, from(name, e.From))
+		author = len(fields)
+		fields = append(fields, from(name, e.From))
 	}
 	if named(fieldSender, fieldReceiver, fieldEnvelope)(fields[0]) { // it would pass for the envelope's
 		fields = slices.Concat(fields[author:author+1], fields[:author], fields[author+1:])

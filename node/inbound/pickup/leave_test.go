@@ -17,7 +17,8 @@ func (o ownedBy) Sys() any { return &syscall.Stat_t{Uid: uint32(o.uid)} }
 
 // A user cannot pass for root by the name of a file.
 func TestLeftBy(t *testing.T) {
-	node, other := os.Geteuid(), os.Geteuid()+1
+	node := os.Geteuid()
+	other := os.Geteuid() + 1
 	for _, c := range []struct {
 		name        string
 		owner, want int

@@ -303,7 +303,10 @@ func addresses(value string) ([]mail.Address, error) {
 // picked up, the way is chosen anew.
 func Write(w io.Writer, e *mail.Envelope, to []mail.Recipient, content io.Reader) error {
 	copied := *e
-	copied.Recipients, copied.Visited, copied.Connector, copied.Inherited = to, nil, mail.GUID{}, nil
+	copied.Recipients = to
+	copied.Visited = nil
+	copied.Connector = mail.GUID{}
+	copied.Inherited = nil
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "X-Sender: <%s>\r\n", e.From)
 	for _, r := range to {

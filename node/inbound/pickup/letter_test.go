@@ -87,7 +87,8 @@ func FuzzCompose(f *testing.F) {
 	for _, s := range []string{"", "\r", "10%\r100%\x00", "X-Receiver: <c@x.test>\n\n", "Bcc: x\nX-Sender: c\n", " x\n", "To: <\n\n"} {
 		f.Add(s, "Ada, \"L\"\n")
 	}
-	from, to := mail.Address{Local: "a", Domain: "x.test"}, mail.Recipient{Address: mail.Address{Local: "b", Domain: "x.test"}}
+	from := mail.Address{Local: "a", Domain: "x.test"}
+	to := mail.Recipient{Address: mail.Address{Local: "b", Domain: "x.test"}}
 	f.Fuzz(func(t *testing.T, text, name string) {
 		var file bytes.Buffer
 		if err := Compose(&file, &mail.Envelope{From: from, Recipients: []mail.Recipient{to}}, 0, name, false, strings.NewReader(text)); err == errBareCR {

@@ -57,7 +57,9 @@ func (p *Pickup) fromUser(l *Letter, uid string, anySender bool) error {
 	e := l.Envelope
 	if p.c.Scanner != nil {
 		if is, ours := p.c.Scanner(uid); is {
-			e.Scanned, e.Resolved, e.Trusted = true, true, ours
+			e.Scanned = true
+			e.Resolved = true
+			e.Trusted = ours
 			return nil
 		}
 	}

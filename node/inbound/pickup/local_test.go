@@ -40,7 +40,8 @@ func TestHostNames(t *testing.T) {
 // A filter hands back the mail of strangers, which must not become a local user's.
 func TestMailOfAScanner(t *testing.T) {
 	for _, c := range []struct{ is, ours, want bool }{{false, false, true}, {true, false, false}, {true, true, true}} {
-		k, l := started(t, &post{}), &Letter{Envelope: &mail.Envelope{}}
+		k := started(t, &post{})
+		l := &Letter{Envelope: &mail.Envelope{}}
 		k.c.Scanner = func(string) (bool, bool) { return c.is, c.ours }
 		if err := k.fromUser(l, "7", false); err != nil {
 			t.Fatal(err)

@@ -173,7 +173,8 @@ func TestWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.look(t.Context())
-	p.closed, p.err = "", errLater
+	p.closed = ""
+	p.err = errLater
 	k.look(t.Context())
 	if n := len(files(t, k.c.Dir)); n != 2 || len(p.got) > 0 {
 		t.Fatalf("%d files, accepted %q", n, p.got)

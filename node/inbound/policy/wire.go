@@ -39,7 +39,8 @@ var ErrAction = errors.New("the answer cannot be used")
 
 // readReply reads attributes up to an empty line. The first action counts.
 func readReply(in *bufio.Reader) (access.Action, error) {
-	action, found := "", false
+	action := ""
+	found := false
 	for range maxLines {
 		raw, err := in.ReadSlice('\n')
 		if errors.Is(err, bufio.ErrBufferFull) {

@@ -46,7 +46,9 @@ func (h history) add(a Amount, now, keep time.Duration) history {
 		case age >= keep:
 		case n > 0 && s.last-merged[n-1].first <= max(age/precision, shortestSpan):
 			p := &merged[n-1]
-			p.last, p.messages, p.recipients = s.last, p.messages+s.messages, p.recipients+s.recipients
+			p.last = s.last
+			p.messages = p.messages + s.messages
+			p.recipients = p.recipients + s.recipients
 		default:
 			merged = append(merged, s)
 		}

@@ -85,11 +85,13 @@ func (m *Meter) Reserve(t *Ticket, name string, total Amount, limits []Limit, no
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	at, s := m.clock(now), m.senders[name]
+	at := m.clock(now)
+	s := m.senders[name]
 	if s == nil {
 		m.makeRoom(at)
 		s = &sender{}
-		m.senders[strings.Clone(name)], m.size = s, m.size+senderSize
+		m.senders[strings.Clone(name)] = s
+		m.size = m.size + senderSize
 	}
 	s.period = 0
 	refused := false
@@ -99,7 +101,8 @@ func (m *Meter) Reserve(t *Ticket, name string, total Amount, limits []Limit, no
 		messages := more.Messages > 0 && l.Max.Messages > 0 && then.Messages > l.Max.Messages
 		recipients := more.Recipients > 0 && l.Max.Recipients > 0 && then.Recipients > l.Max.Recipients
 		if messages || recipients {
-			over, refused = append(over, Excess{i, messages}), refused || l.Refuses
+			over = append(over, Excess{i, messages})
+			refused = refused || l.Refuses
 		}
 	}
 	if !refused {
@@ -134,12 +137,14 @@ func (m *Meter) Settle(t *Ticket, accepted bool, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if accepted {
-		at, before := m.clock(now), cap(s.sent)
+		at := m.clock(now)
+		before := cap(s.sent)
 		s.sent = s.sent.add(t.Amount, at, m.keep)
 		m.size += cap(s.sent) - before
 		m.makeRoom(at)
 	}
-	s.reserved, *t = s.reserved.minus(t.Amount), Ticket{}
+	s.reserved = s.reserved.minus(t.Amount)
+	*t = Ticket{}
 }
 
 // clock returns the time since the meter was first used. Unlike a date, it does not jump when the
@@ -156,7 +161,9 @@ func (m *Meter) clock(now time.Time) time.Duration {
 func (m *Meter) makeRoom(at time.Duration) {
 	const sample = 8
 	for m.size > room {
-		quietest, least, n := "", 0, 0
+		quietest := ""
+		least := 0
+		n := 0
 		for name, s := range m.senders {
 			if s.reserved != (Amount{}) {
 				continue

@@ -35,9 +35,12 @@ func TestNoPeriodHasMoreThanTheLimit(t *testing.T) {
 			}
 			return a
 		}
-		m, random, limit := NewMeter(week), rand.New(rand.NewPCG(1, 2)), Limit{Amount{200, 1000}, period, true}
+		m := NewMeter(week)
+		random := rand.New(rand.NewPCG(1, 2))
+		limit := Limit{Amount{200, 1000}, period, true}
 		fits := func(a Amount) bool { return a.Messages <= 200 && a.Recipients <= 1000 }
-		at, refused := time.Duration(0), 0
+		at := time.Duration(0)
+		refused := 0
 		for range 20_000 {
 			at += time.Duration(random.ExpFloat64() * float64(period) / 300)
 			n := 1 + random.IntN(9)
@@ -77,7 +80,9 @@ func TestAMillionSenders(t *testing.T) {
 		runtime.ReadMemStats(&s)
 		return s.HeapAlloc
 	}
-	m, limit, before := NewMeter(week), Limit{Amount{Recipients: 100}, time.Hour, true}, heap()
+	m := NewMeter(week)
+	limit := Limit{Amount{Recipients: 100}, time.Hour, true}
+	before := heap()
 	send(m, "loud", 100, 0, limit)
 	var open Ticket
 	m.Reserve(&open, "slow", Amount{1, 100}, []Limit{limit}, start)

@@ -68,7 +68,8 @@ func (g *AuthGuard) scramGuessOf(client netip.Addr, account string) guess {
 
 func (g *AuthGuard) guessOf(client netip.Addr, account, password string) guess {
 	k := g.scramGuessOf(client, account)
-	k.password, k.scram = maphash.Comparable(g.seed, [...]uint64{k.pair, maphash.String(g.seed, account), maphash.String(g.seed, password)}), false
+	k.password = maphash.Comparable(g.seed, [...]uint64{k.pair, maphash.String(g.seed, account), maphash.String(g.seed, password)})
+	k.scram = false
 	return k
 }
 

@@ -12,7 +12,8 @@ func nthAddress(n int) netip.Addr {
 }
 
 func TestGuardSurvivesAFlood(t *testing.T) {
-	g, now := NewAuthGuard(), time.Now()
+	g := NewAuthGuard()
+	now := time.Now()
 	home := g.scramGuessOf(netip.MustParseAddr("192.0.2.1"), "alice")
 	g.passed(home, now)
 	for i := range accountFactor * 20 {
@@ -43,7 +44,9 @@ func TestGuardSurvivesAFlood(t *testing.T) {
 }
 
 func TestShortWindowDoesNotClearALongOne(t *testing.T) {
-	g, now, client := NewAuthGuard(), time.Now(), nthAddress(1)
+	g := NewAuthGuard()
+	now := time.Now()
+	client := nthAddress(1)
 	for _, window := range []time.Duration{time.Second, time.Hour, time.Second} {
 		g.wrong(g.scramGuessOf(client, "alice"), now, window)
 	}

@@ -16,7 +16,8 @@ func TestTryCountsEachPasswordThatWasTried(t *testing.T) {
 		"repeated while LDAP is down":   {true, false, 3, 100},
 		"guessed at while LDAP is down": {true, false, 100, defaultAuthFailuresPerClient},
 	} {
-		g, checks := NewAuthGuard(), 0
+		g := NewAuthGuard()
+		checks := 0
 		for i := range 100 {
 			_ = g.Try(t.Context(), netip.MustParseAddr("192.0.2.1"), "ada", strconv.Itoa(i%c.passwords), func() (bool, bool, bool) {
 				checks++

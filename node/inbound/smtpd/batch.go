@@ -38,9 +38,11 @@ func (c *Conn) commit() {
 		c.out = out
 		return
 	}
-	refusal, at := appendReply(nil, c.sessionReply("DATA", err, localError())), 0
+	refusal := appendReply(nil, c.sessionReply("DATA", err, localError()))
+	at := 0
 	for _, s := range held {
-		c.out, at = append(append(c.out, out[at:s.from]...), refusal...), s.to
+		c.out = append(append(c.out, out[at:s.from]...), refusal...)
+		at = s.to
 		c.tap.Replies(refusal)
 	}
 	c.out = append(c.out, out[at:]...)

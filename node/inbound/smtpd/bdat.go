@@ -269,7 +269,8 @@ func (k *chunks) nextChunk() error {
 				c.send(r)
 				continue
 			}
-			k.chunk, k.left = next, next.size
+			k.chunk = next
+			k.left = next.size
 			if k.tooBig(k.limit) {
 				return errTooBig
 			}

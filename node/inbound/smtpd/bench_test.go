@@ -54,7 +54,8 @@ func (e *endless) Read(p []byte) (int, error) {
 	}
 	k := copy(p, e.message[e.at:])
 	if e.at += k; e.at == len(e.message) {
-		e.at, e.n = 0, e.n-1
+		e.at = 0
+		e.n = e.n - 1
 	}
 	return k, nil
 }

@@ -40,7 +40,8 @@ func (c *Conn) newBody(src source) *body {
 		b.nul = true // RFC 3030 section 3: any octet
 		return b
 	}
-	ends, nuls := c.lenient(), c.cfg.NULs == NULsDrop
+	ends := c.lenient()
+	nuls := c.cfg.NULs == NULsDrop
 	if ends || nuls {
 		r := &repair{src: src, ends: ends, nuls: nuls}
 		if c.takesBareLF() {

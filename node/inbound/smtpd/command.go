@@ -222,7 +222,9 @@ func (c *Conn) readError(err error) reply {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return timedOut("a command")
 	}
-	c.broken, c.closed, c.lostBy = true, true, cmp.Or(c.lostBy, err)
+	c.broken = true
+	c.closed = true
+	c.lostBy = cmp.Or(c.lostBy, err)
 	return reply{}
 }
 

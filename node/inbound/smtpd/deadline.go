@@ -65,7 +65,8 @@ func (c *Conn) hold(ext *MailExtensions, p param) reply {
 		return badParam(p, "cannot stand beside the other of HOLDFOR and HOLDUNTIL")
 	}
 	now := time.Now()
-	until, err := now, error(nil)
+	until := now
+	err := error(nil)
 	if p.key == "HOLDFOR" {
 		if len(p.value) == 0 || len(p.value) > 9 || strings.Trim(p.value, "0123456789") != "" || p.value[0] == '0' {
 			return badParam(p, "must be 1 to 9 digits of seconds, without a zero in front")

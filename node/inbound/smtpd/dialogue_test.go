@@ -82,7 +82,8 @@ func (s *settings) apply(t *testing.T, line string) {
 	case "tls":
 		s.config.TLS = serverTLS(t)
 	case "tls-required":
-		s.config.TLS, s.config.TLSRequired = serverTLS(t), true
+		s.config.TLS = serverTLS(t)
+		s.config.TLSRequired = true
 	case "auth-required":
 		s.config.AllowInsecureAuth, s.config.AuthRequired = true, true
 	case "recipients":
@@ -114,7 +115,8 @@ func (s *settings) apply(t *testing.T, line string) {
 	case "handshakes":
 		s.config.MaxHandshakes = n
 	case "hold":
-		s.config.MaxHold, s.config.HoldForAnyone = duration(t, value), true
+		s.config.MaxHold = duration(t, value)
+		s.config.HoldForAnyone = true
 	case "hold-authenticated":
 		s.config.MaxHold = duration(t, value)
 	case "min-deliver-by":

@@ -183,7 +183,8 @@ func (c *Conn) rcpt(arg string) reply {
 		return r
 	}
 	opts := &smtp.RcptOptions{}
-	c.tx.original, c.tx.completed = "", p.allowed&NoRecipientDomain != 0
+	c.tx.original = ""
+	c.tx.completed = p.allowed&NoRecipientDomain != 0
 	c.tx.originalTo = ""
 	for _, q := range ps.all() {
 		if r := c.rcptParam(opts, q); r.code != 0 {

@@ -45,12 +45,16 @@ func run(kind uint8, input []byte, max int, size int64) (replies string, accepte
 	case 0:
 		set.verify = true
 	case 1:
-		set.full, set.etrn, set.turn = true, true, true
-		set.config.MaxHold, set.config.HoldForAnyone = time.Hour, true
+		set.full = true
+		set.etrn = true
+		set.turn = true
+		set.config.MaxHold = time.Hour
+		set.config.HoldForAnyone = true
 		set.config.MaxRecipientDomains = 2
 		set.config.XClients = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}
 	case 2:
-		set.full, set.config.LMTP = true, true
+		set.full = true
+		set.config.LMTP = true
 		set.config.LineEnds, set.config.NULs = smtpd.LineEndsRepair, smtpd.NULsDrop
 		set.config.MaxHeaderSize = 100
 	}

@@ -37,7 +37,10 @@ type input struct {
 
 func (in *input) window() []byte { return in.buf[in.r:in.w] }
 func (in *input) empty() bool    { return in.r == in.w }
-func (in *input) advance(n int)  { in.r, in.taken = in.r+n, in.taken+int64(n) }
+func (in *input) advance(n int) {
+	in.r = in.r + n
+	in.taken = in.taken + int64(n)
+}
 
 // fill reads from the source. It makes room first; a window that fills the
 // busy buffer is the caller's fault, since no line may be that long.
@@ -52,7 +55,8 @@ func (in *input) fill() error {
 		in.r, in.w = 0, 0
 	case in.r > 0 && (in.w == len(in.buf) || left <= idleBuffer/4):
 		copy(in.buf, in.buf[in.r:in.w])
-		in.r, in.w = 0, left
+		in.r = 0
+		in.w = left
 	}
 	if in.w == len(in.buf) {
 		if in.busy != nil {
@@ -93,7 +97,8 @@ func (in *input) enlarge(size int) {
 	larger := make([]byte, size)
 	n := copy(larger, in.window())
 	in.buf = larger
-	in.r, in.w = 0, n
+	in.r = 0
+	in.w = n
 }
 
 // shrink gives the busy buffer back; the window must be empty.
@@ -102,7 +107,9 @@ func (in *input) shrink() {
 		in.lender.pool.Put(in.busy)
 		in.busy = nil
 	}
-	in.buf, in.r, in.w = in.idle, 0, 0
+	in.buf = in.idle
+	in.r = 0
+	in.w = 0
 }
 
 // line finds the first line in the window, seen octets of which are known to

@@ -72,7 +72,11 @@ func (c *Conn) readPath(s string, parse func(*Conn, string) (path, string, error
 // "<Core Switch <a@b.example>>". ok is false if there is nothing to take away, or no single address.
 func unwrapPath(s string) (bare string, ok bool) {
 	s = strings.TrimLeft(s, " \t")
-	depth, from, to, end, quoted := 0, 0, 0, 0, false
+	depth := 0
+	from := 0
+	to := 0
+	end := 0
+	quoted := false
 	for i := 0; i < len(s) && end == 0; i++ {
 		switch c := s[i]; {
 		case to > 0 && c == '>':
@@ -87,7 +91,8 @@ func unwrapPath(s string) (bare string, ok bool) {
 		case c == '<' && depth < 2:
 			depth, from = depth+1, i+1
 		case c == '>' && depth > 0:
-			depth, to = depth-1, i
+			depth = depth - 1
+			to = i
 		case c == '<', c == '>', c == ' ' && depth == 0:
 			return "", false
 		}

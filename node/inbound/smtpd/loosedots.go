@@ -65,7 +65,9 @@ func (d *looseDots) next() ([]byte, error) {
 
 // dot decides on the dot that begins win and a line.
 func (d *looseDots) dot(win []byte) (err error) {
-	c, afterCRLF, end := d.c, d.last[0] == '\r', 0
+	c := d.c
+	afterCRLF := d.last[0] == '\r'
+	end := 0
 	if win[1] == '\n' {
 		end = 2
 	} else if win[1] == '\r' && win[2] == '\n' {

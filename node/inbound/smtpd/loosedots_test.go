@@ -84,7 +84,8 @@ func TestNothingIsSmuggledPastBareLineFeeds(t *testing.T) {
 			if before == "\r\n" && after == "\r\n" {
 				continue
 			}
-			first, rest := toData+"text"+before+"."+after, injected+".\r\nQUIT\r\n"
+			first := toData + "text" + before + "." + after
+			rest := injected + ".\r\nQUIT\r\n"
 			for name, parts := range map[string][]string{"at once": {first + rest}, "with a pause": {first, "RSET\r\n" + rest}} {
 				replies, accepted := oldDevice(t, 7, parts...)
 				if len(accepted) != 1 || strings.Contains(replies, "smuggled") {

@@ -192,7 +192,8 @@ func (c *Conn) rcptParam(opts *smtp.RcptOptions, p param) reply {
 	if !isPrintable(p.value) && !c.tx.utf8 {
 		return badParam(p, "needs SMTPUTF8 at MAIL for this address")
 	}
-	opts.OriginalRecipientType, opts.OriginalRecipient = smtp.DSNAddressType(t), text
+	opts.OriginalRecipientType = smtp.DSNAddressType(t)
+	opts.OriginalRecipient = text
 	c.tx.original = p.value
 	return reply{}
 }

@@ -85,7 +85,8 @@ func (c *Conn) tell(code int, sent []byte) {
 		Verb: w.verb, Argument: w.argument, Code: code, Reply: refusal, Lacks: w.lacks, AfterRefusal: c.lastRefused || c.unwelcome,
 		Received: c.in.taken - w.received, Sent: w.sent, Took: time.Since(w.begun), Err: w.err, Limit: w.limit,
 	})
-	*w, c.lastRefused = observed{}, code >= 400
+	*w = observed{}
+	c.lastRefused = code >= 400
 }
 
 // tellLost tells the observer of a client that is turned away without a reply to a command.

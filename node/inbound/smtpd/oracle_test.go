@@ -107,8 +107,15 @@ func compare(t *testing.T, k kind, steps []step) {
 		}
 		return r, nil
 	}))
-	oracle.LMTP, oracle.EnableDELIVERBY, oracle.EnableMTPRIORITY, oracle.EnableREQUIRETLS = k.lmtp, k.extended, k.extended, true
-	oracle.Domain, oracle.AllowInsecureAuth, oracle.EnableDSN, oracle.EnableSMTPUTF8, oracle.EnableBINARYMIME = "mail1.example.com", true, true, true, true
+	oracle.LMTP = k.lmtp
+	oracle.EnableDELIVERBY = k.extended
+	oracle.EnableMTPRIORITY = k.extended
+	oracle.EnableREQUIRETLS = true
+	oracle.Domain = "mail1.example.com"
+	oracle.AllowInsecureAuth = true
+	oracle.EnableDSN = true
+	oracle.EnableSMTPUTF8 = true
+	oracle.EnableBINARYMIME = true
 	oracle.ErrorLog = log.New(io.Discard, "", 0)
 	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	served := make(chan struct{})

@@ -144,7 +144,8 @@ func (p *pieces) Read(b []byte) (int, error) {
 	}
 	n := len(p.data)
 	if len(p.sizes) > 0 {
-		n, p.sizes = min(n, p.sizes[0]), p.sizes[1:]
+		n = min(n, p.sizes[0])
+		p.sizes = p.sizes[1:]
 	}
 	n = copy(b, p.data[:n])
 	p.data = p.data[n:]

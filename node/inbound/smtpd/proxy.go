@@ -99,7 +99,9 @@ func parseProxy2(b []byte) (h proxyHeader, n int, err error) {
 	if len(b) < fixed {
 		return h, 0, errProxyMore
 	}
-	version, command, family := b[12]>>4, b[12]&0xf, b[13]
+	version := b[12] >> 4
+	command := b[12] & 0xf
+	family := b[13]
 	n = fixed + int(binary.BigEndian.Uint16(b[14:]))
 	switch {
 	case version != 2 || command > 1:

@@ -50,7 +50,8 @@ func (r *repair) mend(block []byte) []byte {
 		if b == 0 && r.nuls {
 			// Before anything else: CR NUL LF must not become a CRLF unseen.
 			if r.ends && r.cr {
-				out, r.cr = append(out, ' '), false
+				out = append(out, ' ')
+				r.cr = false
 			}
 			continue
 		}
@@ -63,10 +64,12 @@ func (r *repair) mend(block []byte) []byte {
 			if !r.cr && r.allowed != nil {
 				*r.allowed |= BareLineFeeds
 			}
-			out, r.cr = append(out, '\r', '\n'), false
+			out = append(out, '\r', '\n')
+			r.cr = false
 			continue
 		case r.cr:
-			out, r.cr = append(out, ' '), false
+			out = append(out, ' ')
+			r.cr = false
 		}
 		if b == '\r' {
 			r.cr = true

@@ -204,7 +204,9 @@ func (c *Conn) flush() {
 	if !c.broken {
 		c.raw.SetWriteDeadline(time.Now().Add(c.cfg.Timeouts.Write))
 		if _, err := c.conn.Write(c.out); err != nil {
-			c.broken, c.closed, c.lostBy = true, true, err
+			c.broken = true
+			c.closed = true
+			c.lostBy = err
 		}
 	}
 	c.out = c.out[:0]

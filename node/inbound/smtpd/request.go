@@ -135,7 +135,8 @@ func (q *Request) Data(content io.Reader, size int64) *mail.Reply {
 func (q *Request) Closed() bool { return q.c.closed }
 
 func (q *Request) command(verb, arg string) *mail.Reply {
-	cmd, line := command{verb: verb, arg: arg}, []byte(verb+" "+arg)
+	cmd := command{verb: verb, arg: arg}
+	line := []byte(verb + " " + arg)
 	if len(line)+2 > q.c.lineLimit(verb) {
 		return q.exchange(verb, "", func() reply { return q.c.readError(tooLong(line)) })
 	}

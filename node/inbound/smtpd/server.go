@@ -216,7 +216,8 @@ func (s *Server) recount(c *Conn, client netip.Addr) {
 		return
 	}
 	s.uncount(c)
-	c.client, c.counted = client, clientNetwork(client)
+	c.client = client
+	c.counted = clientNetwork(client)
 	s.clients[c.counted]++
 	s.crowded(c)
 }

@@ -22,7 +22,9 @@ func piped(s *smtpd.Server) *listener {
 func TestShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := smtpd.New(smtpd.Config{Hostname: "mail1.example.com"}, &backend{log: &eventLog{}}, nil)
-		idle, transfer, chunked := piped(s), piped(s), piped(s)
+		idle := piped(s)
+		transfer := piped(s)
+		chunked := piped(s)
 		ask(idle, "EHLO client.example\r\nMAIL FROM:<a@example.com>\r\n")
 		ask(transfer, "EHLO client.example\r\nMAIL FROM:<a@example.com>\r\nRCPT TO:<b@example.com>\r\nDATA\r\nhalf a mess")
 		ask(chunked, "EHLO client.example\r\nMAIL FROM:<a@example.com>\r\nRCPT TO:<b@example.com>\r\nBDAT 1\r\nx")

@@ -50,7 +50,10 @@ func (c *Conn) startTLS(arg string) reply {
 	}
 	// Nothing learnt in clear survives (RFC 3207 section 4.2).
 	c.logout()
-	c.helo, c.esmtp, c.mechanism, c.tx = "", false, "", transaction{}
+	c.helo = ""
+	c.esmtp = false
+	c.mechanism = ""
+	c.tx = transaction{}
 	c.unforward()
 	return reply{}
 }
@@ -82,7 +85,8 @@ func (c *Conn) tellHandshake(err error, took time.Duration) {
 	if healthCheck || c.leaving() {
 		return
 	}
-	verb, lacks := "STARTTLS", Allowances(0)
+	verb := "STARTTLS"
+	lacks := Allowances(0)
 	if c.cfg.ImplicitTLS {
 		verb = ""
 	}

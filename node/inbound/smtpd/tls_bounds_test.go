@@ -39,7 +39,9 @@ func TestHandshakesBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := smtpd.New(config, &backend{log: &eventLog{}}, nil)
 		defer s.Close()
-		a, b, c := piped(s), piped(s), piped(s)
+		a := piped(s)
+		b := piped(s)
+		c := piped(s)
 		for _, l := range []*listener{a, b} {
 			if got := ask(l, "EHLO c.example\r\nSTARTTLS\r\n"); got != "220 250 220" {
 				t.Errorf("half open: %s", got)
@@ -113,7 +115,8 @@ func TestProxyBeforeTLS(t *testing.T) {
 	if err := c.Handshake(); err != nil {
 		t.Fatal(err)
 	}
-	d.Conn, d.r = c, bufio.NewReader(c)
+	d.Conn = c
+	d.r = bufio.NewReader(c)
 	d.expect("", "220 ")
 	d.expect("EHLO c.example\r\n", "250-mail1.example.com Hello [203.0.113.7]")
 	if got := log.take(); len(got) != 1 || got[0] != "session for c.example at 203.0.113.7:56324, to 198.51.100.7:465 by proxy 127.0.0.1" {

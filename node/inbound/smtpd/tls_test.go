@@ -91,7 +91,8 @@ func (d *dialogue) handshake(config *tls.Config) {
 	if err := c.Handshake(); err != nil {
 		d.t.Fatal(err)
 	}
-	d.Conn, d.r = c, bufio.NewReader(c)
+	d.Conn = c
+	d.r = bufio.NewReader(c)
 }
 
 // serveTCP starts a server on loopback and stops it with the test.

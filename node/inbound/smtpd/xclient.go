@@ -39,7 +39,10 @@ func (c *Conn) xclient(arg string) reply {
 	}
 	// As if the client had connected anew; TLS stays, it is the channel's.
 	c.logout()
-	c.helo, c.esmtp, c.mechanism, c.tx = "", false, "", transaction{}
+	c.helo = ""
+	c.esmtp = false
+	c.mechanism = ""
+	c.tx = transaction{}
 	c.impersonate(x)
 	return c.greeting()
 }
@@ -47,10 +50,13 @@ func (c *Conn) xclient(arg string) reply {
 // impersonate takes over what x says and keeps the rest.
 func (c *Conn) impersonate(x xclientCommand) {
 	f := &c.forward
-	client, local := c.remote(), f.local
+	client := c.remote()
+	local := f.local
 	if x.addr != nil {
 		client = netip.AddrPortFrom(*x.addr, client.Port())
-		f.Name, f.NameUnavailable, f.NameTemporary = "", false, false
+		f.Name = ""
+		f.NameUnavailable = false
+		f.NameTemporary = false
 	}
 	if x.port != nil {
 		client = netip.AddrPortFrom(client.Addr(), *x.port)
@@ -64,7 +70,9 @@ func (c *Conn) impersonate(x xclientCommand) {
 	f.local = local
 	c.forwarded(client)
 	if x.name != nil {
-		f.Name, f.NameUnavailable, f.NameTemporary = *x.name, *x.name == "" && !x.temporary, x.temporary
+		f.Name = *x.name
+		f.NameUnavailable = *x.name == "" && !x.temporary
+		f.NameTemporary = x.temporary
 	}
 	if x.helo != nil {
 		c.helo = *x.helo
@@ -113,7 +121,8 @@ func (x *xclientCommand) set(key, value string) (wrong string) {
 	switch key {
 	case "NAME":
 		fine = unknown || isHello(value)
-		x.name, x.temporary = &text, word == xclientTemporary
+		x.name = &text
+		x.temporary = word == xclientTemporary
 	case "HELO":
 		fine = unknown || isHello(value)
 		x.helo = &text

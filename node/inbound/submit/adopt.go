@@ -17,7 +17,9 @@ func (t *Submitter) Adopt(e *mail.Envelope, by, comment string, content io.Reade
 		e.Visited = nil // no route has led here, and the best from here may lead through those
 	}
 	t.name(e, mail.ID{})
-	e.Hops, e.Returns, e.TakenOver = e.Hops+1, 0, true
+	e.Hops = e.Hops + 1
+	e.Returns = 0
+	e.TakenOver = true
 	trace := fmt.Sprintf("Received: by %s id %s\r\n\t(%s);\r\n\t%s\r\n", by, e.ID, commentText(comment), e.Received.Format(dateTime))
 	body := t.c.Store.NewBody()
 	_, err := io.WriteString(body, trace)

@@ -14,7 +14,8 @@ import (
 )
 
 func TestAdopt(t *testing.T) {
-	d, created := newDesk(t), noon.Add(-time.Hour)
+	d := newDesk(t)
+	created := noon.Add(-time.Hour)
 	e := &mail.Envelope{ID: mail.ID{1}, Origin: mail.ID{2}, Created: created, Returns: 3, Visited: []mail.GUID{{5}, {6}}}
 	in, err := d.Adopt(e, "mail.example.test", "by order of (\u00e9);\r\nX: y", strings.NewReader(trace))
 	if err != nil {

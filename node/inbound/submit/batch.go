@@ -27,7 +27,8 @@ func (b *Batch) Add(s *mail.Submission, content io.Reader) (held bool, err error
 	if err != nil {
 		return false, err
 	}
-	b.incoming, b.envelopes = append(b.incoming, in), append(b.envelopes, s.Envelope)
+	b.incoming = append(b.incoming, in)
+	b.envelopes = append(b.envelopes, s.Envelope)
 	return true, nil
 }
 

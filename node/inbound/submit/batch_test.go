@@ -16,7 +16,8 @@ func TestBatchIsAcceptedWholeOrNotAtAll(t *testing.T) {
 		want          int
 	}{"committed": {want: 3}, "no room": {full: true}, "discarded": {discard: true}} {
 		t.Run(name, func(t *testing.T) {
-			d, announced := newDesk(t), 0
+			d := newDesk(t)
+			announced := 0
 			config := submit.Config{Store: d.spool, Next: func(*mail.Envelope) { announced++ }}
 			if c.full {
 				config.Store = full{d.spool}

@@ -24,7 +24,8 @@ func TestFieldsAboveReceived(t *testing.T) {
 }
 
 func TestBodyIsHashedOnlyForSigning(t *testing.T) {
-	d, sum := newDesk(t), sha256.Sum256([]byte("a text\r\n"))
+	d := newDesk(t)
+	sum := sha256.Sum256([]byte("a text\r\n"))
 	for _, c := range []struct {
 		signs, trusted bool
 		message        string
@@ -36,7 +37,8 @@ func TestBodyIsHashedOnlyForSigning(t *testing.T) {
 		{true, true, "A: 1\r\na text\r\n", nil},
 	} {
 		s := submission()
-		s.Envelope.Trusted, s.Envelope.BodyHash = c.trusted, []byte("of an earlier body")
+		s.Envelope.Trusted = c.trusted
+		s.Envelope.BodyHash = []byte("of an earlier body")
 		err := submit.New(submit.Config{Store: d.spool, Signs: func() bool { return c.signs }}).Submit(s, strings.NewReader(c.message))
 		if err != nil || !bytes.Equal(s.Envelope.BodyHash, c.want) {
 			t.Errorf("%+v: %x, %v", c, s.Envelope.BodyHash, err)

@@ -64,7 +64,11 @@ func (h *fields) line(l []byte) bool {
 	if !ok {
 		return false
 	}
-	h.inField, h.inID, h.inTrace, h.inDropped, h.inSubject = true, false, false, false, false
+	h.inField = true
+	h.inID = false
+	h.inTrace = false
+	h.inDropped = false
+	h.inSubject = false
 	h.note(name, value)
 	return true
 }

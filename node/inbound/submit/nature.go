@@ -40,7 +40,8 @@ func (n *nature) measure(b []byte) {
 		i := bytes.LastIndexByte(reach, '\n')
 		switch {
 		case i >= 0:
-			at, n.run = at+i+1, 0
+			at = at + i + 1
+			n.run = 0
 		case n.run+len(reach) == maxLine:
 			n.long = true
 			return

@@ -44,7 +44,8 @@ func (st *stream) run(w io.Writer, s *mail.Submission, content io.Reader, mark [
 	st.limited = limited{r: content, left: s.MaxSize, limit: s.MaxSize}
 	st.content.Reset(&st.limited)
 	st.out = writer{w: w}
-	st.trace, st.above = appendReceived(st.scratch[:0], s, mark), s.Above
+	st.trace = appendReceived(st.scratch[:0], s, mark)
+	st.above = s.Above
 
 	h := &fields{mark: mark, wantsSubject: st.subjects}
 	rest, lineStart, err := st.header(h, s.Original)

@@ -123,7 +123,8 @@ func (t *Submitter) split(s *mail.Submission, content io.Reader, ready, waiting 
 // either has the spool accept what it gets, in whatever transaction, and then
 // calls Announce, or calls Discard on its Body.
 func (t *Submitter) Prepare(s *mail.Submission, content io.Reader) (spool.Incoming, error) {
-	body, whole := t.c.Store.NewBody(), false
+	body := t.c.Store.NewBody()
+	whole := false
 	defer func() { // also after a panic in content: its connection ends, the node goes on
 		if !whole {
 			body.Discard()
@@ -172,7 +173,8 @@ func (t *Submitter) write(body io.Writer, s *mail.Submission, content io.Reader)
 	h, err := st.run(body, s, content, t.mark)
 	read := st.limited.limit - st.limited.left
 	st.content.Reset(nil)
-	st.limited, st.out = limited{}, writer{}
+	st.limited = limited{}
+	st.out = writer{}
 	t.streams.Put(st)
 	if err != nil {
 		return err

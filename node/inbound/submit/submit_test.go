@@ -111,7 +111,8 @@ func TestContent(t *testing.T) {
 		{"long text line", strings.Repeat("x", 100_000), "\r\n" + strings.Repeat("x", 100_000), false, ""},
 	} {
 		for _, slow := range []bool{false, true} {
-			d, s := newDesk(t), submission()
+			d := newDesk(t)
+			s := submission()
 			s.Complete = c.complete
 			var r io.Reader = strings.NewReader(c.in)
 			if slow {
@@ -151,7 +152,8 @@ func TestNatureIsKept(t *testing.T) {
 		"Subject: s\r\n\r\nx\r\n" + long[:999]: {mail.Body7Bit, mail.Body7Bit, true},
 		"Subject: s\r\n\r\nx\r\n" + long[:998]: {mail.Body7Bit, mail.Body7Bit, false},
 	} {
-		d, s := newDesk(t), submission()
+		d := newDesk(t)
+		s := submission()
 		s.Envelope.Body = want.declared
 		if err := d.Submit(s, strings.NewReader(content)); err != nil {
 			t.Fatal(err)
@@ -163,7 +165,8 @@ func TestNatureIsKept(t *testing.T) {
 }
 
 func TestEnvelopeIsCompleteAndDurable(t *testing.T) {
-	d, s := newDesk(t), submission()
+	d := newDesk(t)
+	s := submission()
 	content := "Received: a\r\nRECEIVED : b\r\n\tc\r\nX-Received: d\r\nImportance: High\r\n\r\nReceived: e\r\n"
 	if err := d.Submit(s, strings.NewReader(content)); err != nil {
 		t.Fatal(err)
@@ -191,11 +194,18 @@ func TestEnvelopeIsCompleteAndDurable(t *testing.T) {
 }
 
 func TestWhatAnEarlierNodeSaidStays(t *testing.T) {
-	d, s := newDesk(t), submission()
-	group, origin, created := mail.GUID{5}, mail.ID{9}, noon.Add(-time.Hour)
+	d := newDesk(t)
+	s := submission()
+	group := mail.GUID{5}
+	origin := mail.ID{9}
+	created := noon.Add(-time.Hour)
 	shared := []mail.GUID{group, {6}} // with room behind it that belongs to somebody else
 	e := s.Envelope
-	e.FromNode, e.Origin, e.Created, e.Visited, e.Priority = mail.GUID{1}, origin, created, shared[:1], mail.PriorityNormal
+	e.FromNode = mail.GUID{1}
+	e.Origin = origin
+	e.Created = created
+	e.Visited = shared[:1]
+	e.Priority = mail.PriorityNormal
 	if err := d.Submit(s, strings.NewReader("Priority: urgent\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +218,8 @@ func TestWhatAnEarlierNodeSaidStays(t *testing.T) {
 }
 
 func TestVisitedTwiceInARowIsOnce(t *testing.T) {
-	d, s := newDesk(t), submission()
+	d := newDesk(t)
+	s := submission()
 	s.Envelope.Visited = []mail.GUID{{7}, {8}, {7}}
 	if err := d.Submit(s, strings.NewReader("\r\n")); err != nil {
 		t.Fatal(err)
@@ -234,7 +245,8 @@ func TestRefusals(t *testing.T) {
 		{"error in the header", io.MultiReader(strings.NewReader("Subject: x\r\nTo"), iotest.ErrReader(wire)), nil, 0, ""},
 		{"error in the body", io.MultiReader(strings.NewReader("\r\nbody"), iotest.ErrReader(wire)), nil, 0, ""},
 	} {
-		d, s := newDesk(t), submission()
+		d := newDesk(t)
+		s := submission()
 		if c.change != nil {
 			c.change(s)
 		}
@@ -255,7 +267,8 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestExactlyAtTheLimits(t *testing.T) {
-	d, s := newDesk(t), submission()
+	d := newDesk(t)
+	s := submission()
 	content := strings.Repeat("Received: x\r\n", 29) + "\r\n"
 	s.MaxSize = int64(len(content))
 	if err := d.Submit(s, strings.NewReader(content)); err != nil || s.Envelope.Hops != 30 {
@@ -271,7 +284,8 @@ func TestLongBodyAtTheLimit(t *testing.T) {
 		"writes":  func() io.Reader { return strings.NewReader(content) },
 		"is read": func() io.Reader { return iotest.HalfReader(strings.NewReader(content)) },
 	} {
-		d, s := newDesk(t), submission()
+		d := newDesk(t)
+		s := submission()
 		s.MaxSize = int64(len(content)) - 1
 		var r *submit.Refusal
 		if err := d.Submit(s, source()); !errors.As(err, &r) || r.Reply().Code != 552 {
@@ -317,7 +331,8 @@ func TestStorageFailures(t *testing.T) {
 }
 
 func TestPrepareAcceptsNothing(t *testing.T) {
-	d, s := newDesk(t), submission()
+	d := newDesk(t)
+	s := submission()
 	s.Envelope = &mail.Envelope{System: true, Recipients: s.Envelope.Recipients}
 	s.With = ""
 	in, err := d.Prepare(s, strings.NewReader("Subject: Undeliverable\r\n\r\n"))
@@ -339,7 +354,8 @@ func TestPrepareAcceptsNothing(t *testing.T) {
 }
 
 func TestWhoWaitsGetsACopy(t *testing.T) {
-	d, s := newDesk(t), submission()
+	d := newDesk(t)
+	s := submission()
 	d.Submitter = submit.New(submit.Config{
 		Store: d.spool, Next: func(e *mail.Envelope) { d.next = append(d.next, e) },
 		Waits: func(r mail.Recipient) bool { return r.Address.Local == "postmaster" },
@@ -381,7 +397,9 @@ func TestSentSize(t *testing.T) {
 		"older node": {mail.GUID{1}, trace + text, 0, 500},
 	} {
 		s := submission()
-		s.Complete, s.Envelope.FromNode, s.Envelope.SentSize = true, c.node, c.told
+		s.Complete = true
+		s.Envelope.FromNode = c.node
+		s.Envelope.SentSize = c.told
 		if err := newDesk(t).Submit(s, strings.NewReader(c.content)); err != nil || s.Envelope.SentSize < c.least || s.Envelope.SentSize > 1000 {
 			t.Errorf("%s: %d octets, %v", name, s.Envelope.SentSize, err)
 		}
@@ -398,7 +416,8 @@ func TestBccIsDropped(t *testing.T) {
 		"stale fields":  {"Return-Path: <a@x>\r\nContent-Length: 3\r\nDate: d\r\n\r\n", "Date: d\r\n" + id + "\r\n"},
 		"cut off":       {"Date: d\r\nBcc: a@x", "Date: d\r\n" + id},
 	} {
-		d, s := newDesk(t), submission()
+		d := newDesk(t)
+		s := submission()
 		s.Complete, s.Original = true, true
 		if err := d.Submit(s, strings.NewReader(c.in)); err != nil {
 			t.Fatal(err)

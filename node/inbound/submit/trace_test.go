@@ -77,7 +77,9 @@ func TestStreamIsTransparent(t *testing.T) {
 
 // naive is the same on a whole message in memory.
 func naive(in string, s *mail.Submission, h *fields) string {
-	at, inHeader, field := 0, true, false
+	at := 0
+	inHeader := true
+	field := false
 	hasDate, hasID := false, false
 	var mender header.Mender
 	for at < len(in) && inHeader {

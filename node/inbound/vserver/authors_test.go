@@ -73,7 +73,8 @@ func TestStrictChecksTheAuthorsInTheHeader(t *testing.T) {
 		{"eve@shared.test", "From: eve@shared.test", ""},
 		{"eve@shared.test", "From: mallory@shared.test", "send as mallory@shared.test"},
 	} {
-		p, text := s.signedIn(c.account), c.header+"\r\n\r\nFrom: bob@example.test\r\n"+strings.Repeat("text\r\n", 4000)+"end"
+		p := s.signedIn(c.account)
+		text := c.header + "\r\n\r\nFrom: bob@example.test\r\n" + strings.Repeat("text\r\n", 4000) + "end"
 		switch reply := p.send("", "bob@example.test", text); { // the null sender is no way around
 		case c.refusal != "" && (!strings.HasPrefix(reply, "550 5.7.1") || !strings.Contains(reply, c.refusal)):
 			t.Errorf("%q: got %q, want a refusal with %q", c.header, reply, c.refusal)

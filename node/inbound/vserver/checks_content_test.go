@@ -58,7 +58,9 @@ func TestCheckThatRunsOutOfTimePassesNoMail(t *testing.T) {
 func TestLongSearchesTakeTurns(t *testing.T) {
 	for searches, want := range map[int]time.Duration{1: maxSearch, 3: 3 * maxSearch, 50: maxSearchWait} {
 		synctest.Test(t, func(t *testing.T) {
-			lane, began, ended := newSearchLane(), time.Now(), make(chan struct{})
+			lane := newSearchLane()
+			began := time.Now()
+			ended := make(chan struct{})
 			for range searches {
 				go func() {
 					clock := lane.begin(t.Context())

@@ -40,7 +40,8 @@ func BenchmarkSession(b *testing.B) {
 				b.Fatal(err)
 			}
 			apply()
-			client, local := netip.MustParseAddrPort("192.0.2.1:40000"), netip.MustParseAddrPort("192.0.2.25:25")
+			client := netip.MustParseAddrPort("192.0.2.1:40000")
+			local := netip.MustParseAddrPort("192.0.2.25:25")
 			var d smtpd.Rehearsal
 			b.ReportAllocs()
 			for b.Loop() {

@@ -47,7 +47,8 @@ func (p *typist) proof(user, password string) string {
 
 // atOnce opens n dialogues up to their last line, sends all those lines, and counts the codes of the replies.
 func atOnce(n int, open func(i int) (p *typist, last string)) string {
-	clients, lines := make([]*typist, n), make([]string, n)
+	clients := make([]*typist, n)
+	lines := make([]string, n)
 	for i := range n {
 		clients[i], lines[i] = open(i)
 	}

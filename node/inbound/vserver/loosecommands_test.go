@@ -10,13 +10,15 @@ func (p *typist) secure() {
 	p.t.Helper()
 	p.say("STARTTLS", "220")
 	c := tls.Client(p.conn, &tls.Config{InsecureSkipVerify: true})
-	p.conn, p.in = c, newReader(c)
+	p.conn = c
+	p.in = newReader(c)
 }
 
 func TestDialoguesOfOldDevices(t *testing.T) {
 	const mail = "MAIL FROM:<alice@example.test>"
 	auth := "AUTH PLAIN " + plain("alice", "s3cret")
-	old, usual := newSite(t, ", oldDevices: {}", accounts), newSite(t, "", "")
+	old := newSite(t, ", oldDevices: {}", accounts)
+	usual := newSite(t, "", "")
 	strict := newSite(t, ", oldDevices: {}, protocol: {strictHello: true, strictPaths: true}", "")
 	for _, c := range []struct {
 		before                 []string

@@ -18,7 +18,8 @@ import (
 )
 
 func milterSite(t *testing.T, settings string, script mt.Script, change ...func(*Deps)) (*site, *mt.Filter, chan string) {
-	f, discards := &mt.Filter{}, make(chan string, 9)
+	f := &mt.Filter{}
+	discards := make(chan string, 9)
 	f.Follow(script)
 	ours := func(name string) mail.Address { return mail.Address{Local: name, Domain: "example.test"} }
 	return newSite(t, ", milters: [{name: m, address: /m}]"+settings, accounts+filterVirtualServers, func(d *Deps) {

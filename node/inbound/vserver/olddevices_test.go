@@ -34,7 +34,8 @@ func TestOldTLSIsOnlyForTheDevicesThatNeedIt(t *testing.T) {
 			if err := secure.Handshake(); (err == nil) != allowed {
 				t.Errorf("%s from %s: %v", name, client, err)
 			} else if allowed {
-				device.conn, device.in = secure, newReader(secure)
+				device.conn = secure
+				device.in = newReader(secure)
 				if signsIn := strings.Contains(device.say("EHLO c", "250"), "EXTERNAL"); signsIn == c.old {
 					t.Errorf("%s from %s: a node can sign in: %v", name, client, signsIn)
 				}
@@ -67,7 +68,8 @@ func TestOldDeviceGetsItsAllowancesAndOthersDoNot(t *testing.T) {
 }
 
 func TestSelfSignedCertificateIsKeptUntilItExpires(t *testing.T) {
-	folder, now := t.TempDir(), time.Now()
+	folder := t.TempDir()
+	now := time.Now()
 	at := func(years int) []byte {
 		c, err := selfSigned(folder, "mail.example.test", now.AddDate(years, 0, 0))
 		if err != nil {

@@ -42,7 +42,8 @@ func TestReferenceHasTheOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	written, heading := map[string][]string{}, ""
+	written := map[string][]string{}
+	heading := ""
 	for line := range strings.Lines(string(page)) {
 		if title, ok := strings.CutPrefix(line, "## "); ok {
 			heading = strings.TrimSpace(title)

@@ -324,7 +324,8 @@ type signingIn struct {
 }
 
 func (b signingIn) NewSession(c *smtpd.Conn) (smtpd.Session, error) {
-	s, v := newSession(b.virtual, c), b.stage.visit
+	s := newSession(b.virtual, c)
+	v := b.stage.visit
 	if v.TLS {
 		s.cipher = "TLS"
 	}
@@ -507,7 +508,8 @@ func (s *stage) sideEffects() (facts []string) {
 		facts = append(facts, "asks DNS: "+strings.Join(slices.Compact(kinds), ", "))
 		s.dns.asked = nil
 	}
-	heard, commands := s.milter.Heard(), ""
+	heard := s.milter.Heard()
+	commands := ""
 	for line := range strings.Lines(heard[s.heard:]) {
 		if strings.HasPrefix(line, "M<") || strings.HasPrefix(line, "R<") || strings.TrimSpace(line) == "E" {
 			commands += line[:1]

@@ -203,10 +203,14 @@ func randomVisit(d *dice) visit {
 }
 
 func (l letter) text() string {
-	from, subject, body := l.Sender, "hello", "text\r\n"
+	from := l.Sender
+	subject := "hello"
+	body := "text\r\n"
 	switch l.Content {
 	case "spam":
-		from, subject, body = "boss@reject.test", "spam", "spam\r\n"
+		from = "boss@reject.test"
+		subject = "spam"
+		body = "spam\r\n"
 	case "forged":
 		from = "boss@reject.test"
 	case "large":

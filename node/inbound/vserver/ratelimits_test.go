@@ -48,7 +48,9 @@ func (p *typist) sendsToBob(recipients int) {
 
 func TestOpenTransactionsCountTowardsARateLimit(t *testing.T) {
 	s := newSite(t, limited("{per: account, messages: 2, recipients: 3}"), accounts)
-	a, b, c := s.alice("192.0.2.1", "alice"), s.alice("192.0.2.2", "ALICE"), s.alice("192.0.2.3", "Alice")
+	a := s.alice("192.0.2.1", "alice")
+	b := s.alice("192.0.2.2", "ALICE")
+	c := s.alice("192.0.2.3", "Alice")
 	a.say(fromAlice, "250")
 	b.say(fromAlice, "250")
 	c.say(fromAlice, "450 4.7.1 Rate limit exceeded: this account may send 2 messages in 1h, try again later")
@@ -143,7 +145,8 @@ func TestMailAboveARateLimitIsShown(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	registry := prometheus.NewRegistry()
 	s := newSite(t, limited("{per: client, messages: 1, dryRun: true}, {per: account, recipients: 4, action: hold}, {per: account, messages: 4}"), accounts, func(d *Deps) {
-		d.Logger, d.Metrics = zap.New(core), registry
+		d.Logger = zap.New(core)
+		d.Metrics = registry
 		d.Top = func(table trackingv1.TopTableKind, name string, c *trackingv1.TopCounts) {
 			if table != trackingv1.TopTableKind_TOP_TABLE_KIND_LIMITS {
 				return
@@ -195,7 +198,9 @@ func namedOffenders(t *testing.T, r *prometheus.Registry) int {
 
 func TestOffendersAreBounded(t *testing.T) {
 	registry := prometheus.NewRegistry()
-	s, now, logged := NewSet(Deps{Metrics: registry}), time.Now(), 0
+	s := NewSet(Deps{Metrics: registry})
+	now := time.Now()
+	logged := 0
 	clients := &s.rates.offenders[perClient]
 	for i := range 5000 {
 		if clients.note(Offender{Per: "client", Name: fmt.Sprint(i), Action: RateDefer}, now) {

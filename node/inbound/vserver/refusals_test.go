@@ -13,7 +13,10 @@ import (
 // refusalsOf returns a site, and a function that checks the refusals that it has told since the last call.
 func refusalsOf(t *testing.T, virtualServer, extra string, full *atomic.Bool) (*site, func(want ...string)) {
 	told := make(chan mail.Event, 100)
-	s := newSite(t, virtualServer, extra, func(d *Deps) { d.Refused, d.Full = func(e mail.Event) { told <- e }, full.Load })
+	s := newSite(t, virtualServer, extra, func(d *Deps) {
+		d.Refused = func(e mail.Event) { told <- e }
+		d.Full = full.Load
+	})
 	return s, func(want ...string) {
 		t.Helper()
 		if len(told) != len(want) {

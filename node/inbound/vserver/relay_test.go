@@ -9,9 +9,11 @@ import (
 )
 
 func TestRelayRules(t *testing.T) {
-	in, out := client{ip: netip.MustParseAddr("::ffff:192.0.2.7")}, client{ip: netip.MustParseAddr("198.51.100.1")}
+	in := client{ip: netip.MustParseAddr("::ffff:192.0.2.7")}
+	out := client{ip: netip.MustParseAddr("198.51.100.1")}
 	v6 := client{ip: netip.MustParseAddr("2001:db8::1%eth0")}
-	user, node := client{ip: out.ip, account: "alice"}, client{ip: out.ip, isNode: true}
+	user := client{ip: out.ip, account: "alice"}
+	node := client{ip: out.ip, isNode: true}
 	for _, c := range []struct {
 		name   string
 		policy *directoryv1.RelayPolicy

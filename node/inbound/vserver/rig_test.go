@@ -160,8 +160,11 @@ func (tr *tray) Submit(s *mail.Submission, content io.Reader) error {
 	if tr.err != nil {
 		return tr.err
 	}
-	s.Envelope.ID, s.Envelope.MessageID, s.Envelope.Size = mail.ID{}, "x@y", int64(len(b))
-	tr.got, tr.text = append(tr.got, s), append(tr.text, string(b))
+	s.Envelope.ID = mail.ID{}
+	s.Envelope.MessageID = "x@y"
+	s.Envelope.Size = int64(len(b))
+	tr.got = append(tr.got, s)
+	tr.text = append(tr.text, string(b))
 	return nil
 }
 
@@ -288,7 +291,8 @@ func (p *typist) startTLS(certs ...tls.Certificate) {
 	if err := c.Handshake(); err != nil {
 		p.t.Fatal(err)
 	}
-	p.conn, p.in = c, bufio.NewReader(c)
+	p.conn = c
+	p.in = bufio.NewReader(c)
 	p.say("EHLO c.example", "250")
 }
 

@@ -63,7 +63,8 @@ func TestSenderSpecifiedRouting(t *testing.T) {
 func TestStrangersTryRouting(t *testing.T) {
 	conf := newSite(t, ", relay: {networks: [10.0.0.0/8]}", "").book.Config()
 	s := StrangersAt(conf.VirtualServers()[0], conf)
-	inside, outside := s.MayRoute(netip.MustParseAddr("10.0.0.1")), s.MayRoute(netip.MustParseAddr("192.0.2.1"))
+	inside := s.MayRoute(netip.MustParseAddr("10.0.0.1"))
+	outside := s.MayRoute(netip.MustParseAddr("192.0.2.1"))
 	if !inside || outside || len(s.routed) != 9 {
 		t.Errorf("of %v, some pass from inside: %t, from outside: %t", s.routed, inside, outside)
 	}

@@ -74,7 +74,10 @@ func TestTapHearsNoSecret(t *testing.T) {
 func TestOutboundProtocolLog(t *testing.T) {
 	var tap dialog.Tap
 	data := t.TempDir()
-	s := newSite(t, ", protocolLog: {enabled: true, outbound: true}", "", func(d *Deps) { d.Data, d.Outbound = data, &tap })
+	s := newSite(t, ", protocolLog: {enabled: true, outbound: true}", "", func(d *Deps) {
+		d.Data = data
+		d.Outbound = &tap
+	})
 	own := tap.Record(dialog.Peer{Outbound: true, VirtualServer: "default", Host: "mx.test", NextHop: "smart host"})
 	other := tap.Record(dialog.Peer{Outbound: true, VirtualServer: "other"})
 	own.Replies([]byte("550 no such user\r\n"))

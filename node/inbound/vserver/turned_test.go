@@ -38,7 +38,8 @@ func (s *site) turned(ctx context.Context, name string, secure bool) (p *typist,
 		}
 		ours, theirs = client, server
 	}
-	done, messages = make(chan error, 1), new(int)
+	done = make(chan error, 1)
+	messages = new(int)
 	go func() {
 		var err error
 		*messages, err = s.set.ServeTurned(ctx, name, ours)

@@ -49,7 +49,8 @@ func TestRotation(t *testing.T) {
 		"without limit": {Config{Rotation: BySize}, "ex20260301225900-00001.log"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c.c.Folder, c.c.Fields = t.TempDir(), []string{"date", "time", "cs-method"}
+			c.c.Folder = t.TempDir()
+			c.c.Fields = []string{"date", "time", "cs-method"}
 			l := open(t, c.c, func() time.Time { return start })
 			for i := range 4 { // 22:59, 23:59, 0:59, 1:59
 				l.Add(&Record{Time: start.Add(time.Duration(i) * time.Hour), Verb: strings.Repeat("X", 30)})

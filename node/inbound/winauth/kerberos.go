@@ -49,7 +49,9 @@ func (e *Exchange) kerberos(token []byte) (*securityContext, error) {
 	if err := e.openTicket(&r.Ticket); err != nil {
 		return nil, err
 	}
-	t, a, now := &r.Ticket.DecryptedEncPart, &r.Authenticator, time.Now()
+	t := &r.Ticket.DecryptedEncPart
+	a := &r.Authenticator
+	now := time.Now()
 	e.Principal = t.CName.PrincipalNameString() + "@" + t.CRealm
 	if r.DecryptAuthenticator(t.Key) != nil || !a.CName.Equal(t.CName) || a.CRealm != t.CRealm {
 		return nil, Refusal("the authenticator does not belong to the ticket")
@@ -91,7 +93,8 @@ func (e *Exchange) openTicket(t *messages.Ticket) error {
 }
 
 func newSecurityContext(r *messages.APReq) (*securityContext, error) {
-	session, a := r.Ticket.DecryptedEncPart.Key, &r.Authenticator
+	session := r.Ticket.DecryptedEncPart.Key
+	a := &r.Authenticator
 	c := &securityContext{key: session, flags: gssapi.MICTokenFlagSentByAcceptor, sequence: uint64(uint32(a.SeqNumber))}
 	if a.SubKey.KeyType != 0 {
 		c.key = a.SubKey
@@ -108,7 +111,8 @@ func newSecurityContext(r *messages.APReq) (*securityContext, error) {
 	// With a fresh key, the client's choice of a layer cannot be replayed to another node.
 	c.key.KeyValue = make([]byte, len(c.key.KeyValue))
 	rand.Read(c.key.KeyValue)
-	c.flags, c.sequence = c.flags|gssapi.MICTokenFlagAcceptorSubkey, 1
+	c.flags = c.flags | gssapi.MICTokenFlagAcceptorSubkey
+	c.sequence = 1
 	reply, err := messages.NewAPRep(session, messages.EncAPRepPart{CTime: a.CTime, Cusec: a.Cusec, Subkey: c.key, SequenceNumber: int64(c.sequence)})
 	if err != nil {
 		return nil, err

@@ -30,7 +30,8 @@ func ntlmText(message []byte, at int, unicode bool) string {
 	if len(message) < at+8 {
 		return ""
 	}
-	size, start := int64(binary.LittleEndian.Uint16(message[at:])), int64(binary.LittleEndian.Uint32(message[at+4:]))
+	size := int64(binary.LittleEndian.Uint16(message[at:]))
+	start := int64(binary.LittleEndian.Uint32(message[at+4:]))
 	if size > maxNTLMName || start+size > int64(len(message)) {
 		return ""
 	}

@@ -42,7 +42,9 @@ func (r *replays) admit(authenticator []byte, made, now time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now.Sub(r.turned) > replayWindow {
-		r.turned, r.older, r.recent = now, r.recent, map[[16]byte]struct{}{}
+		r.turned = now
+		r.older = r.recent
+		r.recent = map[[16]byte]struct{}{}
 	}
 	_, isRecent := r.recent[key]
 	_, isOlder := r.older[key]

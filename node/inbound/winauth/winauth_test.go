@@ -50,7 +50,8 @@ func newKDC(t testing.TB, password string) kdc {
 
 // token is the first token of kim, whose ticket ends after a time.
 func (k kdc) token(lasts time.Duration, change func(*types.Authenticator)) ([]byte, types.EncryptionKey) {
-	kim, now := types.NewPrincipalName(nametype.KRB_NT_PRINCIPAL, "kim"), time.Now().UTC()
+	kim := types.NewPrincipalName(nametype.KRB_NT_PRINCIPAL, "kim")
+	now := time.Now().UTC()
 	ticket, key, err := messages.NewTicket(kim, realm, types.NewPrincipalName(nametype.KRB_NT_SRV_INST, service), realm, types.NewKrbFlags(),
 		k.keys, aes, 1, now, now, now.Add(lasts), now)
 	check(k, err)

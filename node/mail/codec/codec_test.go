@@ -149,7 +149,9 @@ func TestPassportRoundTrip(t *testing.T) {
 		}
 		want.Local, want.Resolved = want.Account == "" && rapid.Bool().Draw(t, "local"), rapid.Bool().Draw(t, "resolved")
 		want.SentSize = rapid.Int64Min(0).Draw(t, "sent size")
-		want.Trusted, want.Entry, want.Authentication = rapid.Bool().Draw(t, "trusted"), mail.Source{VirtualServer: mail.GUID{1}, Client: "::1"}, "spf=pass"
+		want.Trusted = rapid.Bool().Draw(t, "trusted")
+		want.Entry = mail.Source{VirtualServer: mail.GUID{1}, Client: "::1"}
+		want.Authentication = "spf=pass"
 		want.Author = mail.Address{Local: rapid.StringN(0, 64, 64).Draw(t, "author"), Domain: "example.test"}
 		s := codec.EncodePassport(want)
 		// RFC 5321 section 4.1.2: esmtp-value is any printable but "=".

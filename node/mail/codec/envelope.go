@@ -79,8 +79,10 @@ func EncodeEnvelope(e *mail.Envelope) []byte {
 	for i := range e.Recipients {
 		r := &e.Recipients[i]
 		rcpts[i].Local, rcpts[i].Domain = text(r.Address.Local), text(r.Address.Domain)
-		rcpts[i].Original, rcpts[i].Notify = text(r.Original), uint32(r.Notify)
-		rcpts[i].OriginalToLocal, rcpts[i].OriginalToDomain = text(r.OriginalTo.Local), text(r.OriginalTo.Domain)
+		rcpts[i].Original = text(r.Original)
+		rcpts[i].Notify = uint32(r.Notify)
+		rcpts[i].OriginalToLocal = text(r.OriginalTo.Local)
+		rcpts[i].OriginalToDomain = text(r.OriginalTo.Domain)
 		p.Recipients[i] = &rcpts[i]
 	}
 	return marshal(p)

@@ -80,7 +80,8 @@ func forEachField(t *testing.T, exempt map[string]string, roundTrip func(*mail.E
 		}
 	}
 	for i := range envelope.NumField() {
-		name, sent := envelope.Field(i).Name, &mail.Envelope{}
+		name := envelope.Field(i).Name
+		sent := &mail.Envelope{}
 		fill(t, reflect.ValueOf(sent).Elem().Field(i), name)
 		got, err := roundTrip(sent)
 		why, listed := exempt[name]

@@ -77,12 +77,28 @@ func PassportOf(e *mail.Envelope) Passport {
 // Apply copies the passport into the envelope that the receiving node makes. It is the reverse
 // of [PassportOf].
 func (p *Passport) Apply(e *mail.Envelope) {
-	e.Origin, e.Created, e.Visited, e.Connector = p.Origin, p.Created, p.Visited, p.Connector
-	e.Priority, e.System, e.Account, e.Notified = p.Priority, p.System, p.Account, p.Notified
+	e.Origin = p.Origin
+	e.Created = p.Created
+	e.Visited = p.Visited
+	e.Connector = p.Connector
+	e.Priority = p.Priority
+	e.System = p.System
+	e.Account = p.Account
+	e.Notified = p.Notified
 	e.HoldUntil, e.HoldFor = p.HeldUntil, p.HeldFor
-	e.Local, e.SentSize, e.Resolved, e.Filtered, e.Author = p.Local, p.SentSize, p.Resolved, p.Filtered, p.Author
-	e.Trusted, e.Entry, e.Authentication = p.Trusted, p.Entry, p.Authentication
-	e.Scanned, e.TakenOver, e.Redirected, e.ReportsTo, e.ThawedOn = p.Scanned, p.TakenOver, p.Redirected, p.ReportsTo, p.ThawedOn
+	e.Local = p.Local
+	e.SentSize = p.SentSize
+	e.Resolved = p.Resolved
+	e.Filtered = p.Filtered
+	e.Author = p.Author
+	e.Trusted = p.Trusted
+	e.Entry = p.Entry
+	e.Authentication = p.Authentication
+	e.Scanned = p.Scanned
+	e.TakenOver = p.TakenOver
+	e.Redirected = p.Redirected
+	e.ReportsTo = p.ReportsTo
+	e.ThawedOn = p.ThawedOn
 	e.RewriteTrail = p.RewriteTrail
 	e.BeforeScanner = p.BeforeScanner
 }
@@ -173,15 +189,20 @@ func passport(m *nodev1.Passport) (Passport, error) {
 		return p, corrupt("directory_revision", "is negative")
 	}
 	if p.Account == localAccount {
-		p.Account, p.Local = "", true
+		p.Account = ""
+		p.Local = true
 	}
-	p.SentSize, p.Resolved = max(m.GetSentSize(), 0), m.GetResolved()
+	p.SentSize = max(m.GetSentSize(), 0)
+	p.Resolved = m.GetResolved()
 	p.Filtered, p.Redirected = m.GetFiltered(), m.GetRedirected()
 	p.Author = mail.Address{Local: m.GetAuthorLocal(), Domain: m.GetAuthorDomain()}
 	p.ReportsTo = mail.Address{Local: m.GetReportsToLocal(), Domain: m.GetReportsToDomain()}
 	p.RewriteTrail = string(m.GetRewriteTrail())
-	p.Created, p.HeldUntil = mail.TimeOf(m.GetCreatedUnixMs()), mail.TimeOf(m.GetHeldUntilUnixMs())
-	p.Trusted, p.Entry.Client, p.Authentication = m.GetTrusted(), m.GetEntryClient(), m.GetAuthentication()
+	p.Created = mail.TimeOf(m.GetCreatedUnixMs())
+	p.HeldUntil = mail.TimeOf(m.GetHeldUntilUnixMs())
+	p.Trusted = m.GetTrusted()
+	p.Entry.Client = m.GetEntryClient()
+	p.Authentication = m.GetAuthentication()
 	p.Scanned, p.TakenOver = m.GetScanned(), m.GetTakenOver()
 	var err error
 	if p.Entry.VirtualServer, err = parse16[mail.GUID]("entry_virtual_server", m.GetEntryVirtualServer()); err != nil {

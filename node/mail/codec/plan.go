@@ -16,14 +16,19 @@ func wirePlan(targets []mail.Target) *spoolv1.Plan {
 	ds := make([]spoolv1.Destination, len(targets))
 	p := &spoolv1.Plan{Targets: make([]*spoolv1.Target, len(targets))}
 	for i := range targets {
-		t, d := &targets[i], &targets[i].Destination
-		ds[i].Place, ds[i].Server = uint32(d.Place), id16(d.Server)
+		t := &targets[i]
+		d := &targets[i].Destination
+		ds[i].Place = uint32(d.Place)
+		ds[i].Server = id16(d.Server)
 		ds[i].Type, ds[i].Domain = text(d.Type), text(d.Domain)
 		ds[i].Connector = id16(d.Connector)
 		ts[i].Local, ts[i].Domain = text(t.Address.Local), text(t.Address.Domain)
 		ts[i].Foreign, ts[i].Original = text(t.Foreign), text(t.Original)
-		ts[i].Recipient, ts[i].Notify = uint32(max(t.Recipient, 0)), uint32(t.Notify)
-		ts[i].Destination, ts[i].Mailbox, ts[i].Tag = &ds[i], id16(t.Mailbox), text(t.Tag)
+		ts[i].Recipient = uint32(max(t.Recipient, 0))
+		ts[i].Notify = uint32(t.Notify)
+		ts[i].Destination = &ds[i]
+		ts[i].Mailbox = id16(t.Mailbox)
+		ts[i].Tag = text(t.Tag)
 		p.Targets[i] = &ts[i]
 	}
 	return p

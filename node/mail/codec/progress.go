@@ -51,7 +51,8 @@ func progress(m *spoolv1.Progress) (*mail.Progress, error) {
 		if err != nil {
 			return nil, fmt.Errorf("progress: part %d: %w", i, err)
 		}
-		p.Parts, open = append(p.Parts, s), open+len(s.Targets)
+		p.Parts = append(p.Parts, s)
+		open = open + len(s.Targets)
 	}
 	if p.Planned && open == 0 {
 		return nil, corrupt("progress", "has no targets")

@@ -12,7 +12,8 @@ import (
 
 func TestAnySizeComesBackAndLeavesNoFile(t *testing.T) {
 	for _, size := range []int{0, 1, inMemory, inMemory + 1, 10 * inMemory} {
-		folder, message := t.TempDir(), "A: 1\r\n\r\n"+strings.Repeat("0123456", size/7+1)[:size]
+		folder := t.TempDir()
+		message := "A: 1\r\n\r\n" + strings.Repeat("0123456", size/7+1)[:size]
 		d, err := Read(iotest.HalfReader(strings.NewReader(message)), folder)
 		if err != nil {
 			t.Fatal(err)

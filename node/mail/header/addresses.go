@@ -40,7 +40,8 @@ func Addresses(value string) ([]Mailbox, error) {
 			continue
 		}
 		m.Name = Text(strings.TrimSpace(strings.Join(append(before, m.Name), " ")))
-		all, before = append(all, m), nil
+		all = append(all, m)
+		before = nil
 	}
 	switch name := strings.Trim(strings.Join(before, " "), ",; \t"); {
 	case name != "" && !strings.HasSuffix(name, ":"): // an empty group ends so
@@ -99,7 +100,8 @@ func Qualify(value, domain string) string {
 			text = strings.TrimSpace(member)
 		}
 		if first, _ := utf8.DecodeRuneInString(text); isUser(text) && (!named || unicode.IsLower(first)) {
-			places, named = append(places, it.end), false
+			places = append(places, it.end)
+			named = false
 		}
 		named = named && !strings.Contains(text, "@")
 	}

@@ -81,7 +81,8 @@ func Read(message io.Reader) (fields Fields, body io.Reader, err error) {
 		}
 		line := text[at:]
 		if len(line) == 0 || string(line) == "\r\n" || string(line) == "\n" {
-			text, body = text[:at], r
+			text = text[:at]
+			body = r
 			break
 		}
 		if _, _, ok := Field(line); !ok && (at == 0 || !folded(line)) {
@@ -91,7 +92,8 @@ func Read(message io.Reader) (fields Fields, body io.Reader, err error) {
 			}
 			prefix, goesOn := mender.Mend(line, at == 0, next)
 			if !goesOn {
-				text, body = text[:at], io.MultiReader(bytes.NewReader(line), r)
+				text = text[:at]
+				body = io.MultiReader(bytes.NewReader(line), r)
 				break
 			}
 			text = append(text[:at], prefix+string(line)...)

@@ -33,7 +33,8 @@ func (f RawField) folded() RawField {
 		// A line of blanks alone would end the header for some readers, so a fold begins with one blank.
 		for indent := ""; line != ""; indent = " " {
 			if folded([]byte(line[:1])) {
-				indent, line = " ", strings.TrimLeft(line, " \t")
+				indent = " "
+				line = strings.TrimLeft(line, " \t")
 			}
 			end := foldAt(line, maxLine-len(indent))
 			b.WriteString(indent + line[:end] + "\r\n")

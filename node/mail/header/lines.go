@@ -53,7 +53,8 @@ func (m *Mender) Mend(line []byte, first bool, next []byte) (prefix string, ok b
 // more than single lines between them that are none. A paragraph of text is not taken for
 // that unless every second line of it looks like a field.
 func goesOn(next []byte) bool {
-	field, long := false, len(next) >= LookAhead
+	field := false
+	long := len(next) >= LookAhead
 	for stray := true; len(next) > 0; {
 		line, rest, whole := bytes.Cut(next, []byte{'\n'})
 		next = rest

@@ -42,7 +42,8 @@ func Readdress(value string, replace func(mail.Address) mail.Address) string {
 				out.WriteString(value[copied:word] + a.String())
 				copied = end
 			}
-			i, word = end-1, end
+			i = end - 1
+			word = end
 		case strings.IndexByte(delimiters, c) >= 0:
 			word = i + 1
 		}

@@ -93,7 +93,8 @@ func (c *copyOnNode) waiting() []string { return c.in(Queued, Deferred, Held) }
 func (w *world) plan(c *copyOnNode) {
 	begin := len(c.node.log)
 	given := c.waiting()
-	targets, listed := given, []string(nil)
+	targets := given
+	listed := []string(nil)
 	if !c.resolved && choose(w, "resolves", true, true, false) {
 		c.resolved = true
 		targets, listed = w.resolve(c, given)
@@ -207,7 +208,8 @@ func (w *world) redirect(c *copyOnNode, source, from, to string) {
 // takeOver has a keeper send the waiting recipients. The owner may go on as well, if it does not hear of that.
 func (w *world) takeOver(c *copyOnNode) {
 	w.doubled = true
-	keeper, open := w.otherNode(c), c.waiting()
+	keeper := w.otherNode(c)
+	open := c.waiting()
 	w.arrive(keeper, mail.EventTakeover, mail.SourceKeeper, c.node.name, c.id, open...).resolved = c.resolved
 	if choose(w, "cedes", true, false) {
 		w.record(c, mail.EventTakeover, mail.SourceOwner, open...).Peer = keeper.name

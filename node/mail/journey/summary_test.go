@@ -26,11 +26,13 @@ func eventsOf(script string) (events []*trackingv1.Event) {
 			e.Peer = text
 		}
 		if next, ok := strings.CutPrefix(f[3], ">"); ok {
-			e.Peer, e.NextNode = peers["mx"], next
+			e.Peer = peers["mx"]
+			e.NextNode = next
 		}
 		e.Node, e.QueueId, _ = strings.Cut(f[0], "/")
 		kind, source, _ := strings.Cut(f[1], "/")
-		e.Kind, e.Source = trackingv1.EventKind(trackingv1.EventKind_value["EVENT_KIND_"+kind]), source
+		e.Kind = trackingv1.EventKind(trackingv1.EventKind_value["EVENT_KIND_"+kind])
+		e.Source = source
 		events = append(events, e)
 	}
 	return events

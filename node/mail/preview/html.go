@@ -11,7 +11,8 @@ import (
 // follows the link, because the difference between the two gives much fraud away.
 func textOfHTML(page string) string {
 	var b strings.Builder
-	target, code := "", false
+	target := ""
+	code := false
 	endLink := func() {
 		if target != "" {
 			b.WriteString(" <" + target + "> ")

@@ -59,7 +59,8 @@ func Of(content io.Reader) (*queuev1.PreviewResponse, error) {
 		if p.text == "" {
 			m.Attachments = append(m.Attachments, p.Attachment)
 		} else {
-			texts, m.FromHtml = append(texts, p.text), m.FromHtml || p.Type == "text/html"
+			texts = append(texts, p.text)
+			m.FromHtml = m.FromHtml || p.Type == "text/html"
 		}
 	}
 	m.Text = w.visible(strings.Join(texts, "\n\n"), maxText, "The text is longer than 64 KiB, and is cut short.")

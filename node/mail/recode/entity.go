@@ -57,9 +57,11 @@ func parseEntity(raw []byte, message bool) (*entity, error) {
 		value = strings.TrimSpace(strings.ReplaceAll(value, "\r\n", ""))
 		switch strings.ToLower(strings.TrimRight(name, " \t")) {
 		case "content-type":
-			contentType, e.mime = value, true
+			contentType = value
+			e.mime = true
 		case "content-transfer-encoding":
-			e.label, e.mime = strings.ToLower(withoutComment(value)), true
+			e.label = strings.ToLower(withoutComment(value))
+			e.mime = true
 		case "mime-version":
 			e.version, e.mime = true, true
 		case "dkim-signature":
@@ -93,7 +95,9 @@ func (e *entity) classify(contentType string) {
 	case e.coding != identity:
 		// RFC 2045 section 6.4 forbids it for composite types; it can only be kept.
 	case strings.HasPrefix(typ, "multipart/") && params["boundary"] != "":
-		e.kind, e.boundary, e.seals = multipart, params["boundary"], typ == "multipart/signed"
+		e.kind = multipart
+		e.boundary = params["boundary"]
+		e.seals = typ == "multipart/signed"
 		e.report = typ == "multipart/report"
 	case strings.HasPrefix(typ, "multipart/"):
 		e.opaque = true

@@ -134,7 +134,8 @@ func encodedWords(s string) string {
 	for len(s) > 0 {
 		n := min(len(s), 40)
 		w := "=?unknown-8bit?b?" + base64.StdEncoding.EncodeToString([]byte(s[:n])) + "?="
-		list, s = append(list, w), s[n:]
+		list = append(list, w)
+		s = s[n:]
 	}
 	return strings.Join(list, "\r\n ")
 }
@@ -200,7 +201,8 @@ func asciiAddresses(s string) (out string, ok bool) {
 				}
 				b.WriteString(inner)
 			}
-			i, name = end-1, end
+			i = end - 1
+			name = end
 		case '<':
 			n := strings.IndexByte(s[i:], '>') + 1
 			address := asciiDomains(s[i : i+n])

@@ -63,7 +63,8 @@ var anyBoundary = lazyregexp.New(`(?is)^content-type\s*:\s*multipart/.*?\bbounda
 func (e *entity) guessBoundary() {
 	for f := range fields(e.raw) {
 		if m := anyBoundary().FindSubmatch(f); m != nil {
-			e.kind, e.boundary = multipart, cmp.Or(string(m[1]), string(m[2]))
+			e.kind = multipart
+			e.boundary = cmp.Or(string(m[1]), string(m[2]))
 			return
 		}
 	}

@@ -177,7 +177,8 @@ func (s *surveyor) header(e *entity) error {
 			return refuse("has addresses in its header that are not ASCII, which cannot be converted")
 		}
 	}
-	s.now, s.counts = e, counts{}
+	s.now = e
+	s.counts = counts{}
 	s.plan.Signed = s.plan.Signed || e.dkim
 	d := decision{encoded: encoded, quoted: quoted}
 	if e.kind != leaf && !e.sealed && s.exceedsForm(e.label) {
@@ -238,7 +239,8 @@ func (s *surveyor) end(bool) error {
 		return err
 	}
 	last := len(s.plan.decisions) - 1
-	d.encoded, d.quoted = s.plan.decisions[last].encoded, s.plan.decisions[last].quoted
+	d.encoded = s.plan.decisions[last].encoded
+	d.quoted = s.plan.decisions[last].quoted
 	s.plan.decisions = s.plan.decisions[:last]
 	s.add(d)
 	s.counts = counts{}
@@ -246,7 +248,8 @@ func (s *surveyor) end(bool) error {
 }
 
 func (s *surveyor) decide() (decision, error) {
-	e, c := s.now, &s.counts
+	e := s.now
+	c := &s.counts
 	if s.fits() {
 		return decision{label: s.relabel()}, nil
 	}
@@ -265,7 +268,8 @@ func (s *surveyor) decide() (decision, error) {
 	d := decision{act: encode, label: "base64", untyped: e.top && !e.mime && c.eightBit}
 	// Base64 makes four of three, and one line end more of 57.
 	if e.text && !c.nul && 2*c.escaped <= c.octets*3/8 {
-		d.act, d.label = quote, "quoted-printable"
+		d.act = quote
+		d.label = "quoted-printable"
 	}
 	return d, nil
 }

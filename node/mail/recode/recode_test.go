@@ -270,7 +270,8 @@ func TestConversionKeepsTheContent(t *testing.T) {
 			t.Fatalf("changed without saying so: %q", b)
 		}
 		fits(t, b, form)
-		before, after := leaves(t, in), leaves(t, string(b))
+		before := leaves(t, in)
+		after := leaves(t, string(b))
 		if len(before) != len(after) {
 			t.Fatalf("%d parts became %d:\n%q\n%q", len(before), len(after), in, b)
 		}

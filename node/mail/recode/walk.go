@@ -139,7 +139,8 @@ func (w *walker) delimited(l line, index int, closing bool) error {
 		}
 	}
 	if w.pending {
-		frame, w.pending = append(frame, crlf...), false
+		frame = append(frame, crlf...)
+		w.pending = false
 	}
 	if err := w.endBody(false); err != nil {
 		return err
@@ -149,9 +150,12 @@ func (w *walker) delimited(l line, index int, closing bool) error {
 		frame = append(frame, crlf...)
 	}
 	w.stack = w.stack[:index+1]
-	w.state, w.raw, w.message = inHeader, []byte{}, false
+	w.state = inHeader
+	w.raw = []byte{}
+	w.message = false
 	if closing {
-		w.stack, w.state = w.stack[:index], inFiller
+		w.stack = w.stack[:index]
+		w.state = inFiller
 	}
 	return w.h.frame(frame)
 }
@@ -204,7 +208,9 @@ func (w *walker) headerDone() error {
 		w.stack = append(w.stack, level{e.boundary, e.sealed || e.seals, e.report})
 		w.state = inFiller
 	case enclosed:
-		w.state, w.message, w.raw = inHeader, true, []byte{}
+		w.state = inHeader
+		w.message = true
+		w.raw = []byte{}
 	default:
 		w.state = inBody
 	}

@@ -52,7 +52,9 @@ func (w *rewriter) header(e *entity) error {
 	}
 	w.now = w.plan.decisions[w.next]
 	w.next++
-	w.quoted, w.base, w.tame = quoter{}, base64Writer{}, tamer{}
+	w.quoted = quoter{}
+	w.base = base64Writer{}
+	w.tame = tamer{}
 	if w.now.encoded {
 		e.raw, _ = asciiHeader(e.raw, w.now.quoted)
 	}

@@ -23,7 +23,8 @@ type Correction struct {
 func (s Set) Again(m Message) (c Correction, ok bool) {
 	env := *m.Envelope
 	t := trail{server: m.Server, sender: change{env.From, env.From}}
-	c.traced, c.final = env.RewriteTrail != "", env.Resolved
+	c.traced = env.RewriteTrail != ""
+	c.final = env.Resolved
 	if c.traced {
 		if t, ok = decodeTrail(env.RewriteTrail); !ok {
 			return c, false
@@ -45,7 +46,8 @@ func (s Set) Again(m Message) (c Correction, ok bool) {
 	for _, r := range t.recipients {
 		m.Recipients = append(m.Recipients, r.from)
 	}
-	c.Result, c.before = s.Apply(Arrival, m), t.recipients
+	c.Result = s.Apply(Arrival, m)
+	c.before = t.recipients
 	c.Trail = c.Result.Trail(m)
 	if c.Sender == t.sender.to {
 		c.Sender = present // a milter may have changed it since

@@ -15,7 +15,9 @@ func stored(set rewrite.Set, m rewrite.Message) rewrite.Message {
 	res := set.Apply(rewrite.Arrival, m)
 	env := *m.Envelope
 	env.From, env.RewriteTrail, env.Resolved = res.Sender, res.Trail(m), true
-	m.Envelope, m.Sender, m.Recipients = &env, res.Sender, res.Recipients[len(res.Recipients)-1:]
+	m.Envelope = &env
+	m.Sender = res.Sender
+	m.Recipients = res.Recipients[len(res.Recipients)-1:]
 	m.Header = append(header.Fields{"Received: by us\r\n"}, res.Header...)
 	return m
 }
@@ -37,7 +39,9 @@ func TestAgainUndoesTheOldRules(t *testing.T) {
 			if got := text(fix.Header); !ok || fix.Sender.String() != c.sender || got != "Received: by us\n"+c.head {
 				t.Errorf("%s, round %d: %v, from %s:\n%s", name, round, ok, fix.Sender, got)
 			}
-			m.Envelope.From, m.Envelope.RewriteTrail, m.Header = fix.Sender, fix.Trail, fix.Header
+			m.Envelope.From = fix.Sender
+			m.Envelope.RewriteTrail = fix.Trail
+			m.Header = fix.Header
 		}
 	}
 }
@@ -47,7 +51,9 @@ func TestAgainReplacesOnlyWhatTheClientNamed(t *testing.T) {
 		return fmt.Sprintf(`fields: "recipient" addresses {address: %q to: %q}`, from, to)
 	}
 	const named = "fax@example.test"
-	wrong, right, unrelated := table(named, "wrong@far.test"), table(named, "right@far.test"), table("other@far.test", "right@far.test")
+	wrong := table(named, "wrong@far.test")
+	right := table(named, "right@far.test")
+	unrelated := table("other@far.test", "right@far.test")
 	for name, c := range map[string]struct{ old, now, failed, original, want string }{
 		"a corrected entry":            {wrong, right, "wrong@far.test", named, "right@far.test"},
 		"an unchanged entry":           {wrong, wrong, "wrong@far.test", named, "stays"},

@@ -62,7 +62,9 @@ func (s Set) Apply(stage Stage, m Message) Result {
 // any server. The client has written a in field, which is [Sender] or the name of a header field.
 func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 	m.Unknown = append(slices.Clip(m.Unknown), filter.Connector)
-	r, possible, changesSender := record{Message: &m}, []mail.Address{a}, false
+	r := record{Message: &m}
+	possible := []mail.Address{a}
+	changesSender := false
 	for _, stage := range []Stage{Arrival, Departure} {
 		for _, rule := range s {
 			if rule.Stage != stage {
@@ -85,7 +87,8 @@ func (s Set) Derived(m Message, field string, a mail.Address) (steps []Step) {
 					next = append(next, old)
 				}
 				if derived && to != old && !slices.Contains(next, to) {
-					next, steps = append(next, to), append(steps, Step{Rule: rule.Name, Field: field, Old: a, New: to})
+					next = append(next, to)
+					steps = append(steps, Step{Rule: rule.Name, Field: field, Old: a, New: to})
 				}
 			}
 			possible = next
@@ -259,7 +262,8 @@ func (w *work) edit() {
 			_, changed = e.apply(slices.Clone(lines))
 			step.Withheld = untrusted
 		} else if w.record.OwnAuthors && e.buildsAuthor(lines) {
-			changed, step.Withheld = true, "its captures would make an address that sendAs has not checked"
+			changed = true
+			step.Withheld = "its captures would make an address that sendAs has not checked"
 		} else {
 			lines, changed = e.apply(lines)
 		}

@@ -106,7 +106,8 @@ func (e edit) apply(h []line) (_ []line, changed bool) {
 			changed = true
 		default:
 			f := e.field(groups)
-			kept, changed = append(kept, line{f, true}), changed || f != l.RawField
+			kept = append(kept, line{f, true})
+			changed = changed || f != l.RawField
 		}
 	}
 	return kept, changed

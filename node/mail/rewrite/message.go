@@ -126,7 +126,8 @@ func (r *record) judge(rule *Rule) (verdict filter.Verdict, each []bool) {
 	for i := range r.Recipients {
 		r.recipient = &r.Recipients[i]
 		v := rule.Match.Judge(r)
-		verdict, each[i] = max(verdict, v), v == filter.Yes
+		verdict = max(verdict, v)
+		each[i] = v == filter.Yes
 	}
 	return verdict, each
 }

@@ -139,7 +139,10 @@ func TestRules(t *testing.T) {
 		percent   = `fields: "recipient" addresses {pattern: '^(.+)%(.+)@' to: "${1}@${2}"} addresses {address: "info@example.test" to: "owner@far.test"}`
 	)
 	stranger := func(m *rewrite.Message) { m.Envelope.Trusted = false }
-	null := func(m *rewrite.Message) { m.Envelope.From, m.Sender = mail.Address{}, mail.Address{} }
+	null := func(m *rewrite.Message) {
+		m.Envelope.From = mail.Address{}
+		m.Sender = mail.Address{}
+	}
 	for name, c := range map[string]struct {
 		rules []string
 		head  string
@@ -188,7 +191,8 @@ func TestRules(t *testing.T) {
 			want: "joe@far.test []\nSubject: a Bcc: b@far.test \n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			set, m := rules(t, c.rules...), message(t, "joe@far.test", cmp.Or(c.head, head), c.to...)
+			set := rules(t, c.rules...)
+			m := message(t, "joe@far.test", cmp.Or(c.head, head), c.to...)
 			if c.with != nil {
 				c.with(&m)
 			}
@@ -284,7 +288,8 @@ func BenchmarkTableOfPairs(b *testing.B) {
 			fmt.Fprintf(&spec, `addresses {address: "user%d@corp.example" to: "person%d@example.test"}`, i, i)
 		}
 		last := fmt.Sprintf("user%d@corp.example", size-1)
-		set, m := rules(b, spec.String()), message(b, last, "From: Ada <"+last+">\n")
+		set := rules(b, spec.String())
+		m := message(b, last, "From: Ada <"+last+">\n")
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			for b.Loop() {
 				if set.Apply(rewrite.Arrival, m).Sender.Domain != "example.test" {

@@ -76,7 +76,8 @@ func Compile(name string, spec *directoryv1.MailRule, match *filter.Filter, unti
 	var bad faults
 	r.setStage(spec.GetStage(), &bad)
 	r.setFields(spec, &bad)
-	r.table.separators, r.table.dropTags = spec.GetTagSeparators(), spec.GetDropTags()
+	r.table.separators = spec.GetTagSeparators()
+	r.table.dropTags = spec.GetDropTags()
 	if strings.Trim(r.table.separators, "+-=_#") != "" {
 		bad.add("tagSeparators", "is %q, must consist of the characters + - = _ and #", r.table.separators)
 	} else if r.table.dropTags && r.table.separators == "" {

@@ -34,8 +34,11 @@ type entry struct {
 
 func (t *table) add(spec *directoryv1.AddressRewrite, path string, bad *faults) {
 	var e entry
-	address, domain, pattern := strings.TrimSpace(spec.GetAddress()), strings.TrimSpace(spec.GetDomain()), spec.GetPattern()
-	key, err := "", error(nil)
+	address := strings.TrimSpace(spec.GetAddress())
+	domain := strings.TrimSpace(spec.GetDomain())
+	pattern := spec.GetPattern()
+	key := ""
+	err := error(nil)
 	switch {
 	case count(address, domain, pattern) > 1:
 		bad.add(path, "has more than one of address, domain and pattern; write an entry for each")

@@ -30,10 +30,12 @@ func parseTemplate(text string, pattern *regexp.Regexp) (template, error) {
 		return template{{text: text}}, nil
 	}
 	var t template
-	literal, from := "", 0
+	literal := ""
+	from := 0
 	for _, at := range reference().FindAllStringIndex(text, -1) {
 		ref := text[at[0]:at[1]]
-		literal, from = literal+text[from:at[0]], at[1]
+		literal = literal + text[from:at[0]]
+		from = at[1]
 		if ref == "$$" {
 			literal += "$"
 			continue
@@ -46,7 +48,8 @@ func parseTemplate(text string, pattern *regexp.Regexp) (template, error) {
 		if int(n) > pattern.NumSubexp() {
 			return nil, fmt.Errorf("has %s, but the pattern has no such group; put parentheses around the text that you want to keep", ref)
 		}
-		t, literal = append(t, piece{literal, int(n)}), ""
+		t = append(t, piece{literal, int(n)})
+		literal = ""
 	}
 	return append(t, piece{text: literal + text[from:]}), nil
 }

@@ -101,7 +101,8 @@ func (t *trail) encode() string {
 }
 
 func decodeTrail(text string) (t trail, ok bool) {
-	b, ok := []byte(text), true
+	b := []byte(text)
+	ok = true
 	length := func() int {
 		n, size := binary.Uvarint(b)
 		if ok = ok && size > 0 && n <= uint64(len(b)-size); !ok {
@@ -114,7 +115,8 @@ func decodeTrail(text string) (t trail, ok bool) {
 	for i := range lists {
 		for range length() {
 			n := length()
-			lists[i], b = append(lists[i], string(b[:n])), b[n:]
+			lists[i] = append(lists[i], string(b[:n]))
+			b = b[n:]
 		}
 	}
 	if !ok || len(lists[0]) != 1 || len(lists[1]) == 0 || len(lists[1])%4 != 0 {

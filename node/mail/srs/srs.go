@@ -50,9 +50,11 @@ func isSeparator(c byte) bool { return c == '=' || c == '+' || c == '-' }
 // domain name, and none of more than 256 octets.
 func Forward(secret string, from mail.Address, now time.Time) (local string, ok bool) {
 	domain := mail.DomainKey(from.Domain)
-	tag, rest := "SRS0=", stamp(now)+"="+domain+"="+from.Local
+	tag := "SRS0="
+	rest := stamp(now) + "=" + domain + "=" + from.Local
 	if host, opaque, ok := firstForwarder(from.Local, domain); ok {
-		tag, rest = "SRS1=", host+"="+opaque
+		tag = "SRS1="
+		rest = host + "=" + opaque
 	}
 	local = tag + hash(secret, tag+rest) + "=" + rest
 	return local, len(local) <= maxLocal && mail.CheckDomain(domain) == nil

@@ -17,7 +17,9 @@ const MaxSize = 32 << 20
 func richText(packed []byte) (Content, error) {
 	r := &reader{rest: packed}
 	r = &reader{rest: r.take(r.uint32())}
-	size, method, sum := r.uint32(), string(r.take(4)), r.uint32()
+	size := r.uint32()
+	method := string(r.take(4))
+	sum := r.uint32()
 	switch {
 	case r.short:
 		return Content{}, errDamaged
@@ -76,10 +78,12 @@ func (e *expander) next() error {
 	e.control >>= 1
 	if literal {
 		e.dictionary[e.at] = e.in.take(1)[0]
-		e.from, e.left = e.at, 1
+		e.from = e.at
+		e.left = 1
 	} else {
 		b := e.in.take(2)
-		e.from, e.left = int(b[0])<<4|int(b[1])>>4, int(b[1]&15)+2
+		e.from = int(b[0])<<4 | int(b[1])>>4
+		e.left = int(b[1]&15) + 2
 	}
 	if !literal && e.from == e.at && !e.in.short { // the mark of the end
 		return io.EOF

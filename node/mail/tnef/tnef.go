@@ -90,7 +90,8 @@ func parse(stream []byte) ([]*object, error) {
 	r.take(2) // the key, which nothing uses
 	objects := []*object{{attributes: map[uint16][]byte{}, properties: properties{}}}
 	for len(r.rest) > 8 || len(bytes.Trim(r.rest, "\r\n\x00")) > 0 { // some gateways add a line end
-		level, id := r.take(1), uint16(r.uint32())
+		level := r.take(1)
+		id := uint16(r.uint32())
 		data := r.take(r.uint32())
 		sum := r.uint16()
 		if r.short {
@@ -177,12 +178,14 @@ func (o *object) bodies(page uint32) (files []File, err error) {
 // file returns an attachment that is an ordinary file.
 func (o *object) file(page uint32) (File, error) {
 	const byValue, asFile, macBinary = 1, 1, 1
-	p, rendering := o.properties, &reader{rest: o.attributes[attAttachRendering]}
+	p := o.properties
+	rendering := &reader{rest: o.attributes[attAttachRendering]}
 	kind := rendering.uint16()
 	rendering.take(8) // the place and size of its icon
 	data, present := o.attributes[attAttachData]
 	if v, ok := p[propAttachData]; ok {
-		data, present = v.data, v.kind == typeBinary
+		data = v.data
+		present = v.kind == typeBinary
 	}
 	if !present || kind != asFile || rendering.uint32() == macBinary || cmp.Or(p.number(propAttachMethod), byValue) != byValue {
 		return File{}, errors.New("an attachment is not a file but an Outlook item, an OLE object or a link")

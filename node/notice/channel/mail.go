@@ -44,7 +44,8 @@ func (e elsewhere) Unwrap() error { return e.error }
 // ways returns how the mail of a channel goes from this node. It refuses to hand mail for an outside host to
 // another node, because the mail would then wait in the very queue that it is to tell of.
 func (s *Sender) ways(ch directory.Channel) ([]Way, error) {
-	conf, now := s.cfg.Directory(), time.Now()
+	conf := s.cfg.Directory()
+	now := time.Now()
 	from, err := mail.ParseAddress(cmp.Or(ch.Spec.GetFrom(), directory.Postmaster(conf.Organization().Spec, conf.FirstDomain())))
 	if err != nil {
 		return nil, &post.Error{Text: "the mail has no sender address", Cure: "set the field from of the Channel"}
@@ -92,7 +93,8 @@ func (s *Sender) mail(ctx context.Context, ch directory.Channel, m message) (rea
 	}
 	for range ways {
 		for _, err := range <-results {
-			reached, failure = reached || err == nil, cmp.Or(failure, err)
+			reached = reached || err == nil
+			failure = cmp.Or(failure, err)
 		}
 	}
 	return reached, failure
@@ -151,7 +153,8 @@ type single struct {
 }
 
 func (f *single) Next() (t *mail.Transaction) {
-	t, f.next = f.next, nil
+	t = f.next
+	f.next = nil
 	return t
 }
 

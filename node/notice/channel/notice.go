@@ -121,7 +121,10 @@ func (m message) plain() string {
 // bounded cuts the texts so that a single notice fits every channel: its details stay below Slack's 3,000
 // characters. Only Paste keeps its line ends, so a stranger's reply cannot pose as a line of the notice.
 func (n Notice) bounded() Notice {
-	n.Code, n.Object, n.Text, n.Cure = line(n.Code, 40), line(n.Object, 100), line(n.Text, 900), line(n.Cure, 600)
+	n.Code = line(n.Code, 40)
+	n.Object = line(n.Object, 100)
+	n.Text = line(n.Text, 900)
+	n.Cure = line(n.Cure, 600)
 	n.Title = line(n.Title, 200)
 	if n.Paste = string(mail.Visible([]byte(strings.TrimRight(n.Paste, "\n")))); len(n.Paste) > 900 {
 		n.Paste = "" // half a command or DNS record would do harm
@@ -175,7 +178,8 @@ func (n Notice) details() []string {
 		return []string{n.Text}
 	}
 	if n.Ended {
-		lines[0], since = "This is over: "+n.Text, "It began: "
+		lines[0] = "This is over: " + n.Text
+		since = "It began: "
 	}
 	add(len(n.Nodes) > 0, "Nodes: "+line(strings.Join(n.Nodes, ", "), 200))
 	add(n.Title != "", "Check: "+n.Code)

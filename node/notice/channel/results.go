@@ -49,13 +49,18 @@ func (s *Sender) result(ch directory.Channel) *channelv1.ChannelResult {
 		}
 	}
 	if last, ok := s.lastAttempt(ch); ok && err == nil {
-		r.Outcome, r.AttemptedUnixMs, err = channelv1.Outcome_OUTCOME_ACCEPTED, last.time.UnixMilli(), last.err
+		r.Outcome = channelv1.Outcome_OUTCOME_ACCEPTED
+		r.AttemptedUnixMs = last.time.UnixMilli()
+		err = last.err
 	}
 	if e, ok := errors.AsType[*post.Error](err); ok {
-		r.Outcome, r.Reason, r.Cure = channelv1.Outcome_OUTCOME_FAILED, e.Text, e.Cure
+		r.Outcome = channelv1.Outcome_OUTCOME_FAILED
+		r.Reason = e.Text
+		r.Cure = e.Cure
 	}
 	if _, ok := errors.AsType[elsewhere](err); ok {
-		r.Outcome, r.Cure = channelv1.Outcome_OUTCOME_ELSEWHERE, ""
+		r.Outcome = channelv1.Outcome_OUTCOME_ELSEWHERE
+		r.Cure = ""
 	}
 	return r
 }

@@ -61,7 +61,9 @@ func (l *Lease) Asks(ahead int, now time.Time) bool {
 
 // Heard notes the claim of another node.
 func (l *Lease) Heard(node string, now time.Time) {
-	l.heard[node], l.quiet, l.sending = now, now, l.sending && l.self < node
+	l.heard[node] = now
+	l.quiet = now
+	l.sending = l.sending && l.self < node
 }
 
 // Answered takes the senders that the other nodes have named in their answers. So two nodes that

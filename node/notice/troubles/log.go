@@ -87,7 +87,8 @@ func (l *Log) Digest() []byte {
 // each failure of the other nodes. Silenced failures do not count.
 func (l *Log) Well(node string, now time.Time) bool {
 	for _, t := range l.troubles {
-		f, heard := t.GetFinding(), cmp.Or(slices.Collect(maps.Values(t.GetTold()))...) != 0
+		f := t.GetFinding()
+		heard := cmp.Or(slices.Collect(maps.Values(t.GetTold()))...) != 0
 		if !isOpen(t) || f.GetResult() != doctor.Fail {
 			continue
 		}
@@ -140,7 +141,8 @@ func (w *Watch) untold(channel string, now time.Time) (items []Item) {
 	l := w.log
 	for _, key := range slices.Sorted(maps.Keys(l.troubles)) {
 		t := l.troubles[key]
-		f, since := t.GetFinding(), time.UnixMilli(t.GetSinceUnixMs())
+		f := t.GetFinding()
+		since := time.UnixMilli(t.GetSinceUnixMs())
 		told, heard := t.GetTold()[channel]
 		if isOpen(t) {
 			if l.SilenceOf(f, now) != nil {
@@ -162,10 +164,13 @@ func (w *Watch) untold(channel string, now time.Time) (items []Item) {
 				(it.Ended || it.Finding.GetResult() == f.GetResult() && it.Finding.GetText() == f.GetText())
 		})
 		if i < 0 {
-			i, items = len(items), append(items, Item{Finding: proto.CloneOf(f), Since: since, Ended: !isOpen(t)})
+			i = len(items)
+			items = append(items, Item{Finding: proto.CloneOf(f), Since: since, Ended: !isOpen(t)})
 		}
 		it := &items[i]
-		it.Finding.Nodes, it.Affects, it.keys = union(it.Finding.Nodes, f.GetNodes()), union(it.Affects, t.GetAffects()), append(it.keys, key)
+		it.Finding.Nodes = union(it.Finding.Nodes, f.GetNodes())
+		it.Affects = union(it.Affects, t.GetAffects())
+		it.keys = append(it.keys, key)
 		it.effects = kindsOf(slices.Concat(it.effects, t.GetEffects()))
 		if since.Before(it.Since) {
 			it.Since = since

@@ -23,7 +23,8 @@ func TestRemindersOfWarnings(t *testing.T) {
 		"expiry":   {epoch.Add(32 * day), []int{0, 16, 24, 28, 30, 31}},
 	} {
 		log := NewLog()
-		watch, checks := NewWatch(log, 1), []string{doctor.CertExpiring}
+		watch := NewWatch(log, 1)
+		checks := []string{doctor.CertExpiring}
 		found := doctor.Complete(checks, []doctor.Finding{{Code: doctor.CertExpiring, Result: doctor.Warn, Ends: c.ends}}, "a", "b")
 		var days []int
 		for now := epoch; now.Before(epoch.Add(32 * day)); now = now.Add(time.Hour) {
@@ -69,7 +70,9 @@ func TestWhatASilenceCovers(t *testing.T) {
 
 // The node that ends the silence has a clock that is behind.
 func TestEndedSilenceDoesNotReturnAndIsForgotten(t *testing.T) {
-	a, b, earlier := NewLog(), NewLog(), epoch.Add(-time.Minute)
+	a := NewLog()
+	b := NewLog()
+	earlier := epoch.Add(-time.Minute)
 	_, err := a.Silence(&noticev1.SilenceRequest{Check: doctor.MX, ForMs: day.Milliseconds(), Reason: "r"}, "ada", epoch)
 	b.Merge(a.Snapshot(), earlier)
 	if _, again := b.Silence(&noticev1.SilenceRequest{Check: doctor.MX}, "bo", earlier); err != nil || again != nil {
@@ -104,7 +107,9 @@ func TestNodesAskForTheSenderInWaves(t *testing.T) {
 
 // Nodes a and c reach only b. Node a must leave the role to c, which can tell that a is out of reach, until c dies.
 func TestLeaseThroughAThirdNode(t *testing.T) {
-	a, b, c := NewLease("a", 1, epoch), NewLease("b", 1, epoch), NewLease("c", 1, epoch)
+	a := NewLease("a", 1, epoch)
+	b := NewLease("b", 1, epoch)
+	c := NewLease("c", 1, epoch)
 	now := epoch
 	run := func(claimants ...*Lease) {
 		for range 6 {

@@ -23,7 +23,8 @@ const (
 // Silence sets, replaces or ends the silence of a check and an object.
 func (l *Log) Silence(req *noticev1.SilenceRequest, by string, now time.Time) (*doctorv1.Silence, error) {
 	key := strings.ToLower(strings.TrimSpace(req.GetCheck() + " " + req.GetObject()))
-	old, lasts := l.silences[key], req.GetForMs()
+	old := l.silences[key]
+	lasts := req.GetForMs()
 	switch err := doctor.Known([]string{req.GetCheck()}); {
 	case err != nil:
 		return nil, err

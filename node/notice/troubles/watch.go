@@ -100,7 +100,8 @@ func (w *Watch) Observe(s Survey, channels []string, now time.Time) {
 // follow notes one cause and its effects. A cause takes over the age of an effect that seemed to be the
 // cause so far, so a trouble is told in time, and only by its latest name.
 func (w *Watch) follow(cause *doctorv1.Finding, effects []*doctorv1.Finding, before map[string]*sighting, now time.Time) {
-	causes, began := w.sight(cause, before, now), now
+	causes := w.sight(cause, before, now)
+	began := now
 	var known, affects []string
 	if slices.Contains(cause.GetDependsOn(), doctor.OutsideQueues) {
 		affects = []string{cause.GetObject()} // its messages are counted by this name
@@ -152,7 +153,8 @@ func (w *Watch) sight(f *doctorv1.Finding, before map[string]*sighting, now time
 	all := map[string]*sighting{}
 	for i := range max(len(f.GetNodes()), 1) {
 		one := proto.CloneOf(f)
-		one.Nodes, one.DependsOn = slices.Clone(f.GetNodes()[i:min(i+1, len(f.GetNodes()))]), nil
+		one.Nodes = slices.Clone(f.GetNodes()[i:min(i+1, len(f.GetNodes()))])
+		one.DependsOn = nil
 		if slices.Contains(f.GetDependsOn(), doctor.OutsideQueues) && w.log.SilenceOf(one, now) == nil { // some domain is always away
 			one.Object, one.Text = doctor.OutsideQueues, f.GetObject()+": "+f.GetText()
 		}

@@ -95,7 +95,8 @@ func (s *site) refuse(node, address string, mayRelay bool) {
 }
 
 func (s *site) list(away ...string) *trackingv1.ListDevicesResponse {
-	records, missing := map[string]*trackingv1.GetDeviceRecordsResponse{}, map[string]string{}
+	records := map[string]*trackingv1.GetDeviceRecordsResponse{}
+	missing := map[string]string{}
 	for name, r := range s.nodes {
 		if slices.Contains(away, name) {
 			missing[name] = "no answer"
@@ -214,7 +215,8 @@ func FuzzFile(f *testing.F) {
 	s.must(err)
 	f.Add(file[crc32.Size:])
 	f.Fuzz(func(t *testing.T, content []byte) {
-		s.TB, s.nodes["a"] = t, Open("", zap.NewNop(), s.now)
+		s.TB = t
+		s.nodes["a"] = Open("", zap.NewNop(), s.now)
 		s.nodes["a"].load(append(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(content)), content...))
 		s.nodes["a"].Follow(s.conf, "a", s.now)
 		s.send("a", "10.1.0.40")
@@ -225,7 +227,8 @@ func FuzzFile(f *testing.F) {
 }
 
 func BenchmarkAccepted(b *testing.B) {
-	r, ip := newSite(b, office).nodes["a"], netip.MustParseAddr("10.1.0.40")
+	r := newSite(b, office).nodes["a"]
+	ip := netip.MustParseAddr("10.1.0.40")
 	for b.Loop() {
 		r.Accepted(ip, &trackingv1.Sent{LastUnix: time.Now().Unix(), Bytes: 100, Hello: "mfp3.local", Sender: "scan@mfp3.local"})
 	}

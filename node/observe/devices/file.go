@@ -66,7 +66,10 @@ func (r *Recorder) load(b []byte) error {
 			r.refused[ip] = c
 		}
 	}
-	r.since, r.servers, r.forgotten, r.saved = file.RecordedSinceUnix, file.Servers, file.ForgottenUntilUnix, file.SavedUnix
+	r.since = file.RecordedSinceUnix
+	r.servers = file.Servers
+	r.forgotten = file.ForgottenUntilUnix
+	r.saved = file.SavedUnix
 	return nil
 }
 
@@ -111,7 +114,8 @@ func (r *Recorder) save(now time.Time) error {
 	file := r.records(func(s *trackingv1.SenderRecord) *trackingv1.SenderRecord {
 		return &trackingv1.SenderRecord{Address: s.Address, Sent: s.Sent, DailyMessages: slices.Clone(s.DailyMessages), DailyBytes: slices.Clone(s.DailyBytes)}
 	})
-	r.saved, r.changed = now.Unix(), false
+	r.saved = now.Unix()
+	r.changed = false
 	file.SavedUnix, file.Servers = r.saved, r.servers
 	r.mu.Unlock()
 

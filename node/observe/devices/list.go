@@ -116,7 +116,8 @@ func (l *listing) addDevices() {
 				a.Network = around[0].Addresses[0]
 			}
 		}
-		l.Devices, l.devices[d.Name] = append(l.Devices, a), a
+		l.Devices = append(l.Devices, a)
+		l.devices[d.Name] = a
 	}
 	slices.SortFunc(l.Devices, func(a, b *trackingv1.Allowed) int { return strings.Compare(a.Name, b.Name) })
 }

@@ -57,7 +57,8 @@ func (r *Recorder) Accepted(ip netip.Addr, m *trackingv1.Sent) {
 	s := r.senders[ip]
 	if s == nil {
 		lost := makeRoom(r.senders, maxSenders, func(s *trackingv1.SenderRecord) int64 { return s.GetSent().GetLastUnix() })
-		s, r.forgotten = &trackingv1.SenderRecord{Address: ip.String()}, max(r.forgotten, lost)
+		s = &trackingv1.SenderRecord{Address: ip.String()}
+		r.forgotten = max(r.forgotten, lost)
 		r.senders[ip] = s
 	}
 	last := s.GetSent().GetLastUnix()
@@ -66,7 +67,9 @@ func (r *Recorder) Accepted(ip netip.Addr, m *trackingv1.Sent) {
 	}
 	m.LastUnix = max(m.LastUnix, last) // the clock may have been set back
 	days := m.LastUnix/day - last/day
-	s.Sent, s.DailyMessages, s.DailyBytes = m, shifted(s.DailyMessages, days), shifted(s.DailyBytes, days)
+	s.Sent = m
+	s.DailyMessages = shifted(s.DailyMessages, days)
+	s.DailyBytes = shifted(s.DailyBytes, days)
 	s.DailyMessages[0]++
 	s.DailyBytes[0] += m.Bytes
 	delete(r.refused, ip)
@@ -86,8 +89,11 @@ func shifted(counts []int64, days int64) []int64 {
 
 // Refused notes a refusal, and does no I/O. The recorder keeps c, and fills in its address and count.
 func (r *Recorder) Refused(ip netip.Addr, c *trackingv1.RefusedClient) {
-	c.Address, c.Count = ip.String(), 1
-	c.Hello, c.Sender, c.Reply = clipped(c.Hello, maxName), clipped(c.Sender, maxName), clipped(c.Reply, maxReply)
+	c.Address = ip.String()
+	c.Count = 1
+	c.Hello = clipped(c.Hello, maxName)
+	c.Sender = clipped(c.Sender, maxName)
+	c.Reply = clipped(c.Reply, maxReply)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if before := r.refused[ip]; before == nil {
@@ -95,7 +101,8 @@ func (r *Recorder) Refused(ip netip.Addr, c *trackingv1.RefusedClient) {
 	} else if c.LastUnix-before.LastUnix < refusalLife {
 		c.Count += before.Count
 	}
-	r.refused[ip], r.changed = c, true
+	r.refused[ip] = c
+	r.changed = true
 }
 
 // makeRoom drops the oldest tenth of a full table, and returns the latest time among the dropped.
@@ -148,7 +155,9 @@ func (r *Recorder) Follow(conf *directory.Configuration, self string, now time.T
 		r.forgotten = now.Unix()
 	}
 	if !maps.Equal(since, before) || !slices.Equal(servers, r.servers) {
-		r.since, r.servers, r.changed = since, servers, true
+		r.since = since
+		r.servers = servers
+		r.changed = true
 		pace.Wake(r.wake)
 	}
 }
@@ -199,7 +208,8 @@ func (r *Recorder) Records(now time.Time) *trackingv1.GetDeviceRecordsResponse {
 		m := s.GetSent()
 		sum := &trackingv1.Sent{LastUnix: m.GetLastUnix(), Needs: m.GetNeeds(), Hello: m.GetHello(), Sender: m.GetSender(), VirtualServer: m.GetVirtualServer()}
 		days := countedDays - (now.Unix()/day - m.GetLastUnix()/day)
-		sum.Messages, sum.Bytes = total(s.DailyMessages, days), total(s.DailyBytes, days)
+		sum.Messages = total(s.DailyMessages, days)
+		sum.Bytes = total(s.DailyBytes, days)
 		return &trackingv1.SenderRecord{Address: s.Address, Sent: sum}
 	})
 }

@@ -200,7 +200,8 @@ func (l *Levels) edit(apply func(map[string]change)) {
 			delete(next.changed, part)
 			continue
 		}
-		next.lowest, soonest = min(next.lowest, c.level), min(soonest, left)
+		next.lowest = min(next.lowest, c.level)
+		soonest = min(soonest, left)
 	}
 	l.now.Store(next)
 	if l.timer != nil {

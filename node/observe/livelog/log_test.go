@@ -34,7 +34,8 @@ func TestRingAgainstAList(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.IntRange(1, 8).Draw(t, "size")
 		r := NewRing[int](size)
-		page, next := r.After(0), 0
+		page := r.After(0)
+		next := 0
 		for _, n := range rapid.SliceOf(rapid.IntRange(0, 20)).Draw(t, "bursts") {
 			var added []int
 			for range n {

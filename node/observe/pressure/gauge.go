@@ -134,7 +134,8 @@ func (g *Gauge) Level() (Level, Resource) {
 	worst, at := Normal, Disk
 	for _, r := range Resources() {
 		if g.levels[r] > worst {
-			worst, at = g.levels[r], r
+			worst = g.levels[r]
+			at = r
 		}
 	}
 	return worst, at

@@ -91,7 +91,8 @@ func TestGaugeHoldsItsRules(t *testing.T) {
 
 func TestSamplerTakesLimitsAsTheyAre(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
-	limits, sample := usual(), Sample{1 << 40, 50_00, 10_00, 5}
+	limits := usual()
+	sample := Sample{1 << 40, 50_00, 10_00, 5}
 	s := New(Config{Measure: func() Sample { return sample }, Limits: func() Limits { return limits }, Logger: zap.New(core)})
 	if level, _ := s.Level(); level != Normal || logs.Len() != 0 {
 		t.Errorf("%s, %d lines", level, logs.Len())

@@ -111,7 +111,8 @@ func (t *test) run(ctx context.Context, due []*probev1.Cell) error {
 	var open []*flight
 	for len(due)+len(open) > 0 {
 		n := min(len(due), perStep)
-		open, due = append(open, t.send(ctx, due[:n])...), due[n:]
+		open = append(open, t.send(ctx, due[:n])...)
+		due = due[n:]
 		if !pace.Sleep(ctx, step) {
 			return ctx.Err()
 		}
@@ -163,12 +164,14 @@ func (t *test) send(ctx context.Context, cells []*probev1.Cell) (sent []*flight)
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			for _, o := range req.Orders {
-				f, refusal := t.flights[o.MessageId], resp.GetRefused()[o.MessageId]
+				f := t.flights[o.MessageId]
+				refusal := resp.GetRefused()[o.MessageId]
 				if err != nil {
 					refusal = err.Error()
 				}
 				if refusal != "" {
-					f.trip.State, f.trip.Reason = probev1.State_STATE_NOT_SENT, node+" did not take the probe: "+refusal
+					f.trip.State = probev1.State_STATE_NOT_SENT
+					f.trip.Reason = node + " did not take the probe: " + refusal
 					continue
 				}
 				f.late, sent = time.Now().Add(t.wait), append(sent, f)
@@ -184,12 +187,14 @@ func (t *test) send(ctx context.Context, cells []*probev1.Cell) (sent []*flight)
 func (t *test) ruledOut(c *probev1.Cell, trip *probev1.Trip) bool {
 	for _, node := range []string{c.FromNode, c.ToNode} {
 		if t.missing[node] == ErrTooOld.Error() {
-			trip.State, trip.Reason = probev1.State_STATE_UNTESTED, "the version of "+node+" is too old for probes"
+			trip.State = probev1.State_STATE_UNTESTED
+			trip.Reason = "the version of " + node + " is too old for probes"
 			return true
 		}
 	}
 	if t.missing[c.FromNode] != "" {
-		trip.State, trip.Reason = probev1.State_STATE_NOT_SENT, c.FromNode+" does not answer"
+		trip.State = probev1.State_STATE_NOT_SENT
+		trip.Reason = c.FromNode + " does not answer"
 	}
 	return trip.Reason != ""
 }
@@ -213,7 +218,8 @@ func (t *test) look(ctx context.Context, late []string) {
 				}
 				return
 			}
-			o.cursor, o.failures = resp.GetCursor(), 0
+			o.cursor = resp.GetCursor()
+			o.failures = 0
 			o.measure(began, took, time.UnixMicro(resp.GetNowUnixUs()))
 			for _, s := range resp.GetSightings() {
 				if f := t.flights[s.GetMessageId()]; f != nil {
@@ -248,7 +254,9 @@ func (t *test) describe(f *flight) {
 	}
 	trip := f.trip
 	if len(visits) == 0 {
-		trip.State, trip.Path, trip.Reason = probev1.State_STATE_WAITING, []string{f.cell.FromNode}, "the node has not said what became of the probe"
+		trip.State = probev1.State_STATE_WAITING
+		trip.Path = []string{f.cell.FromNode}
+		trip.Reason = "the node has not said what became of the probe"
 		return
 	}
 	trip.Path = nil
@@ -257,7 +265,9 @@ func (t *test) describe(f *flight) {
 	}
 	first, last := visits[0], visits[len(visits)-1]
 	s := f.seen[last]
-	trip.State, trip.NextHop, trip.Reason = s.GetState(), s.GetNextHop(), s.GetReason()
+	trip.State = s.GetState()
+	trip.NextHop = s.GetNextHop()
+	trip.Reason = s.GetReason()
 	if trip.State == probev1.State_STATE_ARRIVED {
 		at := func(v visit) int64 { return f.seen[v].GetReceivedUnixUs() - t.observed[v.node].ahead.Microseconds() }
 		trip.TookUs = max(at(last)-at(first), 0)

@@ -76,7 +76,10 @@ func (w *world) submit(from string, e *mail.Envelope, content io.Reader) error {
 	text, _ := io.ReadAll(content)
 	_, rest, _ := strings.Cut(string(text), "Message-ID: <")
 	e.MessageID, _, _ = strings.Cut(rest, ">")
-	e.ID, e.Size, e.Hops, e.Visited = mail.ID(guidOf(fmt.Sprint(w.serial.Add(1)))), int64(len(text)), 1, []mail.GUID{guidOf(w.groups[from])}
+	e.ID = mail.ID(guidOf(fmt.Sprint(w.serial.Add(1))))
+	e.Size = int64(len(text))
+	e.Hops = 1
+	e.Visited = []mail.GUID{guidOf(w.groups[from])}
 	e.Received, e.Created = time.Now(), time.Now()
 	to := e.Recipients[0].Address.Domain
 	w.probers[from].Received(e)
@@ -92,7 +95,8 @@ func (w *world) submit(from string, e *mail.Envelope, content io.Reader) error {
 		w.probers[from].Note(&mail.Event{ID: e.ID, Kind: mail.EventSend, Peer: to})
 		there := *e
 		there.ID[0]++
-		there.Hops, there.FromNode = 2, guidOf(from)
+		there.Hops = 2
+		there.FromNode = guidOf(from)
 		w.probers[to].Received(&there)
 		w.probers[to].Note(&mail.Event{ID: there.ID, Kind: mail.EventDeliver})
 	})
@@ -198,7 +202,8 @@ func TestMatrixTellsEachFate(t *testing.T) {
 
 func TestMatrixOfSixtySitesIsPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, began := newWorld(t, 60, 0), time.Now()
+		w := newWorld(t, 60, 0)
+		began := time.Now()
 		m, err := Matrix(t.Context(), w, w.groups, &probev1.MatrixRequest{})
 		if err != nil || len(m.Cells) != 3600 {
 			t.Fatal(len(m.GetCells()), err)

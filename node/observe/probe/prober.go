@@ -95,7 +95,8 @@ func (p *Prober) send(o *probev1.Order, lifetime time.Duration) error {
 	case full:
 		return errors.New("too many probes are under way")
 	}
-	now, rcpt := time.Now(), mail.ProbeTo(to.Spec.GetFqdn())
+	now := time.Now()
+	rcpt := mail.ProbeTo(to.Spec.GetFqdn())
 	text := fmt.Sprintf("From: <%s>\r\nTo: <%s>\r\nDate: %s\r\nMessage-ID: <%s>\r\nSubject: Probe\r\nAuto-Submitted: auto-generated\r\n\r\n",
 		mail.ProbeSender, rcpt, now.Format(time.RFC1123Z), o.GetMessageId())
 	if o.GetLarge() {
@@ -148,12 +149,15 @@ func (p *Prober) Note(e *mail.Event) {
 	case mail.EventDefer:
 		s.reason = e.Detail
 	case mail.EventSend:
-		s.state, s.nextHop, s.reason = probev1.State_STATE_HANDED_ON, e.Peer, ""
+		s.state = probev1.State_STATE_HANDED_ON
+		s.nextHop = e.Peer
+		s.reason = ""
 	case mail.EventDeliver:
 		s.state = probev1.State_STATE_ARRIVED
 		p.watch.arrived(s)
 	case mail.EventFail:
-		s.state, s.reason = probev1.State_STATE_FAILED, e.Detail
+		s.state = probev1.State_STATE_FAILED
+		s.reason = e.Detail
 		if e.Status == mail.StatusNotCapable.String() {
 			s.state = probev1.State_STATE_UNTESTED
 		}
@@ -167,7 +171,8 @@ func (p *Prober) Note(e *mail.Event) {
 // Sightings lists what this node has seen of the probes of one test.
 func (p *Prober) Sightings(req *probev1.SightingsRequest) *probev1.SightingsResponse {
 	resp := &probev1.SightingsResponse{NowUnixUs: time.Now().UnixMicro()}
-	explain, waiting := slices.Sorted(slices.Values(req.GetExplain())), map[mail.ID]*probev1.Sighting{}
+	explain := slices.Sorted(slices.Values(req.GetExplain()))
+	waiting := map[mail.ID]*probev1.Sighting{}
 	p.mu.Lock()
 	resp.Cursor = p.changes
 	restarted := req.GetCursor() > p.changes

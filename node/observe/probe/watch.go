@@ -60,7 +60,8 @@ func (p *Prober) round() (r round) {
 		}
 		s := site{g.Name, g.GUID, list[0], list[len(list)-1]}
 		if g.Name == self.Spec.GetRoutingGroup() {
-			r.self, r.place = s, len(r.others)
+			r.self = s
+			r.place = len(r.others)
 		} else {
 			r.others = append(r.others, s)
 		}
@@ -107,7 +108,9 @@ func (p *Prober) sendDue(now time.Time) {
 	if r.self.receiver.GUID != p.c.Self {
 		w.last = nil
 	} else if w.last == nil || w.period != r.period {
-		w.last, w.since, w.period = map[way]*stay{}, now, r.period
+		w.last = map[way]*stay{}
+		w.since = now
+		w.period = r.period
 	}
 	p.mu.Unlock()
 	turns := int64(2 * len(r.others))
@@ -139,12 +142,15 @@ func (p *Prober) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector. Only the receiver of a routing group has these metrics.
 func (p *Prober) Collect(out chan<- prometheus.Metric) {
-	r, now := p.round(), time.Now()
+	r := p.round()
+	now := time.Now()
 	up, transit := descriptions()
 	for _, from := range r.others {
 		for _, size := range []string{"small", "large"} {
 			p.mu.Lock()
-			s, since, receives := p.watch.last[way{from.guid, size == "large"}], p.watch.since, p.watch.last != nil
+			s := p.watch.last[way{from.guid, size == "large"}]
+			since := p.watch.since
+			receives := p.watch.last != nil
 			p.mu.Unlock()
 			gauge := func(d *prometheus.Desc, v float64) {
 				out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, from.name, r.self.name, size)

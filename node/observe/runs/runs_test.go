@@ -28,7 +28,8 @@ func TestRecentEnds(t *testing.T) {
 		"the clock is set back a year":  {"kkk", time.Minute, -365 * 24 * time.Hour, 0},
 		"the record is bounded in size": {strings.Repeat("k", mostEnds+2), time.Second, 0, mostEnds},
 	} {
-		folder, now := t.TempDir(), noon
+		folder := t.TempDir()
+		now := noon
 		for _, end := range c.runs + "k" {
 			now = now.Add(c.lasts)
 			h, err := Begin(folder, now)

@@ -102,7 +102,8 @@ func (r *ranking) table(kind int, q question) *trackingv1.TopTable {
 	t := &trackingv1.TopTable{Kind: trackingv1.TopTableKind(kind + 1), More: r.floor != counts{}, UnlistedAtMost: r.floor[q.column]}
 	for i, x := range all {
 		if i >= q.limit {
-			t.More, t.UnlistedAtMost = true, max(t.UnlistedAtMost, r.floor[q.column]+x.lead[q.column])
+			t.More = true
+			t.UnlistedAtMost = max(t.UnlistedAtMost, r.floor[q.column]+x.lead[q.column])
 			continue
 		}
 		m := r.margin(x.row)

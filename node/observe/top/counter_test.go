@@ -90,7 +90,8 @@ func TestHowEventsCount(t *testing.T) {
 
 // A message comes every 20 minutes for three days, and the node is killed every 20 hours.
 func TestPeriodsOverRestarts(t *testing.T) {
-	dir, now := t.TempDir(), noon()
+	dir := t.TempDir()
+	now := noon()
 	var c *Counter
 	for i := range 3 * 72 {
 		if i%60 == 0 {
@@ -252,10 +253,14 @@ func BenchmarkMessage(b *testing.B) {
 	var batch []mail.Event
 	for i := 0; b.Loop(); i++ {
 		in := arrival(fmt.Sprintf("sender-%d@example.test", i))
-		in.Origin, in.Tally.Client = mail.ID{byte(i), byte(i >> 8), byte(i >> 16)}, "192.0.2.1"
+		in.Origin = mail.ID{byte(i), byte(i >> 8), byte(i >> 16)}
+		in.Tally.Client = "192.0.2.1"
 		route, out := in, in
-		route.Kind, route.Tally.Counts = mail.EventRoute, 0
-		out.Kind, out.Connector, out.Tally.Counts = mail.EventSend, "internet", mail.CountsOut|mail.CountsConnector
+		route.Kind = mail.EventRoute
+		route.Tally.Counts = 0
+		out.Kind = mail.EventSend
+		out.Connector = "internet"
+		out.Tally.Counts = mail.CountsOut | mail.CountsConnector
 		if batch = append(batch, in, route, out); len(batch) >= 1500 {
 			c.Count(batch)
 			c.save(noon())

@@ -66,7 +66,8 @@ func (p *period) erred(e *mail.Event, column int, seen *seen) {
 	eachDomain(e.Recipients, func(domain string, n int64) {
 		c[column] = n
 		p.add(domains, domain, c)
-		name, met := strings.TrimSpace(e.Status+" "+domain), c
+		name := strings.TrimSpace(e.Status + " " + domain)
+		met := c
 		met[recipients] = n
 		p.add(errorCodes, name, seen.once(e, name, met))
 	})

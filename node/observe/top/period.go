@@ -84,7 +84,8 @@ func appendCounts(b []byte, c *counts) []byte {
 // is damaged or that a crash cut short.
 func (p *period) read(file []byte) (sum totals) {
 	for len(file) >= frameHead {
-		size, rest := binary.BigEndian.Uint32(file), file[frameHead:]
+		size := binary.BigEndian.Uint32(file)
+		rest := file[frameHead:]
 		if uint64(size) > uint64(len(rest)) || crc32.ChecksumIEEE(rest[:size]) != binary.BigEndian.Uint32(file[4:]) {
 			break
 		}

@@ -35,7 +35,8 @@ func flooded(t *rapid.T, room int, exact map[string]*counts) *period {
 
 func TestRankingAgainstExactCounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		room, exact := rapid.SampledFrom([]int{8, 32, 64, 1000}).Draw(t, "room"), map[string]*counts{}
+		room := rapid.SampledFrom([]int{8, 32, 64, 1000}).Draw(t, "room")
+		exact := map[string]*counts{}
 		r := &flooded(t, room, exact).tables[senders]
 		if len(r.rows) > room {
 			t.Fatalf("%d rows in a room for %d", len(r.rows), room)
@@ -69,7 +70,8 @@ func TestSumAgainstExactCounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		column := rapid.IntRange(0, columns-1).Draw(t, "sort")
 		req := &trackingv1.TopRequest{Sort: trackingv1.TopColumn(column + 1), Limit: 5}
-		room, each := rapid.SampledFrom([]int{16, 1000}).Draw(t, "room"), rapid.SampledFrom([]int{5, 1000}).Draw(t, "rows of each")
+		room := rapid.SampledFrom([]int{16, 1000}).Draw(t, "room")
+		each := rapid.SampledFrom([]int{5, 1000}).Draw(t, "rows of each")
 		exact := map[string]*counts{}
 		var answers []*trackingv1.TopResponse
 		for range rapid.IntRange(1, 3).Draw(t, "nodes") {
@@ -78,7 +80,8 @@ func TestSumAgainstExactCounts(t *testing.T) {
 		}
 		table := Sum(req, answers[0], answers[1:]...).GetTables()[senders]
 		for _, r := range table.GetRows() {
-			got, want := countsOf(r.GetCounts()), *exact[r.GetName()]
+			got := countsOf(r.GetCounts())
+			want := *exact[r.GetName()]
 			if !r.GetApproximate() && got != want || want[column] < got[column] || want[column] > got[column]+r.GetMargin() {
 				t.Fatalf("%v, but the true counts are %v", r, want)
 			}

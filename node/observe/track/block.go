@@ -43,7 +43,9 @@ func (b *block) add(r *row) {
 			v = asLeft
 		}
 		c := &b.columns[firstValueColumn+i]
-		*c, mask, b.octets = append(append(*c, v...), '\n'), mask|1<<i, b.octets+len(v)
+		*c = append(append(*c, v...), '\n')
+		mask = mask | 1<<i
+		b.octets = b.octets + len(v)
 	}
 	b.columns[timesColumn] = binary.AppendVarint(b.columns[timesColumn], r.at-b.before.at)
 	b.columns[masksColumn] = binary.AppendUvarint(b.columns[masksColumn], mask)
@@ -51,7 +53,9 @@ func (b *block) add(r *row) {
 	if x.Events++; x.Events == 1 {
 		x.First, x.Last = r.at, r.at
 	}
-	x.First, x.Last, b.before = min(x.First, r.at), max(x.Last, r.at), *r
+	x.First = min(x.First, r.at)
+	x.Last = max(x.Last, r.at)
+	b.before = *r
 }
 
 func (b *block) full() bool { return b.extent.Events >= blockEvents || b.octets >= blockOctets }
@@ -67,7 +71,9 @@ func (b *block) write(w *frameWriter) (extent, error) {
 	for i := range b.columns {
 		b.columns[i] = b.columns[i][:0]
 	}
-	b.before, b.extent, b.octets = row{}, extent{}, 0
+	b.before = row{}
+	b.extent = extent{}
+	b.octets = 0
 	return x, err
 }
 
@@ -77,7 +83,8 @@ func readBlock(columns [][]byte, wanted func(n int, at int64) bool, visit func(n
 	if len(columns) < firstValueColumn {
 		return errDamaged
 	}
-	names, values := strings.Fields(string(columns[namesColumn])), columns[firstValueColumn:]
+	names := strings.Fields(string(columns[namesColumn]))
+	values := columns[firstValueColumn:]
 	if len(names) != len(values) {
 		return errDamaged
 	}
@@ -85,7 +92,8 @@ func readBlock(columns [][]byte, wanted func(n int, at int64) bool, visit func(n
 	for i, name := range names {
 		places[i] = fieldNamed(name, i)
 	}
-	times, masks := numbers{rest: columns[timesColumn]}, numbers{rest: columns[masksColumn]}
+	times := numbers{rest: columns[timesColumn]}
+	masks := numbers{rest: columns[masksColumn]}
 	current := make([][]byte, len(values))
 	var at int64
 	for n := 0; len(times.rest) > 0; n++ {

@@ -44,7 +44,8 @@ func (r *frameReader) readContents(f *io.SectionReader) (from source, segments [
 				return from, nil, errDamaged
 			}
 		}
-		segments, all = append(segments, s), all[n+pages:]
+		segments = append(segments, s)
+		all = all[n+pages:]
 	}
 	return from, segments, nil
 }
@@ -86,7 +87,8 @@ func (s *search) candidates(f io.ReaderAt, seg segment) (all eventSet, err error
 	for _, keys := range s.terms {
 		set := make(eventSet, (seg.events+63)/64)
 		for len(keys) > 0 {
-			page, n := keys[0].page(), 1
+			page := keys[0].page()
+			n := 1
 			for n < len(keys) && keys[n].page() == page {
 				n++
 			}

@@ -163,7 +163,8 @@ func drawQuery(t *rapid.T, times int) Query {
 		Sender: drawPattern(t, someAddresses), Recipient: drawPattern(t, someAddresses), Host: drawPattern(t, somePeers),
 		Code: drawPattern(t, someReplies), Subject: drawPattern(t, someSubjects), Limit: rapid.SampledFrom([]int{1, 7, 100_000}).Draw(t, "limit"),
 	}
-	id, at := rapid.ByteRange(1, 9), rapid.IntRange(0, times)
+	id := rapid.ByteRange(1, 9)
+	at := rapid.IntRange(0, times)
 	switch rapid.IntRange(0, 6).Draw(t, "more") {
 	case 1:
 		q.Message = mail.ID{id.Draw(t, "id")}.String()
@@ -206,9 +207,11 @@ func TestSearchIsAScan(t *testing.T) {
 		defer os.RemoveAll(dir)
 		cut := rapid.IntRange(0, len(events)).Draw(t, "cut")
 		for i, part := range [][]mail.Event{events[:cut], events[cut:]} {
-			x, b := file{path: filepath.Join(dir, fileName(dayOf(noon), i+1))}, linesOf(part...)
+			x := file{path: filepath.Join(dir, fileName(dayOf(noon), i+1))}
+			b := linesOf(part...)
 			if rapid.IntRange(0, 2).Draw(t, "open") != 1 {
-				x, b = x.asClosed(), packed(t, b)
+				x = x.asClosed()
+				b = packed(t, b)
 			}
 			if err := os.WriteFile(x.path, b, 0o600); err != nil {
 				t.Fatal(err)
@@ -308,7 +311,8 @@ func namesIn(t *testing.T, dir string) (names []string) {
 // Each state is one that a crash while closing, or an earlier version, leaves in the folder.
 func TestClosingSurvives(t *testing.T) {
 	yesterday := noon.Add(-24 * time.Hour)
-	first, second := event(1, yesterday, mail.EventReceive), event(2, yesterday.Add(time.Second), mail.EventReceive)
+	first := event(1, yesterday, mail.EventReceive)
+	second := event(2, yesterday.Add(time.Second), mail.EventReceive)
 	lines := linesOf(first)
 	const open, closed = "2026-11-21.0001.jsonl", "2026-11-21.0001.trk"
 	for name, c := range map[string]struct {
@@ -405,7 +409,10 @@ func TestNoEventIsLostWhileFilesClose(t *testing.T) {
 // The file was written by the first version of the format, and every later version has to find its events.
 func TestFormatStays(t *testing.T) {
 	e := event(1, noon, mail.EventFail)
-	e.Peer, e.Status, e.Detail, e.Subject = "mx.shop.example [192.0.2.1]:25", "5.1.1", "550 5.1.1 unknown", "Größe"
+	e.Peer = "mx.shop.example [192.0.2.1]:25"
+	e.Status = "5.1.1"
+	e.Detail = "550 5.1.1 unknown"
+	e.Subject = "Größe"
 	closed, err := os.ReadFile("testdata/PRT1.trk")
 	if err != nil {
 		t.Fatal(err)
@@ -444,7 +451,8 @@ func fuzzedSearch(t *testing.T, q Query) *search {
 // as the columns of a block, a page and a table of contents whose checksums are right.
 func FuzzClosedFile(f *testing.F) {
 	closed := packed(f, linesOf(event(1, noon, mail.EventReceive), event(1, noon, mail.EventSend), event(2, noon, mail.EventFail)))
-	seg, q := segmentsOf(f, closed)[0], Query{Sender: "alice@example.com"}
+	seg := segmentsOf(f, closed)[0]
+	q := Query{Sender: "alice@example.com"}
 	f.Add(closed)
 	var r frameReader
 	defer r.close()
@@ -488,7 +496,8 @@ func FuzzClosing(f *testing.F) {
 	f.Add(linesOf(event(1, noon, mail.EventReceive), event(2, noon, mail.EventSend), event(1, noon, mail.EventSend)))
 	f.Add([]byte(`{"at":1,"event":"SEND","source":=,"new":{"a":[1]}}` + "\n" + `{"at":-1,"event":"FAIL","recipients":["a\"b"]}`))
 	f.Fuzz(func(t *testing.T, lines []byte) {
-		open, closed := fuzzedSearch(t, Query{Limit: 1 << 20}), fuzzedSearch(t, Query{Limit: 1 << 20})
+		open := fuzzedSearch(t, Query{Limit: 1 << 20})
+		closed := fuzzedSearch(t, Query{Limit: 1 << 20})
 		if err := errors.Join(open.searchLines(section(lines), int64(len(lines))), closed.searchClosed(section(packed(t, lines)))); err != nil {
 			t.Fatal(err)
 		}

@@ -56,7 +56,8 @@ func (l *Log) closeFiles() {
 
 // resting returns the function that paces the closer until it has caught up.
 func (l *Log) resting() func() error {
-	woke, first := time.Now(), l.written.Load()
+	woke := time.Now()
+	first := l.written.Load()
 	return func() error {
 		for pause := restFactor * time.Since(woke); ; pause = time.Second {
 			before := l.written.Load()

@@ -34,7 +34,8 @@ func fileName(day string, n int) string { return fmt.Sprintf("%s.%04d%s", day, n
 // parseFileName reads the name of a file in either form. The result has no path and no size.
 func parseFileName(name string) (x file, ok bool) {
 	if stem, closed := strings.CutSuffix(name, closedSuffix); closed {
-		name, x.closed = stem+linesSuffix, true
+		name = stem + linesSuffix
+		x.closed = true
 	}
 	day, number, _ := strings.Cut(strings.TrimSuffix(name, linesSuffix), ".")
 	if _, err := time.Parse(time.DateOnly, day); err != nil {
@@ -56,7 +57,8 @@ type file struct {
 
 // asClosed is the file that the lines of x become.
 func (x file) asClosed() file {
-	x.path, x.closed = strings.TrimSuffix(x.path, linesSuffix)+closedSuffix, true
+	x.path = strings.TrimSuffix(x.path, linesSuffix) + closedSuffix
+	x.closed = true
 	return x
 }
 
@@ -132,14 +134,19 @@ func (f *files) to(day string) error {
 		return err
 	}
 	if last.n == 0 || last.size >= f.limit || last.closed || last.path == f.closing {
-		last.n, last.size = last.n+1, 0
+		last.n = last.n + 1
+		last.size = 0
 	}
 	f.writing = filepath.Join(f.dir, fileName(day, last.n))
 	o, err := os.OpenFile(f.writing, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
-	f.open, f.day, f.n, f.size, f.grown = o, day, last.n, last.size, true
+	f.open = o
+	f.day = day
+	f.n = last.n
+	f.size = last.size
+	f.grown = true
 	return f.mend()
 }
 
@@ -250,7 +257,8 @@ func (f *files) expire(before time.Time, limit int64, passed time.Duration) erro
 	for _, x := range all {
 		total += x.size
 	}
-	first, aged := dayOf(before), dayOf(before.Add(-24*time.Hour))
+	first := dayOf(before)
+	aged := dayOf(before.Add(-24 * time.Hour))
 	uncounted := f.count(len(all) > 0 && all[0].day < aged, passed) // it holds for this process at least
 	if f.doubting && f.doubt < certain {
 		first = "" // none by its age

@@ -76,7 +76,8 @@ func (f *files) find(q Query, budget int64, log *zap.Logger) (Found, error) {
 		}
 		s.trim()
 	}
-	found.Partial, found.Full = s.cut, s.full && len(s.hits) < s.limit
+	found.Partial = s.cut
+	found.Full = s.full && len(s.hits) < s.limit
 	found.Events = slices.Grow(found.Events, len(s.hits))
 	for _, h := range s.hits {
 		found.Events = append(found.Events, *h.event)
@@ -134,7 +135,8 @@ func (s *search) affords(octets int64) bool {
 
 func (s *search) keep(e mail.Event, place int64) {
 	h := hit{&e, e.At.UnixMicro(), place, s.file, sizeOf(&e)}
-	s.hits, s.size = append(s.hits, h), s.size+h.size
+	s.hits = append(s.hits, h)
+	s.size = s.size + h.size
 	if len(s.hits)/2 >= s.limit || s.size/2 >= MaxFound {
 		s.trim()
 	}

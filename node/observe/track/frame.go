@@ -54,9 +54,11 @@ func newFrameWriter(to io.Writer) (*frameWriter, error) {
 }
 
 func (w *frameWriter) write(kind byte, columns ...[]byte) (extent, error) {
-	lengths, size := binary.AppendUvarint(nil, uint64(len(columns))), 0
+	lengths := binary.AppendUvarint(nil, uint64(len(columns)))
+	size := 0
 	for _, c := range columns {
-		lengths, size = binary.AppendUvarint(lengths, uint64(len(c))), size+len(c)
+		lengths = binary.AppendUvarint(lengths, uint64(len(c)))
+		size = size + len(c)
 	}
 	if size += len(lengths); size > maxFrame {
 		return extent{}, fmt.Errorf("a block has %d bytes, and may have %d", size, maxFrame)

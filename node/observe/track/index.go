@@ -74,7 +74,8 @@ const (
 // write writes the pages and empties the index.
 func (x *index) write(w *frameWriter) ([]extent, error) {
 	slices.Sort(x.runs)
-	extents, rest := make([]extent, pages), x.runs
+	extents := make([]extent, pages)
+	rest := x.runs
 	var c [pageColumns][]byte
 	put := func(column int, v uint64) { c[column] = binary.AppendUvarint(c[column], v) }
 	for page := range extents {
@@ -82,13 +83,16 @@ func (x *index) write(w *frameWriter) ([]extent, error) {
 			c[i] = c[i][:0]
 		}
 		for before := key(0); len(rest) > 0 && rest[0].key().page() == page; {
-			k, count, end := rest[0].key(), uint64(0), uint64(0)
+			k := rest[0].key()
+			count := uint64(0)
+			end := uint64(0)
 			for ; len(rest) > 0 && rest[0].key() == k; rest = rest[1:] {
 				// Runs overlap if a key was displaced between two of its uses in one event.
 				if from, to := max(rest[0].start(), end), rest[0].start()+rest[0].length(); from < to {
 					put(gapsColumn, from-end)
 					put(lengthsColumn, to-from)
-					count, end = count+1, to
+					count = count + 1
+					end = to
 				}
 			}
 			put(keysColumn, uint64(k-before))
@@ -100,7 +104,8 @@ func (x *index) write(w *frameWriter) ([]extent, error) {
 			return nil, err
 		}
 	}
-	x.runs, x.events = x.runs[:0], 0
+	x.runs = x.runs[:0]
+	x.events = 0
 	return extents, nil
 }
 
@@ -125,8 +130,10 @@ func markPage(columns [][]byte, wanted []key, set eventSet) error {
 	if len(columns) != pageColumns {
 		return errDamaged
 	}
-	keys, counts := numbers{rest: columns[keysColumn]}, numbers{rest: columns[countsColumn]}
-	gaps, lengths := numbers{rest: columns[gapsColumn]}, numbers{rest: columns[lengthsColumn]}
+	keys := numbers{rest: columns[keysColumn]}
+	counts := numbers{rest: columns[countsColumn]}
+	gaps := numbers{rest: columns[gapsColumn]}
+	lengths := numbers{rest: columns[lengthsColumn]}
 	size := uint64(len(set)) * 64
 	for k := key(0); len(keys.rest) > 0; {
 		k += key(keys.next())
@@ -138,7 +145,8 @@ func markPage(columns [][]byte, wanted []key, set eventSet) error {
 		}
 		var end uint64
 		for range counts.next() {
-			gap, length := gaps.next(), lengths.next()
+			gap := gaps.next()
+			length := lengths.next()
 			outOfRange := gap > size || length > size || end+gap+length > size
 			if gaps.short || lengths.short || outOfRange {
 				return errDamaged

@@ -160,7 +160,8 @@ func beginsWithReplyCode(s string) bool {
 // eachWord gives the words of the subject. Chinese and Japanese have no blanks, so each of their
 // characters counts as a word.
 func eachWord(e *mail.Event, give func(string)) {
-	text, from := e.Subject, 0
+	text := e.Subject
+	from := 0
 	for i, r := range text {
 		alone := r >= utf8.RuneSelf && unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana)
 		if !alone && isWordRune(r) {

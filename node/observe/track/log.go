@@ -130,9 +130,13 @@ func (l *Log) SetRetention(age time.Duration, maxBytes int64) {
 // dropped and counted. The event's Recipients must not be changed afterwards.
 func (l *Log) Record(e mail.Event) {
 	l.metrics.count(&e)
-	buffer, limit, dropped := &l.pending, bufferLimit, l.metrics.dropped
+	buffer := &l.pending
+	limit := bufferLimit
+	dropped := l.metrics.dropped
 	if e.Kind == mail.EventRefuse {
-		buffer, limit, dropped = &l.refusals, refusedBufferLimit, l.metrics.unrecorded
+		buffer = &l.refusals
+		limit = refusedBufferLimit
+		dropped = l.metrics.unrecorded
 	}
 	l.mu.Lock()
 	n := len(*buffer)
@@ -271,7 +275,8 @@ func (l *Log) sweep(anyway bool) {
 	l.mu.Lock()
 	retention, maxBytes := l.retention, l.maxBytes
 	l.mu.Unlock()
-	now, passed := l.cfg.Now(), time.Since(l.began)
+	now := l.cfg.Now()
+	passed := time.Since(l.began)
 	day := dayOf(now)
 	expire := func(w *writer, limit int64) {
 		if !anyway && day == w.swept && !w.files.grown && !w.files.due(passed) {
@@ -280,7 +285,8 @@ func (l *Log) sweep(anyway bool) {
 		if w.swept != "" && w.swept != day && w.files.day < day {
 			w.files.leave() // an open file is neither closed nor removed, and no event may follow
 		}
-		w.swept, w.files.grown = day, false
+		w.swept = day
+		w.files.grown = false
 		if err := w.files.expire(now.Add(-retention), limit, passed); err != nil {
 			l.log.Warn("tracking_files_stay", zap.Error(err))
 		}

@@ -17,7 +17,8 @@ type source struct {
 
 // Write adds to the lines.
 func (s *source) Write(b []byte) (int, error) {
-	s.Size, s.CRC = s.Size+int64(len(b)), crc32.Update(s.CRC, crc32.IEEETable, b)
+	s.Size = s.Size + int64(len(b))
+	s.CRC = crc32.Update(s.CRC, crc32.IEEETable, b)
 	return len(b), nil
 }
 
@@ -80,13 +81,17 @@ func (p *packer) gather(line string) {
 	if r.split(line) != nil {
 		return
 	}
-	n, id := len(p.window), r.values[idField]
+	n := len(p.window)
+	id := r.values[idField]
 	if last, known := p.lasts[id]; known {
 		p.next[last] = n
 	} else {
 		p.firsts = append(p.firsts, n)
 	}
-	p.window, p.next, p.lasts[id], p.octets = append(p.window, r), append(p.next, 0), n, p.octets+len(line)
+	p.window = append(p.window, r)
+	p.next = append(p.next, 0)
+	p.lasts[id] = n
+	p.octets = p.octets + len(line)
 }
 
 func (p *packer) emptyWindow() error {
@@ -98,7 +103,10 @@ func (p *packer) emptyWindow() error {
 		}
 	}
 	clear(p.lasts)
-	p.window, p.next, p.firsts, p.octets = p.window[:0], p.next[:0], p.firsts[:0], 0
+	p.window = p.window[:0]
+	p.next = p.next[:0]
+	p.firsts = p.firsts[:0]
+	p.octets = 0
 	return nil
 }
 

@@ -136,9 +136,11 @@ func (m *matcher) require(condition func(*mail.Event) bool, word string, keys ..
 }
 
 func (m *matcher) origins(ids []mail.ID) {
-	wanted, keys := map[mail.ID]bool{}, make([]key, len(ids))
+	wanted := map[mail.ID]bool{}
+	keys := make([]key, len(ids))
 	for i, id := range ids {
-		wanted[id], keys[i] = !id.IsZero(), keyOfID(id)
+		wanted[id] = !id.IsZero()
+		keys[i] = keyOfID(id)
 	}
 	m.require(func(e *mail.Event) bool { return wanted[e.Origin] }, "", keys...)
 }

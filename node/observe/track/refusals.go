@@ -43,7 +43,8 @@ func (r *refusalLimit) admit(events []mail.Event, now time.Time) []mail.Event {
 		if n >= refusalsPerClient || r.all >= refusalsInAll {
 			continue
 		}
-		r.byClient[client], r.all = n+1, r.all+1
+		r.byClient[client] = n + 1
+		r.all = r.all + 1
 		if n+1 == refusalsPerClient || r.all == refusalsInAll {
 			e.Detail += furtherRefusals
 		}

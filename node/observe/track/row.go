@@ -89,7 +89,8 @@ func (r *row) split(line string) error {
 			return errNoRecord // it is no JSON, and has a meaning in blocks
 		}
 		if i := fieldNamed(name, next); i >= 0 {
-			r.values[i], next = rest[:n], i+1
+			r.values[i] = rest[:n]
+			next = i + 1
 		}
 	}
 	return nil

@@ -66,7 +66,9 @@ func week(b *testing.B, dir string, messages int) {
 		day, content := g.lines(fileLimit)
 		x := file{path: filepath.Join(dir, fileName(day, n))}
 		if open = closedMessages >= messages && len(content) >= fileLimit; !open {
-			x, content, closedMessages = x.asClosed(), packed(b, content), g.messages
+			x = x.asClosed()
+			content = packed(b, content)
+			closedMessages = g.messages
 			size += len(content)
 			for _, seg := range segmentsOf(b, content) {
 				for _, p := range seg.pages {

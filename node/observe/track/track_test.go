@@ -72,8 +72,10 @@ func value(t testing.TB, c prometheus.Counter) float64 {
 
 func TestFindByAnything(t *testing.T) {
 	l := opened(t, Config{Dir: t.TempDir()})
-	first, second := event(1, noon, mail.EventReceive), event(2, noon.Add(time.Second), mail.EventReceive)
-	second.Sender, second.Recipients = "", []string{"Dave@example.org"}
+	first := event(1, noon, mail.EventReceive)
+	second := event(2, noon.Add(time.Second), mail.EventReceive)
+	second.Sender = ""
+	second.Recipients = []string{"Dave@example.org"}
 	report := event(3, noon.Add(25*time.Hour), mail.EventDSN)
 	report.Linked = first.ID
 	for _, e := range []mail.Event{first, second, report} {
@@ -227,7 +229,12 @@ func TestMetricsAndLines(t *testing.T) {
 	l := opened(t, Config{Dir: t.TempDir(), Metrics: r, Logger: zap.New(core)})
 	l.Record(event(1, noon, mail.EventReceive))
 	full := event(1, noon, mail.EventDeliver)
-	full.Peer, full.Connector, full.Status, full.Detail, full.Table, full.Linked = "mailbox", "to \"x\"", "2.0.0", "kept", 7, mail.ID{9}
+	full.Peer = "mailbox"
+	full.Connector = "to \"x\""
+	full.Status = "2.0.0"
+	full.Detail = "kept"
+	full.Table = 7
+	full.Linked = mail.ID{9}
 	l.Record(full)
 	l.Record(event(2, noon, mail.EventReceive))
 	if err := l.Flush(); err != nil {

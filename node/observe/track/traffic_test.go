@@ -117,9 +117,14 @@ func (g *traffic) accepted(e *mail.Event, site uint64) (status, reply string) {
 // step adds an event some time after the one before.
 func (g *traffic) step(e *mail.Event, within time.Duration, kind mail.EventKind, source, peer, status, detail string) {
 	e.At = e.At.Add(within/10 + time.Duration(g.Int64N(int64(within)))).Truncate(time.Microsecond)
-	e.Kind, e.Source, e.Peer, e.Status, e.Detail = kind, source, peer, status, detail
+	e.Kind = kind
+	e.Source = source
+	e.Peer = peer
+	e.Status = status
+	e.Detail = detail
 	g.waiting = append(g.waiting, *e)
-	e.Account, e.Table = "", 871
+	e.Account = ""
+	e.Table = 871
 }
 
 func (g *traffic) message() {
@@ -176,7 +181,8 @@ func (g *traffic) outbound(e *mail.Event, address, domain string, site uint64, n
 	case share < 3:
 		g.step(e, time.Second, mail.EventFail, "QUEUE", host, "5.1.1", "550 5.1.1 <"+address+">: Recipient address rejected: User unknown in virtual mailbox table")
 		report := mail.Event{At: e.At, ID: g.id(), Linked: e.ID, Recipients: []string{e.Sender}, Size: 3000 + g.Int64N(2000)}
-		report.Origin, report.MessageID = report.ID, report.ID.String()+"@paris-1.corp.example"
+		report.Origin = report.ID
+		report.MessageID = report.ID.String() + "@paris-1.corp.example"
 		g.step(&report, time.Millisecond, mail.EventDSN, "DSN", "", "", "")
 		report.Linked = mail.ID{}
 		g.step(&report, 5*time.Millisecond, mail.EventRoute, "ROUTING", "local delivery", "", "")

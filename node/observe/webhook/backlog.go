@@ -96,13 +96,20 @@ func (b *backlog) close(e entry) {
 	i := slices.Index(b.open, e)
 	b.open = slices.Delete(b.open, i, i+1)
 	if b.len() == 0 {
-		b.waiting, b.failingSince, b.lastFailure, b.oldestEvent = nil, time.Time{}, nil, time.Time{}
+		b.waiting = nil
+		b.failingSince = time.Time{}
+		b.lastFailure = nil
+		b.oldestEvent = time.Time{}
 	}
 }
 
 // worked ends the pauses of the receiver.
 func (b *backlog) worked() {
-	b.failures, b.pause, b.pausedUntil, b.failingSince, b.awayAt = 0, 0, time.Time{}, time.Time{}, time.Time{}
+	b.failures = 0
+	b.pause = 0
+	b.pausedUntil = time.Time{}
+	b.failingSince = time.Time{}
+	b.awayAt = time.Time{}
 }
 
 // presence takes note of a failure, and returns the seconds of a clock that stands still while the receiver is away.
@@ -119,7 +126,8 @@ func (b *backlog) presence(why *post.Error, now time.Time) uint32 {
 
 // failed puts an entry back, and reports whether it is given up instead.
 func (b *backlog) failed(e entry, why *post.Error, now time.Time) (givenUp bool) {
-	b.failures, b.lastFailure = b.failures+1, why
+	b.failures = b.failures + 1
+	b.lastFailure = why
 	if b.failingSince.IsZero() && (away(why) || e.tries == 0) {
 		b.failingSince = now
 	}
@@ -158,7 +166,9 @@ func away(e *post.Error) bool {
 
 // retryNow makes all events due, for a webhook that was changed or has passed a test.
 func (b *backlog) retryNow(now time.Time) {
-	b.failures, b.pause, b.pausedUntil = 0, 0, time.Time{}
+	b.failures = 0
+	b.pause = 0
+	b.pausedUntil = time.Time{}
 	for i, e := range b.waiting {
 		b.waiting[i].due = min(e.key.time().UnixMilli(), now.UnixMilli())
 	}

@@ -113,7 +113,8 @@ func (s *sender) admit() bool {
 
 // drop counts an event that the receiver will never get. The caller holds mu.
 func (s *sender) drop(reason string) {
-	s.dropped, s.lastDrop = s.dropped+1, time.Now()
+	s.dropped = s.dropped + 1
+	s.lastDrop = time.Now()
 	pace.Wake(s.unsaved)
 	if s.lastDrop.Sub(s.loggedDrop) >= logEvery {
 		s.loggedDrop = s.lastDrop
@@ -208,7 +209,9 @@ func (s *sender) finish(e entry) {
 // save deletes the notes of finished events, and writes the count of dropped ones.
 func (s *sender) save() {
 	s.mu.Lock()
-	notes, finished, dropped := slices.Clone(s.finished), len(s.finished), s.dropped
+	notes := slices.Clone(s.finished)
+	finished := len(s.finished)
+	dropped := s.dropped
 	if dropped != s.savedDrops {
 		count := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(dropped)), uint64(s.lastDrop.UnixMilli()))
 		notes = append(notes, spool.Note{Key: s.prefix, Value: count})
@@ -218,5 +221,8 @@ func (s *sender) save() {
 		s.c.Logger.Error("webhook_backlog_failed", s.webhookField(), zap.Error(err)) // the next finished event tries again
 		return
 	}
-	s.locked(func() { s.finished, s.savedDrops = slices.Delete(s.finished, 0, finished), dropped })
+	s.locked(func() {
+		s.finished = slices.Delete(s.finished, 0, finished)
+		s.savedDrops = dropped
+	})
 }

@@ -116,7 +116,8 @@ func (s *Set) Notes(e mail.DeliveryEvent, r filter.Record) (notes []spool.Note) 
 			continue
 		}
 		if body == nil {
-			key, body = keyOf(e, time.Now()), bodyOf(e, s.c.Server)
+			key = keyOf(e, time.Now())
+			body = bodyOf(e, s.c.Server)
 		}
 		notes = append(notes, spool.Note{Key: h.prefix + string(key[:]), Value: body})
 	}
@@ -219,14 +220,16 @@ func (s *Set) purge(ctx context.Context) (err error) {
 		var stale []spool.Note
 		err = s.c.Spool.ScanNotes(notePrefix, from, func(n spool.Note) bool {
 			if prefix, _, isEvent := parseKey(n.Key); s.senderOf(prefix) == nil {
-				from, stale = n.Key, append(stale, spool.Note{Key: n.Key})
+				from = n.Key
+				stale = append(stale, spool.Note{Key: n.Key})
 				if isEvent {
 					events++
 				}
 			}
 			return len(stale) < purgeBatch
 		})
-		err, more = errors.Join(err, s.c.Spool.SetNotes(stale...)), len(stale) == purgeBatch
+		err = errors.Join(err, s.c.Spool.SetNotes(stale...))
+		more = len(stale) == purgeBatch
 	}
 	if events > 0 {
 		s.c.Logger.Warn("webhook_backlog_deleted", zap.Int("events", events))
@@ -244,7 +247,9 @@ func (s *Set) Test(ctx context.Context, name string) (results []*channelv1.Chann
 		r := &channelv1.ChannelResult{Channel: directory.KindWebhook + "/" + name, Type: "events", Node: s.c.Server, AttemptedUnixMs: time.Now().UnixMilli()}
 		w.lastRead.Store(nil) // the administrator may just have changed a file
 		if why := failureOf(s.c.request(ctx, w, "evt_test_"+rand.Text(), encode("webhook.test", time.Now(), data{Server: s.c.Server}))); why != nil {
-			r.Outcome, r.Reason, r.Cure = channelv1.Outcome_OUTCOME_FAILED, why.Text, why.Cure
+			r.Outcome = channelv1.Outcome_OUTCOME_FAILED
+			r.Reason = why.Text
+			r.Cure = why.Cure
 		} else {
 			r.Outcome = channelv1.Outcome_OUTCOME_ACCEPTED
 			h.retryNow()

@@ -311,7 +311,8 @@ func TestEventsWaitForAMissingSecret(t *testing.T) {
 		g.must(os.WriteFile(g.secret, []byte("hunter2"), 0o600))
 		g.start(0, "a")
 		g.emit("r", 1)
-		s, fault := g.after(time.Hour, 0, 1), g.Faults()["a"]
+		s := g.after(time.Hour, 0, 1)
+		fault := g.Faults()["a"]
 		if fault == nil || !strings.Contains(s.GetLastError(), "whsec_") || strings.Contains(fault.Text, "hunter2") || g.requests > 0 {
 			t.Errorf("status %v, fault %v, %d requests", s, fault, g.requests)
 		}
@@ -342,7 +343,8 @@ func TestSecretsAreReadAgainAfterASecondAndForATest(t *testing.T) {
 }
 
 func TestEachSecretOfARotationVerifies(t *testing.T) {
-	dir, body := t.TempDir(), []byte(`{}`)
+	dir := t.TempDir()
+	body := []byte(`{}`)
 	files := []string{filepath.Join(dir, "a"), filepath.Join(dir, "missing"), filepath.Join(dir, "b")}
 	for _, c := range []byte("ab") {
 		if err := os.WriteFile(filepath.Join(dir, string(c)), []byte(secretOf(c)), 0o600); err != nil {

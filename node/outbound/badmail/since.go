@@ -22,7 +22,8 @@ func Since(ctx context.Context, folder string, after time.Time) (count int, newe
 		return 0, newest, err
 	}
 	defer f.Close()
-	name, latest := "", after
+	name := ""
+	latest := after
 	for err == nil {
 		var files []fs.FileInfo
 		if files, err = f.Readdir(1024); err == nil {

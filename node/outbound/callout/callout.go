@@ -69,7 +69,9 @@ func (v *Verifier) Verify(ctx context.Context, a mail.Address) mail.Outcome {
 func (v *Verifier) refresh(ctx context.Context, a mail.Address) <-chan struct{} {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	key, domain, now := a.Key(), mail.DomainKey(a.Domain), time.Now()
+	key := a.Key()
+	domain := mail.DomainKey(a.Domain)
+	now := time.Now()
 	fresh := now.Before(v.accepted[key].until) || now.Before(v.others[key].until)
 	if fresh || v.open[key] != nil || len(v.open) >= maxOpen || v.openByDomain[domain] >= maxOpenPerDomain {
 		return v.open[key]
@@ -93,10 +95,13 @@ func (v *Verifier) remember(key, domain string, o mail.Outcome) {
 	if v.openByDomain[domain]--; v.openByDomain[domain] == 0 {
 		delete(v.openByDomain, domain)
 	}
-	into, keep := v.others, keepDeferred
+	into := v.others
+	keep := keepDeferred
 	switch o.Result {
 	case mail.Delivered:
-		into, keep, o.Text = v.accepted, keepAccepted, ""
+		into = v.accepted
+		keep = keepAccepted
+		o.Text = ""
 	case mail.Failed:
 		keep = keepRefused
 		delete(v.accepted, key)

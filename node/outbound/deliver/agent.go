@@ -251,7 +251,9 @@ func (a *Agent) serveDialog(ctx context.Context, hop mail.Hop, feed mail.Feed) e
 func (a *Agent) ServeConn(ctx context.Context, conn net.Conn, hop mail.Hop, feed mail.Feed) error {
 	set := a.settings(hop)
 	at := endpoint{network: "tcp", address: conn.RemoteAddr().String()}
-	hop.Options.TLS, hop.Options.Account, hop.Options.Joins = mail.TLSNone, "", false
+	hop.Options.TLS = mail.TLSNone
+	hop.Options.Account = ""
+	hop.Options.Joins = false
 	p := newPeer(hop, at, conn, a.limits(&set, hop), a.record(ctx, &set, hop, at))
 	p.set = set
 	_, p.tls = conn.(*tls.Conn)

@@ -131,7 +131,8 @@ func (p *peer) auth(client sasl.Client, limit time.Duration) error {
 	}
 	// The initial response is also the answer to the first challenge: it may be too long for the
 	// command (RFC 4954 section 4), and some hosts overlook it there.
-	command, held := "AUTH "+mechanism, initial != nil || mechanism == sasl.External
+	command := "AUTH " + mechanism
+	held := initial != nil || mechanism == sasl.External
 	if whole := command + " " + encodeResponse(initial); held && len(whole)+2 <= maxCommand {
 		command = whole
 		if _, bearer := client.(*bearerClient); bearer {
@@ -159,7 +160,8 @@ func (p *peer) auth(client sasl.Client, limit time.Duration) error {
 		}
 		answer := "*" // RFC 4954 section 4: cancels the exchange
 		if held {
-			answer, held = encodeResponse(initial), false
+			answer = encodeResponse(initial)
+			held = false
 		} else if challenge, err := base64.StdEncoding.DecodeString(string(r.line(0))); err == nil || mechanism == sasl.Login {
 			if response, err := client.Next(challenge); err == nil {
 				answer = base64.StdEncoding.EncodeToString(response)

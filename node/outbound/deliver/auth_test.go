@@ -85,7 +85,8 @@ func TestEndedLogin(t *testing.T) {
 				}
 				return map[string]string{"AUTH": "235 2.7.0 welcome"}[verb]
 			}
-			began, hop := time.Now(), withAccount(t, mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"smart.example"}})
+			began := time.Now()
+			hop := withAccount(t, mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"smart.example"}})
 			err := serve(t, hop, newFeed(t, many(20)...), f.serve, func(o *Options) {
 				o.Window, o.Clock = 1, func() time.Time { return began.Add(time.Duration(mails.Load()) * time.Minute) }
 			})

@@ -37,13 +37,16 @@ func (p *peer) explainCertificate(c *ConnectError) {
 	if !p.at.smart || p.node {
 		return
 	}
-	text, cure := "the host refuses the client certificate: ",
-		"give the connector a certificate for client authentication, with its chain, from an authority that the host trusts"
+	text := "the host refuses the client certificate: "
+	cure := "give the connector a certificate for client authentication, with its chain, from an authority that the host trusts"
 	if p.hop.Options.Certificate == nil {
-		text, cure = "the host demands a client certificate: ", "send through a connector that has clientCertificate"
+		text = "the host demands a client certificate: "
+		cure = "send through a connector that has clientCertificate"
 	}
 	if alert, ok := errors.AsType[*net.OpError](c.Err); ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate") {
-		c.Outcome.Status, c.Outcome.Text, p.phase = statusSecurity, text+alert.Err.Error(), PhaseTLS
+		c.Outcome.Status = statusSecurity
+		c.Outcome.Text = text + alert.Err.Error()
+		p.phase = PhaseTLS
 	} else if r := c.Outcome.Reply; r == nil || p.phase != PhaseTLS || !codes.Read(*r, 0).Is(codes.ClientCertificate) {
 		return
 	}

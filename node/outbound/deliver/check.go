@@ -107,14 +107,17 @@ func notOpened(ctx context.Context, err error) Checked {
 // inTime rewords the failure of a connection that the check itself has closed when its time was over.
 func inTime(ctx context.Context, o mail.Outcome) mail.Outcome {
 	if ctx.Err() != nil && o.Reply == nil {
-		o.Result, o.Status, o.Text = mail.Deferred, mail.StatusNoAnswer, "no answer came before the time of the test was over"
+		o.Result = mail.Deferred
+		o.Status = mail.StatusNoAnswer
+		o.Text = "no answer came before the time of the test was over"
 	}
 	return o
 }
 
 // offer sends the MAIL and RCPT commands that delivery would send, and returns the deciding reply.
 func (a *Agent) offer(p *peer, t *mail.Transaction) (o mail.Outcome, err error) {
-	s, d := &session{agent: a, peer: p, lmtp: p.hop.Kind == mail.HopLMTP}, newDelivery(t)
+	s := &session{agent: a, peer: p, lmtp: p.hop.Kind == mail.HopLMTP}
+	d := newDelivery(t)
 	p.phase = PhaseMail
 	if d.plan, err = a.makePlan(t, p, a.opts.Clock(), func(int64) error { return nil }); err != nil {
 		return o, err

@@ -22,7 +22,9 @@ func (a *Agent) CheckEach(ctx context.Context, hop mail.Hop) []Checked {
 	var login sync.Once
 	for i := range hop.Hosts {
 		one := hop
-		one.Hosts, one.Options.Shares, one.Options.Account = hop.Hosts[i:i+1], nil, ""
+		one.Hosts = hop.Hosts[i : i+1]
+		one.Options.Shares = nil
+		one.Options.Account = ""
 		if hop.Options.Account != "" && hop.Options.TLS == mail.TLSOpportunistic {
 			one.Options.TLS = mail.TLSRequired // A password is never sent in the clear.
 		}
@@ -46,10 +48,12 @@ func (a *Agent) firstToAnswer(ctx context.Context, hop mail.Hop) (endpoint, Chec
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results, tried := make([]Checked, len(list)), 0
+	results := make([]Checked, len(list))
+	tried := 0
 	var busy sync.WaitGroup
 	for ; tried == 0 || tried < len(list) && ctx.Err() == nil; tried++ {
-		i, done := tried, make(chan struct{})
+		i := tried
+		done := make(chan struct{})
 		busy.Go(func() {
 			defer close(done)
 			if results[i] = a.visit(ctx, hop, list[i]); results[i].Failed == "" {

@@ -75,7 +75,8 @@ func TestProbeOfASilentHostSaysThatNoAnswerCame(t *testing.T) {
 
 func TestProbesGoOnlyToNodesThatKnowThem(t *testing.T) {
 	m := message(body, "postroad-probe@x.example")
-	m.Envelope.From, m.Envelope.System = mail.ProbeFrom(), true
+	m.Envelope.From = mail.ProbeFrom()
+	m.Envelope.System = true
 	for _, p := range []*peer{{}, {ext: extensions{probes: true}}, {node: true}, {node: true, ext: extensions{probes: true}}} {
 		plan, err := New(Options{}).makePlan(m, p, time.Now(), nil)
 		if sent := plan.refusal == nil; err != nil || sent != (p.node && p.ext.probes) {

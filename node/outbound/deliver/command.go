@@ -11,7 +11,8 @@ import (
 // appendMail writes the MAIL command of a transaction with the parameters that
 // the peer knows.
 func (s *session) appendMail(b []byte, f *flight) []byte {
-	env, ext := f.d.t.Envelope, &s.peer.ext
+	env := f.d.t.Envelope
+	ext := &s.peer.ext
 	b = append(b, "MAIL FROM:<"...)
 	b = append(b, f.plan.address(f.plan.from)...)
 	b = append(b, '>')

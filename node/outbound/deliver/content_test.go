@@ -71,7 +71,10 @@ func TestSurvey(t *testing.T) {
 
 // What a peer lacks is worked around where the content allows it, refused where not.
 func TestPlan(t *testing.T) {
-	ascii, eight, utfHeader, binary := "Subject: x\r\n\r\nb\r\n", "Subject: x\r\n\r\nb\xc3\xa4\r\n", "Subject: \xc3\xa4\r\n\r\nb\r\n", "Subject: x\r\n\r\n\x00\n"
+	ascii := "Subject: x\r\n\r\nb\r\n"
+	eight := "Subject: x\r\n\r\nb\xc3\xa4\r\n"
+	utfHeader := "Subject: \xc3\xa4\r\n\r\nb\r\n"
+	binary := "Subject: x\r\n\r\n\x00\n"
 	full := []string{"PIPELINING", "CHUNKING", "BINARYMIME", "8BITMIME", "SMTPUTF8", "SIZE 1000"}
 	none := []string{"PIPELINING"}
 	for name, c := range map[string]struct {
@@ -187,7 +190,8 @@ func TestEncapsulatedAddress(t *testing.T) {
 	hop := smartHost()
 	hop.Kind = mail.HopLMTP
 	m := message(body, "x@x.example")
-	m.Targets[0].Address, m.Targets[0].Foreign = mail.Address{}, "X400:c=us;a= ;s=Doe/1"
+	m.Targets[0].Address = mail.Address{}
+	m.Targets[0].Foreign = "X400:c=us;a= ;s=Doe/1"
 	if err := serve(t, hop, newFeed(t, m), f.serve); err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,8 @@ func (p *plan) convert(form recode.Form) error {
 		return err
 	}
 	if r.Changed {
-		p.content, p.recoded = converted{p.content, r}, r
+		p.content = converted{p.content, r}
+		p.recoded = r
 	}
 	return nil
 }

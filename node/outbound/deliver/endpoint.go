@@ -88,7 +88,8 @@ func (a *Agent) directFirst(ctx context.Context, dns Resolver, hop mail.Hop) ([]
 	}
 	list = list[:min(len(list), maxEndpoints/2)]
 	via := hop
-	via.Kind, via.Hosts = mail.HopSmartHost, hop.Options.Smart
+	via.Kind = mail.HopSmartHost
+	via.Hosts = hop.Options.Smart
 	smart, err := a.hostEndpoints(ctx, dns, via)
 	if len(list)+len(smart) == 0 {
 		return nil, worse(failed, err)
@@ -124,7 +125,8 @@ func (a *Agent) hostEndpoints(ctx context.Context, dns Resolver, hop mail.Hop) (
 			continue
 		}
 		e := parseHost(h, defaultPort(hop))
-		e.smart, e.listed = hop.Kind == mail.HopSmartHost, h
+		e.smart = hop.Kind == mail.HopSmartHost
+		e.listed = h
 		name, port, err := net.SplitHostPort(e.address)
 		isTCPAddress := err == nil && e.network == "tcp"
 		// Nodes and LMTP hosts may be known only to the hosts file, so the dialer looks them up. Smart
@@ -215,7 +217,8 @@ func parseHost(s string, port int) endpoint {
 	}
 	host, explicit, err := net.SplitHostPort(s)
 	if err != nil {
-		host, explicit = strings.Trim(s, "[]"), strconv.Itoa(port)
+		host = strings.Trim(s, "[]")
+		explicit = strconv.Itoa(port)
 	}
 	if len(host) > 5 && strings.EqualFold(host[:5], "IPv6:") {
 		host = host[5:]
@@ -241,7 +244,8 @@ func lookupFailed(err error) *ConnectError {
 // tell the sender that the recipient's address is bad.
 func unknownSmartHost(name string, e *ConnectError) *ConnectError {
 	if !e.Temporary && e.Outcome.Status != mail.StatusLoopsToSelf {
-		e.Outcome.Status, e.Outcome.Text = mail.StatusNetwork, "the smart host "+name+" cannot be found: "+e.Outcome.Text
+		e.Outcome.Status = mail.StatusNetwork
+		e.Outcome.Text = "the smart host " + name + " cannot be found: " + e.Outcome.Text
 	}
 	return e
 }

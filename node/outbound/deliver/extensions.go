@@ -74,7 +74,8 @@ func (e *extensions) add(keyword string, params []string) {
 			}
 		}
 	case "XPOSTROAD":
-		e.passport, e.probes = true, slices.Contains(params, "PROBE")
+		e.passport = true
+		e.probes = slices.Contains(params, "PROBE")
 	case "XORIGINALTO":
 		e.originalTo = true
 	case "X-LINK2STATE":

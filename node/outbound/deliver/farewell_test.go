@@ -24,7 +24,9 @@ func TestNothingAfterTheFarewell(t *testing.T) {
 			taken := map[string]int{}
 			d := &pipeDialer{tcp: true}
 			d.server = func(n int, conn net.Conn) {
-				s, gone, to := &raw{conn, bufio.NewReader(conn)}, false, ""
+				s := &raw{conn, bufio.NewReader(conn)}
+				gone := false
+				to := ""
 				s.greet("fake.example", "CHUNKING", "8BITMIME", "BINARYMIME")
 				for {
 					line, err := s.r.ReadString('\n')
@@ -97,7 +99,8 @@ func TestContentEndsWithTheFarewell(t *testing.T) {
 		var taken atomic.Int32
 		d := &pipeDialer{}
 		d.server = func(n int, conn net.Conn) {
-			s, mails := &raw{conn, bufio.NewReader(conn)}, 0
+			s := &raw{conn, bufio.NewReader(conn)}
+			mails := 0
 			s.greet("fake.example", "PIPELINING", "CHUNKING")
 			for {
 				line, err := s.r.ReadString('\n')

@@ -11,7 +11,8 @@ const longestForwardedName = 85
 // appendForward tells a content scanner which client has brought the message. By that address, amavis
 // tells your own mail from a stranger's. No other host learns of the client in this way.
 func (s *session) appendForward(b []byte, f *flight) []byte {
-	p, e := s.peer, f.d.t.Envelope
+	p := s.peer
+	e := f.d.t.Envelope
 	client, err := netip.ParseAddr(e.Source().Client)
 	if err != nil || !p.isScanner() || !p.ext.pipelining || !slices.Contains(p.ext.forward, "ADDR") {
 		return b

@@ -25,7 +25,9 @@ func TestOnlyAScannerHearsOfTheClient(t *testing.T) {
 			return map[string]string{"XFORWARD": "550 5.7.0 insufficient authorization"}[verb]
 		}}
 		m := message("A: 1\r\n\r\ntext\r\n", "u@x.example")
-		m.Envelope.ClientHost, m.Envelope.ClientName, m.Envelope.Trusted = c.client, "a b\r", c.trusted
+		m.Envelope.ClientHost = c.client
+		m.Envelope.ClientName = "a b\r"
+		m.Envelope.Trusted = c.trusted
 		set := Settings{Scanner: func(netip.Addr) bool { return c.scanner }}
 		err := serve(t, smartHost(), newFeed(t, m), f.serve, func(o *Options) { o.Settings = func(mail.Hop) Settings { return set } })
 		if err != nil || !strings.HasPrefix(f.lines[1], c.want) || len(f.bodies) != 1 {

@@ -323,7 +323,8 @@ func (a *Agent) handshake(ctx context.Context, p *peer, conf *tls.Config, plain 
 	if p.node {
 		under.Watch(a.opts.Connections, conn.ConnectionState().PeerCertificates)
 	}
-	p.tls, p.verified = true, p.node || p.verified || !conf.InsecureSkipVerify || p.hop.Options.TLS == mail.TLSVerified
+	p.tls = true
+	p.verified = p.node || p.verified || !conf.InsecureSkipVerify || p.hop.Options.TLS == mail.TLSVerified
 	p.wrap()
 	return nil
 }

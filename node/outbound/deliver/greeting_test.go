@@ -164,7 +164,8 @@ func TestSTARTTLSFails(t *testing.T) {
 				opportunistic := func(*mail.HopOptions) {}
 				for _, step := range []struct{ after, connections int }{{0, 2}, {0, 1}, {1, 2}} {
 					time.Sleep(time.Duration(step.after) * plainFor)
-					start, before := time.Now(), len(f.bodies)
+					start := time.Now()
+					before := len(f.bodies)
 					err := serve(opportunistic)
 					if err != nil || len(f.bodies) != before+1 || d.dialed != step.connections {
 						t.Errorf("%v, %d messages over %d connections, want one over %d", err, len(f.bodies)-before, d.dialed, step.connections)

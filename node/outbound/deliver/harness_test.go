@@ -390,7 +390,11 @@ func (f *fake) acknowledged(names []string, i int) {
 	}
 }
 
-func (f *fake) forget() { f.mailOpen, f.rcpts, f.names = false, 0, nil }
+func (f *fake) forget() {
+	f.mailOpen = false
+	f.rcpts = 0
+	f.names = nil
+}
 
 func connectError(t testing.TB, err error) *ConnectError {
 	t.Helper()

@@ -22,7 +22,8 @@ func (s *session) waitForMail() bool {
 		}
 		d := left
 		if expects {
-			d, piece = min(left, piece), min(2*piece, longestWait)
+			d = min(left, piece)
+			piece = min(2*piece, longestWait)
 		}
 		began := time.Now()
 		if s.feed.Wait(d) {

@@ -46,7 +46,8 @@ func TestImplicitTLS(t *testing.T) {
 			}
 			feed := newFeed(t, many(1)...)
 			err := serveBy(t, &pipeDialer{server: server, tcp: true}, hop, feed, func(o *Options) {
-				o.TLS, o.Timeouts.Greeting = &tls.Config{RootCAs: x509.NewCertPool()}, 20*time.Second
+				o.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+				o.Timeouts.Greeting = 20 * time.Second
 				if c.trusted {
 					o.TLS.RootCAs.AddCert(cert.Leaf)
 				}

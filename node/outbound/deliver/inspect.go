@@ -56,9 +56,11 @@ func (pr *prover) inspect(ctx context.Context, at endpoint) Inspection {
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
-		in.Has, details = "unknown", append(details, "no answer in time")
+		in.Has = "unknown"
+		details = append(details, "no answer in time")
 	case failed != nil:
-		in.Has, details = "failed", append(details, failed.Error())
+		in.Has = "failed"
+		details = append(details, failed.Error())
 	case err != nil:
 		in.Has, details = "unknown", append(details, strings.TrimPrefix(err.Error(), at.remote()+": "))
 	case p.tls:

@@ -88,7 +88,8 @@ func goSMTP(t *testing.T, network, address string, change func(*smtp.Server)) (*
 	}
 	st := &store{got: map[string]string{}}
 	s := smtp.NewServer(st)
-	s.Domain, s.ErrorLog = "other.example", log.New(io.Discard, "", 0)
+	s.Domain = "other.example"
+	s.ErrorLog = log.New(io.Discard, "", 0)
 	change(s)
 	done := make(chan struct{})
 	go func() { defer close(done); _ = s.Serve(l) }()
@@ -103,7 +104,10 @@ func TestAgainstGoSMTP(t *testing.T) {
 	for _, lmtp := range []bool{false, true} {
 		t.Run(fmt.Sprintf("lmtp=%v", lmtp), func(t *testing.T) {
 			st, addr := goSMTP(t, "tcp", "127.0.0.1:0", func(s *smtp.Server) {
-				s.LMTP, s.EnableDSN, s.EnableSMTPUTF8, s.EnableBINARYMIME = lmtp, true, true, true
+				s.LMTP = lmtp
+				s.EnableDSN = true
+				s.EnableSMTPUTF8 = true
+				s.EnableBINARYMIME = true
 			})
 			hop := mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{addr}, Options: mail.HopOptions{TLS: mail.TLSNone}}
 			if lmtp {

@@ -40,7 +40,9 @@ func (o organization) IsSelf(tls.ConnectionState) bool { return o.self }
 // Behind a connector that leads to a group there may be a node. It alone gets what travels
 // between nodes, and the sender's real domain; any other host is met as one outside.
 func TestNodeBehindAConnector(t *testing.T) {
-	ours, node, stranger := certificate(t, "paris-1"), certificate(t, "oslo-1"), certificate(t, "stranger")
+	ours := certificate(t, "paris-1")
+	node := certificate(t, "oslo-1")
+	stranger := certificate(t, "stranger")
 	far := mail.GUID{7}
 	const passport, hidden = "MAIL FROM:<a@a.example> XPOSTROAD=cGFzcw", "MAIL FROM:<a@masked.example>"
 	for name, c := range map[string]struct {

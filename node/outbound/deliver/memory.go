@@ -32,7 +32,8 @@ func (s *session) reserve(octets int64) (err error) {
 func (s *session) release(d *delivery) {
 	if s.reserved != nil {
 		s.reserved.Release()
-		s.reserved, d.plan.content = nil, nil
+		s.reserved = nil
+		d.plan.content = nil
 	}
 }
 

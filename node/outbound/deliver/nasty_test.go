@@ -210,7 +210,8 @@ func TestNastyHosts(t *testing.T) {
 		}, 1, "failed 5.3.4"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			good, connections := &fake{}, 0
+			good := &fake{}
+			connections := 0
 			d := &pipeDialer{tcp: true}
 			d.server = func(n int, conn net.Conn) {
 				connections = n + 1

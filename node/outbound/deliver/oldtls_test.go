@@ -45,7 +45,9 @@ func TestWeakSuites(t *testing.T) {
 	} {
 		for _, words := range []string{"", "tlsa", "enforce", "smart"} {
 			s := newProvingSite(t, words)
-			s.conf.Certificates, s.conf.MaxVersion, s.conf.CipherSuites = []tls.Certificate{cert}, tls.VersionTLS12, []uint16{suite}
+			s.conf.Certificates = []tls.Certificate{cert}
+			s.conf.MaxVersion = tls.VersionTLS12
+			s.conf.CipherSuites = []uint16{suite}
 			s.roots.AddCert(cert.Leaf)
 			switch words {
 			case "tlsa":
@@ -82,7 +84,8 @@ func TestWeakSuitesComeLast(t *testing.T) {
 // Weak suites excuse no certificate.
 func TestWeakSuitesSkipNoProof(t *testing.T) {
 	s := newProvingSite(t, "wrong-tlsa")
-	s.conf.Certificates, s.conf.MaxVersion = []tls.Certificate{rsaCertificate(t, "mx.x.example")}, tls.VersionTLS12
+	s.conf.Certificates = []tls.Certificate{rsaCertificate(t, "mx.x.example")}
+	s.conf.MaxVersion = tls.VersionTLS12
 	s.conf.CipherSuites = []uint16{tls.TLS_RSA_WITH_AES_128_CBC_SHA}
 	if got := s.send(t); got != "4.7.5 tlsa-invalid" {
 		t.Error(got)
@@ -93,7 +96,8 @@ func TestNegativeSerialNumber(t *testing.T) {
 	cert := rsaCertificate(t, "mx.x.example")
 	cert.Certificate[0] = bytes.Replace(cert.Certificate[0], []byte{2, 4, 0x7f, 0x11, 0x22, 0x33}, []byte{2, 4, 0xff, 0x11, 0x22, 0x33}, 1)
 	s := newProvingSite(t, "")
-	s.conf.Certificates, s.hop.Options.TLS = []tls.Certificate{cert}, mail.TLSRequired
+	s.conf.Certificates = []tls.Certificate{cert}
+	s.hop.Options.TLS = mail.TLSRequired
 	if got := s.send(t); got != "2.0.0" {
 		t.Error(got)
 	}

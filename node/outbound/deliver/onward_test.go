@@ -50,7 +50,10 @@ func TestOnward(t *testing.T) {
 		return list
 	}
 	reports := func(e *mail.Envelope) {
-		e.From, e.System, e.UTF8, e.Body = mail.Address{}, true, true, mail.Body8BitMIME
+		e.From = mail.Address{}
+		e.System = true
+		e.UTF8 = true
+		e.Body = mail.Body8BitMIME
 	}
 	success := func(m *mail.Transaction) { m.Targets[0].Notify = mail.NotifySuccess }
 	cases := map[string]struct {
@@ -69,13 +72,16 @@ func TestOnward(t *testing.T) {
 		"binary-to-7bit":          {without("BINARYMIME", "8BITMIME"), mixed, func(e *mail.Envelope) { e.Body = mail.BodyBinaryMIME }, nil},
 		"too-large-when-recoded":  {append(without("BINARYMIME", "SIZE"), "SIZE 102"), binary, func(e *mail.Envelope) { e.Body = mail.BodyBinaryMIME }, nil},
 
-		"long-lines":              {[]string{"PIPELINING", "8BITMIME"}, wide, func(e *mail.Envelope) { e.LongLines = true }, nil},
-		"long-lines-7bit":         {[]string{"PIPELINING"}, wide, func(e *mail.Envelope) { e.LongLines = true }, nil},
-		"long-lines-binarymime":   {full, wide, func(e *mail.Envelope) { e.LongLines = true }, nil},
-		"long-lines-8bit-to-7bit": {[]string{"PIPELINING"}, strings.Replace(wide, "xxxx", "xx\xe9x", 1), func(e *mail.Envelope) { e.LongLines, e.Body = true, mail.Body8BitMIME }, nil},
-		"long-lines-signed":       {[]string{"PIPELINING", "8BITMIME"}, strings.Replace(signed, "\xe9", strings.Repeat("x", 999), 1), func(e *mail.Envelope) { e.LongLines = true }, nil},
-		"long-lines-dkim":         {[]string{"PIPELINING", "8BITMIME"}, "DKIM-Signature: v=1\r\n" + wide, func(e *mail.Envelope) { e.LongLines = true }, nil},
-		"long-lines-header":       {[]string{"PIPELINING", "8BITMIME"}, "Subject: " + strings.Repeat("x", 999) + "\r\n\r\nx\r\n", func(e *mail.Envelope) { e.LongLines = true }, nil},
+		"long-lines":            {[]string{"PIPELINING", "8BITMIME"}, wide, func(e *mail.Envelope) { e.LongLines = true }, nil},
+		"long-lines-7bit":       {[]string{"PIPELINING"}, wide, func(e *mail.Envelope) { e.LongLines = true }, nil},
+		"long-lines-binarymime": {full, wide, func(e *mail.Envelope) { e.LongLines = true }, nil},
+		"long-lines-8bit-to-7bit": {[]string{"PIPELINING"}, strings.Replace(wide, "xxxx", "xx\xe9x", 1), func(e *mail.Envelope) {
+			e.LongLines = true
+			e.Body = mail.Body8BitMIME
+		}, nil},
+		"long-lines-signed": {[]string{"PIPELINING", "8BITMIME"}, strings.Replace(signed, "\xe9", strings.Repeat("x", 999), 1), func(e *mail.Envelope) { e.LongLines = true }, nil},
+		"long-lines-dkim":   {[]string{"PIPELINING", "8BITMIME"}, "DKIM-Signature: v=1\r\n" + wide, func(e *mail.Envelope) { e.LongLines = true }, nil},
+		"long-lines-header": {[]string{"PIPELINING", "8BITMIME"}, "Subject: " + strings.Repeat("x", 999) + "\r\n\r\nx\r\n", func(e *mail.Envelope) { e.LongLines = true }, nil},
 
 		// RFC 6533 section 4.5.
 		"utf8-report":         {full, globalReport, reports, nil},
@@ -322,7 +328,8 @@ func TestDirectFirst(t *testing.T) {
 		t.Errorf("%v: direct delivery wants the smart host's account", err)
 	}
 	// A domain that is unknown here goes to the smart host.
-	hop.Domain, hop.Options.Account = "elsewhere.example", ""
+	hop.Domain = "elsewhere.example"
+	hop.Options.Account = ""
 	feed = newFeed(t, message(body, "u@elsewhere.example"))
 	if err := serve(t, hop, feed, smart.serve, known); err != nil || len(smart.bodies) != 2 {
 		t.Errorf("%v, %d messages", err, len(smart.bodies))
@@ -345,14 +352,17 @@ func (n noHosts) Addrs(context.Context, string) ([]netip.Addr, error) { return n
 
 // A smart host that does not exist is not the fault of the recipient's address.
 func TestUnknownSmartHost(t *testing.T) {
-	gone, silent := lookupError{status: mail.StatusBadDomain}, lookupError{mail.StatusDirectory, true}
+	gone := lookupError{status: mail.StatusBadDomain}
+	silent := lookupError{mail.StatusDirectory, true}
 	for _, c := range []struct {
 		kind mail.HopKind
 		err  error
 		want string
 	}{{mail.HopSmartHost, gone, "5.4.0"}, {mail.HopSmartHost, silent, "4.4.3"}, {mail.HopMX, gone, "5.1.2"}} {
 		hop := smartHost()
-		hop.Kind, hop.Hosts, hop.Domain = c.kind, []string{"relay.example"}, "relay.example"
+		hop.Kind = c.kind
+		hop.Hosts = []string{"relay.example"}
+		hop.Domain = "relay.example"
 		err := New(Options{Hostname: "me.example", Resolver: noHosts{c.err}}).Serve(t.Context(), hop, newFeed(t, many(1)...))
 		if e := connectError(t, err); e.Outcome.Status.String() != c.want || e.Temporary != (c.want[0] == '4') {
 			t.Errorf("%v: %+v, want %s", c.err, e.Outcome, c.want)

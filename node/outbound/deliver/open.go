@@ -90,7 +90,8 @@ func (a *Agent) connect(ctx context.Context, hop mail.Hop, at endpoint) (*peer, 
 	}
 	if errors.Is(err, errPlainNext) {
 		a.log.Info("tls_failed_continuing_in_the_clear", zap.String("next_hop", hop.Name), zap.String("remote", at.remote()), zap.Error(err))
-		hop.Options.TLS, hop.Options.Joins = mail.TLSNone, false
+		hop.Options.TLS = mail.TLSNone
+		hop.Options.Joins = false
 		if p, err = a.connectOnce(ctx, hop, at); err == nil {
 			a.unreliable.brokenTLS.note(at.address, a.opts.Clock())
 		}
@@ -113,7 +114,8 @@ func (a *Agent) adapt(err error, hop *mail.Hop, at *endpoint) bool {
 		at.weakSuites = true
 	case errors.Is(err, errNotImplicit):
 		at.mayBePlain = hop.Options.TLS == mail.TLSOpportunistic && hop.Options.Account == ""
-		at.greetsInClear, hop.Options.TLS = true, max(hop.Options.TLS, mail.TLSRequired)
+		at.greetsInClear = true
+		hop.Options.TLS = max(hop.Options.TLS, mail.TLSRequired)
 	default:
 		return false
 	}

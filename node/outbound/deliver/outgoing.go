@@ -27,6 +27,8 @@ func (p *plan) depart(t *mail.Transaction, set *Settings) (err error) {
 		return nil
 	}
 	out, err := set.Rewrite(env, Outgoing{p.from, p.targets, p.content})
-	p.from, p.targets, p.content = out.From, out.Targets, out.Content
+	p.from = out.From
+	p.targets = out.Targets
+	p.content = out.Content
 	return err
 }

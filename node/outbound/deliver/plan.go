@@ -72,7 +72,8 @@ var (
 // makePlan compares what the message needs with what the peer offers. It also rewrites, converts and signs
 // the copy. It reads the content only if that is necessary. reserve gets memory for a large header or winmail.dat.
 func (a *Agent) makePlan(t *mail.Transaction, p *peer, now time.Time, reserve func(int64) error) (plan, error) {
-	env, ext := t.Envelope, &p.ext
+	env := t.Envelope
+	ext := &p.ext
 	pl := plan{body: env.Body, utf8: ext.utf8 && (env.UTF8 || needsUTF8(t)), content: t.Content, from: env.From, targets: t.Targets}
 	pl.ascii = !pl.utf8
 	if t.Content != nil && t.Content.Size() > header.SmallSize {
@@ -264,7 +265,8 @@ func (p *plan) shorten(env *mail.Envelope, ext *extensions) error {
 		return err
 	}
 	if r.Changed && !r.Signed {
-		p.content, p.recoded = converted{p.content, r}, r
+		p.content = converted{p.content, r}
+		p.recoded = r
 	}
 	return nil
 }

@@ -42,7 +42,8 @@ func ProbeAny(ctx context.Context, hops []mail.Hop, probe func(context.Context, 
 				if a.err == nil {
 					return nil
 				}
-				failed[a.hop], open = probeReason(hops[a.hop], a.err), open-1
+				failed[a.hop] = probeReason(hops[a.hop], a.err)
+				open = open - 1
 				waiting = begun == len(hops)
 			case <-next.C:
 				waiting = begun == len(hops)

@@ -20,7 +20,9 @@ func TestProbeAny(t *testing.T) {
 		after time.Duration // of its answer; 0: never
 		ok    bool
 	}
-	live, refuses, silent := host{50 * time.Millisecond, true}, host{10 * time.Millisecond, false}, host{}
+	live := host{50 * time.Millisecond, true}
+	refuses := host{10 * time.Millisecond, false}
+	silent := host{}
 	for name, tc := range map[string]struct {
 		hosts  []host
 		took   time.Duration

@@ -63,7 +63,8 @@ func (e *ProofError) refusal(at endpoint, now time.Time) *ConnectError {
 	if e.Reason == reasonNoSTARTTLS {
 		o.Status = statusNeedTLS
 	}
-	o.Remote, o.At = at.remote(), now
+	o.Remote = at.remote()
+	o.At = now
 	return &ConnectError{Outcome: o, Temporary: true, Err: e}
 }
 
@@ -147,7 +148,8 @@ func (ps Proofs) demandOn(ctx context.Context, hop mail.Hop, at endpoint) (deman
 		d.failed = &ProofError{sts, "mx-mismatch", fmt.Sprintf("the policy of %s does not list this host, only %s", hop.Domain, strings.Join(policy.MX, ", "))}
 	}
 	if d.proof == "" || d.proof == ProofEncryption && sts == ProofSTS {
-		d.proof, d.names = sts, []string{at.host}
+		d.proof = sts
+		d.names = []string{at.host}
 	}
 	return d, nil
 }
@@ -224,7 +226,8 @@ func (d *demand) noSTARTTLS(text string) *ProofError {
 // demandProof adds the endpoint's demand to what conf verifies. crypto/tls calls
 // VerifyConnection for resumed sessions too.
 func (a *Agent) demandProof(p *peer, conf *tls.Config) {
-	d, before := &p.at.demand, conf.Clone()
+	d := &p.at.demand
+	before := conf.Clone()
 	if d.proof == ProofDANE && d.vouched && p.hop.Options.TLS != mail.TLSVerified {
 		before.InsecureSkipVerify = true // RFC 8689 section 4.2.1: DANE is enough for REQUIRETLS
 	}

@@ -39,7 +39,9 @@ func newProvingSite(t *testing.T, words string) *provingSite {
 	cert := certificate(t, "mx.x.example")
 	s := &provingSite{hop: mail.Hop{Kind: mail.HopMX, Domain: "x.example"}, signedMX: true, roots: x509.NewCertPool()}
 	s.conf = &tls.Config{Certificates: []tls.Certificate{cert}, VerifyConnection: func(c tls.ConnectionState) error { s.state = c; return nil }}
-	s.auth, s.dialer.server, s.dialer.tcp = "REQUIRETLS", s.serve, true
+	s.auth = "REQUIRETLS"
+	s.dialer.server = s.serve
+	s.dialer.tcp = true
 	policy := mtasts.Policy{MX: []string{"*.x.example"}}
 	var tlsaErr, policyErr error
 	answer := func(to, with string) {
@@ -51,25 +53,28 @@ func newProvingSite(t *testing.T, words string) *provingSite {
 		}
 	}
 	meaning := map[string]func(){
-		"tlsa":         func() { s.records = []dane.Record{dane.RecordFor(cert.Leaf)} },
-		"wrong-tlsa":   func() { s.records = []dane.Record{dane.RecordFor(certificate(t, "mx.x.example").Leaf)} },
-		"unusable":     func() { s.records = []dane.Record{{Usage: 1}} },
-		"servfail":     func() { tlsaErr = errors.New("SERVFAIL") },
-		"unsigned-mx":  func() { s.signedMX = false },
-		"enforce":      func() { policy.Mode = mtasts.Enforce },
-		"testing":      func() { policy.Mode = mtasts.Testing },
-		"withdrawn":    func() { policy.Mode = mtasts.None },
-		"unlisted":     func() { policy.MX = []string{"other.example"} },
-		"no-web":       func() { policyErr = errors.New("404") },
-		"public":       func() { s.roots.AddCert(cert.Leaf) },
-		"stripped":     func() { s.dialer.server = s.fake.serve },
-		"refuses":      func() { answer("STARTTLS", "454 4.7.0 no") },
-		"521":          func() { answer("CONNECT", "521 never") },
-		"broken":       func() { s.conf.Certificates = nil },
-		"requiretls":   func() { s.hop.Options.RequireTLS = true },
-		"none":         func() { s.hop.Options.TLS = mail.TLSNone },
-		"verified":     func() { s.hop.Options.TLS = mail.TLSVerified },
-		"smart":        func() { s.hop.Kind, s.hop.Hosts = mail.HopSmartHost, []string{"x.example"} },
+		"tlsa":        func() { s.records = []dane.Record{dane.RecordFor(cert.Leaf)} },
+		"wrong-tlsa":  func() { s.records = []dane.Record{dane.RecordFor(certificate(t, "mx.x.example").Leaf)} },
+		"unusable":    func() { s.records = []dane.Record{{Usage: 1}} },
+		"servfail":    func() { tlsaErr = errors.New("SERVFAIL") },
+		"unsigned-mx": func() { s.signedMX = false },
+		"enforce":     func() { policy.Mode = mtasts.Enforce },
+		"testing":     func() { policy.Mode = mtasts.Testing },
+		"withdrawn":   func() { policy.Mode = mtasts.None },
+		"unlisted":    func() { policy.MX = []string{"other.example"} },
+		"no-web":      func() { policyErr = errors.New("404") },
+		"public":      func() { s.roots.AddCert(cert.Leaf) },
+		"stripped":    func() { s.dialer.server = s.fake.serve },
+		"refuses":     func() { answer("STARTTLS", "454 4.7.0 no") },
+		"521":         func() { answer("CONNECT", "521 never") },
+		"broken":      func() { s.conf.Certificates = nil },
+		"requiretls":  func() { s.hop.Options.RequireTLS = true },
+		"none":        func() { s.hop.Options.TLS = mail.TLSNone },
+		"verified":    func() { s.hop.Options.TLS = mail.TLSVerified },
+		"smart": func() {
+			s.hop.Kind = mail.HopSmartHost
+			s.hop.Hosts = []string{"x.example"}
+		},
 		"direct-first": func() { s.hop.Options.Smart = []string{"[192.0.2.2]"} },
 	}
 	for word := range strings.FieldsSeq(words) {
@@ -89,7 +94,8 @@ func newProvingSite(t *testing.T, words string) *provingSite {
 // send gives the status of one message, and the failure that was counted.
 func (s *provingSite) send(t *testing.T) string {
 	m := message(body, "u@x.example")
-	m.Envelope.RequireTLS, s.reason = s.hop.Options.RequireTLS, ""
+	m.Envelope.RequireTLS = s.hop.Options.RequireTLS
+	s.reason = ""
 	feed := newFeed(t, m)
 	err := s.agent.Serve(t.Context(), s.hop, feed)
 	s.dialer.wg.Wait()
@@ -213,7 +219,8 @@ func TestTLSRequiredNo(t *testing.T) {
 }
 
 func TestOneFailureDefersFew(t *testing.T) {
-	s, feed := newProvingSite(t, "tlsa refuses"), newFeed(t, many(10*maxPostponement)...)
+	s := newProvingSite(t, "tlsa refuses")
+	feed := newFeed(t, many(10*maxPostponement)...)
 	if err := s.agent.Serve(t.Context(), s.hop, feed); err != nil || len(feed.check()) != maxPostponement {
 		t.Errorf("%d deferred, error %v", len(feed.check()), err)
 	}

@@ -61,7 +61,8 @@ func withoutRepeats(content mail.Content) (mail.Content, error) {
 	var seen [len(once)]bool
 	kept := slices.DeleteFunc(fields, func(f header.RawField) (repeated bool) {
 		if i := slices.IndexFunc(once[:], f.Is); i >= 0 {
-			repeated, seen[i] = seen[i], true
+			repeated = seen[i]
+			seen[i] = true
 		}
 		return repeated
 	})

@@ -245,7 +245,8 @@ func (s *session) takeData(f *flight, r *reply) *mail.Outcome {
 		s.noteTrouble(stepData, r)
 		s.settle(f, mail.FromReply(r.keep(), s.peer.remote))
 	}
-	f.dataCode, f.dataWanted = r.code, !noRecipient
+	f.dataCode = r.code
+	f.dataWanted = !noRecipient
 	return nil
 }
 

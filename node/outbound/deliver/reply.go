@@ -97,7 +97,8 @@ func (rr *replyReader) read() (*reply, error) {
 		}
 		r.code = code
 		if status, rest, ok := cutStatus(text, code); ok && (first || status == r.status) {
-			r.status, text = status, rest
+			r.status = status
+			text = rest
 		}
 		r.text = append(r.text, text...)
 		r.ends = append(r.ends, len(r.text))
@@ -191,7 +192,8 @@ func cutStatus(text []byte, code int) (mail.Status, []byte, bool) {
 // shortNumber reads one to three digits without a leading zero (RFC 3463
 // section 2) from b[i:], and gives where they end; -1 if there are none.
 func shortNumber(b []byte, i int) (uint16, int) {
-	start, n := i, uint16(0)
+	start := i
+	n := uint16(0)
 	for i < len(b) && i < start+3 && b[i] >= '0' && b[i] <= '9' {
 		n = n*10 + uint16(b[i]-'0')
 		i++

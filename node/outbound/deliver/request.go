@@ -98,7 +98,8 @@ func (p *peer) etrn(nodes []string) ([]Answer, error) {
 
 // turn sends ATRN or TURN; the connection is nil where the provider says no.
 func (p *peer) turn(r Request) (net.Conn, Answer, error) {
-	command, what := r.Verb.String(), strings.Join(r.What, ",")
+	command := r.Verb.String()
+	what := strings.Join(r.What, ",")
 	if what != "" {
 		command += " " + what
 	}

@@ -12,7 +12,8 @@ import (
 func TestResumption(t *testing.T) {
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
-			cert, roots := certificate(t, "relay.example"), x509.NewCertPool()
+			cert := certificate(t, "relay.example")
+			roots := x509.NewCertPool()
 			roots.AddCert(cert.Leaf)
 			var resumed bool
 			f := &tlsFake{conf: &tls.Config{Certificates: []tls.Certificate{cert}, MaxVersion: version}, auth: "DSN"}

@@ -142,7 +142,9 @@ func TestManyRecipientsAtHostsThatEndAfterAFew(t *testing.T) {
 		for name, ext := range combinations {
 			t.Run(limits+"/"+name, func(t *testing.T) {
 				f := &fake{ext: append(slices.Clone(ext), c.ext)}
-				connections, seen, enough := 0, 0, 0
+				connections := 0
+				seen := 0
+				enough := 0
 				f.script = func(verb, line string) string {
 					switch {
 					case verb == "CONNECT":

@@ -12,7 +12,8 @@ func TestResolverOfTheVirtualServer(t *testing.T) {
 	knows := func(address string) *phoneBook {
 		return &phoneBook{mx: map[string][]mail.Host{"x.example": {{Name: "mx.x.example", Addrs: ips(address)}}}}
 	}
-	inside, outside := mail.GUID{1}, mail.GUID{2}
+	inside := mail.GUID{1}
+	outside := mail.GUID{2}
 	a := New(Options{Hostname: "me.example", Resolver: knows("192.0.2.9"), Settings: func(h mail.Hop) Settings {
 		switch h.VirtualServer {
 		case inside:

@@ -176,7 +176,10 @@ func (s *session) end(o mail.Outcome) (first bool) {
 		s.settle(f, o)
 		s.answer(f)
 	}
-	s.flights, s.pending, s.octets, s.unconfirmed = nil, nil, 0, nil
+	s.flights = nil
+	s.pending = nil
+	s.octets = 0
+	s.unconfirmed = nil
 	s.changed.Broadcast()
 	return true
 }
@@ -253,7 +256,9 @@ func (s *session) retire() {
 		f.d.carried = true
 		s.answer(f)
 	}
-	s.flights, s.pending, s.octets = nil, nil, 0
+	s.flights = nil
+	s.pending = nil
+	s.octets = 0
 	s.closing, s.gone = true, true
 	s.changed.Broadcast()
 }

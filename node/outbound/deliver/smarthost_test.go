@@ -94,7 +94,8 @@ func TestSmartHostShares(t *testing.T) {
 	hop := mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"[192.0.2.1]", "[192.0.2.2]", "[192.0.2.3]"}}
 	for _, shares := range [][]int{{1, 1, 1}, {1, 3, 6}, {100, 1, 1}} {
 		hop.Options.Shares = shares
-		first, total := map[string]int{}, 0
+		first := map[string]int{}
+		total := 0
 		for _, n := range shares {
 			total += n
 		}
@@ -249,7 +250,8 @@ func (d *dialTo) DialContext(_ context.Context, _, address string) (net.Conn, er
 
 // Of hosts that are all in trouble each has its turn.
 func TestTroubledHostsTakeTurns(t *testing.T) {
-	s, now := newUnreliableHosts(), time.Unix(1000, 0)
+	s := newUnreliableHosts()
+	now := time.Unix(1000, 0)
 	list := func() string {
 		l := []endpoint{{address: "a"}, {address: "b"}, {address: "c"}}
 		s.order("hop", l, now)

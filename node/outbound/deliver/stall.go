@@ -126,7 +126,8 @@ func (s *session) giveUpStalled(reason string) {
 	case s.peer.at.smallPackets && len(s.flights) > 0:
 		f := s.flights[0]
 		o.Text += fmt.Sprintf(" (segments of %d bytes were lost too)", smallSegment)
-		o.Stalled, s.hostInTrouble = true, true
+		o.Stalled = true
+		s.hostInTrouble = true
 		s.settle(f, o)
 		s.leaveWindow(f)
 		s.answer(f)

@@ -50,7 +50,9 @@ func (s *surveyor) next(c byte) {
 		if s.empty {
 			s.header = false
 		}
-		s.empty, s.cr, s.length = true, false, 0
+		s.empty = true
+		s.cr = false
+		s.length = 0
 		return
 	case s.cr, c == 0:
 		s.binary = true

@@ -21,7 +21,9 @@ func (p *trickle) Pace(n int) int {
 func TestPacingTripsNoTimeout(t *testing.T) {
 	for _, ext := range [][]string{nil, {"PIPELINING"}, {"PIPELINING", "CHUNKING"}} {
 		synctest.Test(t, func(t *testing.T) {
-			list, pacer, host := many(3), &trickle{}, &fake{ext: ext}
+			list := many(3)
+			pacer := &trickle{}
+			host := &fake{ext: ext}
 			for _, m := range list {
 				m.Pacer = pacer
 			}

@@ -68,7 +68,8 @@ func (p *peer) withLoginCure(err error) error {
 
 func (p *peer) showToken(token string, limit time.Duration) error {
 	p.said.credential = token
-	user, proof := p.hop.Options.Account, "\x01auth=Bearer "+token+"\x01\x01"
+	user := p.hop.Options.Account
+	proof := "\x01auth=Bearer " + token + "\x01\x01"
 	if p.ext.offersAuth(xoauth2) {
 		return p.auth(&bearerClient{xoauth2, "user=" + user + proof, ""}, limit)
 	}

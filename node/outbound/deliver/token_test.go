@@ -31,7 +31,8 @@ func (oneAddress) Addrs(context.Context, string) ([]netip.Addr, error) {
 
 // toProvider returns an agent and its hop to a stand-in, all in memory.
 func toProvider(t *testing.T, p *standin.Provider) (*Agent, mail.Hop, *standin.Authority) {
-	network, authority := new(standin.Network), standin.NewAuthority(t)
+	network := new(standin.Network)
+	authority := standin.NewAuthority(t)
 	p.Tokens = new(standin.Tokens)
 	p.Tokens.Serve(t, network.Listen(":443"), authority)
 	p.Serve(t, network.Listen(":587"), authority)
@@ -124,7 +125,8 @@ func TestRefusedTokenStaysSecret(t *testing.T) {
 			n, _ := far.Read(buf)
 			_, _ = fmt.Fprintf(far, "535 %v s3cret is wrong\r\n", string(buf[:n]) == acknowledgement)
 		}()
-		a, hop := New(Options{}), smartHost()
+		a := New(Options{})
+		hop := smartHost()
 		p := newPeer(hop, endpoint{}, near, outsideTimeouts, a.record(t.Context(), &Settings{}, hop, endpoint{}))
 		p.ext = parseExtensions(mustRead(t, "250-host\r\n250 AUTH "+mechanism+"\r\n"))
 		err := p.showToken("s3cret", outsideTimeouts.Greeting)

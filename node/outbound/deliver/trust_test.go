@@ -139,7 +139,9 @@ func nodeHop() mail.Hop {
 }
 
 func TestNode(t *testing.T) {
-	ours, theirs, stranger := certificate(t, "paris-1"), certificate(t, "paris-2"), certificate(t, "stranger")
+	ours := certificate(t, "paris-1")
+	theirs := certificate(t, "paris-2")
+	stranger := certificate(t, "stranger")
 	nodeTLS := func(o *Options) {
 		o.NodeTLS = func(g mail.GUID) *tls.Config {
 			if g != server2 {

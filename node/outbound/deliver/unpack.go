@@ -37,7 +37,9 @@ func (a *Agent) unpack(packed plan, env *mail.Envelope, p *peer, reserve func(in
 	}
 	pl := packed
 	if u.Parts > 0 {
-		pl.content, pl.unpacked, pl.remark = u, true, "winmail.dat was unpacked"
+		pl.content = u
+		pl.unpacked = true
+		pl.remark = "winmail.dat was unpacked"
 	}
 	if u.Kept != "" {
 		pl.remark = kept + u.Kept

@@ -27,7 +27,8 @@ func unpackForX(o *Options) {
 func TestOnlyDomainsThatAskGetWinmailUnpacked(t *testing.T) {
 	letter := winmail(dat.Letter())
 	for _, ext := range [][]string{nil, {"PIPELINING"}, {"PIPELINING", "CHUNKING"}} {
-		f, feed := &fake{ext: ext}, newFeed(t, message(letter, "ada@x.example", "bob@y.example", "cy@x.example"))
+		f := &fake{ext: ext}
+		feed := newFeed(t, message(letter, "ada@x.example", "bob@y.example", "cy@x.example"))
 		err := serve(t, smartHost(), feed, f.serve, unpackForX)
 		if err != nil || len(f.bodies) != 2 || !strings.Contains(f.bodies[0], "notes.txt") || f.bodies[1] != letter {
 			t.Fatalf("%v: %v, and the host has %q", ext, err, f.bodies)
@@ -45,7 +46,8 @@ func TestOnlyDomainsThatAskGetWinmailUnpacked(t *testing.T) {
 
 func TestWinmailStaysIfItsFilesWouldBounce(t *testing.T) {
 	letter := winmail(dat.Letter())
-	f, feed := &fake{ext: []string{fmt.Sprint("SIZE ", len(letter))}}, newFeed(t, message(letter, "ada@x.example"))
+	f := &fake{ext: []string{fmt.Sprint("SIZE ", len(letter))}}
+	feed := newFeed(t, message(letter, "ada@x.example"))
 	err := serve(t, smartHost(), feed, f.serve, unpackForX)
 	if o := feed.got["ada@x.example"]; err != nil || len(f.bodies) != 1 || f.bodies[0] != letter || !strings.Contains(o.Text, "would be too large") {
 		t.Errorf("%v, %+v, and the host has %q", err, o, f.bodies)

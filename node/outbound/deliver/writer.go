@@ -53,7 +53,8 @@ func (s *session) next() *delivery {
 	}
 	d := s.first[0]
 	s.first = s.first[1:]
-	d.carried, d.untagged = false, d.tagRefused
+	d.carried = false
+	d.untagged = d.tagRefused
 	return d
 }
 
@@ -145,7 +146,8 @@ func (s *session) prepare(d *delivery) [][]int {
 		s.agent.log.Info("message_converted", zap.Stringer("id", d.t.Envelope.ID), zap.String("next_hop", s.peer.hop.Name),
 			zap.String("remote", s.peer.remote), zap.Int64("size", r.Size), zap.Bool("dkim_signed", r.Signed))
 	}
-	send, packed := make([]int, 0, len(d.t.Targets)), []int(nil)
+	send := make([]int, 0, len(d.t.Targets))
+	packed := []int(nil)
 	for i := range d.t.Targets {
 		if d.decided[i] {
 			continue

@@ -145,7 +145,9 @@ func (r *Rules) Held(e *mail.Envelope, connector string) HeldSender {
 	h.Rule, h.Sender = r.senderBy(conf, rewrite.Departure, connector, e)
 	if h.Rule == "" && !e.Ours() {
 		trusted := *e
-		trusted.Trusted, trusted.Authentication, h.Untrusted = true, "", true
+		trusted.Trusted = true
+		trusted.Authentication = ""
+		h.Untrusted = true
 		if h.Rule, h.Sender = r.senderBy(conf, rewrite.Departure, connector, &trusted); h.Rule == "" {
 			h.Rule, h.Sender = r.senderBy(conf, rewrite.Arrival, "", &trusted)
 		}

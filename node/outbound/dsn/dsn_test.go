@@ -49,7 +49,8 @@ func input(kind Kind, recipients ...Recipient) Input {
 }
 
 func to(a mail.Address, o mail.Outcome) Recipient {
-	o.At, o.Connector = accepted.Add(30*time.Minute), "internet"
+	o.At = accepted.Add(30 * time.Minute)
+	o.Connector = "internet"
 	return Recipient{Target: mail.Target{Address: a}, Outcome: o}
 }
 
@@ -80,9 +81,11 @@ func cases() map[string]Input {
 	traced := input(Relayed, to(bob, mail.FromReply(mail.Reply{Code: 250, Lines: []string{"taken"}}, "mx.far.example [192.0.2.1]:25")))
 	traced.Recipients[0].Outcome.Traced = true // NOTIFY asked for nothing
 	secret := input(Failure, to(bob, mail.Fail(mail.Status{Class: 5, Subject: 7, Detail: 30}, "the host does not offer REQUIRETLS, which the sender asked for")))
-	secret.Envelope.RequireTLS, secret.Envelope.Return = true, "FULL"
+	secret.Envelope.RequireTLS = true
+	secret.Envelope.Return = "FULL"
 	utf := input(Failure, to(mail.Address{Local: "jürgen", Domain: "köln.example"}, refused()))
-	utf.Envelope.UTF8, utf.Envelope.Body = true, mail.Body8BitMIME
+	utf.Envelope.UTF8 = true
+	utf.Envelope.Body = mail.Body8BitMIME
 	utf.Original = []byte("From: alice@paris.example\r\nTo: jürgen@köln.example\r\nSubject: Grüße\r\n\r\nÄpfel\r\n")
 	ascii := input(Failure, to(mail.Address{Local: "jürgen+x", Domain: "köln.example"}, refused()))
 	ascii.sentTo(0, "utf-8;j\\x{2B}ü@köln.example") // the sender did not use SMTPUTF8
@@ -101,7 +104,8 @@ func cases() map[string]Input {
 	timed.Envelope.HoldUntil, timed.Until = accepted.Add(10*time.Minute), accepted.Add(48*time.Hour)
 	timed.Envelope.ClientHost = "192.0.2.44"
 	held := input(Failure, to(bob, refused()))
-	held.Envelope.HoldUntil, held.Envelope.HoldFor = accepted.Add(10*time.Minute), 10*time.Minute
+	held.Envelope.HoldUntil = accepted.Add(10 * time.Minute)
+	held.Envelope.HoldFor = 10 * time.Minute
 	odd := input(Failure, to(bob, mail.FromReply(mail.Reply{Code: 550, Status: mail.Status{Class: 2, Subject: 1, Detail: 1}}, "mx.far.example [192.0.2.1]:25")))
 	foreign := input(Failure, to(mail.Address{}, mail.Fail(mail.StatusNoRoute, "no connector has an address space for X400")))
 	foreign.Recipients[0].Target.Foreign = "X400:c=us;a= ;p=Example;s=Doe"
@@ -294,7 +298,8 @@ func TestLargeMessageReturnsItsHeader(t *testing.T) {
 	if len(content) > 8<<10 {
 		t.Errorf("the report has %d octets", len(content))
 	}
-	in.Original, in.Complete = []byte("Subject: cut in the mid"), false
+	in.Original = []byte("Subject: cut in the mid")
+	in.Complete = false
 	if content, _, _ = Report(in); bytes.Contains(content, []byte("cut in the mid")) {
 		t.Error("half a header line came back")
 	}

@@ -53,7 +53,8 @@ func passes(header []byte) []pass {
 	var list []pass
 	received := fieldsOf(header, "Received")
 	for i := len(received) - 1; i >= 0; i-- {
-		text, date := received[i], ""
+		text := received[i]
+		date := ""
 		if k := strings.LastIndexByte(text, ';'); k >= 0 {
 			text, date = text[:k], text[k+1:]
 		}
@@ -70,7 +71,8 @@ func passes(header []byte) []pass {
 
 // wordAfter is the word that follows a keyword outside of comments.
 func wordAfter(text, key string) string {
-	depth, next := 0, false
+	depth := 0
+	next := false
 	for word := range strings.FieldsSeq(text) {
 		if depth == 0 && next {
 			return word

@@ -76,7 +76,8 @@ func FuzzHeader(f *testing.F) {
 			return // no message has that: the server refuses it
 		}
 		in := input(Delay, to(bob, refused()))
-		in.Original, in.Complete = []byte(head+"\r\n\r\nbody\r\n"), true
+		in.Original = []byte(head + "\r\n\r\nbody\r\n")
+		in.Complete = true
 		content, _, ok := Report(in)
 		if !ok {
 			t.Fatal("no report")

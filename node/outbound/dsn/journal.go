@@ -41,7 +41,8 @@ func (j Journal) Wrap(message io.Reader) (io.Reader, mail.Envelope) {
 	}
 	subject := fields.Text(cmp.Or(j.Header.Values("Subject")...))
 	subject = clean(strings.ToValidUTF8(subject[:min(len(subject), maxJournalSubject)], ""), false)
-	words, boundary := j.words(subject), "=_"+j.ID.String()
+	words := j.words(subject)
+	boundary := "=_" + j.ID.String()
 	if !mail.IsASCII(words) {
 		env.Body = max(env.Body, mail.Body8BitMIME)
 	}
@@ -90,7 +91,8 @@ func (j Journal) header(b *text, subject string) {
 
 // words are the envelope, a fact on each line.
 func (j Journal) words(subject string) string {
-	b, env := &text{}, j.Envelope
+	b := &text{}
+	env := j.Envelope
 	fact := func(name, value string) {
 		if value != "" {
 			b.line("%s: %s", name, clean(value, false))

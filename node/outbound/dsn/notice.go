@@ -136,7 +136,8 @@ func (n Notice) nobody() string {
 
 // steps are what can be done, each with its command on a line of its own.
 func (n Notice) steps(b *text) {
-	id, at := n.Message.String(), " --node "+n.Server
+	id := n.Message.String()
+	at := " --node " + n.Server
 	whom := "the sender"
 	if n.null() {
 		whom = "those whom it is for"

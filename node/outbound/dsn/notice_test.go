@@ -21,15 +21,21 @@ func notices() map[string]Notice {
 		At: accepted.Add(time.Hour), Reason: "spool: corrupt: body 01, chunk 3 has 17 octets, not 262144",
 	}
 	blind := known
-	blind.Origin, blind.MessageID, blind.Sender, blind.Recipients, blind.Size = mail.ID{}, "", "", nil, 0
+	blind.Origin = mail.ID{}
+	blind.MessageID = ""
+	blind.Sender = ""
+	blind.Recipients = nil
+	blind.Size = 0
 	blind.Reason = "spool: corrupt: the envelope"
 	crash := known
-	crash.Crashed, crash.Reason = true, "processing this message crashed twice: internal error of the categorizer: index out of range"
+	crash.Crashed = true
+	crash.Reason = "processing this message crashed twice: internal error of the categorizer: index out of range"
 	for range 30 {
 		crash.Recipients = append(crash.Recipients, "dora@far.example")
 	}
 	report := known
-	report.Sender, report.Recipients = "", []string{"alice@paris.example"}
+	report.Sender = ""
+	report.Recipients = []string{"alice@paris.example"}
 	return map[string]Notice{"aside-report": report, "aside-content": known, "aside-envelope": blind, "aside-crash": crash}
 }
 

@@ -35,7 +35,8 @@ func parseSection(s string, utf8 bool) (section, error) {
 }
 
 func parseFields(head string, utf8 bool) (map[string][]string, error) {
-	all, last := map[string][]string{}, ""
+	all := map[string][]string{}
+	last := ""
 	for line := range strings.SplitSeq(head, "\r\n") {
 		if !utf8 && !mail.IsASCII(line) {
 			return nil, fmt.Errorf("the field is not ASCII: %q", line)
@@ -177,9 +178,11 @@ func strictStatus(body string, global bool) error {
 		if err != nil {
 			return err
 		}
-		allowed, needed := perRecipient, []string{"final-recipient", "action", "status"}
+		allowed := perRecipient
+		needed := []string{"final-recipient", "action", "status"}
 		if i == 0 {
-			allowed, needed = perMessage, []string{"reporting-mta"}
+			allowed = perMessage
+			needed = []string{"reporting-mta"}
 		}
 		for name, values := range fields {
 			if len(values) != 1 || !slices.Contains(allowed, name) || values[0] == "" {
@@ -301,7 +304,8 @@ func codeCases() map[string]Input {
 		"Received: from client.paris.example by paris-1.example; Wed, 4 Mar 2026 05:06:07 +0000\r\n"
 	all := map[string]Input{}
 	for _, c := range exchangeCodes() {
-		kind, s := Failure, c.Status
+		kind := Failure
+		s := c.Status
 		o := mail.Fail(s, "what exactly happened")
 		switch s.String() {
 		case "5.0.0", "5.1.4", "5.2.1", "5.2.2", "5.3.3", "5.5.0", "5.5.2":

@@ -29,7 +29,8 @@ func (w *writer) words() string {
 
 // which says which message it is.
 func (w *writer) which(b *text) {
-	subject, sent := subjectOf(header(w.in.Original)), fieldsOf(header(w.in.Original), "Date")
+	subject := subjectOf(header(w.in.Original))
+	sent := fieldsOf(header(w.in.Original), "Date")
 	if subject != "" {
 		b.wrap("  Subject: ", subject)
 	}
@@ -272,7 +273,8 @@ func (t *text) quoted(s string) { t.wrap("      ", s) }
 
 // wrap writes words into lines; what is not blank in first stands in the first alone.
 func (t *text) wrap(first, s string) {
-	line, indent := first, strings.Repeat(" ", len(first))
+	line := first
+	indent := strings.Repeat(" ", len(first))
 	for word := range strings.FieldsSeq(s) {
 		word = cut(word)
 		if len(line) > len(indent) && len(line)+1+len(word) > width {

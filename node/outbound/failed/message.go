@@ -44,7 +44,8 @@ func (m *Message) Only(wanted func(i int) bool) *Message {
 	part.Targets, part.Outcomes = nil, nil
 	for i, t := range m.Targets {
 		if wanted(i) {
-			part.Targets, part.Outcomes = append(part.Targets, t), append(part.Outcomes, m.Outcomes[i])
+			part.Targets = append(part.Targets, t)
+			part.Outcomes = append(part.Outcomes, m.Outcomes[i])
 		}
 	}
 	return &part

@@ -20,8 +20,14 @@ type Describer func(_ *directory.Configuration, server string, _ *mail.Envelope,
 // rights, and its time in the queue begins anew. remark is for tracking.
 func (m *Message) Renew(conf *directory.Configuration, server string, describe Describer) (_ *mail.Envelope, _ mail.Content, remark string, err error) {
 	e := *m.Envelope
-	e.Created, e.DeliverBy, e.Visited, e.Connector, e.Inherited = time.Time{}, mail.DeliverBy{}, nil, mail.GUID{}, nil
-	e.Notified, e.TakenOver, e.Returns = false, false, 0
+	e.Created = time.Time{}
+	e.DeliverBy = mail.DeliverBy{}
+	e.Visited = nil
+	e.Connector = mail.GUID{}
+	e.Inherited = nil
+	e.Notified = false
+	e.TakenOver = false
+	e.Returns = 0
 	content, fix, remark, err := m.corrected(conf, server, describe, &e)
 	if err == nil {
 		readdress(&e, m, fix)
@@ -59,7 +65,9 @@ func (m *Message) corrected(conf *directory.Configuration, server string, descri
 	if len(c.Steps) > 0 {
 		remark = "; " + c.Summary()
 	}
-	e.From, e.ReportsTo, e.RewriteTrail = c.Sender, c.ReportsTo, c.Trail
+	e.From = c.Sender
+	e.ReportsTo = c.ReportsTo
+	e.RewriteTrail = c.Trail
 	if slices.Equal(c.Header, fields) {
 		return m, &c, remark, nil
 	}
@@ -74,7 +82,8 @@ func (m *Message) corrected(conf *directory.Configuration, server string, descri
 // counts as resolved if the journal and the forwarding of mailboxes have seen it with these addresses.
 func readdress(e *mail.Envelope, m *Message, fix *rewrite.Correction) {
 	old := m.Envelope
-	e.Recipients, e.Resolved = nil, e.From == old.From
+	e.Recipients = nil
+	e.Resolved = e.From == old.From
 	seen := map[string]bool{}
 	for _, t := range m.Targets {
 		var to []mail.Recipient
@@ -92,7 +101,8 @@ func readdress(e *mail.Envelope, m *Message, fix *rewrite.Correction) {
 		}
 		for _, r := range to {
 			if !seen[r.Address.Key()] {
-				seen[r.Address.Key()], e.Recipients = true, append(e.Recipients, r)
+				seen[r.Address.Key()] = true
+				e.Recipients = append(e.Recipients, r)
 			}
 		}
 	}
@@ -106,6 +116,7 @@ func LimitsOf(conf *directory.Configuration, server, data string) Limits {
 		return Limits{MaxAge: settings.MaxAge, Bytes: math.MaxInt64, Spare: math.MaxInt64 / 2}
 	}
 	self, _ := conf.Server(server)
-	block, reserve := int64(disk.Bsize), directory.Pressure(self.Spec.GetBackPressure()).GetDiskSizeMedium()
+	block := int64(disk.Bsize)
+	reserve := directory.Pressure(self.Spec.GetBackPressure()).GetDiskSizeMedium()
 	return Limits{MaxAge: settings.MaxAge, Bytes: int64(disk.Blocks) * block / 100 * settings.MaxDiskPercent, Spare: int64(disk.Bavail)*block - reserve}
 }

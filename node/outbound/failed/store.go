@@ -114,7 +114,9 @@ func (s *Store) Keep(env *mail.Envelope, targets []mail.Target, outcomes []mail.
 		}
 	}
 	m = m.without(targets) // they fail a second time if the node stops before the spool has their outcome
-	m.Targets, m.Outcomes, m.Failed = append(m.Targets, targets...), append(m.Outcomes, outcomes...), time.Now()
+	m.Targets = append(m.Targets, targets...)
+	m.Outcomes = append(m.Outcomes, outcomes...)
+	m.Failed = time.Now()
 	if err = s.writeRecord(m); err != nil && first && !known {
 		_ = s.remove(env.ID) // no limit counts content that is not in the index
 	}
@@ -320,7 +322,8 @@ func (s *Store) load() error {
 	if s.loaded {
 		return nil
 	}
-	s.index, s.bytes = nil, 0
+	s.index = nil
+	s.bytes = 0
 	f, err := os.Open(s.folder)
 	if err == nil {
 		defer f.Close()
@@ -354,6 +357,7 @@ func (s *Store) loadFile(name string) {
 		_ = os.Remove(filepath.Join(s.folder, name)) // the next start tries again
 	case name == id.String()+recordSuffix && noContent == nil && noRecord == nil:
 		e := entry{id, record.ModTime().UnixMilli(), charge(content.Size() + record.Size())}
-		s.index, s.bytes = append(s.index, e), s.bytes+e.charge
+		s.index = append(s.index, e)
+		s.bytes = s.bytes + e.charge
 	}
 }

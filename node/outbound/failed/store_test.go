@@ -159,7 +159,8 @@ func TestIDsEndWhereTheyBegan(t *testing.T) {
 
 // No limit counts content that has no record, so it must not stay.
 func TestAFailedWriteLeavesNoContent(t *testing.T) {
-	r, id := newRig(t), mail.ID{1}
+	r := newRig(t)
+	id := mail.ID{1}
 	r.has()
 	if err := os.MkdirAll(r.path(id, recordSuffix), 0o700); err != nil { // a folder is in the way of the record
 		t.Fatal(err)

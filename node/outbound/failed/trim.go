@@ -20,8 +20,10 @@ func (s *Store) trim(need int64) bool {
 	doubted := max(s.clock.Jump(now, clockPatience), 0)
 	expiry := now.Add(-doubted - limits.MaxAge).UnixMilli()
 	s.mu.Lock()
-	bytes, count := s.bytes+need, len(s.index)+1
-	room, most := min(limits.Bytes, s.bytes+limits.Spare), MaxMessages
+	bytes := s.bytes + need
+	count := len(s.index) + 1
+	room := min(limits.Bytes, s.bytes+limits.Spare)
+	most := MaxMessages
 	var oldest []entry
 	switch {
 	case need > 0 && need > room:
@@ -46,7 +48,8 @@ func (s *Store) trim(need int64) bool {
 		if !s.drop(e) {
 			continue
 		}
-		bytes, count = bytes-e.charge, count-1
+		bytes = bytes - e.charge
+		count = count - 1
 		if e.failed > expiry {
 			early++
 		}

@@ -62,7 +62,8 @@ func (c Config) named(name string) (r recipient, err error) {
 		r.user, err = lookUpOwner(cmp.Or(c.AliasUsers[r.name], "nobody"))
 	}
 	if file, ok := strings.CutPrefix(r.command, AppendTo); ok {
-		r.command, r.file = "", strings.TrimSpace(file)
+		r.command = ""
+		r.file = strings.TrimSpace(file)
 	}
 	return r, err
 }
@@ -132,18 +133,22 @@ func (r recipient) header(lines []string, sender string) (header string) {
 // deliver returns the reply for one recipient.
 func (a *Agent) deliver(r recipient, sender string, content *io.SectionReader) string {
 	const toCommand = "delivered to a command"
-	args, done, lines := []string{"/bin/sh", "-c", r.command}, toCommand, allLines()
+	args := []string{"/bin/sh", "-c", r.command}
+	done := toCommand
+	lines := allLines()
 	if r.transport != nil {
 		var err error
 		if args, err = r.transport.arguments(r, sender); err != nil {
 			return "554 5.1.3 " + oneLine(err.Error())
 		}
-		lines, sender = r.transport.Prepend, cmp.Or(sender, r.transport.NullSender)
+		lines = r.transport.Prepend
+		sender = cmp.Or(sender, r.transport.NullSender)
 	} else if r.command == "" {
 		if r.file == "" {
 			r.file, r.gid = a.Config.mailbox(r.user)
 		}
-		args, done = append(slices.Clip(a.Store), r.file), "delivered to "+r.file
+		args = append(slices.Clip(a.Store), r.file)
+		done = "delivered to " + r.file
 	}
 	if slices.Contains(lines, "Delivered-To") && wasDeliveredTo(r.address, io.NewSectionReader(content, 0, content.Size())) {
 		return "554 5.4.6 " + oneLine("mail forwarding loop for "+r.address.String())
@@ -183,7 +188,11 @@ func (u user) run(args, env []string, input io.Reader) (string, error) {
 	defer cancel()
 	var output beginning
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Env, cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = env, "/", input, &output, &output
+	cmd.Env = env
+	cmd.Dir = "/"
+	cmd.Stdin = input
+	cmd.Stdout = &output
+	cmd.Stderr = &output
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: &syscall.Credential{Uid: u.uid, Gid: u.gid}}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second // a command may leave a process behind that holds the pipes

@@ -23,7 +23,8 @@ func must(t *testing.T, err error) {
 }
 
 func TestMboxStaysWhole(t *testing.T) {
-	mbox, long := filepath.Join(t.TempDir(), "ada"), strings.Repeat("x", bufio.NewReader(nil).Size())
+	mbox := filepath.Join(t.TempDir(), "ada")
+	long := strings.Repeat("x", bufio.NewReader(nil).Size())
 	must(t, Store(mbox, strings.NewReader("From a\nSubject: 1\n\nFrom here\n"+long+"From there\n")))
 	if Store(mbox, io.MultiReader(strings.NewReader("From b\n"+long+long), iotest.ErrReader(errors.New("cut")))) == nil {
 		t.Error("half a message was stored")
@@ -111,7 +112,8 @@ func TestNoVariableBecomesAnOptionOrAPath(t *testing.T) {
 }
 
 func TestOnlyTheSpoolLendsItsGroup(t *testing.T) {
-	spool, ada := t.TempDir(), user{name: "ada", gid: 7001}
+	spool := t.TempDir()
+	ada := user{name: "ada", gid: 7001}
 	must(t, errors.Join(os.Chmod(spool, 0o775), os.Mkdir(spool+"/ada", 0o700), os.Symlink(spool, spool+"/ada/mail")))
 	for mailbox, want := range map[string]int{"/%u": os.Getgid(), "/%u/": 7001, "/%u/mail/inbox": 7001} {
 		if _, gid := (Config{Mailbox: spool + mailbox}).mailbox(ada); int(gid) != want {
@@ -137,7 +139,8 @@ func TestReplies(t *testing.T) {
 		"missing": {"/nowhere", 451},
 		"looped":  {"true", 554},
 	}
-	agent, names := Agent{Config: Config{Aliases: map[string]string{}}}, slices.Sorted(maps.Keys(cases))
+	agent := Agent{Config: Config{Aliases: map[string]string{}}}
+	names := slices.Sorted(maps.Keys(cases))
 	for name, c := range cases {
 		agent.Config.Aliases[name] = c.command
 	}

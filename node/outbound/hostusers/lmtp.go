@@ -111,7 +111,8 @@ func (s *session) run() {
 		case verb == "LHLO":
 			reply = "250-localhost\r\n250-8BITMIME\r\n250-SMTPUTF8\r\n250-XORIGINALTO\r\n250 ENHANCEDSTATUSCODES"
 		case verb == "MAIL" && path != nil:
-			s.sender, s.recipients = path[1], nil
+			s.sender = path[1]
+			s.recipients = nil
 		case verb == "RCPT" && len(s.recipients) >= maxRecipients:
 			reply = "452 4.5.3 Too many recipients"
 		case verb == "RCPT" && path != nil:

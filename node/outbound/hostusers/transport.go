@@ -83,7 +83,8 @@ func (t Transport) recipient(address string) (r recipient, err error) {
 	if t.Lowercase {
 		r.address.Local = strings.ToLower(r.address.Local)
 	}
-	r.name, r.address.Domain = r.address.Local, strings.ToLower(r.address.Domain)
+	r.name = r.address.Local
+	r.address.Domain = strings.ToLower(r.address.Domain)
 	if i := strings.IndexAny(r.name, t.TagSeparators); i > 0 {
 		r.name, r.tag = r.name[:i], r.name[i+1:]
 	}
@@ -97,7 +98,8 @@ func (t Transport) recipient(address string) (r recipient, err error) {
 			return r, fmt.Errorf("the transport has no mailbox for %s; add it in %s", address, ConfigFile)
 		}
 		key := keys[i] + "@" + r.address.Domain
-		r.file, owner = t.Mailboxes[key], cmp.Or(t.Owners[key], owner)
+		r.file = t.Mailboxes[key]
+		owner = cmp.Or(t.Owners[key], owner)
 	}
 	r.user, err = lookUpOwner(owner)
 	return r, err

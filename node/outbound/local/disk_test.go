@@ -108,7 +108,8 @@ func TestStepsToTheDisk(t *testing.T) {
 				a := New(Options{Hostname: "me.example", MaildirRoot: filepath.Join(root, "box")})
 				d := &ledgerDisk{root: root, fail: fail}
 				a.disk = d
-				hop, m := c.hop(root), message(body, "u@x.example")
+				hop := c.hop(root)
+				m := message(body, "u@x.example")
 				whole := func() {
 					t.Helper()
 					for _, n := range c.visible(t, root) {
@@ -151,7 +152,8 @@ func TestNameOfALostAttempt(t *testing.T) {
 		a := New(Options{Hostname: "me.example", MaildirRoot: filepath.Join(root, "box")})
 		d := &ledgerDisk{root: root, fail: slices.IndexFunc(c.steps, func(s string) bool { return strings.HasPrefix(s, "rename") }) + 1}
 		a.disk = d
-		hop, m := c.hop(root), message(body, "u@x.example")
+		hop := c.hop(root)
+		m := message(body, "u@x.example")
 		var left []byte // by the crash
 		path := ""
 		d.atFailure = func() {
@@ -222,9 +224,11 @@ func TestFolderBelowAMountPoint(t *testing.T) {
 // wholeMessage says whether a file that a reader takes has all of the message.
 func wholeMessage(t *testing.T, root, name string) bool {
 	t.Helper()
-	want, path := "end\n", filepath.Join(root, "box/u@x.example/new", name)
+	want := "end\n"
+	path := filepath.Join(root, "box/u@x.example/new", name)
 	if base, ok := strings.CutSuffix(name, ".json"); ok {
-		want, path = body, filepath.Join(root, "drop", base+".eml")
+		want = body
+		path = filepath.Join(root, "drop", base+".eml")
 	}
 	b, err := os.ReadFile(path)
 	return err == nil && strings.HasSuffix(string(b), want)
@@ -245,7 +249,8 @@ func leftovers(t *testing.T, root string) (list []string) {
 // Names are unique where they have to be: among hosts that share a file system, among
 // messages, among attempts; and nothing in them means something to a maildir's reader.
 func TestMaildirNames(t *testing.T) {
-	one, two := message(body, "u@x.example").Envelope, message(body+"x", "u@x.example").Envelope
+	one := message(body, "u@x.example").Envelope
+	two := message(body+"x", "u@x.example").Envelope
 	seen := map[string]string{}
 	for _, host := range []string{"me.example", "me/x:2.example"} {
 		a := New(Options{Hostname: host})

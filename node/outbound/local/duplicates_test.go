@@ -32,7 +32,9 @@ func TestTakenOverIsNotStoredTwice(t *testing.T) {
 		}
 		m := message("Subject: x\r\n\r\n", "u@x.example")
 		e := m.Envelope
-		e.Origin, e.Created, e.TakenOver = mail.NewID(time.UnixMilli(7), [10]byte{step.origin}), time.Unix(int64(i), 0), step.taken
+		e.Origin = mail.NewID(time.UnixMilli(7), [10]byte{step.origin})
+		e.Created = time.Unix(int64(i), 0)
+		e.TakenOver = step.taken
 		results := send(t, a, maildirs(), m)
 		expect(t, results, map[string]string{"u@x.example": "delivered 2.1.5"})
 		names := files(t, filepath.Join(box, "new"))

@@ -215,7 +215,9 @@ func readUsage(b []byte, q Quota) (use Quota, changes int, ok bool) {
 		if _, err := fmt.Sscan(lines.Text(), &size, &count); err != nil || max(size, -size, count, -count) > maxUsed {
 			return use, 0, false
 		}
-		use.Size, use.Count, changes = use.Size+size, use.Count+count, changes+1
+		use.Size = use.Size + size
+		use.Count = use.Count + count
+		changes = changes + 1
 	}
 	return use, changes, use.Size >= 0 && use.Count >= 0
 }
@@ -260,7 +262,8 @@ func countFolder(folder string, use *Quota) error {
 			return err
 		}
 		if info.Mode().IsRegular() {
-			use.Size, use.Count = use.Size+info.Size(), use.Count+1
+			use.Size = use.Size + info.Size()
+			use.Count = use.Count + 1
 		}
 	}
 	return nil

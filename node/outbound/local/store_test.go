@@ -67,11 +67,14 @@ func TestReturnPathShowsInvisibleCharacters(t *testing.T) {
 func TestMaildirTwoCopiesOfOneMessage(t *testing.T) {
 	root := t.TempDir()
 	a := New(Options{Hostname: "me.example", MaildirRoot: root})
-	origin, created := mail.NewID(time.UnixMilli(7), [10]byte{7}), time.UnixMilli(7)
+	origin := mail.NewID(time.UnixMilli(7), [10]byte{7})
+	created := time.UnixMilli(7)
 	for i := range 3 {
 		m := message("Subject: x\r\n\r\n", "u@x.example")
 		m.Envelope.ID = mail.NewID(time.UnixMilli(int64(1000*i)), [10]byte{byte(i)})
-		m.Envelope.Origin, m.Envelope.Created, m.Envelope.Received = origin, created, time.Unix(int64(i), 0)
+		m.Envelope.Origin = origin
+		m.Envelope.Created = created
+		m.Envelope.Received = time.Unix(int64(i), 0)
 		if i == 2 {
 			m.Envelope.Origin = m.Envelope.ID // another message with the same text
 		}
@@ -136,7 +139,8 @@ func TestDrop(t *testing.T) {
 	hop := mail.Hop{Kind: mail.HopDrop, ConnectorName: "x400", Options: mail.HopOptions{Directory: dir}}
 	one, two := message(body, "x@x.example"), message(body, "x@x.example")
 	for i, m := range []*mail.Transaction{one, two} { // one message, two queues
-		m.Targets[0].Address, m.Targets[0].Foreign = mail.Address{}, fmt.Sprintf("X400:c=us;s=Doe%d", i)
+		m.Targets[0].Address = mail.Address{}
+		m.Targets[0].Foreign = fmt.Sprintf("X400:c=us;s=Doe%d", i)
 		m.Targets[0].Notify = mail.NotifyFailure
 	}
 	a := New(Options{})

@@ -58,7 +58,8 @@ func (p *Checker) Of(o *directoryv1.Outbound, h mail.Hop) deliver.Proofs {
 	if !o.GetDane() && !o.GetMtaSts() || exempt(o, h.Domain) {
 		return deliver.Proofs{}
 	}
-	ps, dns := deliver.Proofs{Failed: p.failed}, p.dns.Of(h)
+	ps := deliver.Proofs{Failed: p.failed}
+	dns := p.dns.Of(h)
 	if o.GetDane() {
 		ps.TLSA = dns.TLSA
 	}

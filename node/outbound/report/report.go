@@ -88,7 +88,8 @@ func (r *Writer) Report(kind dsn.Kind, env *mail.Envelope, targets []mail.Target
 			discard(all)
 			return nil, err
 		}
-		all, lost = append(all, in...), lost || suppressed && kind == dsn.Failure
+		all = append(all, in...)
+		lost = lost || suppressed && kind == dsn.Failure
 	}
 	var err error
 	if lost {
@@ -160,7 +161,8 @@ func (r *Writer) one(kind dsn.Kind, env *mail.Envelope, list []dsn.Recipient, co
 	if env.Quarantine != "" || authenticate.ParseSummary(env.Authentication).Failed() {
 		original, complete = nil, false
 	}
-	conf, now := r.Directory(), time.Now()
+	conf := r.Directory()
+	now := time.Now()
 	postmaster, _ := r.Postmaster(conf)
 	if kind == dsn.Failure && env.From.IsZero() {
 		list = notices(env, list, postmaster)
@@ -251,7 +253,8 @@ var errNoPostmaster = errors.New("the organisation names no postmaster and has n
 // Quarantined tells the postmaster of a quarantined message. Beyond the rate limits, as when a disk
 // loses many messages at once, it writes none for now.
 func (r *Writer) Quarantined(id mail.ID, a codec.Damage) (mail.ID, error) {
-	conf, now := r.Directory(), time.Now()
+	conf := r.Directory()
+	now := time.Now()
 	postmaster, ok := r.Postmaster(conf)
 	if !ok {
 		return mail.ID{}, errNoPostmaster
@@ -349,10 +352,12 @@ func notices(env *mail.Envelope, list []dsn.Recipient, postmaster mail.Address) 
 }
 
 func leadsTo(env *mail.Envelope, t mail.Target, a mail.Address) bool {
-	addresses, originals := []mail.Address{t.Address}, []string{t.Original}
+	addresses := []mail.Address{t.Address}
+	originals := []string{t.Original}
 	if t.Recipient >= 0 && t.Recipient < len(env.Recipients) {
 		rcpt := env.Recipients[t.Recipient]
-		addresses, originals = append(addresses, rcpt.Address), append(originals, rcpt.Original)
+		addresses = append(addresses, rcpt.Address)
+		originals = append(originals, rcpt.Original)
 	}
 	return slices.ContainsFunc(addresses, func(b mail.Address) bool { return b.Key() == a.Key() || strings.EqualFold(b.Local, "postmaster") }) ||
 		slices.ContainsFunc(originals, func(s string) bool { return strings.EqualFold(s, a.Original()) })

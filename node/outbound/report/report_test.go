@@ -191,7 +191,8 @@ func (unreadable) Size() int64                  { return 1 }
 func TestCopyOfNonDeliveryReports(t *testing.T) {
 	p := testnode.New(t)
 	r := newWriter(p).configured(t, "ndrCopyTo: admin@example.test")
-	targets, outcomes := []mail.Target{target(t, "a@example.net")}, []mail.Outcome{{Result: mail.Failed, Status: mail.StatusUnknownUser}}
+	targets := []mail.Target{target(t, "a@example.net")}
+	outcomes := []mail.Outcome{{Result: mail.Failed, Status: mail.StatusUnknownUser}}
 	for name, c := range map[string]struct {
 		kind dsn.Kind
 		from string
@@ -216,7 +217,8 @@ func TestCopyOfNonDeliveryReports(t *testing.T) {
 			if !e.From.IsZero() || e.Recipients[0].Notify != mail.NotifyNever {
 				t.Errorf("%s: %+v", name, e)
 			}
-			to, texts = append(to, e.Recipients[0].Address.String()), append(texts, stored(t, p.Spool, in.ID))
+			to = append(to, e.Recipients[0].Address.String())
+			texts = append(texts, stored(t, p.Spool, in.ID))
 		}
 		if got := strings.Join(to, " "); got != c.want {
 			t.Errorf("%s: reports to %s, want %s", name, got, c.want)
@@ -356,7 +358,8 @@ func TestDoubleFailure(t *testing.T) {
 		conf := organization(t, "{postmaster: "+chief+"}")
 		r.Directory, r.Badmail = func() *directory.Configuration { return conf }, t.TempDir()
 		to := target(t, c.target)
-		to.Notify, to.Original = mail.NotifyNever, c.original
+		to.Notify = mail.NotifyNever
+		to.Original = c.original
 		env := &mail.Envelope{ID: mail.ID{1}, System: true, Recipients: []mail.Recipient{{Address: target(t, c.rcpt).Address}}}
 		all, err := r.Report(dsn.Failure, env, []mail.Target{to}, fail, testnode.Content("Subject: lost\r\n\r\nx"))
 		if err != nil || len(all) != c.want {
@@ -377,7 +380,8 @@ func TestReportsAreBounded(t *testing.T) {
 	limits := "{perSender: 2}"
 	r.Directory = func() *directory.Configuration { return organization(t, "{reports: "+limits+"}") }
 	registry := prometheus.NewRegistry()
-	r.Badmail, r.metrics = t.TempDir(), newReportMetrics(registry)
+	r.Badmail = t.TempDir()
+	r.metrics = newReportMetrics(registry)
 	n := byte(0)
 	report := func(kind dsn.Kind, from, client string) int {
 		t.Helper()
@@ -439,7 +443,8 @@ func TestNoticeToThePostmaster(t *testing.T) {
 	spec := "{postmaster: chief@example.test, reports: {perSender: 2}}"
 	r := newWriter(p)
 	r.Directory = func() *directory.Configuration { return organization(t, spec) }
-	message, damage := mail.NewID(time.Now(), [10]byte{7}), codec.Damage{At: time.Now(), Reason: "the envelope is broken"}
+	message := mail.NewID(time.Now(), [10]byte{7})
+	damage := codec.Damage{At: time.Now(), Reason: "the envelope is broken"}
 	for i := range 3 {
 		id, err := r.Quarantined(message, damage)
 		if err != nil || id.IsZero() != (i == 2) {
@@ -476,7 +481,8 @@ func TestReportBoundsSurviveARestart(t *testing.T) {
 	conf := organization(t, "{reports: {perSender: 2}}")
 	start := func() *Writer {
 		r := newWriter(p)
-		r.Directory, r.Badmail = func() *directory.Configuration { return conf }, bad
+		r.Directory = func() *directory.Configuration { return conf }
+		r.Badmail = bad
 		return r
 	}
 	n := byte(0)
@@ -536,7 +542,8 @@ func TestReportCountsAreSavedByTheClock(t *testing.T) {
 
 // Counts that a full disk did not take are written when it has room, though nothing was counted since.
 func TestCountsAreSavedAfterAFullDisk(t *testing.T) {
-	path, now := filepath.Join(t.TempDir(), "away", "counts"), time.Now()
+	path := filepath.Join(t.TempDir(), "away", "counts")
+	now := time.Now()
 	r := New(Config{Counts: path, Logger: zap.NewNop()}, nil)
 	r.bound.Take(now, dsn.Limits{PerSender: 1}, "victim@example.org", "")
 	r.Save(now)

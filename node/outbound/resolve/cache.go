@@ -91,13 +91,16 @@ const sample = 64
 // evict drops the expired answers of a sample, or else its largest one. A flood of large answers
 // so displaces itself, and not the hosts that mail goes to.
 func (c *cache) evict(now time.Time) {
-	before, looked, most := len(c.kept), 0, 0
+	before := len(c.kept)
+	looked := 0
+	most := 0
 	var largest question
 	for q, k := range c.kept {
 		if !now.Before(k.until) {
 			c.drop(q)
 		} else if k.octets > most {
-			largest, most = q, k.octets
+			largest = q
+			most = k.octets
 		}
 		if looked++; looked == sample {
 			break

@@ -16,7 +16,9 @@ func (r *Resolver) Servers() []string { return r.toAsk() }
 // just corrected is seen. It asks only the given servers, of which there must be one.
 func (r *Resolver) Fresh(servers []string, timeout time.Duration) *Resolver {
 	o := r.opts
-	o.Servers, o.Timeout, o.Changed = servers, timeout, nil
+	o.Servers = servers
+	o.Timeout = timeout
+	o.Changed = nil
 	fresh, _ := New(o) // fails only without servers
 	return fresh
 }

@@ -109,7 +109,8 @@ func (r *Resolver) askOne(ctx context.Context, server string, q question) (*dns.
 	}
 	if reply.Rcode == dns.RcodeFormatError && reply.IsEdns0() == nil {
 		// RFC 6891 section 7: a server from before EDNS.
-		m.Id, m.Extra = dns.Id(), nil
+		m.Id = dns.Id()
+		m.Extra = nil
 		if reply, err = r.over(ctx, "udp", server, m); err != nil {
 			return nil, err
 		}

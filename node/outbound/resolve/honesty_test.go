@@ -19,7 +19,8 @@ import (
 func TestAnswersThatAreNone(t *testing.T) {
 	for _, lie := range []string{"no recursion", "no recursion, NXDOMAIN", "referral", "other type", "other name", "other class", "cut over TCP", "silent over TCP"} {
 		t.Run(lie, func(t *testing.T) {
-			liar, honest := newZone(t), newZone(t, "x.example. 300 MX 10 a.example.", "a.example. 300 A 192.0.2.1")
+			liar := newZone(t)
+			honest := newZone(t, "x.example. 300 MX 10 a.example.", "a.example. 300 A 192.0.2.1")
 			liar.change(func() { liar.lame = lie })
 			hosts, err := liar.resolver(t).MX(t.Context(), "x.example")
 			if err == nil || class(t, err) != "temporary 4.4.3" {
@@ -142,7 +143,10 @@ func TestGivingUpAQuestion(t *testing.T) {
 	waiting(0)
 
 	hold = make(chan struct{})
-	z.change(func() { z.hold, z.rr["y.example. A"] = hold, z.rr["x.example. A"] })
+	z.change(func() {
+		z.hold = hold
+		z.rr["y.example. A"] = z.rr["x.example. A"]
+	})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := r.Listed(ctx, "y.example"); err == nil {

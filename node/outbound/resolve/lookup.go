@@ -107,7 +107,8 @@ func (r *Resolver) askFor(ctx context.Context, key question, now time.Time) (ans
 // add takes over a reply; it gives the name to ask for next if the reply ends in
 // an alias without records behind it.
 func (a *answer) add(m *dns.Msg, q question, now time.Time) (next string) {
-	name, moved := q.name, 0
+	name := q.name
+	moved := 0
 	for ; moved < maxAliases && q.kind != dns.TypeCNAME; moved++ {
 		target := aliasOf(m, name, a, now)
 		if target == "" {

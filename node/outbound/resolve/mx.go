@@ -130,7 +130,8 @@ type found struct {
 // findAll finds the addresses of hosts, up to the ten best and their equals: one of
 // those may be this host under another name. failed is why one may be missing for now.
 func (r *Resolver) findAll(ctx context.Context, list []exchange) (hosts []found, failed *Error) {
-	t, met := traceOf(ctx), false
+	t := traceOf(ctx)
+	met := false
 	for i, x := range list {
 		if i == maxLooks || len(hosts) >= maxHosts && x.preference > hosts[len(hosts)-1].preference {
 			t.beyond(list[i:])

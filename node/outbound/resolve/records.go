@@ -50,7 +50,8 @@ func (r *Resolver) FreshTXT(ctx context.Context, name string) (records []string,
 func (a *answer) texts() (records []string, ttl time.Duration) {
 	for _, rr := range a.records {
 		if t, ok := rr.(*dns.TXT); ok {
-			records, ttl = append(records, unescape(strings.Join(t.Txt, ""))), time.Duration(t.Hdr.Ttl)*time.Second
+			records = append(records, unescape(strings.Join(t.Txt, "")))
+			ttl = time.Duration(t.Hdr.Ttl) * time.Second
 		}
 	}
 	return records, ttl
@@ -68,7 +69,8 @@ func unescape(s string) string {
 			i++
 			c = s[i]
 			if n, err := strconv.ParseUint(s[i:min(i+3, len(s))], 10, 8); err == nil {
-				c, i = byte(n), i+2
+				c = byte(n)
+				i = i + 2
 			}
 		}
 		b = append(b, c)

@@ -176,7 +176,8 @@ func TestTCPFallbackAndOldServers(t *testing.T) {
 }
 
 func TestSecondServer(t *testing.T) {
-	sick, well := newZone(t), newZone(t, "x.example. 300 A 192.0.2.1")
+	sick := newZone(t)
+	well := newZone(t, "x.example. 300 A 192.0.2.1")
 	sick.mu.Lock()
 	sick.code["x.example."] = dns.RcodeServerFailure
 	sick.mu.Unlock()
@@ -256,7 +257,9 @@ func TestLargeAnswersCannotFillMemory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, now, before := newCache(10000), time.Unix(0, 0), heap()
+		c := newCache(10000)
+		now := time.Unix(0, 0)
+		before := heap()
 		for i := range k.answers {
 			var m dns.Msg
 			if err := m.Unpack(wire); err != nil {
@@ -275,7 +278,8 @@ func TestLargeAnswersCannotFillMemory(t *testing.T) {
 
 func TestAddrs(t *testing.T) {
 	z := newZone(t, "x.example. 300 A 192.0.2.1", "x.example. 300 AAAA 2001:db8::1")
-	four, six := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("2001:db8::1")
+	four := netip.MustParseAddr("192.0.2.1")
+	six := netip.MustParseAddr("2001:db8::1")
 	got, err := z.resolver(t, func(o *Options) { o.PreferIPv4 = false }).Addrs(t.Context(), "x.example")
 	if err != nil || !slices.Equal(got, []netip.Addr{six, four}) {
 		t.Errorf("%v %v", got, err)
@@ -321,12 +325,15 @@ func TestServers(t *testing.T) {
 func TestServersChange(t *testing.T) {
 	old := newZone(t, "x.example. 300 A 192.0.2.1")
 	next := newZone(t, "x.example. 300 A 192.0.2.2", "y.example. 300 A 192.0.2.3")
-	now, text, reads := time.Unix(1000, 0), "", 0
+	now := time.Unix(1000, 0)
+	text := ""
+	reads := 0
 	var told []string
 	name := func(z *zone) string { return "nameserver " + z.addr + "\n" }
 	text = name(old)
 	r := old.resolver(t, func(o *Options) {
-		o.Servers, o.File = nil, "resolv.conf"
+		o.Servers = nil
+		o.File = "resolv.conf"
 		o.Clock = func() time.Time { return now }
 		o.ReadFile = func(string) ([]byte, error) {
 			reads++
@@ -473,7 +480,8 @@ func TestTrace(t *testing.T) {
 	for _, q := range trace.Questions {
 		want := TracedQuestion{Name: "bare.example", Kind: q.Kind, Exists: true, Cached: true, Server: z.addr, Age: 20 * time.Second, Left: 10 * time.Second}
 		if q.Kind == "A" {
-			want.Records, want.Left = 1, 40*time.Second
+			want.Records = 1
+			want.Left = 40 * time.Second
 		}
 		if q != want {
 			t.Errorf("%+v, want %+v", q, want)
@@ -493,7 +501,8 @@ func TestTrace(t *testing.T) {
 
 // A silent server is asked last for a minute, so that it costs one wait and not each.
 func TestSilentServerComesLast(t *testing.T) {
-	dead, well := newZone(t), newZone(t, "x.example. 300 A 192.0.2.1", "y.example. 300 A 192.0.2.1", "z.example. 300 A 192.0.2.1")
+	dead := newZone(t)
+	well := newZone(t, "x.example. 300 A 192.0.2.1", "y.example. 300 A 192.0.2.1", "z.example. 300 A 192.0.2.1")
 	dead.change(func() {
 		for _, n := range []string{"x", "y", "z"} {
 			dead.mute[n+".example."] = true
@@ -502,7 +511,8 @@ func TestSilentServerComesLast(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var mu sync.Mutex
 	r := well.resolver(t, func(o *Options) {
-		o.Servers, o.Timeout = []string{dead.addr, well.addr}, 500*time.Millisecond
+		o.Servers = []string{dead.addr, well.addr}
+		o.Timeout = 500 * time.Millisecond
 		o.Clock = func() time.Time { mu.Lock(); defer mu.Unlock(); return now }
 	})
 	for _, c := range []struct {

@@ -142,7 +142,8 @@ func (r *Resolver) locate(ctx context.Context, name string) (addrs []netip.Addr,
 	}()
 	list, four, err := r.family(ctx, name, dns.TypeA)
 	other := <-six
-	addrs, canonical = r.sorted(list, other.addrs), cmp.Or(four.name, other.answer.name)
+	addrs = r.sorted(list, other.addrs)
+	canonical = cmp.Or(four.name, other.answer.name)
 	switch {
 	case len(addrs) > 0:
 		return addrs, canonical, nil

@@ -89,7 +89,8 @@ func dnsSettingsOf(conf *directory.Configuration, self directory.Server, by dire
 // virtual servers listens there or behind it. own gives the host's addresses, which may change while a
 // node runs.
 func (s *dnsSettings) isSelf(own func() []netip.Addr) func(netip.Addr) bool {
-	mine, all := make(map[netip.Addr]bool), false
+	mine := make(map[netip.Addr]bool)
+	all := false
 	for _, text := range s.public {
 		if ip, err := netip.ParseAddr(text); err == nil {
 			mine[ip.Unmap()] = true
@@ -164,7 +165,8 @@ func (r *Set) Now(h mail.Hop) (*Resolver, error) {
 // learn reads the settings from a new configuration, and drops the resolvers that no virtual
 // server uses any more.
 func (r *Set) learn(conf *directory.Configuration) {
-	r.made, r.known = conf, make(map[mail.GUID]dnsSettings)
+	r.made = conf
+	r.known = make(map[mail.GUID]dnsSettings)
 	for _, v := range conf.VirtualServersOf(r.self.Name) {
 		r.known[v.GUID] = dnsSettingsOf(conf, r.self, v)
 	}
@@ -211,10 +213,12 @@ func (r *Set) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeByCollec
 
 func (r *Set) Collect(ch chan<- prometheus.Metric) {
 	r.mu.Lock()
-	total, kept := r.before, 0
+	total := r.before
+	kept := 0
 	for _, k := range r.current {
 		s := k.Stats()
-		total, kept = sum(total, s), kept+int(s.Kept)
+		total = sum(total, s)
+		kept = kept + int(s.Kept)
 	}
 	r.mu.Unlock()
 	lookups := prometheus.NewDesc("postroad_dns_lookups_total",

@@ -105,7 +105,9 @@ func TestDNSSettings(t *testing.T) {
 		"that port":     {[]string{"192.0.2.1:587", "192.0.2.1:2525"}, 2525, []string{"192.0.2.1"}, nil},
 	} {
 		conf := testnode.Changed(t, "oslo-1", func(vs *directoryv1.VirtualServer) {
-			vs.Bindings, vs.Fqdn, vs.Outbound = c.bindings, "mail.example.test", &directoryv1.Outbound{Port: c.port, PreferIpv4: true}
+			vs.Bindings = c.bindings
+			vs.Fqdn = "mail.example.test"
+			vs.Outbound = &directoryv1.Outbound{Port: c.port, PreferIpv4: true}
 		})
 		self, _ := conf.Server("oslo-1")
 		s := dnsSettingsOf(conf, self, conf.SendsBy("oslo-1", mail.Hop{}))

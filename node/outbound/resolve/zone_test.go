@@ -65,7 +65,8 @@ func (z *zone) change(f func()) {
 }
 
 func (z *zone) ServeDNS(w dns.ResponseWriter, q *dns.Msg) {
-	name, kind := dns.CanonicalName(q.Question[0].Name), dns.TypeToString[q.Question[0].Qtype]
+	name := dns.CanonicalName(q.Question[0].Name)
+	kind := dns.TypeToString[q.Question[0].Qtype]
 	network := w.RemoteAddr().Network()
 	z.mu.Lock()
 	z.asks[network+" "+name+" "+kind]++
@@ -131,7 +132,8 @@ func (z *zone) lie(m *dns.Msg, name, network string) {
 	case "no recursion":
 		m.RecursionAvailable = false
 	case "no recursion, NXDOMAIN":
-		m.RecursionAvailable, m.Rcode = false, dns.RcodeNameError
+		m.RecursionAvailable = false
+		m.Rcode = dns.RcodeNameError
 	case "referral":
 		m.Ns = append(m.Ns, record("example. 60 NS ns.example."))
 	case "other type":

@@ -61,11 +61,14 @@ func readGrant(o mail.OAuth) (*grant, *Problem) {
 	var cure string
 	switch {
 	case o.ServiceAccountFile != "":
-		err, cure = g.readServiceAccount(), "download a JSON key of the service account from the Google Cloud console into "+o.ServiceAccountFile
+		err = g.readServiceAccount()
+		cure = "download a JSON key of the service account from the Google Cloud console into " + o.ServiceAccountFile
 	case o.SecretFile != "":
-		err, cure = g.readSecret(), "write the value of the client secret into "+o.SecretFile
+		err = g.readSecret()
+		cure = "write the value of the client secret into " + o.SecretFile
 	default:
-		err, cure = g.readPair(), "put the application's certificate and its RSA key in place in PEM format"
+		err = g.readPair()
+		cure = "put the application's certificate and its RSA key in place in PEM format"
 	}
 	if err != nil {
 		return nil, &Problem{Text: "no token can be requested: " + err.Error(), Cure: cure + ", and let the node's user read it"}
@@ -103,7 +106,8 @@ func (g *grant) readServiceAccount() error {
 	if g.service = parseServiceAccount(b); g.service == nil {
 		return fmt.Errorf("%s is not the JSON key of a service account", g.ServiceAccountFile)
 	}
-	g.TokenURL, g.Scope = cmp.Or(g.TokenURL, g.service.TokenURL, googleTokenURL), cmp.Or(g.Scope, googleScope)
+	g.TokenURL = cmp.Or(g.TokenURL, g.service.TokenURL, googleTokenURL)
+	g.Scope = cmp.Or(g.Scope, googleScope)
 	if !strings.HasPrefix(strings.ToLower(g.TokenURL), "https://") {
 		return fmt.Errorf("token_uri in %s is not an https URL", g.ServiceAccountFile)
 	}

@@ -77,7 +77,8 @@ func (g *grant) problem(err error) *Problem {
 	}
 	number, _, _ := strings.Cut(said.Description, ":")
 	if text, cure := g.microsoftCause(number); text != "" {
-		p.Text, p.Cure = fmt.Sprintf("%s (%s)", text, number), cure
+		p.Text = fmt.Sprintf("%s (%s)", text, number)
+		p.Cure = cure
 	} else {
 		p.Cure = "check the settings in credentials.oauth against those of the application at the provider"
 	}

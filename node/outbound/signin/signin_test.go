@@ -54,7 +54,8 @@ func bySecret(t *testing.T, secret string) mail.OAuth {
 
 // clientOf serves a token service in memory under the names of the real ones.
 func clientOf(t *testing.T, service *standin.Tokens) *Tokens {
-	network, authority := new(standin.Network), standin.NewAuthority(t)
+	network := new(standin.Network)
+	authority := standin.NewAuthority(t)
 	service.Serve(t, network.Listen(":443"), authority)
 	tokens := NewTokens(&http.Transport{DialContext: network.DialContext, TLSClientConfig: &tls.Config{RootCAs: authority.Roots}, DisableKeepAlives: true}, nil)
 	t.Cleanup(tokens.Close)
@@ -77,7 +78,8 @@ func TestGrantsAndTheirCures(t *testing.T) {
 	}
 	uploaded := rsaCertificate(t)
 	service := &standin.Tokens{Certificate: uploaded.Leaf}
-	tokens, good := clientOf(t, service), bySecret(t, standin.Secret+"\r\n")
+	tokens := clientOf(t, service)
+	good := bySecret(t, standin.Secret+"\r\n")
 	deleted := mail.OAuth{ServiceAccountFile: service.ServiceAccountFile(t)}
 	google := mail.OAuth{ServiceAccountFile: service.ServiceAccountFile(t)}
 	for name, c := range map[string]struct {
@@ -115,7 +117,8 @@ func TestGrantsAndTheirCures(t *testing.T) {
 func TestOneTokenIsSharedAndRenewedEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		service := &standin.Tokens{Delay: 3 * time.Second}
-		tokens, o := clientOf(t, service), bySecret(t, standin.Secret)
+		tokens := clientOf(t, service)
+		o := bySecret(t, standin.Secret)
 		var all sync.WaitGroup
 		for i := range 50 {
 			all.Go(func() { _, _ = tokens.Token(t.Context(), o, strings.Repeat("a", i)+user) })
@@ -151,7 +154,8 @@ func TestOneTokenIsSharedAndRenewedEarly(t *testing.T) {
 func TestRefusalsAreNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		service := new(standin.Tokens)
-		tokens, o := clientOf(t, service), bySecret(t, "wrong")
+		tokens := clientOf(t, service)
+		o := bySecret(t, "wrong")
 		for range 90 {
 			if _, p := tokens.Token(t.Context(), o, user); p == nil {
 				t.Fatal("a token for a wrong secret")
@@ -171,7 +175,8 @@ func TestRefusalsAreNotRepeated(t *testing.T) {
 func TestSilentServiceIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		service := &standin.Tokens{Delay: time.Hour}
-		tokens, o := clientOf(t, service), mail.OAuth{ServiceAccountFile: service.ServiceAccountFile(t)}
+		tokens := clientOf(t, service)
+		o := mail.OAuth{ServiceAccountFile: service.ServiceAccountFile(t)}
 		hurried, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		began := time.Now()
@@ -247,9 +252,11 @@ func TestAServiceThatTakesOnlyBasic(t *testing.T) {
 		requests := 0
 		tokens := NewTokens(answer(func(r *http.Request) *http.Response {
 			requests++
-			status, body := c.status, strings.Replace(c.body, "ECHO", r.Header.Get("Authorization"), 1)
+			status := c.status
+			body := strings.Replace(c.body, "ECHO", r.Header.Get("Authorization"), 1)
 			if _, _, isBasic := r.BasicAuth(); !isBasic {
-				status, body = 401, `{"error": "invalid_client", "error_description": "only Basic"}`
+				status = 401
+				body = `{"error": "invalid_client", "error_description": "only Basic"}`
 			}
 			return &http.Response{StatusCode: status, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(strings.NewReader(body))}
 		}), nil)

@@ -82,7 +82,8 @@ func (t *Tokens) Close() {
 
 // Token returns the token of an account. It waits for the token service only if there is no usable one.
 func (t *Tokens) Token(ctx context.Context, o mail.OAuth, user string) (Token, *Problem) {
-	key, files := keyOf(o, user), digest(o.Files())
+	key := keyOf(o, user)
+	files := digest(o.Files())
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.accounts[key]
@@ -128,7 +129,8 @@ func (t *Tokens) Refused(o mail.OAuth, user string, token Token) (again bool) {
 	if time.Since(a.replaced) < replacePause {
 		return false
 	}
-	a.token, a.replaced = Token{}, time.Now()
+	a.token = Token{}
+	a.replaced = time.Now()
 	return true
 }
 
@@ -169,7 +171,8 @@ func (a *account) settle(token Token, problem *Problem, log *zap.Logger, file st
 	a.problem = problem
 	if problem == nil {
 		log.Debug("token_received", zap.String("file", file), zap.Duration("valid_for", token.life))
-		a.token, a.pauseUntil = token, time.Time{}
+		a.token = token
+		a.pauseUntil = time.Time{}
 		a.timer.Reset(max(token.life/2, failurePause))
 		return
 	}

@@ -51,7 +51,9 @@ func hostKey(host string, defaultPort int) string { return host + " " + strconv.
 // Open restores the limits from the file at path.
 func Open(path string, log *zap.Logger) *Limits {
 	s := &Limits{Changed: make(chan struct{}, 1), path: path, log: log}
-	s.limits, s.asked, s.refused = map[string]int64{}, map[string]time.Time{}, map[mail.GUID]Refusal{}
+	s.limits = map[string]int64{}
+	s.asked = map[string]time.Time{}
+	s.refused = map[mail.GUID]Refusal{}
 	_ = counts.Restore(s, path, time.Now()) // The next connection learns the limit again.
 	return s
 }
@@ -70,7 +72,8 @@ func (s *Limits) Hear(host string, defaultPort int, limit int64) {
 	defer s.mu.Unlock()
 	s.asked[key] = time.Now()
 	if old, known := s.limits[key]; !known || old != limit {
-		s.limits[key], s.dirty = limit, s.dirty || old != limit
+		s.limits[key] = limit
+		s.dirty = s.dirty || old != limit
 		pace.Wake(s.Changed)
 	}
 }
@@ -96,7 +99,8 @@ func (s *Limits) Due(h mail.Hop, now time.Time) (due bool) {
 	defer s.mu.Unlock()
 	for _, host := range h.Hosts {
 		if key := hostKey(host, h.Options.Port); now.Sub(s.asked[key]) >= AskEvery {
-			s.asked[key], due = now, true
+			s.asked[key] = now
+			due = true
 		}
 	}
 	return due

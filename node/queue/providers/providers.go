@@ -67,7 +67,10 @@ type Usage struct {
 
 // Open restores the usage from the file at path. It must be called before gossip runs.
 func (v *Usage) Open(queues *queue.Runner, path string, near func(mail.GUID) bool, log *zap.Logger) {
-	v.queues, v.path, v.near, v.log = queues, path, near, log
+	v.queues = queues
+	v.path = path
+	v.near = near
+	v.log = log
 	if err := counts.Restore(v, v.path, time.Now()); err != nil {
 		v.log.Warn("provider_usage_unreadable", zap.String("path", v.path), zap.Error(err),
 			zap.String("cure", "none needed: counting begins anew, and mail that the provider refuses for its quota is held"))
@@ -86,7 +89,8 @@ func (v *Usage) Tell(peer mail.GUID) func(*linkstatev1.Keepalive) {
 		var changed []schedule.Count
 		if time.Since(relayed) >= relayEvery {
 			changed, all = v.queues.Counts(all, false)
-			relayed, own = time.Now(), all
+			relayed = time.Now()
+			own = all
 		} else if v.near(peer) {
 			changed, own = v.queues.Counts(own, true)
 		}
@@ -107,7 +111,8 @@ func (v *Usage) Tell(peer mail.GUID) func(*linkstatev1.Keepalive) {
 // Hear takes in a keep-alive of a peer.
 func (v *Usage) Hear(peer mail.GUID, k *linkstatev1.Keepalive) {
 	v.takers.Store(peer, k.GetTakesHeldMail())
-	r, now := schedule.Report{Server: peer, Older: !k.GetKeepsCounts()}, time.Now().UnixMilli()
+	r := schedule.Report{Server: peer, Older: !k.GetKeepsCounts()}
+	now := time.Now().UnixMilli()
 	for _, u := range k.GetAccounts() {
 		r.Usage = append(r.Usage, schedule.Usage{Account: u.GetAccount(), Minute: decodeUses(u.GetMinute(), now), Day: decodeUses(u.GetDay(), now)})
 	}

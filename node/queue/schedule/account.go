@@ -111,7 +111,8 @@ const (
 // hindrance returns the limit that would stop a transaction at the given time, if no other starts before.
 func (a *account) hindrance(at int64) hindrance {
 	recent := a.minute.since(at - minute).plus(a.flying)
-	lastMinute, lastDay := recent, a.counts.used(&a.Account, at-day)
+	lastMinute := recent
+	lastDay := a.counts.used(&a.Account, at-day)
 	for _, p := range a.others {
 		lastMinute = lastMinute.plus(p.minute.since(at - minute))
 	}
@@ -197,9 +198,11 @@ func (s *Scheduler) setAccounts(now int64) {
 		st := s.accountByKey(terms.Key)
 		if st == nil {
 			st = &site{account: &account{began: now, counts: &s.counts, others: map[mail.GUID]*peerUsage{}}}
-			st.timer, st.limit.choosers = timer{index: -1, site: st}, newChoosers()
+			st.timer = timer{index: -1, site: st}
+			st.limit.choosers = newChoosers()
 		}
-		st.name, st.account.Account = terms.Name, terms
+		st.name = terms.Name
+		st.account.Account = terms
 		for _, g := range terms.Connectors {
 			s.accountOf[g] = st
 		}
@@ -255,10 +258,12 @@ func (s *Scheduler) Admit(id ConnID, recipients int, now int64) int {
 	if c == nil {
 		return 0
 	}
-	a, n := c.account.account, 0
+	a := c.account.account
+	n := 0
 	a.next = recipients
 	if a.hindrance(now) == unhindered {
-		n, a.next = a.piece(recipients), 1
+		n = a.piece(recipients)
+		a.next = 1
 		use := Use{Messages: 1, Recipients: n}
 		a.flying, c.flying = a.flying.plus(use), c.flying.plus(use)
 		s.counts.add(&a.Account, use, Use{}, now)
@@ -279,7 +284,8 @@ func (s *Scheduler) Spent(id ConnID, recipients, accepted int, now int64) {
 }
 
 func (p *policies) book(c *conn, tried, accepted Use, now int64) {
-	a, landed := c.account.account, Use{Messages: -tried.Messages, Recipients: -tried.Recipients}
+	a := c.account.account
+	landed := Use{Messages: -tried.Messages, Recipients: -tried.Recipients}
 	a.flying, c.flying = a.flying.plus(landed), c.flying.plus(landed)
 	tried.At = now
 	a.minute = a.minute.with(tried, minute, minuteGrain)
@@ -293,7 +299,8 @@ func (p *policies) book(c *conn, tried, accepted Use, now int64) {
 func (s *Scheduler) sweepAccounts(now int64) {
 	s.counts.sweep(now)
 	for _, st := range s.accounts {
-		a, waiting := st.account, len(st.limit.waitList) > 0
+		a := st.account
+		waiting := len(st.limit.waitList) > 0
 		if !waiting {
 			a.next = 1
 		}
@@ -319,7 +326,8 @@ const CauseDailyLimit = "daily-limit"
 func (st *site) alarm(now int64) Alarm {
 	al := Alarm{Refusal: Refusal{Cause: CauseDailyLimit, All: true,
 		Cure: "send less, spread the mail over more accounts, or raise the connector's limits if the provider allows more"}}
-	al.Connector, al.Text = st.account.exhausted, "the daily limit of "+st.name+" is reached"
+	al.Connector = st.account.exhausted
+	al.Text = "the daily limit of " + st.name + " is reached"
 	if st.limit.paused && st.account.hindrance(now) >= messagesUsedUp {
 		al.Text = "mail waits for " + st.waitText(now)
 	}

@@ -81,7 +81,9 @@ func (s *Scheduler) startAction(e *entry) bool {
 	}
 	o := e.actions[0]
 	e.actions = e.actions[1:]
-	e.state, e.conn, e.orphanedSince = inFlight, 0, 0
+	e.state = inFlight
+	e.conn = 0
+	e.orphanedSince = 0
 	s.keep(e)
 	s.effect(Effect{Kind: EffectAction, Queue: e.queue.name, Ref: e.Ref, Hop: e.queue.hop, Action: o})
 	return true
@@ -91,7 +93,8 @@ func (s *Scheduler) startAction(e *entry) bool {
 func (m *entries) Learn(name string, ref Ref) {
 	if e := m.queues.inFlight(name, ref.ID); e != nil {
 		ref.Client = cmp.Or(ref.Client, e.Client)
-		e.Ref, e.queue.oldest = ref, -1
+		e.Ref = ref
+		e.queue.oldest = -1
 	}
 }
 

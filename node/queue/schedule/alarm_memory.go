@@ -58,7 +58,8 @@ func (p *policies) restoreHolds(m Memory, now int64) {
 	}
 	for key, k := range m.Streaks {
 		// Serial numbers start again in each process.
-		k.Refused, k.Ended.serial = slices.Clone(k.Refused), 0
+		k.Refused = slices.Clone(k.Refused)
+		k.Ended.serial = 0
 		for i := range k.Refused {
 			k.Refused[i].serial = 0
 		}

@@ -45,7 +45,8 @@ type throttle struct {
 }
 
 func (t *throttle) set(bandwidth int64, connections int) {
-	t.bandwidth, t.limit.max = bandwidth, connections
+	t.bandwidth = bandwidth
+	t.limit.max = connections
 	if bandwidth > 0 {
 		t.limit.max = lesser(connections, max(int(bandwidth/leastShare), leastSharers))
 	}

@@ -70,7 +70,8 @@ func (a *ages) Resume(created, now int64) {
 	if now >= a.resumedAt+startGrace {
 		a.resumed = 0
 	}
-	a.resumed, a.resumedAt = max(a.resumed, created+a.steps.since(created)), now
+	a.resumed = max(a.resumed, created+a.steps.since(created))
+	a.resumedAt = now
 }
 
 // ClockStep shifts all waits after the clock stepped by so many ms (negative: back). now is

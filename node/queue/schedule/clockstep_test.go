@@ -42,7 +42,8 @@ func TestDeliverByWithinTheGrace(t *testing.T) {
 		if returns {
 			continue
 		}
-		ref.By, ref.Notified = 0, true
+		ref.By = 0
+		ref.Notified = true
 		s.Requeued(k.Name(), ref, "", now+1)
 		s.Tick(now + startGrace - 1)
 		if len(due()) > 0 {
@@ -60,7 +61,8 @@ func TestDeliverByWithinTheGrace(t *testing.T) {
 func TestNothingIsReturnedForAJump(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := NewScheduler(alone(Limits{}, testPolicy))
-		real, off := int64(epoch), int64(0)
+		real := int64(epoch)
+		off := int64(0)
 		born := map[mail.ID]int64{}
 		k := keyFor(1)
 		hop := mail.Hop{Kind: mail.HopUnreachable}
@@ -104,7 +106,8 @@ func TestUntil(t *testing.T) {
 	const created, day = epoch, 24 * time.Hour
 	in := func(d time.Duration) int64 { return created + d.Milliseconds() }
 	s := NewScheduler(alone(Limits{}, RetryPolicy{Expiration: 2 * day, LocalExpiration: day}))
-	outside, mailbox := &queue{hop: mail.Hop{Kind: mail.HopMX}}, &queue{hop: mail.Hop{Kind: mail.HopLocal}}
+	outside := &queue{hop: mail.Hop{Kind: mail.HopMX}}
+	mailbox := &queue{hop: mail.Hop{Kind: mail.HopLocal}}
 	for name, c := range map[string]struct {
 		queue *queue
 		ref   Ref
@@ -122,7 +125,8 @@ func TestUntil(t *testing.T) {
 		"late start":    {queue: outside, began: in(3 * day), want: in(3*day + 15*time.Minute)},
 		"start, return": {queue: outside, began: in(3 * day), ref: Ref{By: in(time.Hour), Return: true}, want: in(time.Hour)},
 	} {
-		c.ref.Created, s.began = created, c.began
+		c.ref.Created = created
+		s.began = c.began
 		s.steps = nil
 		if c.jump != 0 {
 			s.steps = s.steps.with(c.jump.Milliseconds(), in(time.Minute+c.jump))

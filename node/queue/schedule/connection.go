@@ -131,11 +131,16 @@ func (cs *connections) Slowed(id ConnID, now int64) {
 }
 
 func (c *conn) answered(now int64) {
-	c.worked, c.answeredAt, c.askedAt, c.alive = true, now, 0, now
-	c.owed, c.stall = max(c.owed-1, 0), ""
+	c.worked = true
+	c.answeredAt = now
+	c.askedAt = 0
+	c.alive = now
+	c.owed = max(c.owed-1, 0)
+	c.stall = ""
 	l := c.link
 	if l.verdict == nil {
-		l.failures, l.lastErr = 0, ""
+		l.failures = 0
+		l.lastErr = ""
 	}
 }
 
@@ -151,7 +156,9 @@ func (cs *connections) markOpen(c *conn, now int64) {
 	if c.opened {
 		return
 	}
-	c.opened, c.answeredAt, c.began = true, now, now
+	c.opened = true
+	c.answeredAt = now
+	c.began = now
 	l := c.link
 	if l.verdict == nil && l.hop.Kind != mail.HopFail {
 		l.up = true
@@ -216,7 +223,9 @@ func (cs *connections) conclude(c *conn, end Ending, now int64) {
 			l.verdict = nil
 		}
 	case end.Verdict != nil:
-		l.verdict, l.nextTry, l.lastErr = end.Verdict, 0, end.Verdict.Text
+		l.verdict = end.Verdict
+		l.nextTry = 0
+		l.lastErr = end.Verdict.Text
 		cs.timers.set(&l.timer, 0)
 	case end.Err == "" && !c.endedInVain(end):
 	case end.Err != "" && c.worked:

@@ -57,7 +57,8 @@ func (cs *counts) find(account string, server mail.GUID, run int64) *count {
 
 func (cs *counts) touch(c *count, now int64) {
 	cs.stamp++
-	c.stamp, c.changed = cs.stamp, now
+	c.stamp = cs.stamp
+	c.changed = now
 }
 
 // merge keeps the newer of two copies.
@@ -91,12 +92,14 @@ func (cs *counts) add(a *Account, flying, accepted Use, now int64) {
 		for cs.find(a.Key, a.Self, c.Run) != nil {
 			c.Run++
 		}
-		i, cs.all = len(cs.all), append(cs.all, c)
+		i = len(cs.all)
+		cs.all = append(cs.all, c)
 	}
 	c := cs.all[i]
 	accepted.At = now
 	c.flying, c.Day = c.flying.plus(flying), c.Day.with(accepted, day, dayGrain)
-	c.Group, c.Version = a.Group, c.Version+1
+	c.Group = a.Group
+	c.Version = c.Version + 1
 	cs.touch(c, now)
 }
 

@@ -30,7 +30,8 @@ func newKeeper(n byte, m Memory, peers ...byte) *keeper {
 
 // bridgeheads applies a configuration in which these servers send with the account.
 func (k *keeper) bridgeheads(servers ...byte) {
-	terms, all := k.terms, Senders{}
+	terms := k.terms
+	all := Senders{}
 	for _, n := range servers {
 		if n != terms.Self[0] {
 			terms.Peers = append(terms.Peers, mail.GUID{n})
@@ -62,7 +63,8 @@ func (k *keeper) wantUsed(t *testing.T, want int) {
 }
 
 func TestACountOutlivesItsBridgehead(t *testing.T) {
-	dead, witness := newKeeper(1, Memory{}, 1), newKeeper(2, Memory{})
+	dead := newKeeper(1, Memory{}, 1)
+	witness := newKeeper(2, Memory{})
 	dead.sent(dailyLimit)
 	dead.tell(witness)
 	witness = newKeeper(2, witness.Memory(countsAt))
@@ -123,7 +125,9 @@ func TestCountsOfOtherRoutingGroups(t *testing.T) {
 
 func TestCountsBesideAnOlderVersion(t *testing.T) {
 	const older = 4
-	former, first, second := newKeeper(1, Memory{}, 1), newKeeper(2, Memory{}, 2, 3, older), newKeeper(3, Memory{}, 2, 3, older)
+	former := newKeeper(1, Memory{}, 1)
+	first := newKeeper(2, Memory{}, 2, 3, older)
+	second := newKeeper(3, Memory{}, 2, 3, older)
 	former.sent(50)
 	former.tell(first)
 	first.sent(1)
@@ -150,7 +154,8 @@ func TestCountsBesideAnOlderVersion(t *testing.T) {
 }
 
 func TestAStreamCarriesEachChangeOnce(t *testing.T) {
-	first, second := newKeeper(1, Memory{}, 1), newKeeper(2, Memory{})
+	first := newKeeper(1, Memory{}, 1)
+	second := newKeeper(2, Memory{})
 	first.sent(1)
 	first.tell(second)
 	news, stamp := second.Counts(0, false, countsAt)

@@ -78,12 +78,14 @@ func (w *window) pop() *entry {
 	w.head++
 	switch {
 	case w.head == len(w.items):
-		w.items, w.head = w.items[:0], 0
+		w.items = w.items[:0]
+		w.head = 0
 	case w.head >= 64 && 2*w.head >= len(w.items):
 		// No more entries are copied than were popped, so the amortised cost is constant.
 		n := copy(w.items, w.items[w.head:])
 		clear(w.items[n:])
-		w.items, w.head = w.items[:n], 0
+		w.items = w.items[:n]
+		w.head = 0
 	}
 	return e
 }
@@ -209,7 +211,8 @@ func (s *Scheduler) Abandon(name string, id mail.ID, now int64) {
 	e := q.refs[id]
 	switch {
 	case e.onDisk != nil:
-		e.Ref, e.onDisk = *e.onDisk, nil
+		e.Ref = *e.onDisk
+		e.onDisk = nil
 		if !s.startAction(e) {
 			s.place(e, s.ready(q, e.Ref, now), now)
 		}
@@ -345,7 +348,8 @@ func (m *entries) withdraw(e *entry) {
 	if e.queue.inRing {
 		e.queue.link.backlog--
 	}
-	e.state, e.conn = inFlight, 0
+	e.state = inFlight
+	e.conn = 0
 }
 
 // retryNow makes the queue's deferred entries due. Entries on disk become due when a fill reads them.

@@ -129,9 +129,11 @@ func TestFillFindsWhatIsReservedAgain(t *testing.T) {
 		if e == nil {
 			t.Fatal("it is on disk, behind what was read, and nobody will look for it there")
 		}
-		want, orders := waiting, 0
+		want := waiting
+		orders := 0
 		if ordered {
-			want, orders = inFlight, 1
+			want = inFlight
+			orders = 1
 		}
 		got := 0
 		for _, f := range s.Effects() {

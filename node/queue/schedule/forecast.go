@@ -57,7 +57,8 @@ func (s *Scheduler) Forecast(name string, ref Ref, note *Note, now int64) (p For
 	}
 	at := s.ready(q, ref, now)
 	if e := q.refs[ref.ID]; e != nil {
-		p.InMemory, p.InFlight = true, e.state == inFlight
+		p.InMemory = true
+		p.InFlight = e.state == inFlight
 		if e.state == waiting {
 			at = e.at
 			p.Ahead = slices.Index(e.line().all(), e)
@@ -156,7 +157,8 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		if hop.Reason != "" {
 			text += ": " + hop.Reason
 		}
-		p.Blocks, open = append(p.Blocks, Block{Kind: BlockUnreachable, Text: text}), false
+		p.Blocks = append(p.Blocks, Block{Kind: BlockUnreachable, Text: text})
+		open = false
 	}
 	if l.nextTry > now && l.verdict == nil {
 		p.Blocks = append(p.Blocks, Block{Kind: BlockLink, Text: fmt.Sprintf("%s of the next hop: %s", l.phase(), l.lastErr), Until: l.nextTry})
@@ -173,9 +175,11 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 		p.Blocks = append(p.Blocks, Block{Kind: BlockRetry, Text: text, Until: at})
 	}
 	if st := l.awaitedSite(); st != nil && len(l.conns) == len(l.idle) {
-		p.Blocks, open = append(p.Blocks, Block{Kind: BlockSite, Text: st.waitText(now)}), false
+		p.Blocks = append(p.Blocks, Block{Kind: BlockSite, Text: st.waitText(now)})
+		open = false
 	} else if l.waitsAt != nil && len(l.conns) == 0 {
-		p.Blocks, open = append(p.Blocks, Block{Kind: BlockConnection, Text: s.limitText(l)}), false
+		p.Blocks = append(p.Blocks, Block{Kind: BlockConnection, Text: s.limitText(l)})
+		open = false
 	}
 	// The connector's schedule applies to the earliest time that the other blocks allow.
 	o := l.opening(now)
@@ -189,7 +193,8 @@ func (s *Scheduler) forecastWaits(q *queue, ref Ref, at, now int64, p *Forecast)
 	default:
 		p.Blocks = append(p.Blocks, Block{Kind: BlockSchedule, Text: o.what + ", which is never open; `queue retry` sends it all the same"})
 	}
-	from, open = at, open && ok
+	from = at
+	open = open && ok
 	if open && !s.closed {
 		p.Leaves = from
 	}

@@ -16,7 +16,8 @@ func (p *policies) followHeld(from string, to *queue, ref Ref) {
 	for _, a := range p.alarms {
 		if _, held := a.held[heldEntry{from, ref.ID}]; held {
 			delete(a.held, heldEntry{from, ref.ID})
-			a.held[heldEntry{to.name, ref.ID}], to.lastErr = struct{}{}, a.Reply
+			a.held[heldEntry{to.name, ref.ID}] = struct{}{}
+			to.lastErr = a.Reply
 		}
 	}
 }

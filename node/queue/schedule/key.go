@@ -261,8 +261,10 @@ func ParseName(name string) (Key, error) {
 	if err := errors.Join(err1, err2, err3, err4, err5, err6, err7, err8, err9); err != nil {
 		return Key{}, fmt.Errorf("queue %q: %w: %w", name, ErrName, err)
 	}
-	d.Place, d.Domain = mail.Place(place), f[fieldDomain]
-	c.Priority, c.Size = mail.Priority(prio), size
+	d.Place = mail.Place(place)
+	d.Domain = f[fieldDomain]
+	c.Priority = mail.Priority(prio)
+	c.Size = size
 	// Each queue must have exactly one name, so other spellings are refused.
 	if d.Place > mail.PlaceForeign || k.Name() != name {
 		return Key{}, fmt.Errorf("queue %q: %w", name, ErrName)

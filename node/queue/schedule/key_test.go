@@ -119,7 +119,8 @@ func FuzzParseName(f *testing.F) {
 func TestMarksInNames(t *testing.T) {
 	k := keyFor(1)
 	plain := k.Name()
-	k.Held, k.Class.RequireTLS = true, true
+	k.Held = true
+	k.Class.RequireTLS = true
 	if got := k.Name(); got != "ht"+plain {
 		t.Errorf("%q", got)
 	}

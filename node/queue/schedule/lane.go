@@ -124,7 +124,8 @@ func (m *entries) openLanes(q *queue) {
 		q.more = q.more || e.Client == 0
 	}
 	q.lanes.unsorted = stretch{open: q.more, last: endOfQueue()}
-	q.cursor, q.early = Position{}, false
+	q.cursor = Position{}
+	q.early = false
 	q.cancelFill()
 }
 
@@ -201,7 +202,8 @@ func (m *entries) mayOpenLane(q *queue, due, now int64) bool {
 // sortIn puts an entry that is on disk into its lane, or records in which stretch it stays. It reports whether the entry is in memory.
 func (s *Scheduler) sortIn(e *entry, now int64) bool {
 	q, p := e.queue, e.Position()
-	ln, stays := q.lanes.of[e.Client], &q.lanes.unsorted
+	ln := q.lanes.of[e.Client]
+	stays := &q.lanes.unsorted
 	switch {
 	case e.Client == 0 || stays.covers(p):
 	case ln == nil && !s.mayOpenLane(q, e.Due, now):
@@ -241,9 +243,11 @@ func (m *entries) trim(ln *lane) {
 // nextPage returns what a queue with lanes should read next. Hungry lanes and the unsorted stretch alternate. The unsorted
 // stretch is read even while the link cannot send, because it keeps all newer mail out of memory.
 func (s *Scheduler) nextPage(q *queue, now int64) (after Position, limit int) {
-	ls, most := q.lanes, max(s.limits.Window/2, 1)
+	ls := q.lanes
+	most := max(s.limits.Window/2, 1)
 	for len(ls.hungry) > 0 && !s.hungry(ls.hungry[0]) {
-		ls.hungry[0].listed, ls.hungry[0].stride = false, 0
+		ls.hungry[0].listed = false
+		ls.hungry[0].stride = 0
 		ls.hungry = ls.hungry[1:]
 	}
 	sorts := ls.unsorted.open && s.mayOpenLane(q, ls.unsorted.after.Due, now)
@@ -261,7 +265,8 @@ func (s *Scheduler) nextPage(q *queue, now int64) (after Position, limit int) {
 
 // fillLanes sorts a page into the lanes. changed has the entries that were rewritten or removed while the page was read.
 func (s *Scheduler) fillLanes(q *queue, refs []Ref, end bool, changed map[mail.ID]int64, now int64) {
-	ls, last := q.lanes, endOfQueue()
+	ls := q.lanes
+	last := endOfQueue()
 	if !end {
 		last = refs[len(refs)-1].Position()
 	}

@@ -33,7 +33,8 @@ func (d *deadlines) spareLate(e *entry, now int64) {
 	if !ok {
 		from = now
 	}
-	e.sparedUntil, e.lastTurn = max(e.sparedUntil, from+d.policyOf(e.queue).Grace()), false
+	e.sparedUntil = max(e.sparedUntil, from+d.policyOf(e.queue).Grace())
+	e.lastTurn = false
 }
 
 // spareRerouted retries the late entries of a queue that has just moved to another link. shorter means that the lifetime is
@@ -79,7 +80,8 @@ func (d *deadlines) spareDue(e *entry, now int64) bool {
 		return false
 	}
 	// On a slow link, deferred mail is nearly always due. If each turn gave it a new grace, it would never expire.
-	e.sparedUntil, e.lastTurn = from+c.Grace(), e.Failed != 0
+	e.sparedUntil = from + c.Grace()
+	e.lastTurn = e.Failed != 0
 	return d.overdue(e) > now && (e.Notified || !c.NoticeDue(d.created(e), now))
 }
 

@@ -402,9 +402,12 @@ func (c *concurrency) succeeded(limit int) {
 
 // failed records that the next hop refused or broke a connection, or deferred a message.
 func (c *concurrency) failed() {
-	c.careful, c.answers = true, 0
+	c.careful = true
+	c.answers = 0
 	if c.troubles++; !c.halved || c.troubles >= c.window {
-		c.halved, c.troubles, c.window = true, 0, max(c.window/2, 1)
+		c.halved = true
+		c.troubles = 0
+		c.window = max(c.window/2, 1)
 	}
 }
 

@@ -588,7 +588,8 @@ func TestProblemMessagesGoBehind(t *testing.T) {
 		k := keyFor(1)
 		hop := mail.Hop{Kind: mail.HopMX, Domain: "x"}
 		s.AddQueue(k, hop, false, epoch)
-		old, fresh := rapid.IntRange(0, 40).Draw(t, "tried"), rapid.IntRange(0, 40).Draw(t, "fresh")
+		old := rapid.IntRange(0, 40).Draw(t, "tried")
+		fresh := rapid.IntRange(0, 40).Draw(t, "fresh")
 		for i := range old + fresh {
 			ref := Ref{ID: mail.ID{byte(i + 1)}, Created: epoch, Due: epoch}
 			if i < old {
@@ -623,7 +624,9 @@ func TestProblemMessagesGoBehind(t *testing.T) {
 func TestProblemsGoBehindOtherQueues(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := NewScheduler(alone(Limits{}, testPolicy))
-		problems, fresh, n := 0, 0, 0
+		problems := 0
+		fresh := 0
+		n := 0
 		for d := range rapid.IntRange(2, 12).Draw(t, "queues") {
 			k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: fmt.Sprint(d)}, mail.Class{}, nil)
 			s.AddQueue(k, mail.Hop{Kind: mail.HopSmartHost, Hosts: []string{"relay"}}, false, epoch)
@@ -683,7 +686,8 @@ func TestProblemsKeepToTheirPriority(t *testing.T) {
 }
 
 func TestFreezeLeavesTheRetryTime(t *testing.T) {
-	s, hop := NewScheduler(alone(Limits{}, testPolicy)), mail.Hop{Kind: mail.HopMX, Domain: "x"}
+	s := NewScheduler(alone(Limits{}, testPolicy))
+	hop := mail.Hop{Kind: mail.HopMX, Domain: "x"}
 	put(s, keyFor(0), hop, 1, epoch)
 	failed := s.nextID
 	s.Closed(failed, Ending{Err: "refused"}, epoch)

@@ -67,7 +67,8 @@ func (s *Scheduler) link(q *queue) *link {
 		l.hop = hop
 		if l.left {
 			// Routing has chosen the link again, which is newer information than its last failure.
-			l.left, l.nextTry = false, 0
+			l.left = false
+			l.nextTry = 0
 			s.timers.set(&l.timer, 0)
 		}
 		return l
@@ -268,7 +269,8 @@ func (r *ring) add(q *queue) {
 		r.first = q
 		return
 	}
-	q.prev, q.next = r.first.prev, r.first
+	q.prev = r.first.prev
+	q.next = r.first
 	q.prev.next, q.next.prev = q, q
 }
 

@@ -232,7 +232,8 @@ type sender struct {
 
 // set replaces the terms and updates the connection limits.
 func (b *sender) set(t Terms) {
-	b.Terms, b.all.max = t, t.Limits.Connections
+	b.Terms = t
+	b.all.max = t.Limits.Connections
 	for _, d := range b.domains {
 		d.max = t.Limits.PerDomain
 	}
@@ -289,8 +290,12 @@ func (p *policies) sender(h mail.Hop) *sender {
 func (s *Scheduler) SetSenders(all Senders, now int64) {
 	all = all.fill()
 	l := &all.Default.Limits
-	l.Window, l.Held, l.Cached = s.limits.Window, s.limits.Held, s.limits.Cached
-	s.senders, s.limits, s.node.max = all, *l, all.Connections
+	l.Window = s.limits.Window
+	l.Held = s.limits.Held
+	l.Cached = s.limits.Cached
+	s.senders = all
+	s.limits = *l
+	s.node.max = all.Connections
 	before := make(map[mail.GUID]RetryPolicy, len(s.by))
 	for g, b := range s.by {
 		before[g] = b.Retry

@@ -228,7 +228,8 @@ func (s *Scheduler) refresh(q *queue, now int64) {
 
 // startFill emits an EffectFill if the queue needs one.
 func (s *Scheduler) startFill(q *queue, now int64) {
-	after, limit := q.cursor, 0
+	after := q.cursor
+	limit := 0
 	if q.lanes != nil {
 		after, limit = s.nextPage(q, now)
 		q.lanes.after = after
@@ -249,7 +250,9 @@ func (s *Scheduler) startFill(q *queue, now int64) {
 
 // cancelFill makes the answer to a running fill stale.
 func (q *queue) cancelFill() {
-	q.filling, q.addedBehind, q.goneBehind = false, nil, nil
+	q.filling = false
+	q.addedBehind = nil
+	q.goneBehind = nil
 	q.fillNo++
 }
 
@@ -295,7 +298,9 @@ func (s *Scheduler) Filled(name string, refs []Ref, end bool, now int64) {
 		return
 	}
 	late, left := q.addedBehind, q.goneBehind
-	q.filling, q.addedBehind, q.goneBehind = false, nil, nil
+	q.filling = false
+	q.addedBehind = nil
+	q.goneBehind = nil
 	if q.lanes != nil {
 		s.fillLanes(q, refs, end, left, now)
 		s.refresh(q, now)
@@ -351,7 +356,9 @@ func (m *entries) FillFailed(name string, now, wait int64) {
 		return
 	}
 	// addedBehind is on disk beyond the cursor: the next fill reads it.
-	q.filling, q.addedBehind, q.goneBehind = false, nil, nil
+	q.filling = false
+	q.addedBehind = nil
+	q.goneBehind = nil
 	m.timers.set(&q.timer, now+wait)
 }
 

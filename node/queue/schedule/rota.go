@@ -21,11 +21,14 @@ const NoClient Client = 1
 // ClientOf returns the client of a message: its account, or else the address from which it entered the organisation. All
 // reports count as one client, and so does all other mail that did not come over the network.
 func ClientOf(env *mail.Envelope) Client {
-	kind, name := 'h', env.Source().Client
+	kind := 'h'
+	name := env.Source().Client
 	if env.System {
-		kind, name = 's', ""
+		kind = 's'
+		name = ""
 	} else if env.Account != "" {
-		kind, name = 'a', env.Account
+		kind = 'a'
+		name = env.Account
 	}
 	const offset, prime = 2166136261, 16777619 // FNV-1a, written out because hash/fnv would allocate
 	h := (offset ^ Client(kind)) * prime
@@ -147,14 +150,16 @@ func (r *rota) append(sh *share) {
 		r.first = sh
 		return
 	}
-	sh.prev, sh.next = r.first.prev, r.first
+	sh.prev = r.first.prev
+	sh.next = r.first
 	sh.prev.next, sh.next.prev = sh, sh
 }
 
 func (r *rota) unlink(sh *share) {
 	sh.prev.next, sh.next.prev = sh.next, sh.prev
 	if r.first == sh {
-		r.first, r.served = sh.next, false
+		r.first = sh.next
+		r.served = false
 	}
 	if r.first == sh {
 		r.first = nil
@@ -164,7 +169,8 @@ func (r *rota) unlink(sh *share) {
 // upNext returns the client whose turn is next. Some client must have mail due.
 func (r *rota) upNext(now int64) *share {
 	if r.served {
-		r.first, r.served = r.first.next, false
+		r.first = r.first.next
+		r.served = false
 	}
 	for r.first.front().at > now {
 		r.first = r.first.next
@@ -185,7 +191,8 @@ func (r *rota) others(than Client, now int64) (n int) {
 // putFirst gives the next turn to a client.
 func (r *rota) putFirst(sh *share) {
 	if r.served {
-		r.first, r.served = r.first.next, false
+		r.first = r.first.next
+		r.served = false
 	}
 	r.unlink(sh)
 	r.append(sh)
@@ -235,7 +242,8 @@ func (b *connLimit) nextLink(plain *link, eligible func(*link) bool, now int64) 
 		return plain
 	}
 	if r := sh.rota; r.upNext(now) == sh || r.jumped == mostJumps {
-		sh, r.jumped = r.first, 0
+		sh = r.first
+		r.jumped = 0
 	} else {
 		r.jumped++
 		r.putFirst(sh)

@@ -43,7 +43,8 @@ const transferTime = 300
 // kindsOfLimit has each limit of a connector. A message takes one turn of two seconds at most, until the day's limit is reached.
 func kindsOfLimit() map[string]Senders {
 	account := func(a Account) Senders {
-		a.Key, a.Connectors = "account", []mail.GUID{worldConnector}
+		a.Key = "account"
+		a.Connectors = []mail.GUID{worldConnector}
 		return Senders{Accounts: []Account{a}}
 	}
 	return map[string]Senders{
@@ -71,7 +72,8 @@ func (c *limitedConnector) restart() {
 	if c.s != nil {
 		m = c.s.Memory(c.now)
 	}
-	c.s, c.busy = NewScheduler(c.terms), map[ConnID]transfer{}
+	c.s = NewScheduler(c.terms)
+	c.busy = map[ConnID]transfer{}
 	c.s.Remember(m, c.now)
 	c.s.Start(c.now)
 	for _, name := range slices.Sorted(maps.Keys(c.disk)) {
@@ -92,7 +94,8 @@ func (c *limitedConnector) hop(k Key) mail.Hop {
 func (c *limitedConnector) add(client Client, domain int) Taken {
 	c.n++
 	k := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: "d" + strconv.Itoa(domain)}, mail.Class{}, nil)
-	r, name := Ref{Due: c.now, Created: c.now, Client: client}, k.Name()
+	r := Ref{Due: c.now, Created: c.now, Client: client}
+	name := k.Name()
 	binary.BigEndian.PutUint64(r.ID[8:], c.n)
 	c.s.AddQueue(k, c.hop(k), false, c.now)
 	c.s.Reserve(name, r.ID)
@@ -216,10 +219,13 @@ func (c *limitedConnector) run(ms int64, done func() bool) {
 
 // wait queues a message and returns how long it waits (ms), and how many others are sent meanwhile.
 func (c *limitedConnector) wait(client Client, domain int, meanwhile func()) (ms int64, others int) {
-	alarm, began, left := c.add(client, domain).Ref, c.now, false
+	alarm := c.add(client, domain).Ref
+	began := c.now
+	left := false
 	c.sent = func(_ string, r Ref) {
 		if r.ID == alarm.ID {
-			left, ms = true, c.now-began
+			left = true
+			ms = c.now - began
 		} else if !left {
 			others++
 		}
@@ -276,7 +282,8 @@ func TestClientsTakeTurnsAndKeepTheirOrder(t *testing.T) {
 		c.sent = o.sent
 		t.Repeat(map[string]func(*rapid.T){
 			"mail": func(t *rapid.T) {
-				client, domains := Client(rapid.IntRange(2, 7).Draw(t, "client")), rapid.IntRange(1, 4).Draw(t, "domains")
+				client := Client(rapid.IntRange(2, 7).Draw(t, "client"))
+				domains := rapid.IntRange(1, 4).Draw(t, "domains")
 				for i := range rapid.SampledFrom([]int{1, 1, 3, 40}).Draw(t, "messages") {
 					o.waiting[client] = append(o.waiting[client], c.add(client, (i+int(client))%domains))
 				}
@@ -402,7 +409,8 @@ func TestDelayNoticesBehindAShutLink(t *testing.T) {
 		restart bool
 	}{{"minute", false}, {"minute", true}, {"none", false}, {"none", true}} {
 		c := newLimitedConnector(t, kindsOfLimit()[row.limit], false, Limits{})
-		c.shut, c.terms.Default.Retry.DelayNotice = true, notice
+		c.shut = true
+		c.terms.Default.Retry.DelayNotice = notice
 		c.restart()
 		for i := range clients + batch {
 			c.add(Client(2+min(i, clients)), 0)
@@ -441,7 +449,8 @@ func TestClientsChooseOnlyLinksThatCanConnect(t *testing.T) {
 func TestRetryEmptiesALimitedQueue(t *testing.T) {
 	for _, bandwidths := range []map[mail.GUID]int64{nil, kindsOfLimit()["bandwidth"].Bandwidths} {
 		terms := kindsOfLimit()["minute"]
-		terms.Accounts[0].MessagesPerMinute, terms.Bandwidths = 2, bandwidths
+		terms.Accounts[0].MessagesPerMinute = 2
+		terms.Bandwidths = bandwidths
 		c := newLimitedConnector(t, terms, false, Limits{})
 		c.shut = true
 		var queue string

@@ -86,7 +86,8 @@ func (s *Scheduler) RouteQueue(name string, hop mail.Hop, now int64) {
 }
 
 func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
-	before, lifetime := s.sender(q.hop), s.policyOf(q).Expiration
+	before := s.sender(q.hop)
+	lifetime := s.policyOf(q).Expiration
 	leavesAlarm := s.rests(q.hop) && !overConnector(hop, q.hop.ConnectorName)
 	newlyRefused := hop.RefusedFrom != q.hop.RefusedFrom && !hop.RefusedFrom.IsZero()
 	if leavesAlarm || newlyRefused {
@@ -127,7 +128,8 @@ func (s *Scheduler) route(q *queue, hop mail.Hop, now int64) bool {
 // a queue also overrides its connector's schedule. The results are the number of links and the names of the queues that were
 // waiting. With dry, nothing is changed.
 func (s *Scheduler) Retry(names []string, dry bool, now int64) (links int, waited []string) {
-	seen, named := map[*link]bool{}, map[string]bool{}
+	seen := map[*link]bool{}
+	named := map[string]bool{}
 	for _, name := range names {
 		named[name] = true
 	}

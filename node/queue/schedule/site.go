@@ -133,7 +133,8 @@ func (s *Scheduler) noteHosts(c *conn, end Ending, now int64) {
 	l := c.link
 	switch {
 	case len(end.Hosts) > 0:
-		l.hosts, l.hostsAt = slices.Compact(slices.Sorted(slices.Values(end.Hosts))), now
+		l.hosts = slices.Compact(slices.Sorted(slices.Values(end.Hosts)))
+		l.hostsAt = now
 		l.site = s.siteOf(l, now)
 	case c.lookup:
 		l.lastTry = now
@@ -247,7 +248,9 @@ func (s *Scheduler) setThrottles(now int64) {
 		l := s.links[k]
 		if st, account, line := s.siteOf(l, now), s.accountFor(l.hop), s.lines[l.hop.Connector]; st != l.site || account != l.account || line != l.line {
 			s.leaveWaitList(l)
-			l.site, l.account, l.line = st, account, line
+			l.site = st
+			l.account = account
+			l.line = line
 		}
 		for _, c := range slices.Clone(l.idle) {
 			if c.miscounted() {

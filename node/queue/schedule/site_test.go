@@ -199,7 +199,8 @@ func TestSlowingDownAndSpeedingUp(t *testing.T) {
 
 func TestBandwidthIsShared(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		ofSite, ofLine := rapid.Int64Range(1000, 500_000).Draw(t, "site"), rapid.Int64Range(1000, 500_000).Draw(t, "line")
+		ofSite := rapid.Int64Range(1000, 500_000).Draw(t, "site")
+		ofLine := rapid.Int64Range(1000, 500_000).Draw(t, "line")
 		all := withSites(SiteRule{MX: AnyMX, Bandwidth: ofSite})
 		all.Bandwidths = map[mail.GUID]int64{{1}: ofLine}
 		w := newInternet(t, all)
@@ -208,7 +209,9 @@ func TestBandwidthIsShared(t *testing.T) {
 			w.mail(fmt.Sprint(i, ".a"), 1)
 		}
 		w.pass(1000)
-		rate, began, sent := min(ofSite, ofLine), w.now, int64(0)
+		rate := min(ofSite, ofLine)
+		began := w.now
+		sent := int64(0)
 		var write func(ConnID)
 		write = func(c ConnID) {
 			n, at := w.Pace(c, 64<<10, w.now)

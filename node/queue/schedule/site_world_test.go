@@ -49,7 +49,8 @@ func newInternet(t rapid.TB, all Senders) *internet {
 
 func (w *internet) mail(domain string, n int) (queue string) {
 	key := KeyOf(mail.Destination{Place: mail.PlaceForeign, Type: "SMTP", Domain: domain}, mail.Class{}, nil)
-	w.hop.Kind, w.hop.Domain = mail.HopMX, domain
+	w.hop.Kind = mail.HopMX
+	w.hop.Domain = domain
 	for range n {
 		w.queued++
 		id := mail.ID{byte(w.queued >> 16), byte(w.queued >> 8), byte(w.queued)}
@@ -102,7 +103,8 @@ func (w *internet) perform() {
 		case EffectDial:
 			w.dials++
 			w.open[e.Conn] = e.Hop.Domain
-			host, n := mxOf(e.Hop.Domain), 0
+			host := mxOf(e.Hop.Domain)
+			n := 0
 			for _, d := range w.open {
 				if mxOf(d) == host {
 					n++
@@ -203,7 +205,8 @@ func (w *internet) drawMail(t *rapid.T) {
 // The oracle looks at every pair of messages that a host got.
 func TestSitesKeepTheirLimits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		named, rest := drawRule(t, "*.a"), drawRule(t, AnyMX)
+		named := drawRule(t, "*.a")
+		rest := drawRule(t, AnyMX)
 		all := withSites(rest, named)
 		all.Connections = rapid.IntRange(0, 6).Draw(t, "node")
 		w := newInternet(t, all)

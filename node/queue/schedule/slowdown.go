@@ -110,7 +110,8 @@ func (d *slowdown) hinted(recipient string) bool {
 func (d *slowdown) complained(reason string, open int, now int64) bool {
 	d.reason, d.quietSince = reason, now
 	if d.steps == 0 {
-		d.baseRate, d.baseConnections = max(60*d.sent, 60*d.sentBefore, leastBaseRate), max(open, leastBaseConnections)
+		d.baseRate = max(60*d.sent, 60*d.sentBefore, leastBaseRate)
+		d.baseConnections = max(open, leastBaseConnections)
 	} else if d.steps == maxSlowSteps || now-d.slowedAt < slowEvery {
 		return false
 	}

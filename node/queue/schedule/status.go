@@ -70,12 +70,14 @@ func (s *Scheduler) explain(q *queue, i *Info, now int64) {
 	case s.frozen(q):
 		s.explainFrozen(q, i)
 	case q.hop.Kind == mail.HopUnreachable:
-		i.Wait, i.WaitingFor = WaitRoute, "a path to the destination"
+		i.Wait = WaitRoute
+		i.WaitingFor = "a path to the destination"
 		if q.hop.Reason != "" {
 			i.WaitingFor += ": " + q.hop.Reason
 		}
 	case q.key.Held:
-		i.State, i.NextAttempt = Scheduled, mail.TimeOf(head)
+		i.State = Scheduled
+		i.NextAttempt = mail.TimeOf(head)
 		i.WaitingFor = "the time that its sender asked for"
 		if head != 0 {
 			i.WaitingFor += "; the first at " + TimeText(head)
@@ -181,17 +183,21 @@ func (s *Scheduler) delayReason(q *queue, returned bool, now int64) DelayReason 
 	t := DelayReason{Status: statusCongested, Tried: l.lastTry}
 	switch {
 	case q.hop.Kind == mail.HopUnreachable:
-		t.Status, t.Text = mail.StatusNoAnswer, q.hop.Reason
+		t.Status = mail.StatusNoAnswer
+		t.Text = q.hop.Reason
 		if !q.hop.Status.IsZero() {
 			t.Status = q.hop.Status
 			t.Status.Class = 4 // the message has not failed yet
 		}
 	case l.lastErr != "":
-		t.Status, t.Text = mail.StatusNoAnswer, l.lastErr
+		t.Status = mail.StatusNoAnswer
+		t.Text = l.lastErr
 	case returned:
-		t.Status, t.Text = mail.StatusHopCount, returnText
+		t.Status = mail.StatusHopCount
+		t.Text = returnText
 	case q.key.Held:
-		t.Status, t.Text = mail.StatusNotAccepting, "held until the time that its sender asked for"
+		t.Status = mail.StatusNotAccepting
+		t.Text = "held until the time that its sender asked for"
 	case l.closed(now):
 		t.Status, t.Text = mail.StatusNotAccepting, l.closedText(now)
 	case l.awaitedSite() != nil:

@@ -96,7 +96,8 @@ func (s *Scheduler) Rejected(id ConnID, serial uint64, queue string, ref Ref, o 
 		s.streaks[key] = k
 	}
 	k.Last = now
-	r, ended := Rejection{ref.ID, codesOf(o), hostOf(o), serial}, &k.Ended
+	r := Rejection{ref.ID, codesOf(o), hostOf(o), serial}
+	ended := &k.Ended
 	switch {
 	case serial <= ended.serial:
 		// The attempt began before the hold ended, so it does not count as the last attempt.
@@ -129,7 +130,8 @@ func (k *Streak) add(r Rejection, heldBefore bool, now int64) bool {
 	if heldBefore && k.HeldFrom == 0 {
 		k.hold(r.Message, now)
 	}
-	same, known := 1, false
+	same := 1
+	known := false
 	for _, old := range k.Refused {
 		if old.Codes != r.Codes {
 			continue
@@ -207,7 +209,8 @@ func (s *Scheduler) endStreak(h mail.Hop, serial uint64, host string, now int64)
 // shift moves the times of a streak when the clock steps. The failures on disk keep the old time,
 // so the mail of an ended hold loses its last attempt, and counts like new mail.
 func (k *Streak) shift(by int64) {
-	k.Last, k.Ended = k.Last+by, EndedHold{}
+	k.Last = k.Last + by
+	k.Ended = EndedHold{}
 	if k.HeldFrom != 0 {
 		k.HeldFrom += min(by, 0)
 	}

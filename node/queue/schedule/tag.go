@@ -114,7 +114,8 @@ func DecodeTag(b []byte, withTargets bool) (Tag, error) {
 	if n <= 0 || attempts > math.MaxInt32 {
 		return Tag{}, ErrTag
 	}
-	t.Attempts, b = int(attempts), b[n:]
+	t.Attempts = int(attempts)
+	b = b[n:]
 	if flags&tagFailed != 0 {
 		if t.Failed, n = binary.Varint(b); n <= 0 || t.Failed == 0 {
 			return Tag{}, ErrTag
@@ -152,7 +153,8 @@ func DecodeTag(b []byte, withTargets bool) (Tag, error) {
 			return Tag{}, ErrTag
 		}
 		last += d
-		t.Targets, b = append(t.Targets, int(last-1)), b[n:]
+		t.Targets = append(t.Targets, int(last-1))
+		b = b[n:]
 	}
 	return t, nil
 }

@@ -91,7 +91,8 @@ func (s *Scheduler) choose(l *link, now int64) *entry {
 			e = l.freshFirst(q.window.front(), r, now)
 		} else {
 			sh := l.rotas[priority].upNext(now)
-			e, sh.rota.served = l.freshFirst(sh.front(), sh, now), true
+			e = l.freshFirst(sh.front(), sh, now)
+			sh.rota.served = true
 			e.queue.enterRing() // its timer may not have fired yet
 		}
 		s.leaveWindow(e)

@@ -42,10 +42,12 @@ func (s *Scheduler) Trigger(match func(Key, mail.Hop) bool, now int64) (names []
 		if q.key.Held || s.frozen(q) || !match(q.key, q.hop) {
 			continue
 		}
-		found, names = append(found, q), append(names, q.name)
+		found = append(found, q)
+		names = append(names, q.name)
 		q.trigger = triggeredByETRN
 		s.route(q, q.hop, now)
-		q.link.forcedUntil, q.link.nextTry = now+forcedFor, 0
+		q.link.forcedUntil = now + forcedFor
+		q.link.nextTry = 0
 		s.timers.set(&q.link.timer, 0)
 		q.retryNow(now)
 	}
@@ -68,7 +70,9 @@ func (s *Scheduler) endTrigger(l *link, now int64) {
 		s.route(q, q.hop, now)
 		// The queue keeps the last error and attempt, for listings.
 		to := q.link
-		to.lastErr, to.lastTry, to.lastHost = l.lastErr, max(to.lastTry, l.lastTry), l.lastHost
+		to.lastErr = l.lastErr
+		to.lastTry = max(to.lastTry, l.lastTry)
+		to.lastHost = l.lastHost
 	}
 }
 
@@ -98,7 +102,9 @@ func (s *Scheduler) Adopt(match func(Key, mail.Hop) bool, now int64) []Effect {
 			c.timer = timer{index: -1, conn: c}
 			s.addConn(c)
 			l.handedOver++
-			l.forcedUntil, l.nextTry, l.lastTry = now+forcedFor, 0, now
+			l.forcedUntil = now + forcedFor
+			l.nextTry = 0
+			l.lastTry = now
 			s.timers.set(&l.timer, 0)
 			out = append(out, Effect{Kind: EffectDial, Conn: c.id, Hop: l.hop})
 		}

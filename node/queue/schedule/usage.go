@@ -166,7 +166,9 @@ func (s *Scheduler) Remember(m Memory, now int64) {
 		sum := Count{Account: a.Key, Server: u.Server, Group: a.Group, Day: u.Day} // Version is 0, so any other copy wins
 		u.Minute.shift(0, now)
 		if u.Server.IsZero() {
-			a.minute, sum.Server, sum.Version = u.Minute, a.Self, now
+			a.minute = u.Minute
+			sum.Server = a.Self
+			sum.Version = now
 		} else {
 			a.others[u.Server] = &peerUsage{minute: u.Minute}
 		}

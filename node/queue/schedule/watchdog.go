@@ -96,12 +96,14 @@ func (cs *connections) watchConn(c *conn, now int64) []Stall {
 		w.since = 0
 		return nil
 	case w.since == 0 || w.life != c.alive:
-		w.life, w.since = c.alive, now
+		w.life = c.alive
+		w.since = now
 		return nil
 	case now-w.since < c.link.by.Retry.Stuck.Milliseconds():
 		return nil
 	}
-	c.broken, w.broke = true, now
+	c.broken = true
+	w.broke = now
 	cs.timers.set(&c.timer, 0)
 	return cs.stuck(c, EffectBreak, fmt.Sprintf("no sign of life from the delivery for %s", time.Duration(now-w.since)*time.Millisecond))
 }
@@ -124,7 +126,8 @@ func (s *Scheduler) watchLink(l *link, now int64) []Stall {
 		return nil
 	}
 	why := fmt.Sprintf("mail is due and nothing happened for %s", time.Duration(now-l.stalled)*time.Millisecond)
-	l.stalled, l.lastErr = 0, "watchdog: "+why
+	l.stalled = 0
+	l.lastErr = "watchdog: " + why
 	for len(l.idle) > 0 {
 		s.effect(Effect{Kind: EffectHangUp, Conn: l.popIdle().id})
 	}
@@ -166,7 +169,8 @@ func (s *Scheduler) watchQueue(q *queue, committing bool, now int64) []Stall {
 	case !q.filling:
 		q.fillSince = 0
 	case q.fillSince == 0 || q.fillSeen != q.fillNo:
-		q.fillSince, q.fillSeen = now, q.fillNo
+		q.fillSince = now
+		q.fillSeen = q.fillNo
 	case now-q.fillSince >= clock.Stalled.Milliseconds():
 		stall.Reason = fmt.Sprintf("no answer from the spool for %s", time.Duration(now-q.fillSince)*time.Millisecond)
 		q.lastErr = "watchdog: " + stall.Reason
@@ -212,7 +216,10 @@ func (s *Scheduler) unload(q *queue) {
 			s.drop(e)
 		}
 	}
-	q.window, q.cursor, q.more, q.deadline = window{}, Position{}, true, 0
+	q.window = window{}
+	q.cursor = Position{}
+	q.more = true
+	q.deadline = 0
 	q.cancelFill()
 }
 

@@ -58,7 +58,8 @@ func kinds(found []Stall, effects []Effect) (stalls []StallKind, asked []EffectK
 // not before, and set going again.
 func TestWatchFindsStalls(t *testing.T) {
 	const minute = int64(60_000)
-	stalled, stuck := testPolicy.fill().Stalled.Milliseconds(), testPolicy.fill().Stuck.Milliseconds()
+	stalled := testPolicy.fill().Stalled.Milliseconds()
+	stuck := testPolicy.fill().Stuck.Milliseconds()
 	hop := mail.Hop{Kind: mail.HopMX, Domain: "x"}
 	for _, c := range []struct {
 		name  string

@@ -77,10 +77,12 @@ func (w *world) limit() {
 	all := w.s.senders
 	all.Bandwidths, all.Accounts = nil, nil
 	if rapid.IntRange(0, 2).Draw(w.t, "bandwidth") == 0 {
-		all.Bandwidths, w.limited = map[mail.GUID]int64{worldConnector: 1 << 20}, true
+		all.Bandwidths = map[mail.GUID]int64{worldConnector: 1 << 20}
+		w.limited = true
 	}
 	if rapid.IntRange(0, 2).Draw(w.t, "account") == 0 {
-		all.Accounts, w.limited = []Account{{Key: "account", Connectors: []mail.GUID{worldConnector}, Connections: 2, MessagesPerMinute: 30}}, true
+		all.Accounts = []Account{{Key: "account", Connectors: []mail.GUID{worldConnector}, Connections: 2, MessagesPerMinute: 30}}
+		w.limited = true
 	}
 	w.s.SetSenders(all, w.now)
 	w.effects()
@@ -615,7 +617,8 @@ func (o *worldOrder) to(k Key) Key {
 	case "thaw":
 		k.Hold = ""
 	case "redirect":
-		k.Via, k.Part = o.host, 0
+		k.Via = o.host
+		k.Part = 0
 	}
 	return k
 }

@@ -76,7 +76,8 @@ func TestExplainThen(t *testing.T) {
 	version := func(v uint64) *topologyv1.ExplainRequest {
 		return &topologyv1.ExplainRequest{At: &topologyv1.ExplainRequest_AtVersion{AtVersion: v}}
 	}
-	around, direct := []string{"paris", "oslo"}, []string{"paris", "berlin", "oslo"}
+	around := []string{"paris", "oslo"}
+	direct := []string{"paris", "berlin", "oslo"}
 	check := func() {
 		t.Helper()
 		for v, want := range map[uint64][]string{1: direct, 2: around, 3: around, 4: around, 5: direct, 6: direct} {
@@ -115,7 +116,8 @@ func TestStormIsPaced(t *testing.T) {
 		changes := make(chan struct{}, 1)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		rebuilds, seen := 0, int64(0)
+		rebuilds := 0
+		seen := int64(0)
 		var changed atomic.Int64
 		go func() {
 			defer close(done)
@@ -185,7 +187,8 @@ func bigConfiguration(tb testing.TB) *directory.Configuration {
 		}
 	}
 	for i := range connectors {
-		from, to := i, i*7919+1+i/groups
+		from := i
+		to := i*7919 + 1 + i/groups
 		if i < groups {
 			to = from + 1
 		}
@@ -227,7 +230,8 @@ func BenchmarkStorm(b *testing.B) {
 				t.Update(t.follower.Next(conf, table.Load(), self, t.version.Add(1)), conf)
 				t.moves.Note(t.Route, start, time.Since(start))
 				took := time.Since(start)
-				rebuilds, busy = rebuilds+1, busy+took
+				rebuilds = rebuilds + 1
+				busy = busy + took
 				return took
 			}
 			rebuild()

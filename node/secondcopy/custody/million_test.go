@@ -28,7 +28,8 @@ func phases(b *testing.B) func(name string, f func()) {
 
 func BenchmarkOwnerOfAMillion(b *testing.B) {
 	for b.Loop() {
-		phase, o := phases(b), listed(listing())
+		phase := phases(b)
+		o := listed(listing())
 		phase("1copy", func() {
 			for i := range million {
 				o.Add(nth(i+1), Awaited)
@@ -54,7 +55,8 @@ func BenchmarkOwnerOfAMillion(b *testing.B) {
 
 func BenchmarkKeeperOfAMillion(b *testing.B) {
 	for b.Loop() {
-		phase, k := phases(b), NewKeeper()
+		phase := phases(b)
+		k := NewKeeper()
 		phase("1store", func() {
 			for i := range million {
 				k.Stored(nth(i), Copy{})

@@ -102,7 +102,8 @@ func TestCopyThatOutlivesItsDropIsUpdated(t *testing.T) {
 }
 
 func TestOfSlowKeepersTheLastIsPassedOver(t *testing.T) {
-	o, now := listed(listing()), noon
+	o := listed(listing())
+	now := noon
 	for _, k := range []mail.GUID{second, first} {
 		o.Sent(k, now)
 		now = now.Add(Slow)
@@ -119,7 +120,9 @@ func TestOfSlowKeepersTheLastIsPassedOver(t *testing.T) {
 
 func TestParentsHoldUpNoOtherNews(t *testing.T) {
 	o := listed(listing())
-	parent, other, child := nth(1), nth(2), nth(3)
+	parent := nth(1)
+	other := nth(2)
+	child := nth(3)
 	o.Add(parent, Late)
 	o.Add(other, Late)
 	copyAll(o, first)

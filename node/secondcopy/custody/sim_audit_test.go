@@ -177,7 +177,8 @@ func (p *process) checkKeepersTidy() {
 		if len(k.reasons)+left(k.scheduled, k.unreported) > 0 || len(k.copiesByVirtualServer) != min(len(k.copies), 1) || k.Holding().NeedsReminder() {
 			p.failf("%v is left with %+v", p.node, k)
 		}
-		copies, notes = copies+len(k.copies), notes+len(k.Expired(p.time().Add(Remember)))
+		copies = copies + len(k.copies)
+		notes = notes + len(k.Expired(p.time().Add(Remember)))
 	}
 	if copies != len(p.disk.copies) || notes != len(p.disk.taken) {
 		p.failf("%v knows of %d copies and %d notes, and has %d and %d", p.node, copies, notes, len(p.disk.copies), len(p.disk.taken))

@@ -57,12 +57,17 @@ func (p *process) call(k *peer) (spent bool) {
 	}
 	s := &stream{requests: pipe{ends: never}, responses: pipe{ends: never}}
 	k.stream = s
-	other, spool, era := k.process, p.disk.spool, p.era
+	other := k.process
+	spool := p.disk.spool
+	era := p.era
 	p.spawn(other, func() {
 		other.serve(s, shelved{Copy: Copy{Spool: spool}, owner: p.node, ownerEra: era, keeperEra: k.era})
 	})
 	if p.list(k) {
-		s.listed, s.since, k.failed, k.doubted = true, p.now, false, false
+		s.listed = true
+		s.since = p.now
+		k.failed = false
+		k.doubted = false
 		p.beside(k, func() { p.listen(k) })
 		spent = p.request(k)
 	}
@@ -161,7 +166,11 @@ func (p *process) listen(k *peer) {
 // request fills a stream until it ends.
 func (p *process) request(k *peer) (spent bool) {
 	var large []item // others overtake them
-	s, sent, tick, newsDue, unmarked := k.stream, -never, p.now, true, true
+	s := k.stream
+	sent := -never
+	tick := p.now
+	newsDue := true
+	unmarked := true
 	for p.now < s.responses.ends {
 		state := p.core.KeeperState(k.guid)
 		if spent && state.Unanswered == 0 {
@@ -195,7 +204,8 @@ func (p *process) request(k *peer) (spent bool) {
 		things := len(req.copies) + len(large)
 		if things > 0 || newsDue {
 			named := p.addNews(k, req)
-			things, newsDue = things+named+len(req.updates), named+len(req.Changed) >= p.page/2
+			things = things + named + len(req.updates)
+			newsDue = named+len(req.Changed) >= p.page/2
 		}
 		spent = state.Drained()
 		if unmarked {
@@ -204,7 +214,8 @@ func (p *process) request(k *peer) (spent bool) {
 			unmarked = false
 		}
 		if things > 0 || spent || p.now-sent >= heartbeat {
-			req.mark, sent = p.mark, p.now
+			req.mark = p.mark
+			sent = p.now
 			p.change(func() { p.core.Sent(k.guid, p.time()) })
 			var marked []mail.ID
 			for _, it := range slices.Concat(req.copies, req.updates) {

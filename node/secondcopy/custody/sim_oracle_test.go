@@ -82,7 +82,8 @@ func (w *world) fate(id mail.ID) *fate {
 func (w *world) newRecipients(depth int) (to []*recipient) {
 	for range 1 + w.rand.IntN(3-depth) {
 		r := &recipient{number: len(w.recipients), depth: depth, reachable: w.now + pick(w, 0, w.aWhile(), w.aWhile(), never)}
-		w.recipients, to = append(w.recipients, r), append(to, r)
+		w.recipients = append(w.recipients, r)
+		to = append(to, r)
 		if depth < 2 && w.oneIn(4) {
 			r.next = w.newRecipients(depth + 1)
 		}
@@ -156,7 +157,8 @@ func (w *world) crashed(p *process) {
 }
 
 func (p *process) born(parent, child mail.ID) {
-	p.parent[child], p.young = parent, append(p.young, child)
+	p.parent[child] = parent
+	p.young = append(p.young, child)
 }
 
 // noteHeldBack comes before each change of the core. Audits check what KeeperOf says.
@@ -177,7 +179,8 @@ func (p *process) noteHeldBack() {
 }
 
 func (p *process) tookOver(w *ward, id mail.ID, c shelved) {
-	f, l := p.fate(id), c.letter()
+	f := p.fate(id)
+	l := c.letter()
 	switch {
 	case w.ordered:
 		p.saw("takeover: order")
@@ -205,9 +208,11 @@ func (p *process) tookOver(w *ward, id mail.ID, c shelved) {
 func (p *process) delivered(id mail.ID, i int, r *recipient) {
 	p.log("%v delivers %d to %v", p.node, number(id), r)
 	f := p.fate(id)
-	f.sent, f.stepped = f.sent|1<<i, p.now
+	f.sent = f.sent | 1<<i
+	f.stepped = p.now
 	for _, t := range f.takers {
-		k, l := p.peers[t.index], (letter{to: []*recipient{r}})
+		k := p.peers[t.index]
+		l := (letter{to: []*recipient{r}})
 		switch {
 		case k != nil && (k.failed || k.stream != nil && k.stream.broken):
 			l.mayDouble(couldNotAsk)

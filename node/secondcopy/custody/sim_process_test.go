@@ -111,7 +111,8 @@ func (p *process) accept() {
 	if required && !p.core.Available() {
 		return
 	}
-	c, l := client{p.newID(), &bell{}}, letter{to: p.newRecipients(0)}
+	c := client{p.newID(), &bell{}}
+	l := letter{to: p.newRecipients(0)}
 	p.log("%v stores %d for %v", p.node, number(c.id), l.to)
 	p.disk.messages[c.id] = l
 	p.setMark()

@@ -58,16 +58,21 @@ func (p *process) serve(s *stream, blank shelved) {
 	if w.stream != nil {
 		return
 	}
-	w.stream, w.spool, w.silent, w.ordered = s, blank.Spool, false, false
+	w.stream = s
+	w.spool = blank.Spool
+	w.silent = false
+	w.ordered = false
 	w.heard = p.now - tickEvery // the next tick counts in full
-	ids, listed := w.core.Connected(blank.Spool), false
+	ids := w.core.Connected(blank.Spool)
+	listed := false
 	for req := (&frame{}); req != nil; req = p.receive(&s.requests) {
 		res := &frame{}
 		if listed {
 			p.awaitDisk(w)
 			p.perform(w, blank, req, res)
 		}
-		res.taken, res.full = w.core.Unreported(p.page), p.now < p.full
+		res.taken = w.core.Unreported(p.page)
+		res.full = p.now < p.full
 		for ; len(ids) > 0 && len(res.held) < p.page; ids = ids[1:] {
 			c, _ := w.core.Copy(ids[0])
 			res.held = append(res.held, item{ids[0], letter{settled: c.Digest}, c.Mark})
@@ -88,7 +93,9 @@ func (p *process) perform(w *ward, blank shelved, req, res *frame) {
 	store := func(it item) {
 		p.log("%v keeps %d, settled %b", p.node, number(it.id), it.settled)
 		c := blank
-		c.to, c.Digest, c.Mark = it.to, it.settled, req.mark
+		c.to = it.to
+		c.Digest = it.settled
+		c.Mark = req.mark
 		p.disk.copies[it.id] = c
 		w.core.Stored(it.id, c.Copy)
 	}
@@ -158,12 +165,15 @@ func (p *process) takeSome(w *ward) bool {
 	p.sync()
 	var own []mail.ID
 	for _, t := range due {
-		id, c := p.newID(), p.disk.copies[t.ID]
+		id := p.newID()
+		c := p.disk.copies[t.ID]
 		p.log("%v takes %d over as %d: %s", p.node, number(t.ID), number(id), t.Why)
 		p.tookOver(w, t.ID, c)
 		l := c.letter()
 		l.child = l.to[0].depth > 0
-		p.disk.messages[id], p.disk.taken[t.ID], own = l, c, append(own, id)
+		p.disk.messages[id] = l
+		p.disk.taken[t.ID] = c
+		own = append(own, id)
 	}
 	for i, t := range due {
 		p.breathe()

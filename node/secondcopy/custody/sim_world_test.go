@@ -136,7 +136,8 @@ func (w *world) busy(most time.Duration) {
 // tempt has the next accident come very soon, now and then. It stands before what is rare and short.
 func (w *world) tempt(n *node) {
 	if w.fuse > 10 && w.oneIn(3) {
-		w.fuse, w.victim = 1+w.rand.IntN(10), n
+		w.fuse = 1 + w.rand.IntN(10)
+		w.victim = n
 	}
 }
 
@@ -168,7 +169,9 @@ func (w *world) story() {
 				w.spawn(p, p.accept)
 			}
 		}
-		w.fuse, w.victim, w.blown = 1+w.rand.IntN(pick(w, 20, 100, 1000)), n, bell{}
+		w.fuse = 1 + w.rand.IntN(pick(w, 20, 100, 1000))
+		w.victim = n
+		w.blown = bell{}
 		w.wait(&w.blown, w.aWhile())
 		w.fuse = 0
 		w.audit()
@@ -243,7 +246,8 @@ func (w *world) swapDisk(n *node, d *disk) {
 }
 
 func (w *world) partition(n *node) {
-	until, all := w.lasts(w.aWhile(), func() {}), w.oneIn(2)
+	until := w.lasts(w.aWhile(), func() {})
+	all := w.oneIn(2)
 	for _, other := range w.nodes {
 		if other != n && (all || w.oneIn(2)) {
 			w.log("%v is cut from %v until %v", n, other, until)

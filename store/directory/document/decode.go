@@ -63,7 +63,9 @@ func decodeObject(v any, verbatim bool) (*directoryv1.Object, error) {
 			return nil, errors.Join(d.errs...)
 		}
 		d.fail("kind", "there is no such kind; did you mean %s?", strings.Join(near, " or "))
-		d.kind, o.Metadata.Kind, spec = near[0], near[0], directory.SpecField(near[0])
+		d.kind = near[0]
+		o.Metadata.Kind = near[0]
+		spec = directory.SpecField(near[0])
 	}
 	// An empty spec is a spec: a routing group needs nothing.
 	msg := o.ProtoReflect().Mutable(spec).Message()
@@ -356,7 +358,8 @@ func intValue(v any, low, high int64) (int64, error) {
 	n, ok := v.(json.Number)
 	if s, isText := v.(string); isText { // from a table, or from the JSON of protocol buffers
 		_, err := strconv.ParseInt(s, 10, 64)
-		n, ok = json.Number(s), err == nil
+		n = json.Number(s)
+		ok = err == nil
 	}
 	i, err := strconv.ParseInt(n.String(), 10, 64)
 	if f, _ := n.Float64(); err != nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 {

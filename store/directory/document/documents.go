@@ -107,7 +107,8 @@ func (d *documents) entries() iter.Seq2[rawObject, error] {
 				yield(rawObject{}, err)
 				return
 			}
-			src, first := &source{text: text, before: d.first}, number
+			src := &source{text: text, before: d.first}
+			first := number
 			for v, err := range values(text, &d.aliases) {
 				list, isList := v.([]any)
 				if !isList {
@@ -162,12 +163,15 @@ func (d *documents) next() ([]byte, error) {
 		case isMarker(text, "...") && !isBlank(text[3:]):
 			return nil, fmt.Errorf("line %d has text behind the ... that ends a document; begin a new line", d.line)
 		case isMarker(text, "...") && !blank:
-			d.rest, d.begun, d.ended = nil, true, true
+			d.rest = nil
+			d.begun = true
+			d.ended = true
 			return d.doc.Bytes(), nil
 		case isMarker(text, "..."), blank && bytes.HasPrefix(text, []byte("%")):
 			d.doc.WriteByte('\n') // the library refuses %YAML 1.2, of which we need no more than of 1.1
 		default:
-			blank, d.ended = blank && isBlank(text), d.ended && isBlank(text)
+			blank = blank && isBlank(text)
+			d.ended = d.ended && isBlank(text)
 			d.doc.Write(text)
 		}
 		if err == io.EOF {

@@ -38,7 +38,8 @@ func editable(kind string, m protoreflect.Message, explained []Explanation) (all
 	for _, e := range explained {
 		fd := m.Descriptor().Fields().ByJSONName(e.Name)
 		e.Path = strings.TrimPrefix(e.Path, kind+".")
-		field, name := EditableField{Explanation: e, List: fd.IsList()}, strings.ToLower(e.Name)
+		field := EditableField{Explanation: e, List: fd.IsList()}
+		name := strings.ToLower(e.Name)
 		switch {
 		case directory.IsBlock(fd):
 			if !fd.IsList() && m.Has(fd) {
@@ -63,7 +64,8 @@ func editable(kind string, m protoreflect.Message, explained []Explanation) (all
 		}
 		if fd.Kind() == protoreflect.BoolKind {
 			if field.Switch = !fd.HasPresence(); !field.Switch {
-				field.Default, field.Values = "", []Explanation{{Name: "true"}, {Name: "false"}}
+				field.Default = ""
+				field.Values = []Explanation{{Name: "true"}, {Name: "false"}}
 			}
 		}
 		all = append(all, field)
@@ -75,7 +77,8 @@ func editable(kind string, m protoreflect.Message, explained []Explanation) (all
 // default back. An error leaves the object as it was, and is a sentence without its subject.
 func Set(o *directoryv1.Object, path, text string) error {
 	next := directory.JoinBridgeheads(proto.CloneOf(o))
-	m, fd := next.ProtoReflect(), directory.SpecField(directory.KindOf(o))
+	m := next.ProtoReflect()
+	fd := directory.SpecField(directory.KindOf(o))
 	for name := range strings.SplitSeq(path, ".") {
 		if fd.Message() == nil || fd.IsList() {
 			return errors.New("belongs to no field")

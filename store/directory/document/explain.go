@@ -154,7 +154,8 @@ func ReadComment(comment string) (e Explanation) {
 			to    *string
 		}{{" Example: ", &e.Example}, {" Range: ", &e.Range}, {" Default: ", &e.Default}} {
 			if before, value, ok := strings.Cut(rest, f.label); ok {
-				rest, *f.to = before, strings.TrimSuffix(value, ".")
+				rest = before
+				*f.to = strings.TrimSuffix(value, ".")
 			}
 		}
 		e.Required = rest == " Required."

@@ -45,7 +45,8 @@ func decodeFiles(paths []string, in io.Reader, read func(file string, objects in
 		if from != nil && len(files) > 1 {
 			return nil, nil, fmt.Errorf("%s: is a backup, which cannot be read together with other files; name it alone", file)
 		}
-		objs, origin = append(objs, more...), from
+		objs = append(objs, more...)
+		origin = from
 		read(file, len(more))
 	}
 	if len(errs) > 0 {

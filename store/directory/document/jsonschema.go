@@ -39,7 +39,8 @@ func NodeSchema() (map[string]any, error) {
 func ObjectSchema() map[string]any {
 	metadata := (*directoryv1.Metadata)(nil).ProtoReflect().Descriptor()
 	s := blockSchema(schemaComments().fields("", metadata), metadata)
-	kinds, definitions := Explanation{Text: "The kind of the object."}, jsonSchema{}
+	kinds := Explanation{Text: "The kind of the object."}
+	definitions := jsonSchema{}
 	var specs []jsonSchema
 	for _, kind := range explanations() {
 		summary, _, _ := strings.Cut(kind.Text, ". ")

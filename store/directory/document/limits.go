@@ -73,7 +73,8 @@ func (b *aliasBudget) check(text []byte) error {
 // spend walks a value as the decoder would. repeated says that an alias has led to it.
 func (b *aliasBudget) spend(n *yamlv3.Node, depth int, repeated bool) error {
 	if n.Kind == yamlv3.AliasNode {
-		n, repeated = n.Alias, true
+		n = n.Alias
+		repeated = true
 	}
 	if repeated {
 		b.repeated += valueCost + len(n.Value)

@@ -14,10 +14,12 @@ import (
 // files a second time, so that reading need not remember the lines of a million recipients. stdin
 // is what [Stdin] held. A problem whose object is not found, as with a pipe, has no place.
 func Locate(problems []directory.Problem, paths []string, stdin []byte) []string {
-	texts, about := make([]string, len(problems)), map[directory.Key][]int{}
+	texts := make([]string, len(problems))
+	about := map[directory.Key][]int{}
 	for i, p := range problems {
 		key := directory.Key{Kind: p.Kind, Name: p.Name}
-		texts[i], about[key] = p.Error(), append(about[key], i)
+		texts[i] = p.Error()
+		about[key] = append(about[key], i)
 	}
 	search := func(name string, r io.Reader) {
 		docs := documents{in: bufio.NewReader(textfile.NewReader(r))}

@@ -57,7 +57,8 @@ func (d *decoder) unknownField(path, key string, fields protoreflect.FieldDescri
 	if len(d.errs) > maxErrors {
 		return nil
 	}
-	near, elsewhere := Similar(jsonNames(fields), key), d.pathsOf(key)
+	near := Similar(jsonNames(fields), key)
+	elsewhere := d.pathsOf(key)
 	switch {
 	case len(elsewhere) > 0 && (len(near) == 0 || distance(folded(near[0]), folded(key)) > 1):
 		d.fail(path, "there is no such field here; did you mean %s? Check the indentation", strings.Join(elsewhere, " or "))
@@ -111,7 +112,8 @@ type locatedValue struct {
 
 func (s *source) parse() {
 	s.parsed = true
-	line, from := 0, int64(0)
+	line := 0
+	from := int64(0)
 	for dec := json.NewDecoder(bytes.NewReader(s.text)); dec.Decode(new(json.RawMessage)) == nil; from = dec.InputOffset() {
 		text := s.text[from:dec.InputOffset()]
 		s.add(text, line)
@@ -153,12 +155,14 @@ func lineOf(n *yamlv3.Node, path string) int {
 		n = n.Alias
 	}
 	for i, child := range n.Content {
-		step, value := "", child
+		step := ""
+		value := child
 		switch {
 		case n.Kind != yamlv3.MappingNode:
 			step = "[" + strconv.Itoa(i) + "]"
 		case i%2 == 0: // keys and values alternate
-			step, value = "."+child.Value, n.Content[i+1]
+			step = "." + child.Value
+			value = n.Content[i+1]
 		default:
 			continue
 		}
@@ -185,7 +189,8 @@ func (e rawObject) locate(file string, err error) []error {
 			line = e.line(p.Field)
 		}
 		located := fmt.Errorf("%s: %s%w", file, e.place(line), one)
-		errs, lines[located] = append(errs, located), line
+		errs = append(errs, located)
+		lines[located] = line
 	}
 	slices.SortStableFunc(errs, func(a, b error) int { return cmp.Compare(lines[a], lines[b]) })
 	return errs

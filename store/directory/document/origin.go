@@ -31,7 +31,9 @@ func (c checkouts) describe(path string, objects int) *directoryv1.File {
 			c[root] = checkedOut(root)
 		}
 		f.Name = strings.ToValidUTF8(filepath.ToSlash(name[len(root)+1:]), "?")
-		f.Commit, f.CommitUnix, f.Uncommitted = c[root].GetCommit(), c[root].GetCommitUnix(), c[root].GetUncommitted()
+		f.Commit = c[root].GetCommit()
+		f.CommitUnix = c[root].GetCommitUnix()
+		f.Uncommitted = c[root].GetUncommitted()
 		return f
 	}
 	host, _ := os.Hostname()
@@ -53,7 +55,8 @@ func checkedOut(root string) *directoryv1.File {
 
 // ApplyRequest is [DecodeFiles] for an apply: it also says which objects come from which file.
 func ApplyRequest(paths []string, in io.Reader) (*directoryv1.ApplyRequest, error) {
-	req, known := &directoryv1.ApplyRequest{FilesId: FilesID(paths)}, checkouts{}
+	req := &directoryv1.ApplyRequest{FilesId: FilesID(paths)}
+	known := checkouts{}
 	var err error
 	req.Objects, _, err = decodeFiles(paths, in, func(path string, objects int) { req.Files = append(req.Files, known.describe(path, objects)) })
 	return req, err

@@ -12,12 +12,14 @@ func Similar(names []string, typed string) []string {
 	distances := map[string]int{}
 	var found []string
 	for _, name := range names {
-		a, b := folded(name[strings.LastIndexByte(name, '.')+1:]), folded(typed)
+		a := folded(name[strings.LastIndexByte(name, '.')+1:])
+		b := folded(typed)
 		if len(b) > 2*len(a)+2 {
 			continue // a long text would only cost time
 		}
 		if d := distance(a, b); d <= min(len(b)/3, 2) || len(b) > 2 && strings.HasPrefix(a, b[:len(b)-len(b)/4]) {
-			distances[name], found = d, append(found, name)
+			distances[name] = d
+			found = append(found, name)
 		}
 	}
 	slices.SortStableFunc(found, func(a, b string) int { return cmp.Compare(distances[a], distances[b]) })

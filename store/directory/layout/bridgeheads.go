@@ -141,7 +141,8 @@ func (l Layout) meantBy(b Bridgeheads) ([]*directory.Object, error) {
 // retire takes a server out of all connectors. An empty list means all servers of the group, so it
 // refuses to empty one while that would give the mail to servers that nobody has chosen.
 func (l Layout) retire(e *Edit, server *directory.Object) (err error) {
-	name, group := nameOf(server), server.GetServer().GetRoutingGroup()
+	name := nameOf(server)
+	group := server.GetServer().GetRoutingGroup()
 	for _, o := range l {
 		e.change(o, func(o *directory.Object) {
 			for _, d := range endsOf(o) {

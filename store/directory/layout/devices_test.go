@@ -13,7 +13,8 @@ import (
 const scanner = "\n---\n{kind: Device, name: scanner, spec: {addresses: [10.2.0.40], owner: Facilities, virtualServers: [mx]}}"
 
 func TestAllowDevice(t *testing.T) {
-	l, given := read(t, organization+scanner), &directoryv1.Device{Addresses: []string{"10.2.0.40", "10.2.0.41"}}
+	l := read(t, organization+scanner)
+	given := &directoryv1.Device{Addresses: []string{"10.2.0.40", "10.2.0.41"}}
 	if _, err := l.AllowDevice("payroll", given); !strings.Contains(fmt.Sprint(err), "--virtual-server, among mx") {
 		t.Errorf("without a virtual server for relay clients: %v", err)
 	}

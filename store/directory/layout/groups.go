@@ -192,9 +192,11 @@ func mistyped(name, typed string) bool {
 		same++
 	}
 	lettered := same > 0 && strings.ContainsAny(a[same-1:same], "-_.") && len(a) == same+1 && len(b) == same+1
-	a, b = a[same:], b[same:]
+	a = a[same:]
+	b = b[same:]
 	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
+		a = a[:len(a)-1]
+		b = b[:len(b)-1]
 	}
 	swapped := len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
 	return len(name) > 2 && !lettered && !strings.ContainsAny(a+b, "0123456789") && (max(len(a), len(b)) == 1 || swapped)

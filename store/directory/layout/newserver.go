@@ -44,7 +44,8 @@ func (l Layout) AddServer(n NewServer) (Edit, *directory.Object, error) {
 		n.Hostname = cmp.Or(n.Hostname, n.Name)
 		n.Name, _, _ = strings.Cut(n.Name, ".")
 	}
-	n.Hostname, n.Address = strings.TrimSuffix(n.Hostname, "."), strings.Trim(n.Address, "[]")
+	n.Hostname = strings.TrimSuffix(n.Hostname, ".")
+	n.Address = strings.Trim(n.Address, "[]")
 	if _, err := netip.ParseAddr(n.Address); err != nil && n.Address != "" && mail.CheckDomain(n.Address) != nil {
 		return Edit{}, nil, fmt.Errorf("--address %s: must be an IP address or a host name, without a port", n.Address)
 	}
@@ -75,7 +76,8 @@ func (l Layout) AddServer(n NewServer) (Edit, *directory.Object, error) {
 
 // agreesWith keeps a repeated wish from changing a server that may already carry mail.
 func (n NewServer) agreesWith(o *directory.Object) error {
-	s, differs := o.GetServer(), ""
+	s := o.GetServer()
+	differs := ""
 	host, _, _ := net.SplitHostPort(directory.AdminAddress(s))
 	switch {
 	case n.Group != "" && !strings.EqualFold(directory.TrimKind(directory.KindRoutingGroup, n.Group), s.GetRoutingGroup()):
@@ -131,7 +133,8 @@ func (l Layout) modelFor(n NewServer, group string) (*directory.Object, error) {
 	if n.Like != "" {
 		return l.Find(directory.KindServer, n.Like)
 	}
-	servers, hub := l.Of(directory.KindServer), l.hub()
+	servers := l.Of(directory.KindServer)
+	hub := l.hub()
 	if len(servers) == 0 {
 		return nil, errors.New("the organisation has no server yet; set the first one up with 'postroad init'")
 	}

@@ -73,7 +73,8 @@ func (l Layout) copyVirtualServers(e *Edit, model, server *directory.Object) {
 		case o == inbound:
 		case isSubmission(v) && len(ports) > 0 && !exposed(server.GetServer()) && v.GetState() != directoryv1.RunState_RUN_STATE_STOPPED:
 			add(o, ports)
-			used, first.DefaultSender = append(used, ports...), true
+			used = append(used, ports...)
+			first.DefaultSender = true
 		default:
 			e.notef("%s is not copied.", directory.KeyOf(o))
 		}
@@ -105,8 +106,12 @@ func (l Layout) withSending(server, o *directory.Object) *directory.Object {
 	}
 	sender, _ := conf.SendsAs(nameOf(server))
 	o = proto.CloneOf(o)
-	v, s := o.GetVirtualServer(), sender.Spec
-	v.Outbound, v.Retry, v.SmartHost, v.ConnectorsOnly = s.GetOutbound(), s.GetRetry(), s.GetSmartHost(), s.GetConnectorsOnly()
+	v := o.GetVirtualServer()
+	s := sender.Spec
+	v.Outbound = s.GetOutbound()
+	v.Retry = s.GetRetry()
+	v.SmartHost = s.GetSmartHost()
+	v.ConnectorsOnly = s.GetConnectorsOnly()
 	return o
 }
 
@@ -117,7 +122,10 @@ func portable(e *Edit, name string, from *directoryv1.VirtualServer) *directoryv
 		return &directoryv1.VirtualServer{}
 	}
 	v := proto.CloneOf(from)
-	v.Bindings, v.Fqdn, v.DefaultSender, v.State = nil, "", false, directoryv1.RunState_RUN_STATE_UNSPECIFIED
+	v.Bindings = nil
+	v.Fqdn = ""
+	v.DefaultSender = false
+	v.State = directoryv1.RunState_RUN_STATE_UNSPECIFIED
 	if v.Api != nil {
 		v.Api = nil
 		e.notef("%s takes no mail by HTTP until you write its api.bindings.", name)
@@ -126,7 +134,8 @@ func portable(e *Edit, name string, from *directoryv1.VirtualServer) *directoryv
 		v.Filtering.UnfilteredBindings = nil
 	}
 	if v.Outbound != nil {
-		v.Outbound.SourceAddresses, v.Outbound.HeloName = nil, ""
+		v.Outbound.SourceAddresses = nil
+		v.Outbound.HeloName = ""
 	}
 	if t := v.GetTls(); t != nil {
 		if v.Tls = (&directoryv1.ServerTLS{Required: t.GetRequired(), Implicit: t.GetImplicit()}); !proto.Equal(t, v.Tls) {

@@ -103,7 +103,8 @@ func UnpackChanges(b []byte) ([]directory.Change, error) {
 // to undo a deletion needs them.
 func ForLog(ch directory.Change) *directoryv1.Change {
 	if ch.After != nil {
-		ch.Before, ch.After = directory.WithoutSigningSecrets(ch.Before), directory.WithoutSigningSecrets(ch.After)
+		ch.Before = directory.WithoutSigningSecrets(ch.Before)
+		ch.After = directory.WithoutSigningSecrets(ch.After)
 	}
 	return &directoryv1.Change{Action: ch.Action, Before: ch.Before, After: ch.After}
 }

@@ -42,7 +42,8 @@ func TestSlowDisk(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				start, files := time.Now(), vfs.NewMem()
+				start := time.Now()
+				files := vfs.NewMem()
 				var mu sync.Mutex
 				var lastProbe time.Duration
 				d := New(errorfs.Wrap(files, errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -65,7 +66,8 @@ func TestSlowDisk(t *testing.T) {
 				}
 				go func() { _ = mail.SyncData() }()
 
-				changes, slow := 0, false
+				changes := 0
+				slow := false
 				for now := time.Duration(0); now < 5*time.Minute; now += tick {
 					time.Sleep(tick)
 					synctest.Wait()

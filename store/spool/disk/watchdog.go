@@ -151,7 +151,8 @@ func (w *watchdog) stop() { w.stopOnce.Do(func() { close(w.stopped) }) }
 // begin registers an operation, and the caller must call end on the result. Operations beyond
 // watchSlots are not watched, because the watched ones suffice to detect a dead disk.
 func (w *watchdog) begin(kind operation, file *string) *slot {
-	now, first := w.now.Load(), rand.Uint32()
+	now := w.now.Load()
+	first := rand.Uint32()
 	for n := range uint32(watchSlots) {
 		s := &w.slots[(first+n)%watchSlots]
 		if s.since.Load() == 0 && s.since.CompareAndSwap(0, taken) {

@@ -150,7 +150,8 @@ func TestWatchingAllocatesNothing(t *testing.T) {
 }
 
 func BenchmarkWatching(b *testing.B) {
-	w, name := newWatchdog(0, nil, zap.NewNop()), "a.sst"
+	w := newWatchdog(0, nil, zap.NewNop())
+	name := "a.sst"
 	b.ReportAllocs()
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {

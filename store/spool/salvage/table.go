@@ -126,7 +126,8 @@ func Tables(db *pebble.DB) (map[string]Table, error) {
 			if !more || bytes.Compare(i.Largest.UserKey, t.Largest.UserKey) > 0 {
 				t.Largest = i.Largest.Clone()
 			}
-			t.Level, t.last = level, max(t.last, i.LargestSeqNum)
+			t.Level = level
+			t.last = max(t.last, i.LargestSeqNum)
 			known[name] = t
 		}
 	}
@@ -165,7 +166,9 @@ func Examine(f vfs.File, known Table, pause func()) (*Damage, error) {
 	err = x.examine()
 	corrupt := errors.Is(err, ErrCorrupt) || err != nil && pebble.IsCorruptionError(err)
 	if errors.Is(err, errTable) || corrupt {
-		x.d.whole, x.d.Cause, x.d.patches = true, err, nil
+		x.d.whole = true
+		x.d.Cause = err
+		x.d.patches = nil
 		x.d.Lost = []Span{{known.Smallest.UserKey, known.Largest.UserKey}}
 		x.d.instead, err = emptyTable(known, x.size)
 	}
@@ -193,7 +196,8 @@ func (x *examiner) examine() error {
 		case p == nil:
 			return err
 		}
-		x.d.Cause, x.d.patches = fmt.Errorf("its properties: %w", err), append(x.d.patches, *p)
+		x.d.Cause = fmt.Errorf("its properties: %w", err)
+		x.d.patches = append(x.d.patches, *p)
 		x.f = patched{x.f, *p}
 		err = x.open()
 	}

@@ -57,7 +57,8 @@ func written(t *testing.T, fs vfs.FS, size int, fill func(db *pebble.DB) error) 
 
 // A table that has one key only, of which nothing can be found, has room for an empty one.
 func TestSmallestTableIsReplaced(t *testing.T) {
-	fs, k := vfs.NewMem(), []byte("k")
+	fs := vfs.NewMem()
+	k := []byte("k")
 	known := written(t, fs, 4096, func(db *pebble.DB) error {
 		return errors.Join(db.Set(k, nil, nil), db.Flush(), db.Delete(k, nil), db.Flush(), db.Set(k, nil, nil))
 	})
@@ -161,7 +162,9 @@ func breakBits(t *testing.T, fs vfs.FS, name string, known Table) {
 // Properties of any length can be replaced.
 func TestPropertiesOfAnyLength(t *testing.T) {
 	for n := range 16 {
-		top, ranges, values := n&1 != 0, n&2 != 0, n&4 != 0
+		top := n&1 != 0
+		ranges := n&2 != 0
+		values := n&4 != 0
 		for length := 400; length < 1200; length++ {
 			if b := propertiesBlock("DefaultKeySchema(leveldb.BytewiseComparator,16)", top, ranges, values, 1<<30, length); len(b) != length {
 				t.Fatalf("%d octets instead of %d", len(b), length)

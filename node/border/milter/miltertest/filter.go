@@ -109,17 +109,20 @@ func say(c net.Conn, answer string) bool {
 func (f *Filter) answers(command string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	answers, longest := []string{"c"}, 0
+	answers := []string{"c"}
+	longest := 0
 	switch command[0] {
 	case 'O':
-		command, answers = "O", []string{Options(6, 0)}
+		command = "O"
+		answers = []string{Options(6, 0)}
 	case 'D', 'A', 'Q':
 		answers = nil
 	}
 	f.heard = append(f.heard, command)
 	for prefix, a := range f.script {
 		if strings.HasPrefix(command, prefix) && len(prefix) > longest {
-			answers, longest = a, len(prefix)
+			answers = a
+			longest = len(prefix)
 		}
 	}
 	return answers

@@ -122,7 +122,8 @@ func (p *post) move(m *message) {
 			return
 		}
 		m.travels = true
-		from, via := m.at, linkstate.GUID(d.Via)
+		from := m.at
+		via := linkstate.GUID(d.Via)
 		p.w.After(p.w.Delay(), func() {
 			m.travels = false
 			// As delivery does: the alternatives in turn, and a failure if none answers.

@@ -22,7 +22,8 @@ func PackedRTF() []byte {
 func GrowingRTF(size int) []byte {
 	const window, preset, longest = 4096, 207, 17
 	var packed []byte
-	at, written := preset, 0
+	at := preset
+	written := 0
 	refer := func(from int) {
 		packed = binary.BigEndian.AppendUint16(packed, uint16(from%window<<4|(longest-2)))
 	}
