@@ -100,6 +100,20 @@ func TestVirtualServerSends(t *testing.T) {
 	}
 }
 
+// Whoever can make the organisation send mail to a domain would get the password at that domain's MX host.
+func TestAPasswordIsNotShownToEveryMXHost(t *testing.T) {
+	for pattern, want := range map[string]mail.HopKind{"*": mail.HopUnreachable, "x.net": mail.HopMX} {
+		r := gatedRoute(t, func(c *directoryv1.SMTPConnector, v *directoryv1.VirtualServer) {
+			c.SmartHosts = nil
+			c.AddressSpaces = []*directoryv1.AddressSpace{{Type: "SMTP", Pattern: pattern, Cost: 1}}
+			v.SmartHost = ""
+		})
+		if h := r.Gated(outside, mail.Class{}, nil); h.Kind != want {
+			t.Errorf("address space %s: %+v", pattern, h)
+		}
+	}
+}
+
 // Connectors of all kinds have schedules: those between groups, and gateways too.
 func TestGatedConnectorsOfAllKinds(t *testing.T) {
 	objs, err := document.DecodeYAML(strings.NewReader(gated), "test.yaml")

@@ -157,9 +157,11 @@ func (s *snapshot) viaSMTPConnector(hop mail.Hop, dest mail.Destination, connect
 		return toSmartHosts(hop, smartHosts)
 	case entersGroup:
 		return s.toGroupByDNS(hop, dest, nextGroup)
-	case outbound.namedByConnector:
+	case outbound.namedByConnector && len(directory.SmartHosts(outbound.smartHost)) > 0:
 		// The connector has no smart hosts, so the smart host of the virtual server that it names applies.
 		return s.viaVirtualServer(hop, dest, outbound)
+	case directory.HasLoginForAnyHost(connector.Spec):
+		return s.unreachable("connector " + connector.Name + " has credentials but no smart host; give it smartHosts, or remove the credentials")
 	}
 	return s.toMX(hop, dest)
 }

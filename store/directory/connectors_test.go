@@ -97,6 +97,20 @@ func TestBridgeheadVirtualServers(t *testing.T) {
 	}
 }
 
+func TestAPasswordWithoutASmartHostIsWarnedOf(t *testing.T) {
+	const connector = "{kind: SMTPConnector, name: x, spec: {routingGroup: oslo, tls: verified, credentials: {user: u, passwordFile: /pw}, REST}}"
+	for rest, want := range map[string]bool{
+		"addressSpaces: ['*']":                           true,
+		"addressSpaces: ['*'], smartHosts: [mx.example]": false,
+		"addressSpaces: [partner.example]":               false,
+	} {
+		warnings := directory.Warnings(withDocuments(t, strings.Replace(connector, "REST", rest, 1)))
+		if got := strings.Contains(fmt.Sprint(warnings), "SMTPConnector/x: credentials: "); got != want {
+			t.Errorf("%s: %v", rest, warnings)
+		}
+	}
+}
+
 // Settings are used where a connector names their virtual server.
 func TestWarningsOfSenders(t *testing.T) {
 	const own = "{kind: VirtualServer, name: wan, spec: {server: oslo-1, bindings: ['127.0.0.1:2555'], outbound: {port: 26}, retry: {first: 2m}SMART}}\n---\n"
